@@ -4,46 +4,27 @@
 //! the controller session, which registers the broker.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize};
 
 use access::StandardAuthorizer;
-use arc_swap::ArcSwap;
 use config::ServerConfig;
 use login::NodeSecurity;
-use metadata::MetadataImage;
 use metadata::proto::{Listener, RegisterBrokerRequest};
+use replicas::{
+    BlockingPool, BrokerIdentity, BrokerSession, BrokerShared, ControllerClient, Fault, FaultSink, FoundLogs,
+    ImageListener, LogManager, LogManagerError, MetadataPublisher, ReplicaFetchers, ReplicaManager, ReplicationServer,
+    SharedAddressWatch, report_isr_changes,
+};
 use rpc::{Network, PeerAddress, PeerIdentity, ReplicationService, TransactionService};
-use storage::{FileSystem, TailBudget};
-use tokio::sync::{Notify, mpsc, watch};
+use storage::FileSystem;
+use tokio::sync::watch;
 use types::{BootId, BrokerEpoch, Clock, ClusterId};
 
 use crate::apis::ApiState;
-use crate::blocking::BlockingPool;
-use crate::broker_shared::BrokerShared;
 use crate::clients::{ClientQuotas, ClientTelemetry};
 use crate::context::{BrokerContext, NewUuid};
 use crate::coordinator::GroupCoordinator;
-use crate::fault::{Fault, FaultSink};
-use crate::logs::{FoundLogs, LogManager, LogManagerError};
-use crate::metadata::{
-    BrokerIdentity, BrokerSession, ControllerClient, ImageListener, MetadataPublisher, Peers, SessionLease,
-    SharedAddressWatch,
-};
 use crate::metrics::BrokerMetrics;
-use crate::replicas::{ReplicaManager, cleaner, directory_watch, maintenance};
-use crate::replication::{ReplicaFetchers, ReplicationServer, report_isr_changes};
 use crate::transactions::TransactionCalls;
-
-/// Capacity of the queue of partitions with an ISR change to send to the controller. If it overflows, the ISR reporter
-/// scans all partitions instead.
-const PROPOSALS_DEPTH: usize = 16_384;
-/// Capacity of the queue of partitions that wait for an fsync.
-const FLUSHES_DEPTH: usize = 16_384;
-/// Capacity of the queue of file deletions that wait for `file.delete.delay.ms`.
-const DELETIONS_DEPTH: usize = 16_384;
-/// Maximum bytes of recently appended batches that all logs together cache in memory. This is enough for 64 busy
-/// partitions. With thousands of busy partitions, followers are served from the operating system's page cache instead.
-const TAILS_BYTES: usize = 64 << 20;
 
 /// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead
 /// process expires after one timeout. If the refusals last longer, another running process must be using this broker
@@ -137,29 +118,9 @@ impl Broker {
         }
         let logs = Arc::new(logs);
         let registration = registration(&environment, &logs, &found);
-        let (proposals, proposals_rx) = mpsc::channel(PROPOSALS_DEPTH);
-        let (flushes, flushes_rx) = mpsc::channel(FLUSHES_DEPTH);
-        let (deletions, deletions_rx) = mpsc::channel(DELETIONS_DEPTH);
         let (faults, faults_rx) = FaultSink::new();
-        let shared = Arc::new(BrokerShared {
-            local: node,
-            broker_epoch: AtomicI64::new(BrokerEpoch::NONE.0),
-            clock: Arc::clone(clock),
-            image: ArcSwap::from_pointee(MetadataImage::new()),
-            peers: Peers::default(),
-            lag_time_max_ms: i64::try_from(config.replication.replica_lag_time_max.as_millis()).unwrap_or(i64::MAX),
-            proposals,
-            proposals_overflowed: AtomicBool::new(false),
-            flushes,
-            deletions,
-            hurry: Notify::new(),
-            lease: SessionLease::default(),
-            tails: TailBudget::new(TAILS_BYTES),
-            writing: AtomicUsize::new(0),
-            limit_warned_at: AtomicI64::new(0),
-            any_full: AtomicBool::new(false),
-            metrics: Arc::new(BrokerMetrics::default()),
-        });
+        let (shared, queues) = BrokerShared::new(config, Arc::clone(clock));
+        let metrics = Arc::new(BrokerMetrics::new(Arc::clone(&shared.metrics)));
         let fetchers = ReplicaFetchers::new(
             Arc::clone(&shared),
             Arc::clone(network),
@@ -181,23 +142,22 @@ impl Broker {
             environment.controllers.clone(),
             config.listeners.controller_names.first().cloned().unwrap_or_default(),
         ));
-        let groups = GroupCoordinator::new(Arc::clone(&replicas), &config.groups);
-        let transaction_calls = TransactionCalls::new(&environment, &replicas, &groups, &controllers);
+        let groups = GroupCoordinator::new(Arc::clone(&replicas), &config.groups, Arc::clone(&metrics));
+        let transaction_calls =
+            TransactionCalls::new(&environment, &replicas, &groups, &controllers, &metrics.transactions);
         let listeners: Vec<Arc<dyn ImageListener>> = vec![
             Arc::clone(&groups) as _,
             Arc::clone(&transaction_calls) as _,
             SharedAddressWatch::new(node) as _,
         ];
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
-        directory_watch::start(&replicas, faults);
-        cleaner::start(&replicas, config);
-        maintenance::start(&replicas, config, flushes_rx, deletions_rx);
+        replicas.start_tasks(config, faults, queues.disk);
         tokio::spawn(Arc::clone(&controllers).compare_images());
         tokio::spawn(Arc::clone(&transaction_calls).replace_lost_markers());
         tokio::spawn(report_isr_changes(
             Arc::clone(&replicas),
             Arc::clone(&controllers),
-            proposals_rx,
+            queues.proposals,
         ));
         let (shutdown, shutdown_rx) = watch::channel(false);
         let session = BrokerSession::new(
@@ -217,6 +177,7 @@ impl Broker {
         let context = Arc::new(BrokerContext {
             config: Arc::clone(config),
             shared,
+            metrics,
             authorizer: config
                 .security
                 .authorizer

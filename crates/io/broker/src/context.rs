@@ -9,17 +9,16 @@ use bytes::Bytes;
 use config::ServerConfig;
 use login::{Images, NodeSecurity};
 use parking_lot::Mutex;
+use replicas::{BrokerShared, ControllerClient, MetadataPublisher, ReplicaManager, SessionState};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use types::Uuid;
 use wire::RequestHeader;
 
 use crate::apis::ApiState;
-use crate::broker_shared::BrokerShared;
 use crate::clients::{ClientQuotas, ClientTelemetry, QuotaClient};
 use crate::coordinator::GroupCoordinator;
-use crate::metadata::{ControllerClient, MetadataPublisher, SessionState};
-use crate::replicas::ReplicaManager;
+use crate::metrics::BrokerMetrics;
 use crate::transactions::TransactionCalls;
 
 /// The parts of a running broker that API handlers use.
@@ -27,8 +26,10 @@ use crate::transactions::TransactionCalls;
 pub struct BrokerContext {
     /// The node's configuration.
     pub config: Arc<ServerConfig>,
-    /// The broker's identity, clock, metadata image and metrics.
+    /// The broker's identity, clock and metadata image.
     pub shared: Arc<BrokerShared>,
+    /// The broker's metrics.
+    pub metrics: Arc<BrokerMetrics>,
     /// Decides what clients may do. `None`: every client may do everything.
     pub authorizer: Option<StandardAuthorizer>,
     /// The replicas on this broker.

@@ -49,7 +49,7 @@ impl NodeMetrics {
         let mut registry = Registry::default();
         self.logins.register(&mut registry);
         let snapshot = broker.map(|broker| {
-            broker.shared.metrics.register(&mut registry);
+            broker.metrics.register(&mut registry);
             registry.register_collector(Box::new(Arc::clone(&broker.telemetry)));
             Handle::current().block_on(self.scraper.snapshot(broker, options.wants(Origin::KafkaExporter)))
         });

@@ -102,25 +102,25 @@ const JMX: &[Row] = &[
         "kafka_server_replicamanager_leadercount",
         Gauge,
         "Partitions led here",
-        Broker(|_, broker| Some(broker.metrics.leader_count.get() as f64)),
+        Broker(|_, broker| Some(broker.metrics.replicas.leader_count.get() as f64)),
     ),
     Row(
         "kafka_server_replicamanager_partitioncount",
         Gauge,
         "Replicas hosted here",
-        Broker(|_, broker| Some(broker.metrics.partition_count.get() as f64)),
+        Broker(|_, broker| Some(broker.metrics.replicas.partition_count.get() as f64)),
     ),
     Row(
         "kafka_server_replicamanager_underreplicatedpartitions",
         Gauge,
         "Partitions led here whose ISR lacks a replica",
-        Broker(|_, broker| Some(broker.metrics.under_replicated_partitions.get() as f64)),
+        Broker(|_, broker| Some(broker.metrics.replicas.under_replicated_partitions.get() as f64)),
     ),
     Row(
         "kafka_server_replicamanager_underminisrpartitioncount",
         Gauge,
         "Partitions led here whose ISR is below min.insync.replicas",
-        Broker(|_, broker| Some(broker.metrics.under_min_isr_partitions.get() as f64)),
+        Broker(|_, broker| Some(broker.metrics.replicas.under_min_isr_partitions.get() as f64)),
     ),
     Row(
         "kafka_server_replicamanager_atminisrpartitioncount",
@@ -138,13 +138,13 @@ const JMX: &[Row] = &[
         "kafka_server_replicamanager_isrshrinks",
         Meter,
         "ISR shrinks proposed here and committed",
-        Broker(|_, broker| Some(broker.metrics.isr_shrinks.get() as f64)),
+        Broker(|_, broker| Some(broker.metrics.replicas.isr_shrinks.get() as f64)),
     ),
     Row(
         "kafka_server_replicamanager_isrexpands",
         Meter,
         "ISR expansions proposed here and committed",
-        Broker(|_, broker| Some(broker.metrics.isr_expands.get() as f64)),
+        Broker(|_, broker| Some(broker.metrics.replicas.isr_expands.get() as f64)),
     ),
     Row(
         "kafka_controller_kafkacontroller_activecontrollercount",
@@ -240,7 +240,7 @@ const JMX: &[Row] = &[
         "kafka_server_brokertopicmetrics_replicationbytesin",
         Meter,
         "Bytes replicated from leaders",
-        Broker(|_, broker| Some(broker.metrics.replicated_bytes.get() as f64)),
+        Broker(|_, broker| Some(broker.metrics.replicas.replicated_bytes.get() as f64)),
     ),
     Row(
         "kafka_log_log_size",
@@ -264,7 +264,7 @@ const JMX: &[Row] = &[
         "kafka_log_logmanager_offlinelogdirectorycount",
         Gauge,
         "Data directories that failed",
-        Broker(|_, broker| Some(broker.metrics.offline_log_directories.get() as f64)),
+        Broker(|_, broker| Some(broker.metrics.replicas.offline_log_directories.get() as f64)),
     ),
     Row(
         "kafka_cluster_partition_underminisr",

@@ -120,7 +120,7 @@ impl Node {
         self.next_follow += 1;
     }
 
-    /// Applies the partition's committed leader and ISR, as `broker/partition/role` does. Returns the effects to carry
+    /// Applies the partition's committed leader and ISR, as `replicas/partition/role` does. Returns the effects to carry
     /// out if this node leads, or the leader to follow if that has changed.
     pub(crate) fn apply(
         &mut self,

@@ -14,7 +14,6 @@ use types::ErrorCode;
 
 use super::audit_log::{AuditEntry, Purpose};
 use super::controller_call::ApiError;
-use super::error_codes::KafkaError;
 use super::table::rules;
 use crate::context::{BrokerContext, ClientConnection};
 
@@ -46,7 +45,7 @@ impl<'a> RequestAccess<'a> {
         if self.permits(Action { operation, resource }, Purpose::Named) {
             Ok(())
         } else {
-            Err(resource.resource_type.code())
+            Err(denial_code(resource.resource_type))
         }
     }
 
@@ -140,7 +139,7 @@ impl<'a> RequestAccess<'a> {
             action,
             verdict,
         };
-        self.broker.apis.audit_log.record(&self.broker.shared, &entry, purpose);
+        self.broker.apis.audit_log.record(self.broker, &entry, purpose);
         verdict.is_allowed()
     }
 
@@ -159,5 +158,19 @@ fn on_cluster<'a>(rule: &Rule) -> Option<Action<'a>> {
 
 /// The error for a client that may not perform an operation on a resource of this type, in Kafka's words.
 pub(crate) fn denied(resource_type: ResourceType) -> ApiError {
-    ApiError::new(resource_type.code(), format!("{resource_type} authorization failed."))
+    ApiError::new(
+        denial_code(resource_type),
+        format!("{resource_type} authorization failed."),
+    )
+}
+
+/// The code for a client that may not perform an operation on a resource of this type.
+fn denial_code(resource_type: ResourceType) -> ErrorCode {
+    match resource_type {
+        ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
+        ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
+        ResourceType::Cluster => ErrorCode::ClusterAuthorizationFailed,
+        ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+        ResourceType::DelegationToken | ResourceType::User => ErrorCode::DelegationTokenAuthorizationFailed,
+    }
 }

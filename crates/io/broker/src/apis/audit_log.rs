@@ -12,7 +12,7 @@ use access::{Action, NAME_BYTES_MAX, Requester, Verdict};
 use parking_lot::Mutex;
 
 use super::table::api_name;
-use crate::broker_shared::BrokerShared;
+use crate::context::BrokerContext;
 
 const TARGET: &str = "kafka.authorizer.logger";
 /// Maximum number of refusals that are logged per second. The metric still counts every refusal.
@@ -40,13 +40,13 @@ pub(super) struct AuditEntry<'a> {
 pub(super) struct AuditLog(Mutex<(i64, HashSet<u64>)>);
 
 impl AuditLog {
-    pub(super) fn record(&self, shared: &BrokerShared, entry: &AuditEntry<'_>, purpose: Purpose) {
+    pub(super) fn record(&self, broker: &BrokerContext, entry: &AuditEntry<'_>, purpose: Purpose) {
         match purpose {
             Purpose::Filter => tracing::trace!(target: TARGET, "{entry}"),
             Purpose::Named if entry.verdict.is_allowed() => tracing::debug!(target: TARGET, "{entry}"),
             Purpose::Named => {
-                shared.metrics.authorization_refusals.inc();
-                let Some(lines) = self.admit(entry, shared.clock.now().0 / 1_000) else {
+                broker.metrics.authorization_refusals.inc();
+                let Some(lines) = self.admit(entry, broker.shared.clock.now().0 / 1_000) else {
                     return;
                 };
                 tracing::info!(target: TARGET, "{entry}");

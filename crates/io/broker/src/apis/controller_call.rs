@@ -6,13 +6,12 @@ use std::time::Duration;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{ControlRequest, MutationClient};
+use replicas::{ControllerError, KafkaError};
 use types::{ErrorCode, MetadataOffset};
 use wire::protocol::StrBytes;
 
-use super::error_codes::KafkaError;
 use super::exchange::{text, timeout};
 use crate::context::{ApiRequest, BrokerContext, ClientConnection};
-use crate::metadata::ControllerError;
 
 /// Minimum wait for the controller, even if the client's timeout is shorter. A shorter wait could end before a
 /// controller election does.

@@ -18,7 +18,6 @@ mod transactions;
 mod access;
 mod audit_log;
 mod controller_call;
-mod error_codes;
 mod exchange;
 mod internal_topics;
 mod state;
@@ -33,7 +32,6 @@ mod permission_tests;
 #[cfg(test)]
 mod secured_fixture;
 
-pub(crate) use error_codes::KafkaError;
 pub(crate) use exchange::{ApiFault, Handled, Handling};
 pub use state::ApiState;
 pub(crate) use table::{api_name, dispatch};

@@ -202,7 +202,7 @@ async fn a_filtered_list_is_not_counted_as_a_refusal() {
     lone.ask(12, &MetadataRequest::default().with_topics(None)).await;
     lone.ask(0, &DescribeTopicPartitionsRequest::default()).await;
     lone.ask(3, &DescribeAclsRequest::default()).await;
-    assert_eq!(lone.context().shared.metrics.authorization_refusals.get(), 1);
+    assert_eq!(lone.context().metrics.authorization_refusals.get(), 1);
 }
 
 #[tokio::test]

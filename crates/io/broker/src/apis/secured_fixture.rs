@@ -5,17 +5,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Acl, Operation, PatternType, Permission, Resource, StandardAuthorizer};
+use async_trait::async_trait;
 use config::security::{Secret, TokenConfig};
 use metadata::control::{AnyConfig, ControlContext, Unmetered, decide_batch};
 use metadata::proto::{AccessControlEntry, ClusterLevel, MetadataRecord};
+use replicas::testing::{FakeController, NoNetwork};
+use replicas::{ControllerClient, MetadataPublisher};
 use rpc::proto::control_reply::Outcome;
 use rpc::proto::{ControlCall, ControlReply};
 use rpc::{PeerAddress, PeerIdentity};
 use types::TimestampMs;
 
-use super::fixture::{LoneBroker, NoNetwork};
+use super::fixture::LoneBroker;
 use crate::ClientConnection;
-use crate::metadata::{ControllerClient, MetadataPublisher};
+
+/// Handles controller requests against this broker's metadata.
+#[derive(Debug)]
+struct LocalController(Arc<MetadataPublisher>);
+
+#[async_trait]
+impl FakeController for LocalController {
+    async fn control(&self, call: ControlCall) -> ControlReply {
+        decide(&self.0, call).await
+    }
+}
 
 impl LoneBroker {
     /// A broker with an authorizer. The client is user `ann`, who has no permissions. `root` is a super user.
@@ -23,7 +36,9 @@ impl LoneBroker {
         let mut lone = Self::with_topics(topics).await;
         let context = lone.broker.context_mut().unwrap();
         context.controllers = Arc::new(ControllerClient::new(
-            Arc::new(NoNetwork(Some(Arc::clone(&context.publisher)))),
+            Arc::new(NoNetwork(Some(Box::new(LocalController(Arc::clone(
+                &context.publisher,
+            )))))),
             PeerIdentity::new(context.shared.local, None),
             Arc::clone(&context.shared),
             vec![PeerAddress::new("controller", 1)],
@@ -72,7 +87,7 @@ impl LoneBroker {
 }
 
 /// Handles a request as the controller would, with the clock at 0.
-pub(super) async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlReply {
+async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlReply {
     let image = publisher.shared().image.load_full();
     let mut batch = decide_batch(
         &image,

@@ -14,10 +14,9 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabel, EncodeLabelSet, LabelSetEncoder};
 use prometheus_client::metrics::MetricType;
 use records::{BatchError, Compression, decompress};
+use replicas::BlockingPool;
 use telemetry::{ClientDescription, ClientInstances, ClientSamples, OWN_LABELS, Push, Sample, Subscription, samples};
 use types::{ClientInstanceId, Clock, ErrorCode};
-
-use crate::blocking::BlockingPool;
 
 /// Maximum decompressed bytes of a push. Parsing a push may briefly need thirty times its size in memory.
 const PUSH_BYTES_MAX: usize = 2 << 20;

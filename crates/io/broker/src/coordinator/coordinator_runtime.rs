@@ -7,6 +7,7 @@ use std::sync::Arc;
 use coordinator::partition_for;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::RwLock;
+use replicas::{Partition, ReplicaManager};
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition};
 
 use super::coordinator_kind::{CoordinatorKind, Request, Response, Topic};
@@ -15,8 +16,6 @@ use super::partition_log::PartitionLog;
 use super::shard_clock::ShardClock;
 use super::shard_handle::{ShardHandle, Write};
 use super::shard_task::ShardTask;
-use crate::partition::Partition;
-use crate::replicas::ReplicaManager;
 
 /// The coordinator's state (shard) for one partition that this broker leads. Dropping it ends the shard's task.
 #[derive(Debug)]

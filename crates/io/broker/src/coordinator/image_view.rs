@@ -4,8 +4,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use metadata::MetadataImage;
-
-use crate::broker_shared::BrokerShared;
+use replicas::BrokerShared;
 
 /// Supplies the newest metadata image to a coordinator's shards.
 pub(super) trait ImageSource: Debug + Send + Sync {

@@ -34,5 +34,6 @@ mod tests;
 mod transaction;
 
 pub use group::GroupCoordinator;
-pub(crate) use group::{GroupRequest, OFFSETS_TOPIC};
+pub(crate) use group::GroupRequest;
+pub(crate) use replicas::OFFSETS_TOPIC;
 pub(crate) use transaction::{TRANSACTIONS_TOPIC, TransactionCoordinator};

@@ -7,12 +7,10 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use partition::{Acks, AdmissionRefusal};
 use records::Batch;
+use replicas::{AppendError, Appended, BlockingPool, KafkaError, Partition, ReadWaiter};
 use types::{ErrorCode, LeaderEpoch, Offset, TransactionMarker};
 
 use super::shard_log::{InTransaction, LogOffsets, ReadChunk, ShardLog};
-use crate::apis::KafkaError;
-use crate::blocking::BlockingPool;
-use crate::partition::{AppendError, Appended, Partition, ReadWaiter};
 
 /// Size of one read while a shard loads. It is large enough to need few disk accesses, and small compared to the
 /// shard's own memory.

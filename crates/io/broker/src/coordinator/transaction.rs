@@ -10,15 +10,14 @@ use coordinator::transaction::{
 use metadata::features::{KafkaFeature, TRANSACTION_VERSION};
 use metadata::levels::Level;
 use metadata::{ImageDelta, MetadataImage};
+use replicas::{BrokerShared, ReplicaManager};
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, ProducerIdAndEpoch, TopicPartition};
 
 use super::coordinator_kind::CoordinatorKind;
 use super::coordinator_runtime::CoordinatorRuntime;
 use super::image_view::ImageView;
 use super::shard_metrics::LoadMetrics;
-use crate::broker_shared::BrokerShared;
 use crate::metrics::TransactionMetrics;
-use crate::replicas::ReplicaManager;
 use crate::transactions::TransactionCalls;
 
 /// The topic that holds the transactional ids.
@@ -100,6 +99,7 @@ impl TransactionCoordinator {
         replicas: Arc<ReplicaManager>,
         config: &config::TransactionConfig,
         calls: Weak<TransactionCalls>,
+        metrics: TransactionMetrics,
     ) -> Self {
         let shared = Arc::clone(replicas.shared());
         let id_expiration_ms = config
@@ -109,7 +109,7 @@ impl TransactionCoordinator {
             .unwrap_or(i64::MAX);
         let kind = TransactionKind {
             config: TransactionConfig { id_expiration_ms },
-            metrics: shared.metrics.transactions.clone(),
+            metrics,
             calls,
         };
         Self {

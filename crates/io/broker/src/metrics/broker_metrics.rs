@@ -1,6 +1,7 @@
 //! The broker's counters and gauges. They measure the same quantities as Kafka's metrics.
 
 use std::fmt;
+use std::sync::Arc;
 
 use prometheus_client::encoding::{EncodeLabelSet, EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::MetricType;
@@ -9,10 +10,10 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
+use replicas::ReplicaMetrics;
 
 use super::TransactionMetrics;
 use super::request_times::RequestTimes;
-use super::topic_traffic::TrafficByTopic;
 
 /// Labels of per-API metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -24,12 +25,12 @@ pub struct ApiLabels {
 /// A broker's metrics.
 #[derive(Debug, Default)]
 pub struct BrokerMetrics {
+    /// The metrics that the replicas update.
+    pub replicas: Arc<ReplicaMetrics>,
     /// The number of requests, by API.
     pub requests: Family<ApiLabels, Counter>,
     /// Seconds from a request's arrival to its answer.
     pub request_seconds: Family<ApiLabels, RequestTimes>,
-    /// The counters of each topic.
-    pub(crate) topics: TrafficByTopic,
     listener_connections: Family<String, Gauge>,
     /// The number of open client connections.
     pub connections: Gauge,
@@ -39,41 +40,8 @@ pub struct BrokerMetrics {
     pub produced_records: Counter,
     /// Bytes of record batches read by consumers.
     pub fetched_bytes: Counter,
-    /// Bytes of record batches replicated from leaders.
-    pub replicated_bytes: Counter,
-    /// ISR shrinks that this broker proposed and the controller committed.
-    pub isr_shrinks: Counter,
-    /// ISR expansions that this broker proposed and the controller committed.
-    pub isr_expands: Counter,
     /// Operations that the authorizer denied. Checks that only filter a list aren't counted.
     pub authorization_refusals: Counter,
-    /// The number of partitions that this broker leads.
-    pub leader_count: Gauge,
-    /// The number of replicas on this broker.
-    pub partition_count: Gauge,
-    /// Partitions that this broker leads and whose ISR lacks at least one replica.
-    pub under_replicated_partitions: Gauge,
-    /// Partitions that this broker leads and whose ISR is below `min.insync.replicas`, capped at the replication
-    /// factor.
-    pub under_min_isr_partitions: Gauge,
-    /// Partitions of the cluster without a leader.
-    pub offline_partitions: Gauge,
-    /// The number of requests that wait for the high watermark to reach their records.
-    pub purgatory_produce: Gauge,
-    /// The metadata offset that this broker has applied.
-    pub metadata_offset: Gauge,
-    /// 1 while the controller has this broker fenced.
-    pub fenced: Gauge,
-    /// Data directories that failed.
-    pub offline_log_directories: Gauge,
-    /// The number of data directories that are too full to accept records.
-    pub full_log_directories: Gauge,
-    /// Replicas whose log can't be compacted.
-    pub uncleanable_partitions: Gauge,
-    /// Total size of the segments that compaction has processed, before they were compacted.
-    pub cleaner_read_bytes: Counter,
-    /// Bytes of the segments that compaction has written.
-    pub cleaner_written_bytes: Counter,
     /// The number of groups that this broker coordinates.
     pub group_count: Gauge,
     /// Partitions of the offsets topic that are being loaded.
@@ -96,6 +64,13 @@ impl Default for LoadSeconds {
 }
 
 impl BrokerMetrics {
+    pub(crate) fn new(replicas: Arc<ReplicaMetrics>) -> Self {
+        Self {
+            replicas,
+            ..Self::default()
+        }
+    }
+
     /// Open client connections of one listener.
     pub(crate) fn connections_of(&self, listener: &str) -> Gauge {
         self.listener_connections.get_or_create_owned(&listener.to_owned())
@@ -107,7 +82,7 @@ impl BrokerMetrics {
         gauge(
             "klamm_server_replica_manager_under_replicated_partitions",
             "Partitions led here whose ISR lacks a replica",
-            &self.under_replicated_partitions,
+            &self.replicas.under_replicated_partitions,
         );
         gauge(
             "klamm_network_connections",
@@ -117,17 +92,17 @@ impl BrokerMetrics {
         gauge(
             "klamm_server_purgatory_produce",
             "Requests that wait for a high watermark",
-            &self.purgatory_produce,
+            &self.replicas.purgatory_produce,
         );
         gauge(
             "klamm_metadata_applied_offset",
             "Metadata offset applied here",
-            &self.metadata_offset,
+            &self.replicas.metadata_offset,
         );
         gauge(
             "klamm_server_fenced",
             "1 while the controller has this broker fenced",
-            &self.fenced,
+            &self.replicas.fenced,
         );
         gauge(
             "klamm_group_coordinator_groups",
@@ -144,43 +119,43 @@ impl BrokerMetrics {
                 "klamm_server_replica_manager_leaders",
                 "klamm_server_replica_manager_leader_count",
                 "Partitions led here",
-                &self.leader_count,
+                &self.replicas.leader_count,
             ),
             (
                 "klamm_server_replica_manager_partitions",
                 "klamm_server_replica_manager_partition_count",
                 "Replicas hosted here",
-                &self.partition_count,
+                &self.replicas.partition_count,
             ),
             (
                 "klamm_server_replica_manager_under_min_isr_partitions",
                 "klamm_server_replica_manager_under_min_isr_partition_count",
                 "Partitions led here whose ISR is below min.insync.replicas",
-                &self.under_min_isr_partitions,
+                &self.replicas.under_min_isr_partitions,
             ),
             (
                 "klamm_controller_offline_partitions",
                 "klamm_controller_offline_partitions_count",
                 "Partitions of the cluster without a leader",
-                &self.offline_partitions,
+                &self.replicas.offline_partitions,
             ),
             (
                 "klamm_log_manager_offline_log_directories",
                 "klamm_log_manager_offline_log_directory_count",
                 "Data directories that failed",
-                &self.offline_log_directories,
+                &self.replicas.offline_log_directories,
             ),
             (
                 "klamm_log_manager_full_log_directories",
                 "klamm_log_manager_full_log_directory_count",
                 "Data directories without room for records",
-                &self.full_log_directories,
+                &self.replicas.full_log_directories,
             ),
             (
                 "klamm_log_cleaner_uncleanable_partitions",
                 "klamm_log_cleaner_uncleanable_partitions_count",
                 "Replicas that are no longer compacted after an error",
-                &self.uncleanable_partitions,
+                &self.replicas.uncleanable_partitions,
             ),
         ] {
             registry.register(name, text, gauge.clone());
@@ -205,7 +180,7 @@ impl BrokerMetrics {
         counter(
             "klamm_server_replicated_bytes",
             "Bytes replicated from leaders",
-            &self.replicated_bytes,
+            &self.replicas.replicated_bytes,
         );
         counter(
             "klamm_group_coordinator_loaded_records",
@@ -215,22 +190,22 @@ impl BrokerMetrics {
         counter(
             "klamm_log_cleaner_read_bytes",
             "Bytes of segments that were compacted",
-            &self.cleaner_read_bytes,
+            &self.replicas.cleaner_read_bytes,
         );
         counter(
             "klamm_log_cleaner_written_bytes",
             "Bytes of segments that compaction wrote",
-            &self.cleaner_written_bytes,
+            &self.replicas.cleaner_written_bytes,
         );
         counter(
             "klamm_server_isr_shrinks",
             "ISR shrinks proposed here and committed",
-            &self.isr_shrinks,
+            &self.replicas.isr_shrinks,
         );
         counter(
             "klamm_server_isr_expands",
             "ISR expansions proposed here and committed",
-            &self.isr_expands,
+            &self.replicas.isr_expands,
         );
         counter(
             "klamm_server_authorization_refusals",
@@ -276,7 +251,7 @@ mod tests {
     #[test]
     fn no_gauge_ends_in_count_and_the_old_names_stay() {
         let metrics = BrokerMetrics::default();
-        metrics.leader_count.set(7);
+        metrics.replicas.leader_count.set(7);
         let mut registry = Registry::default();
         metrics.register(&mut registry);
         let mut text = String::new();

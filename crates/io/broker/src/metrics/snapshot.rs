@@ -9,15 +9,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::{MetadataImage, PartitionRegistration};
+use replicas::{ReplicaGauges, TopicTraffic};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, timeout_at};
 use types::{BrokerId, Offset, PartitionIndex, TopicName};
 
 use super::group_lag::group_lags;
-use super::{ApiLabels, BrokerMetrics, GroupLag, TimeCounts, TopicTraffic};
+use super::{ApiLabels, BrokerMetrics, GroupLag, TimeCounts};
 use crate::apis::api_name;
 use crate::context::BrokerContext;
-use crate::partition::ReplicaGauges;
 
 /// Maximum wait for a disk, a coordinator or a leader (SCRAPE-2). Prometheus waits 10 s for the whole scrape.
 pub(super) const SOURCE_WAIT: Duration = Duration::from_secs(1);
@@ -85,7 +85,7 @@ impl BrokerScraper {
     /// Takes a snapshot, and updates the gauges that count replicas. This iterates over all replicas, so don't run it
     /// on a thread that serves clients or replication.
     pub async fn snapshot(&mut self, broker: &BrokerContext, with_groups: bool) -> BrokerSnapshot {
-        let (image, metrics) = (broker.shared.image.load_full(), Arc::clone(&broker.shared.metrics));
+        let (image, metrics) = (broker.shared.image.load_full(), Arc::clone(&broker.metrics));
         broker.replicas.count();
         let mut partitions = broker.replicas.partitions();
         partitions.sort_by_cached_key(|partition| partition.id());

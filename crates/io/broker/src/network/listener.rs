@@ -90,7 +90,7 @@ impl KafkaServer {
             settings,
             connections: ConnectionLimits::new(Limits::default()),
             creation_rates: Mutex::default(),
-            metrics: Arc::clone(&broker.shared.metrics),
+            metrics: Arc::clone(&broker.metrics),
             serving,
             next_id: AtomicU64::new(0),
         })

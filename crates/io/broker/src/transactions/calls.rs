@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use metadata::record::uuid_bytes;
 use metadata::{ImageDelta, MetadataImage};
+use replicas::{ControllerClient, ImageListener, ReplicaManager};
 use rpc::proto::transaction_call::Call;
 use rpc::proto::{EnlistPartitions, NamedPartition, TransactionCall, TransactionReply};
 use rpc::{PeerAddress, PeerIdentity};
@@ -19,8 +20,7 @@ use super::lost_markers::UncleanPartitions;
 use super::peer_stream::PeerStreams;
 use crate::broker::BrokerEnvironment;
 use crate::coordinator::{GroupCoordinator, TRANSACTIONS_TOPIC, TransactionCoordinator};
-use crate::metadata::{ControllerClient, ImageListener};
-use crate::replicas::ReplicaManager;
+use crate::metrics::TransactionMetrics;
 
 /// The partitions that failed verification because they aren't in the transaction, or the error of the whole call.
 pub(super) type CallResult = Result<Vec<TopicPartition>, ErrorCode>;
@@ -36,6 +36,7 @@ pub(crate) struct TransactionCalls {
     /// Signals each new metadata image.
     pub(super) image_changes: watch::Sender<()>,
     pub(super) unclean: UncleanPartitions,
+    pub(super) metrics: TransactionMetrics,
     streams: PeerStreams,
     inter_broker_listener: String,
     /// The value of `transaction.partition.verification.enable`.
@@ -57,12 +58,14 @@ impl TransactionCalls {
         replicas: &Arc<ReplicaManager>,
         groups: &Arc<GroupCoordinator>,
         controllers: &Arc<ControllerClient>,
+        metrics: &TransactionMetrics,
     ) -> Arc<Self> {
         Arc::new_cyclic(|this| Self {
             coordinator: TransactionCoordinator::new(
                 Arc::clone(replicas),
                 &environment.config.transactions,
                 this.clone(),
+                metrics.clone(),
             ),
             replicas: Arc::clone(replicas),
             groups: Arc::clone(groups),
@@ -70,6 +73,7 @@ impl TransactionCalls {
             identity: environment.identity.clone(),
             image_changes: watch::Sender::new(()),
             unclean: UncleanPartitions::default(),
+            metrics: metrics.clone(),
             streams: PeerStreams::new(Arc::clone(&environment.network), environment.identity.clone()),
             inter_broker_listener: environment.inter_broker_listener.clone(),
             verifies: AtomicBool::new(true),

@@ -14,6 +14,7 @@ use futures::future::join_all;
 use metadata::{ImageDelta, LeaderRecovery, MetadataImage};
 use parking_lot::Mutex;
 use partition::producer_state::ProducerEntry;
+use replicas::{KafkaError, Partition};
 use rpc::proto::transaction_call::Call;
 use rpc::proto::{FindResult, FoundResult};
 use tokio::time::timeout;
@@ -22,9 +23,7 @@ use types::{
 };
 
 use super::TransactionCalls;
-use crate::apis::KafkaError;
 use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use crate::partition::Partition;
 
 /// The pause after a failed check for lost markers. It is long because each check writes a record to every partition of
 /// `__transaction_state`. A metadata update ends the pause early.

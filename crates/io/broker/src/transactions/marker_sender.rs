@@ -38,7 +38,7 @@ impl TransactionCalls {
     }
 
     async fn deliver(&self, shard: PartitionIndex, job: &Arc<MarkerJob>, to: &TopicPartition) {
-        let pending = &self.replicas.shared().metrics.transactions.pending_markers;
+        let pending = &self.metrics.pending_markers;
         pending.inc();
         let (mut pause, mut images) = (PAUSES.0, self.image_changes.subscribe());
         for attempt in 1.. {

@@ -7,6 +7,7 @@ use coordinator::transaction::{AddPartitions, ProducerOperation, TransactionResp
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use metadata::levels::Level;
+use replicas::KafkaError;
 use rpc::proto::transaction_call::Call;
 use rpc::proto::{FoundResult, NamedPartition, TransactionCall, TransactionReply};
 use rpc::{Link, TransactionService};
@@ -18,7 +19,6 @@ use types::{
 
 use super::TransactionCalls;
 use super::calls::{CallResult, from_message, topic_id_of};
-use crate::apis::KafkaError;
 use crate::coordinator::OFFSETS_TOPIC;
 
 /// Maximum number of calls in progress on one stream. At this limit, the broker stops reading from the stream.

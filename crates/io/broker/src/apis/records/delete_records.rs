@@ -8,6 +8,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use access::{Operation, Resource};
+use replicas::{DeleteRecordsError, KafkaError, Partition};
 use tokio::time::Instant;
 use types::{ErrorCode, Offset, PartitionIndex, TopicName};
 use wire::messages::delete_records_request::DeleteRecordsPartition;
@@ -15,11 +16,9 @@ use wire::messages::delete_records_response::{DeleteRecordsPartitionResult, Dele
 use wire::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
 use crate::apis::access::RequestAccess;
-use crate::apis::error_codes::KafkaError;
 use crate::apis::exchange::{Handled, decode, respond, timeout, topic_name};
 use crate::apis::internal_topics::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::partition::{DeleteRecordsError, Partition};
 
 /// Kafka's `INVALID_LOW_WATERMARK`.
 const NO_LOW_WATERMARK: i64 = -1;

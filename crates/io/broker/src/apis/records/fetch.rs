@@ -12,6 +12,7 @@ use std::time::Duration;
 use access::{Operation, Resource};
 use metadata::MetadataImage;
 use partition::IsolationLevel;
+use replicas::{KafkaError, Partition, ReadRequest, ReadResult, ReadWaiter};
 use tokio::time::{Instant, timeout_at};
 use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicName};
 use wire::messages::FetchRequest;
@@ -21,11 +22,9 @@ use super::fetch_response;
 use super::fetch_session_cache::{FetchTarget, NO_SESSION, PartitionRequest, SessionRequest};
 use super::list_offsets::known_epoch;
 use crate::apis::access::RequestAccess;
-use crate::apis::error_codes::KafkaError;
 use crate::apis::exchange::{Handled, decode, timeout, topic_name};
 use crate::clients::{Charge, QuotaKind};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::partition::{Partition, ReadRequest, ReadResult, ReadWaiter};
 
 /// From this version on, requests identify topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;
@@ -109,7 +108,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .fetch_sessions
         .finish(context, &mut answers, &mut new_id, Instant::now());
     let bytes: usize = answers.iter().map(|(_, answer)| answer.records_bytes()).sum();
-    broker.shared.metrics.fetched_bytes.inc_by(bytes as u64);
+    broker.metrics.fetched_bytes.inc_by(bytes as u64);
     let mut response = fetch_response::response(&image, &request.client.listener, version, session_id, answers);
     response.throttle_time_ms = throttle_time_ms;
     Ok(Some(response.encode(version, header.correlation_id)?))
@@ -121,7 +120,11 @@ fn count_by_topic(broker: &BrokerContext, image: &MetadataImage, answers: &Answe
         if let Ok(topic) = fetch_response::find_topic(image, &of_topic[0].0)
             && let Some(traffic) = broker.shared.metrics.topics.get(topic.id)
         {
-            traffic.on_fetch(of_topic.iter().map(|(_, answer)| answer));
+            traffic.on_fetch(
+                of_topic
+                    .iter()
+                    .map(|(_, answer)| (answer.error, answer.records_bytes())),
+            );
         }
     }
 }

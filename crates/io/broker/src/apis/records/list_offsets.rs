@@ -7,16 +7,15 @@ use std::sync::Arc;
 use access::{Operation, Resource};
 use futures::future::join_all;
 use partition::IsolationLevel;
+use replicas::{KafkaError, ListOffsetsTarget, ListedOffset};
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs};
 use wire::messages::list_offsets_request::ListOffsetsPartition;
 use wire::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
 use crate::apis::access::RequestAccess;
-use crate::apis::error_codes::KafkaError;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::partition::{ListOffsetsTarget, ListedOffset};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;

@@ -17,3 +17,5 @@ mod produce_checks;
 mod produce_failure;
 mod produce_in_transaction;
 pub(super) mod producer_ids;
+#[cfg(test)]
+mod read_committed_tests;

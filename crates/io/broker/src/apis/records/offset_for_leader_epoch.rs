@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
+use replicas::KafkaError;
 use types::{EpochEnd, ErrorCode, LeaderEpoch, PartitionIndex};
 use wire::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use wire::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
@@ -10,7 +11,6 @@ use wire::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
 use super::list_offsets::known_epoch;
 use crate::apis::access::RequestAccess;
-use crate::apis::error_codes::KafkaError;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 

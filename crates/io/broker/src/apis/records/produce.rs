@@ -21,6 +21,7 @@ use futures::future::join_all;
 use metadata::{MetadataImage, TopicImage};
 use partition::{Acks, VerificationGuard};
 use records::{Batch, Compression};
+use replicas::{Appended, Partition};
 use tokio::time::{Instant, timeout_at};
 use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs, TopicIdPartition, TopicPartition};
 use wire::messages::produce_request::TopicProduceData;
@@ -38,7 +39,6 @@ use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, timeout, t
 use crate::apis::internal_topics::is_internal;
 use crate::clients::QuotaKind;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::partition::{Appended, Partition};
 
 /// From this version on, requests identify topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;
@@ -371,7 +371,7 @@ impl BatchAppender<'_> {
         } else {
             partition.append(batch, acks, None)?
         };
-        let metrics = &self.broker.shared.metrics;
+        let metrics = &self.broker.metrics;
         metrics.produced_bytes.inc_by(size_bytes as u64);
         metrics.produced_records.inc_by(u64::from(record_count));
         partition.traffic().on_append(size_bytes, record_count);

@@ -4,10 +4,10 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use records::{AppendRules, Batch, BatchError, MAX_DECOMPRESSED_BYTES, RecordRules, TimestampType};
+use replicas::PartitionSettings;
 use types::TimestampMs;
 
 use super::produce_failure::Failure;
-use crate::partition::PartitionSettings;
 
 /// Maximum number of invalid records that a response lists. Even a small compressed batch may contain many invalid
 /// records.

@@ -1,10 +1,8 @@
 //! The error of one partition in a Produce response.
 
 use records::BatchError;
+use replicas::{AppendError, KafkaError};
 use types::ErrorCode;
-
-use crate::apis::error_codes::KafkaError;
-use crate::partition::AppendError;
 
 /// Why a batch wasn't appended, or why it is uncertain whether the appended batch will be committed.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use partition::VerificationGuard;
 use records::Batch;
+use replicas::Partition;
 use tokio::time::{Instant, timeout_at};
 use types::{ErrorCode, ProducerIdAndEpoch, TopicPartition, TransactionVersion};
 use wire::messages::produce_request::TopicProduceData;
 
 use super::produce_failure::Failure;
 use crate::context::BrokerContext;
-use crate::partition::Partition;
 
 /// From this version on, producers understand TRANSACTION_ABORTABLE.
 const ABORTABLE_SINCE: i16 = 11;

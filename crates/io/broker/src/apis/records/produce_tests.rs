@@ -1,9 +1,9 @@
 use records::{BatchBuilder, NewRecord};
+use replicas::PartitionSettings;
 
 use super::*;
 use crate::apis::fixture::received;
 use crate::apis::records::produce_checks::RECORDS_NAMED_MAX;
-use crate::partition::PartitionSettings;
 
 fn settings() -> PartitionSettings {
     PartitionSettings {

@@ -11,12 +11,12 @@ use std::time::Duration;
 use metadata::proto::AllocateProducerIdsRequest;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
+use replicas::KafkaError;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use types::{ErrorCode, ProducerId};
 
 use crate::apis::controller_call::error_code;
-use crate::apis::error_codes::KafkaError;
 use crate::context::BrokerContext;
 
 /// Maximum wait for the controller to allocate a new block of ids. After a timeout the client retries, and a new

@@ -9,6 +9,7 @@ use std::time::Duration;
 use ::metadata::proto::MutationClient;
 use ::metadata::{MetadataImage, PartitionRegistration, TopicImage};
 use access::{Operation, Resource};
+use replicas::{Asker, Peers};
 use tokio::time::Instant;
 use types::{BrokerId, ErrorCode, PartitionIndex, TopicId, TopicIdPartition, TopicName};
 use wire::messages::metadata_request::MetadataRequestTopic;
@@ -21,7 +22,6 @@ use crate::apis::controller_call::account_of;
 use crate::apis::exchange::{Handled, decode, respond, text, topic_id, topic_name, wire_topic};
 use crate::apis::internal_topics::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::metadata::{Asker, Peers};
 
 /// From this version on, clients can request their authorized operations (KIP-430).
 const OPERATIONS_SINCE: i16 = 8;

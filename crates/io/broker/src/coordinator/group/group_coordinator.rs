@@ -10,23 +10,18 @@ use coordinator::{
 use metadata::{ImageDelta, MetadataImage};
 use partition::VerificationGuard;
 use records::NO_SEQUENCE;
+use replicas::{ImageListener, KafkaError, OFFSETS_TOPIC, ReplicaManager};
 use types::{
     ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicName, TransactionMarker, TransactionVersion,
 };
 
-use crate::apis::KafkaError;
 use crate::coordinator::coordinator_kind::CoordinatorKind;
 use crate::coordinator::coordinator_runtime::CoordinatorRuntime;
 use crate::coordinator::image_view::ImageView;
 use crate::coordinator::shard_handle::Write;
 use crate::coordinator::shard_log::InTransaction;
 use crate::coordinator::shard_metrics::LoadMetrics;
-use crate::metadata::ImageListener;
 use crate::metrics::BrokerMetrics;
-use crate::replicas::ReplicaManager;
-
-/// The topic that holds groups and their committed offsets.
-pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// The group coordinator's `CoordinatorKind`, which holds the settings and metrics for its shards.
 #[derive(Debug)]
@@ -80,11 +75,11 @@ pub struct GroupCoordinator {
 impl GroupCoordinator {
     /// Creates the coordinator. It loads its groups when the first metadata image arrives.
     #[must_use]
-    pub fn new(replicas: Arc<ReplicaManager>, config: &config::GroupConfig) -> Arc<Self> {
+    pub fn new(replicas: Arc<ReplicaManager>, config: &config::GroupConfig, metrics: Arc<BrokerMetrics>) -> Arc<Self> {
         let kind = GroupKind {
             config: group_config(config),
             commit_timeout: config.offsets_commit_timeout,
-            metrics: Arc::clone(&replicas.shared().metrics),
+            metrics,
         };
         Arc::new(Self {
             runtime: CoordinatorRuntime::new(kind, replicas),

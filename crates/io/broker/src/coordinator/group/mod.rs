@@ -7,4 +7,3 @@ mod tests;
 
 pub(crate) use coordinator::GroupRequest;
 pub use group_coordinator::GroupCoordinator;
-pub(crate) use group_coordinator::OFFSETS_TOPIC;

@@ -1,0 +1,62 @@
+//! The pool for work that blocks on the disk. In the simulator the work runs on the calling task.
+
+use std::sync::Arc;
+
+use tokio::sync::{Semaphore, watch};
+
+use crate::logs::RecoveryThreads;
+
+/// Maximum blocking jobs that a pool runs at the same time. More concurrent jobs wouldn't make a disk faster.
+const POOL_JOBS: usize = 16;
+
+/// Runs work that blocks on the disk, so that it doesn't stall the async runtime.
+#[derive(Debug, Clone)]
+pub enum BlockingPool {
+    /// Runs the work on threads of the runtime's blocking pool.
+    Threads(Arc<Semaphore>),
+    /// Runs the work on the calling task, for tests.
+    Inline,
+    /// Runs the work on the calling task, once the flag is true. The simulator clears the flag to stall the disk.
+    Gated(watch::Receiver<bool>),
+}
+
+impl BlockingPool {
+    /// A bounded pool of threads.
+    #[must_use]
+    pub fn threads() -> Self {
+        Self::Threads(Arc::new(Semaphore::new(POOL_JOBS)))
+    }
+
+    /// Creates a separate pool of the same kind. Its jobs don't count against this pool's limit.
+    #[must_use]
+    pub fn another(&self) -> Self {
+        match self {
+            Self::Threads(_) => Self::threads(),
+            Self::Inline | Self::Gated(_) => self.clone(),
+        }
+    }
+
+    /// How many threads open and close logs: `per_directory` for each data directory. A pool without threads uses only
+    /// the calling thread.
+    pub fn recovery_threads(&self, per_directory: usize) -> RecoveryThreads {
+        match self {
+            Self::Threads(_) => RecoveryThreads::PerDirectory(per_directory),
+            Self::Inline | Self::Gated(_) => RecoveryThreads::Caller,
+        }
+    }
+
+    /// Runs `work`. Returns `None` if it panicked or the runtime is shutting down.
+    pub async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        match self {
+            Self::Inline => Some(work()),
+            Self::Gated(gate) => {
+                gate.clone().wait_for(|open| *open).await.ok()?;
+                Some(work())
+            }
+            Self::Threads(jobs) => {
+                let _permit = jobs.acquire().await.ok()?;
+                tokio::task::spawn_blocking(work).await.ok()
+            }
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! The broker's state that all partitions and APIs share: identity, metadata image, queues, limits.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use config::ServerConfig;
+use metadata::MetadataImage;
+use storage::{DeletionTask, LogError, TailBudget};
+use tokio::sync::{Notify, mpsc};
+use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
+
+use crate::logging;
+use crate::metadata::{Peers, SessionLease};
+use crate::metrics::ReplicaMetrics;
+
+/// Capacity of the queue of partitions with an ISR change to send to the controller. If it overflows, the ISR reporter
+/// scans all partitions instead.
+const PROPOSALS_DEPTH: usize = 16_384;
+/// Capacity of the queue of partitions that wait for an fsync.
+const FLUSHES_DEPTH: usize = 16_384;
+/// Capacity of the queue of file deletions that wait for `file.delete.delay.ms`.
+const DELETIONS_DEPTH: usize = 16_384;
+/// Maximum bytes of recently appended batches that all logs together cache in memory. This is enough for 64 busy
+/// partitions. With thousands of busy partitions, followers are served from the operating system's page cache instead.
+const TAILS_BYTES: usize = 64 << 20;
+
+/// Shared by all partitions of a broker.
+#[derive(Debug)]
+pub struct BrokerShared {
+    /// This broker's id.
+    pub local: BrokerId,
+    /// This broker's epoch, or [`BrokerEpoch::NONE`] before registration.
+    pub broker_epoch: AtomicI64,
+    /// The wall clock.
+    pub clock: Arc<dyn Clock>,
+    /// The newest cluster metadata that this broker has applied.
+    pub image: ArcSwap<MetadataImage>,
+    /// Whether the metadata shows any replica in a full log directory. If none is, leaders skip the check that removes
+    /// such replicas from the ISR (ISR-5).
+    pub any_full: AtomicBool,
+    /// Reachability of the other brokers, as seen from here.
+    pub peers: Peers,
+    /// `replica.lag.time.max.ms`.
+    pub lag_time_max_ms: i64,
+    /// Partitions whose ISR proposal waits to be sent.
+    pub proposals: mpsc::Sender<TopicIdPartition>,
+    /// Set when an ISR proposal didn't fit into `proposals`. The ISR reporter then scans all partitions.
+    pub proposals_overflowed: AtomicBool,
+    /// Queue of partitions whose log needs an fsync before the next periodic one.
+    pub flushes: mpsc::Sender<FlushRequest>,
+    /// Files to delete after `file.delete.delay.ms`.
+    pub deletions: mpsc::Sender<DeletionTask>,
+    /// Notified when a data directory is full. Queued files are then deleted without waiting for
+    /// `file.delete.delay.ms`.
+    pub hurry: Notify,
+    /// The time until which this broker can be sure that it isn't fenced, and so still leads its partitions.
+    pub lease: SessionLease,
+    /// Budget for the recently appended batches that all logs keep in memory.
+    pub tails: TailBudget,
+    /// The number of threads that are writing batches to a log right now. It is used to limit how many async runtime
+    /// threads block on the disk (WRITER-3).
+    pub writing: AtomicUsize,
+    /// When the warning about too many open files or too little memory was last logged, in milliseconds since 1970.
+    pub limit_warned_at: AtomicI64,
+    /// The replicas' metrics.
+    pub metrics: Arc<ReplicaMetrics>,
+}
+
+/// The receivers of the queues in [`BrokerShared`], for the background tasks.
+#[derive(Debug)]
+pub struct Queues {
+    /// For [`crate::report_isr_changes`].
+    pub proposals: mpsc::Receiver<TopicIdPartition>,
+    /// For [`crate::ReplicaManager::start_tasks`].
+    pub disk: DiskQueues,
+}
+
+/// The receivers of the queued fsyncs and file deletions.
+#[derive(Debug)]
+pub struct DiskQueues {
+    pub(crate) flushes: mpsc::Receiver<FlushRequest>,
+    pub(crate) deletions: mpsc::Receiver<DeletionTask>,
+}
+
+/// A request to sync a partition's log.
+#[derive(Debug, Clone, Copy)]
+pub struct FlushRequest {
+    /// The partition whose log needs an fsync.
+    pub partition: TopicIdPartition,
+    /// The maximum delay before the fsync, measured from now.
+    pub within: Duration,
+}
+
+/// Minimum time between two warnings about too many open files or too little memory. Without it, every failed append
+/// and flush would log a warning.
+const LIMIT_WARNING_MS: u64 = 10_000;
+
+impl BrokerShared {
+    /// Creates the state of a broker that hasn't registered yet, and the receivers of its queues.
+    #[must_use]
+    pub fn new(config: &ServerConfig, clock: Arc<dyn Clock>) -> (Arc<Self>, Queues) {
+        let (proposals, proposals_rx) = mpsc::channel(PROPOSALS_DEPTH);
+        let (flushes, flushes_rx) = mpsc::channel(FLUSHES_DEPTH);
+        let (deletions, deletions_rx) = mpsc::channel(DELETIONS_DEPTH);
+        let shared = Arc::new(Self {
+            local: config.node_id,
+            broker_epoch: AtomicI64::new(BrokerEpoch::NONE.0),
+            clock,
+            image: ArcSwap::from_pointee(MetadataImage::new()),
+            peers: Peers::default(),
+            lag_time_max_ms: i64::try_from(config.replication.replica_lag_time_max.as_millis()).unwrap_or(i64::MAX),
+            proposals,
+            proposals_overflowed: AtomicBool::new(false),
+            flushes,
+            deletions,
+            hurry: Notify::new(),
+            lease: SessionLease::default(),
+            tails: TailBudget::new(TAILS_BYTES),
+            writing: AtomicUsize::new(0),
+            limit_warned_at: AtomicI64::new(0),
+            any_full: AtomicBool::new(false),
+            metrics: Arc::default(),
+        });
+        let queues = Queues {
+            proposals: proposals_rx,
+            disk: DiskQueues {
+                flushes: flushes_rx,
+                deletions: deletions_rx,
+            },
+        };
+        (shared, queues)
+    }
+
+    /// Warns that the process has run out of file descriptors or memory. Clients only get a retriable error, so this
+    /// warning is the only place that shows the cause.
+    pub(crate) fn warn_of_limit(&self, error: &LogError) {
+        let now = self.clock.now().0;
+        let told = self.limit_warned_at.load(Ordering::Relaxed);
+        let due = now.abs_diff(told) >= LIMIT_WARNING_MS;
+        if due && self.limit_warned_at.swap(now, Ordering::Relaxed) == told {
+            logging::warn!(
+                %error,
+                effect = "the broker rejects produced records",
+                hint = "check ulimit -n",
+                "the broker is out of file descriptors or memory"
+            );
+        }
+    }
+
+    /// Queues files for deletion. If the queue is full, the files stay until the broker's next startup deletes them.
+    pub(crate) fn delete_later(&self, deletion: Option<DeletionTask>) {
+        if let Some(deletion) = deletion {
+            let _ = self.deletions.try_send(deletion);
+        }
+    }
+
+    /// This broker's epoch.
+    #[must_use]
+    pub fn broker_epoch(&self) -> BrokerEpoch {
+        BrokerEpoch(self.broker_epoch.load(Ordering::Acquire))
+    }
+
+    /// The broker epoch of `broker`, or `None` if that broker isn't eligible for the partition's ISR.
+    #[must_use]
+    pub fn eligible(&self, partition: TopicIdPartition, broker: BrokerId) -> Option<BrokerEpoch> {
+        self.image.load().eligible_for_isr(partition, broker)
+    }
+}

@@ -1,0 +1,36 @@
+//! Hosts a broker's replicas: their logs, their replication, and the metadata that assigns them.
+//!
+//! This crate doesn't know Kafka's protocol, clients or coordinators. `broker` has those, and connects the parts.
+
+mod blocking;
+mod broker_shared;
+mod clock;
+mod error_codes;
+mod fault;
+mod logging;
+mod logs;
+mod manager;
+mod metadata;
+mod metrics;
+mod partition;
+mod replication;
+pub mod testing;
+
+pub use blocking::BlockingPool;
+pub use broker_shared::{BrokerShared, DiskQueues, Queues};
+pub use clock::SystemClock;
+pub use error_codes::KafkaError;
+pub use fault::{Fault, FaultSink};
+pub use logs::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads};
+pub use manager::{FutureReplica, OFFSETS_TOPIC, ReplicaManager};
+pub use metadata::{
+    Asker, BrokerIdentity, BrokerSession, ControllerClient, ControllerError, ImageListener, MetadataPublisher, Peers,
+    PublishError, SessionLease, SessionState, SharedAddressWatch, whenever_closed,
+};
+pub use metrics::{ReplicaMetrics, TopicTraffic, TrafficByTopic};
+pub use partition::{
+    AppendError, Appended, DeleteRecordsError, ListOffsetsTarget, ListedOffset, Partition, PartitionSettings,
+    PartitionStatus, PushError, PushOutcome, REACTOR_WRITES, ReadError, ReadRequest, ReadResult, ReadWaiter,
+    ReplicaDisk, ReplicaGauges, RoleChange,
+};
+pub use replication::{ReplicaFetchers, ReplicationServer, report_isr_changes};

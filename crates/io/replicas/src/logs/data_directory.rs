@@ -1,0 +1,379 @@
+//! One entry of `log.dirs`: locks it, checks `meta.properties`, and opens its logs.
+
+use std::collections::{HashMap, HashSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use storage::{
+    Checkpoint, CheckpointEntry, DirectoryError, DirectoryHealth, DirectoryRemoval, FileSystem, Log, LogConfig,
+    LogDirectory, LogError, OpenInput, PartitionDirectory,
+};
+use types::{
+    BootId, BrokerEpoch, BrokerId, DirectoryId, Offset, TimestampMs, TopicId, TopicIdPartition, TopicPartition, Uuid,
+};
+
+use super::unopened::UnopenedLog;
+use super::{FoundLog, LogManagerError, on_threads};
+use crate::logging;
+
+/// The topic name of the metadata log. As in Kafka, its directory sits next to the partition directories.
+const METADATA_TOPIC: &str = "__cluster_metadata";
+
+/// One data directory, online or offline.
+#[derive(Debug)]
+pub(crate) struct DataDirectory {
+    /// Whether the directory is online, full or offline.
+    pub(crate) health: Arc<DirectoryHealth>,
+    /// The opened directory, or `None` if it was offline at startup.
+    pub(crate) open: Option<OpenDirectory>,
+}
+
+/// An online directory.
+#[derive(Debug)]
+pub(crate) struct OpenDirectory {
+    /// Access to the directory's files.
+    pub(crate) directory: LogDirectory,
+    /// The directory id from `meta.properties`.
+    pub(crate) id: DirectoryId,
+    /// Directories of deleted partitions that the previous process didn't remove.
+    pub(crate) leftovers: Mutex<Vec<DirectoryRemoval>>,
+}
+
+/// Why a directory can't be opened.
+#[derive(Debug)]
+pub(crate) enum UseError {
+    /// The directory belongs to another node or process. Startup fails, because only the operator can correct this.
+    Foreign(LogManagerError),
+    /// The directory is unreadable or invalid. The broker starts with the other directories.
+    Broken(DirectoryError),
+}
+
+impl From<DirectoryError> for UseError {
+    fn from(error: DirectoryError) -> Self {
+        match error {
+            DirectoryError::Locked { .. } => Self::Foreign(error.into()),
+            DirectoryError::Storage { .. } | DirectoryError::Invalid { .. } => Self::Broken(error),
+        }
+    }
+}
+
+impl DataDirectory {
+    pub(crate) fn open(
+        file_system: &Arc<dyn FileSystem>,
+        path: &Path,
+        node: BrokerId,
+        new_id: &mut dyn FnMut() -> Uuid,
+    ) -> Result<Self, UseError> {
+        let directory = LogDirectory::open(Arc::clone(file_system), path)?;
+        let mut properties = directory.meta_properties()?.unwrap_or_default();
+        if let Some(found) = properties.node_id.filter(|found| *found != node) {
+            return Err(UseError::Foreign(LogManagerError::OtherNode {
+                path: path.to_owned(),
+                found,
+                ours: node,
+            }));
+        }
+        let id = properties.directory_id.unwrap_or_else(|| DirectoryId(new_id()));
+        if properties.directory_id.is_none() || properties.node_id.is_none() {
+            properties.directory_id = Some(id);
+            properties.node_id = Some(node);
+            directory.write_meta_properties(&properties)?;
+        }
+        let leftovers = Mutex::new(directory.leftovers()?);
+        Ok(Self {
+            health: directory.health(),
+            open: Some(OpenDirectory {
+                directory,
+                id,
+                leftovers,
+            }),
+        })
+    }
+
+    pub(crate) fn offline(file_system: &Arc<dyn FileSystem>, path: &Path, reason: &str) -> Self {
+        Self {
+            health: DirectoryHealth::failed(Arc::clone(file_system), path, reason),
+            open: None,
+        }
+    }
+
+    /// The opened directory, or `None` if the directory is offline.
+    pub(crate) fn online(&self) -> Option<&OpenDirectory> {
+        self.open.as_ref().filter(|_| !self.health.is_offline())
+    }
+
+    /// The error for this offline directory. `why` says why the broker needs the directory.
+    pub(crate) fn unusable(&self, why: &'static str) -> LogManagerError {
+        LogManagerError::Unusable {
+            path: self.health.path().to_owned(),
+            reason: self.health.reason().to_owned(),
+            why,
+        }
+    }
+}
+
+/// The logs that were found in one data directory at startup.
+#[derive(Debug, Default)]
+pub(crate) struct LoadedDirectory {
+    pub(crate) logs: HashMap<TopicIdPartition, FoundLog>,
+    /// Whether any log may lack records: the last shutdown may have lost unsynced writes, or a log is missing or
+    /// shorter (UNCLEAN-2, UNCLEAN-3).
+    pub(crate) synced_only: bool,
+    pub(crate) unclean_partitions: Vec<TopicIdPartition>,
+    /// Logs that couldn't be opened because the directory is full.
+    pub(crate) unopened: Vec<(TopicIdPartition, UnopenedLog)>,
+    pub(crate) previous_epoch: Option<BrokerEpoch>,
+}
+
+/// How the previous broker process shut down, according to the directory's files.
+#[derive(Debug, Clone, Copy)]
+struct LastEnd {
+    /// The directory has the clean-shutdown marker.
+    clean: bool,
+    /// The directory has no incarnation file (boot id and broker epoch): the broker never registered, or a write or
+    /// sync failed.
+    unmarked: bool,
+}
+
+/// The directory's checkpoint files.
+struct Checkpoints {
+    recovery: HashMap<TopicPartition, Offset>,
+    high_watermarks: HashMap<TopicPartition, Offset>,
+    log_starts: HashMap<TopicPartition, Offset>,
+    cleaned: HashMap<TopicPartition, Offset>,
+}
+
+/// Opens a directory's logs on `threads` threads, and finds out whether the last shutdown was clean (UNCLEAN-1). This
+/// also works on a full disk.
+///
+/// # Errors
+/// A disk error.
+pub(crate) fn load(
+    directory: &LogDirectory,
+    boot: &BootId,
+    now: TimestampMs,
+    threads: usize,
+) -> Result<LoadedDirectory, LogManagerError> {
+    let incarnation = directory.read_incarnation()?;
+    let last_end = LastEnd {
+        clean: directory.clean_shutdown()?.is_some(),
+        unmarked: incarnation.is_none(),
+    };
+    // A directory that was copied from a running broker may lack records, even if the boot id is unchanged. A copy made
+    // after a clean shutdown is complete.
+    let is_copy = !last_end.clean && directory.is_copy()?;
+    if is_copy {
+        logging::warn!(
+            path = %directory.path().display(),
+            effect = "the broker assumes an unclean shutdown",
+            "the log directory was copied while a broker was running"
+        );
+    }
+    let mut loaded = LoadedDirectory {
+        // The incarnation file (boot id and broker epoch) is written when the broker registers. Without that file, the
+        // clean-shutdown marker isn't trusted. A wiped directory may have the marker too, if the broker stopped before
+        // registering.
+        synced_only: incarnation
+            .as_ref()
+            .is_none_or(|last| is_copy || (!last_end.clean && last.boot_id != *boot)),
+        previous_epoch: incarnation.map(|last| last.broker_epoch),
+        ..LoadedDirectory::default()
+    };
+    let checkpoints = Checkpoints {
+        recovery: by_partition(directory.read_checkpoint(Checkpoint::RecoveryPoint)?),
+        high_watermarks: by_partition(directory.read_checkpoint(Checkpoint::HighWatermark)?),
+        log_starts: by_partition(directory.read_checkpoint(Checkpoint::LogStartOffset)?),
+        cleaned: by_partition(directory.read_checkpoint(Checkpoint::Cleaner)?),
+    };
+    let mut places = directory.partitions()?;
+    places.retain(|place| place.partition.topic.as_str() != METADATA_TOPIC);
+    let logs = on_threads(threads, &places, |place| {
+        open_place(directory, place, &checkpoints, last_end, now)
+    })?;
+    // A partition directory without a topic id is treated as missing, because its files may have been deleted.
+    let with_id = places.iter().filter(|place| place.topic_id.is_some());
+    let present: HashSet<_> = with_id.map(|place| place.partition.clone()).collect();
+    let mut recovered = Vec::new();
+    for (place, found) in places.into_iter().zip(logs) {
+        let Some(OpenedPlace { id, remembered, log }) = found else {
+            continue;
+        };
+        let Some(log) = log else {
+            recovered.extend(remembered.entry(Checkpoint::RecoveryPoint));
+            if loaded.synced_only {
+                loaded.unclean_partitions.push(id);
+            }
+            loaded.unopened.push((id, remembered));
+            continue;
+        };
+        let high_watermark = remembered.input.high_watermark;
+        recovered.push(CheckpointEntry {
+            partition: place.partition.clone(),
+            offset: log.recovery_point(),
+        });
+        if loaded.synced_only || log.log_end_offset() < high_watermark {
+            loaded.unclean_partitions.push(id);
+        }
+        let found = FoundLog {
+            log,
+            topic: place.partition.topic,
+            high_watermark,
+            directory: 0,
+        };
+        loaded.logs.insert(id, found);
+    }
+    if !loaded.synced_only {
+        let lost = if last_end.clean {
+            checkpoints.lost_since_clean_shutdown(&recovered)
+        } else {
+            directory.without_leftovers(checkpoints.missing_since_kill(&present))?
+        };
+        loaded.synced_only = unmark_after_loss(directory, &lost)?;
+    }
+    // Recovery may have lowered a recovery point, and the new value must be durable before the next append. The
+    // clean-shutdown marker is removed, so that a crash from here on isn't mistaken for a clean shutdown.
+    match directory.write_checkpoint(Checkpoint::RecoveryPoint, &recovered) {
+        // A full directory accepts no appends until the checkpoint is written (HEALTH-3).
+        Err(error) if error.is_full() => directory.health().note_full(),
+        written => written?,
+    }
+    directory.remove_clean_shutdown()?;
+    Ok(loaded)
+}
+
+/// Removes the incarnation file (boot id and broker epoch) if `lost` isn't empty. Returns whether it removed the file.
+///
+/// Call this before the checkpoints are replaced, because they are the only evidence that the logs in `lost` have lost
+/// records. Without the incarnation file, every startup assumes an unclean shutdown until the broker has registered.
+fn unmark_after_loss(directory: &LogDirectory, lost: &[&TopicPartition]) -> Result<bool, DirectoryError> {
+    let Some(first) = lost.iter().min() else {
+        return Ok(false);
+    };
+    logging::warn!(
+        path = %directory.path().display(),
+        log_count = lost.len(),
+        first_partition = %first,
+        effect = "the broker assumes an unclean shutdown",
+        "logs are missing or shorter than when the broker stopped"
+    );
+    directory.remove_incarnation()?;
+    Ok(true)
+}
+
+/// A partition's directory with its log.
+struct OpenedPlace {
+    id: TopicIdPartition,
+    remembered: UnopenedLog,
+    /// `None` if the disk was too full to open the log.
+    log: Option<Log>,
+}
+
+/// Opens one partition's log. Returns `None` if the log has no topic id, or has moved to another data directory.
+fn open_place(
+    directory: &LogDirectory,
+    place: &PartitionDirectory,
+    checkpoints: &Checkpoints,
+    last_end: LastEnd,
+    now: TimestampMs,
+) -> Result<Option<OpenedPlace>, LogManagerError> {
+    if directory.is_left(&place.partition)? {
+        // The log was moving to another data directory, which may hold the newer copy (MOVE-3 of `storage`).
+        logging::warn!(path = %place.path.display(), "ignoring a log that has moved to another log directory");
+        return Ok(None);
+    }
+    let Some(topic_id) = place.topic_id else {
+        logging::warn!(path = %place.path.display(), "ignoring a partition directory without a topic id");
+        return Ok(None);
+    };
+    let remembered = checkpoints.remembered(&place.partition, last_end, now);
+    let log = match open_log(directory, place, topic_id, &remembered) {
+        Err(error) if error.is_full() => {
+            logging::warn!(
+                path = %place.path.display(),
+                %error,
+                effect = "the log is opened when the disk has space",
+                "the disk is too full to open a log"
+            );
+            None
+        }
+        log => Some(log?),
+    };
+    let id = TopicIdPartition {
+        topic_id,
+        partition: place.partition.partition,
+    };
+    Ok(Some(OpenedPlace { id, remembered, log }))
+}
+
+fn open_log(
+    directory: &LogDirectory,
+    place: &PartitionDirectory,
+    topic_id: TopicId,
+    remembered: &UnopenedLog,
+) -> Result<Log, LogError> {
+    let keep = LogConfig {
+        retention_ms: None,
+        delete: false,
+        ..LogConfig::default()
+    };
+    let files = directory.shared_file_system();
+    let mut log = Log::open(files, &place.path, topic_id, keep, remembered.input)?;
+    if let Some(cleaned) = remembered.cleaned {
+        log.set_first_dirty_offset(cleaned);
+    }
+    Ok(log)
+}
+
+impl Checkpoints {
+    /// The logs that are missing, or shorter than they were at the clean shutdown (UNCLEAN-2).
+    fn lost_since_clean_shutdown(&self, recovered: &[CheckpointEntry]) -> Vec<&TopicPartition> {
+        let ends = by_partition(recovered.to_vec());
+        let lost = self
+            .recovery
+            .iter()
+            .filter(|(partition, closed_at)| match ends.get(partition) {
+                // A log that ends below its high watermark isn't listed here. Only its own partition counts as unclean,
+                // not the whole broker (UNCLEAN-1).
+                Some(end) => end < closed_at && *end >= offset_in(&self.high_watermarks, partition),
+                None => **closed_at > Offset::ZERO,
+            });
+        lost.map(|(partition, _)| partition).collect()
+    }
+
+    /// The logs that have committed records according to the high watermark checkpoint, but aren't in `present`
+    /// (UNCLEAN-3).
+    fn missing_since_kill(&self, present: &HashSet<TopicPartition>) -> Vec<&TopicPartition> {
+        let listed = self.high_watermarks.iter();
+        let missing = listed.filter(|(partition, offset)| **offset > Offset::ZERO && !present.contains(partition));
+        missing.map(|(partition, _)| partition).collect()
+    }
+
+    /// Collects one partition's checkpointed offsets and the last shutdown's state, which are needed to open its log.
+    fn remembered(&self, partition: &TopicPartition, last_end: LastEnd, now: TimestampMs) -> UnopenedLog {
+        UnopenedLog {
+            partition: partition.clone(),
+            input: OpenInput {
+                recovery_point: offset_in(&self.recovery, partition),
+                clean_shutdown: last_end.clean,
+                distrusts_cache: last_end.unmarked,
+                log_start_offset: offset_in(&self.log_starts, partition),
+                high_watermark: offset_in(&self.high_watermarks, partition),
+                now,
+            },
+            cleaned: self.cleaned.get(partition).copied(),
+            is_open: false,
+        }
+    }
+}
+
+fn offset_in(checkpoint: &HashMap<TopicPartition, Offset>, partition: &TopicPartition) -> Offset {
+    checkpoint.get(partition).copied().unwrap_or(Offset::ZERO)
+}
+
+fn by_partition(entries: Vec<CheckpointEntry>) -> HashMap<TopicPartition, Offset> {
+    entries
+        .into_iter()
+        .map(|entry| (entry.partition, entry.offset))
+        .collect()
+}

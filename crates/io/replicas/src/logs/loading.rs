@@ -1,0 +1,77 @@
+//! Opens all logs at startup. Each data directory gets its own threads.
+
+use std::convert::Infallible;
+
+use types::{BootId, ProducerId, TimestampMs};
+
+use super::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads, data_directory, on_threads};
+
+/// The search for the highest producer id in the logs ignores ids at or above this limit. No cluster allocates so many
+/// ids. Without the limit, a client that invents a huge id could make the controller skip nearly all ids.
+const PLAUSIBLE_PRODUCER_IDS: ProducerId = ProducerId(1 << 48);
+
+impl FoundLogs {
+    /// The highest producer id in the logs. The controller allocates only higher ones.
+    pub fn highest_producer_id(&self) -> Option<ProducerId> {
+        let entries = self.logs.values().flat_map(|found| found.log.producers().entries());
+        entries
+            .map(|entry| entry.producer_id)
+            .filter(|id| *id < PLAUSIBLE_PRODUCER_IDS)
+            .max()
+    }
+}
+
+impl LogManager {
+    /// Opens every log, recovers the unclean ones, and determines whether the last shutdown may have lost records
+    /// (UNCLEAN-1). Blocks on the disk.
+    ///
+    /// Topic settings arrive later with the metadata. Until then, no records are deleted from the logs.
+    ///
+    /// # Errors
+    /// See [`Self::check_usable`].
+    pub fn load(
+        &self,
+        boot: &BootId,
+        now: TimestampMs,
+        threads: RecoveryThreads,
+    ) -> Result<FoundLogs, LogManagerError> {
+        self.settle_moves()?;
+        let at_a_time = threads.directories(self.directories.len());
+        let Ok(mut directories) = on_threads(at_a_time, &self.directories, |data| {
+            let open = data.online();
+            Ok::<_, Infallible>(open.map(|open| data_directory::load(&open.directory, boot, now, threads.logs())))
+        });
+        let mut found = FoundLogs::default();
+        let mut epochs = Vec::new();
+        self.in_each(|at, _, _| {
+            let Some(loaded) = directories.get_mut(at).and_then(Option::take) else {
+                return Ok(());
+            };
+            let loaded = loaded?;
+            // After a power cut, a partition's whole directory may be missing, so the whole broker counts as unclean.
+            // The same holds if a data directory has no incarnation file (its record of the last registration).
+            found.unclean |= loaded.synced_only;
+            epochs.push(loaded.previous_epoch);
+            found.unclean_partitions.extend(loaded.unclean_partitions);
+            let unopened = loaded.unopened.into_iter().map(|(id, log)| ((id, at), log));
+            self.unopened.lock().extend(unopened);
+            if let Some(count) = self.partitions.lock().get_mut(at) {
+                *count += loaded.logs.len();
+            }
+            for (id, log) in loaded.logs {
+                let log = FoundLog { directory: at, ..log };
+                let kept = match found.logs.remove(&id) {
+                    Some(other) => self.farther(other, log),
+                    None => log,
+                };
+                found.logs.insert(id, kept);
+            }
+            Ok(())
+        })?;
+        // If the directories store different broker epochs, one of them was swapped or restored from a backup.
+        let agree = epochs.windows(2).all(|pair| pair.first() == pair.last());
+        found.unclean |= !agree;
+        found.previous_epoch = epochs.first().copied().flatten().filter(|_| agree);
+        Ok(found)
+    }
+}

@@ -1,0 +1,430 @@
+//! A broker's data directories: which logs they hold, and whether the last shutdown was clean. Here *unclean* means
+//! that records may have been lost.
+//!
+//! UNCLEAN-1: each directory stores an *incarnation* file with the machine's boot id and the broker epoch. The file is
+//! written after the controller has committed the registration. If the boot id differs at the next start and the
+//! clean-shutdown marker is missing, the machine went down and unsynced writes may be lost. Then all partitions of the
+//! directory count as unclean. A log that ends below its checkpointed high watermark is unclean in any case.
+//!
+//! UNCLEAN-2: a clean shutdown checkpoints each log's end offset as its recovery point. A log that is shorter or
+//! missing at the next start makes the whole broker unclean. Even records above a follower's high watermark may have
+//! been acknowledged, because that high watermark lags behind the leader's. The exception is a log that ends below its
+//! checkpointed high watermark: only its own partition is unclean (UNCLEAN-1).
+//!
+//! UNCLEAN-3: after the process was killed, a log that is shorter than its checkpoint doesn't prove data loss. The
+//! broker may have truncated the log since the checkpoint. A missing log does prove data loss, because the broker
+//! removes a replica from the high watermark checkpoint before it deletes the replica's directory. So a log that has
+//! committed records in that checkpoint, but no directory, makes the whole broker unclean.
+
+use std::collections::{BTreeMap, HashMap};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use storage::{
+    Checkpoint, CheckpointEntry, DirectoryHealth, DirectoryRemoval, FileSystem, Incarnation, Log, LogConfig,
+    LogDirectory, LogError, MetaProperties, RetiredPartition,
+};
+use tokio::time::Instant;
+use types::{
+    BrokerEpoch, BrokerId, ClusterId, DirectoryId, Offset, TimestampMs, TopicId, TopicIdPartition, TopicName,
+    TopicPartition, Uuid,
+};
+
+use super::data_directory::{DataDirectory, UseError};
+use super::log_manager_error::LogManagerError;
+use super::unopened::UnopenedLog;
+use crate::logging;
+
+/// A directory goes offline when a write or sync hangs this long.
+const STALLED: Duration = Duration::from_secs(10);
+
+/// A log that was found at startup.
+#[derive(Debug)]
+pub struct FoundLog {
+    /// The open log.
+    pub log: Log,
+    /// The topic's name.
+    pub topic: TopicName,
+    /// Checkpointed high watermark.
+    pub high_watermark: Offset,
+    /// Index of the data directory.
+    pub directory: usize,
+}
+
+/// The logs that were found at startup.
+#[derive(Debug, Default)]
+pub struct FoundLogs {
+    /// The open logs.
+    pub logs: HashMap<TopicIdPartition, FoundLog>,
+    /// Whether the whole broker counts as unclean: the last shutdown may have lost records of any of its replicas.
+    pub unclean: bool,
+    /// The partitions whose replica may have lost records in the last shutdown.
+    pub unclean_partitions: Vec<TopicIdPartition>,
+    /// The last broker epoch, if all directories store the same one.
+    pub previous_epoch: Option<BrokerEpoch>,
+}
+
+/// The data directories of this broker, addressed by their index in `log.dirs`.
+#[derive(Debug)]
+pub struct LogManager {
+    pub(super) node: BrokerId,
+    pub(super) directories: Vec<DataDirectory>,
+    /// The index of the data directory with this node's metadata log. The node can't run without that directory.
+    pub(super) metadata: Option<usize>,
+    pub(super) partitions: Mutex<Vec<usize>>,
+    /// For each directory, the id of its oldest unfinished write or sync, and when that call was first seen.
+    pub(super) pending: Mutex<Vec<Option<(u64, Instant)>>>,
+    /// This process's boot id and broker epoch, once it is registered.
+    pub(super) incarnation: Mutex<Option<Incarnation>>,
+    /// Logs that couldn't be opened at startup because their directory was full.
+    pub(super) unopened: Mutex<BTreeMap<(TopicIdPartition, usize), UnopenedLog>>,
+}
+
+impl LogManager {
+    /// Locks the directories and checks their `meta.properties`. An unreadable directory is offline. `metadata` is the
+    /// directory of this node's metadata log.
+    ///
+    /// # Errors
+    /// A directory belongs to another node or process, or [`Self::check_usable`] fails.
+    pub fn open(
+        file_system: &Arc<dyn FileSystem>,
+        paths: &[PathBuf],
+        metadata: Option<&Path>,
+        node: BrokerId,
+        new_id: &mut dyn FnMut() -> Uuid,
+    ) -> Result<Self, LogManagerError> {
+        let mut directories = Vec::new();
+        for path in paths {
+            directories.push(match DataDirectory::open(file_system, path, node, new_id) {
+                Ok(directory) => directory,
+                Err(UseError::Foreign(error)) => return Err(error),
+                Err(UseError::Broken(error)) => DataDirectory::offline(file_system, path, &error.to_string()),
+            });
+        }
+        let logs = Self {
+            node,
+            metadata: metadata.and_then(|metadata| paths.iter().position(|path| path == metadata)),
+            partitions: Mutex::new(vec![0; directories.len()]),
+            pending: Mutex::new(vec![None; directories.len()]),
+            incarnation: Mutex::default(),
+            unopened: Mutex::default(),
+            directories,
+        };
+        logs.check_usable()?;
+        Ok(logs)
+    }
+
+    /// Checks whether enough data directories are online for this process to continue (see "promise DISK" in
+    /// `docs/glossary.md`).
+    ///
+    /// # Errors
+    /// All directories are offline, or the directory with the metadata log is offline.
+    pub fn check_usable(&self) -> Result<(), LogManagerError> {
+        let metadata = self.metadata.and_then(|at| self.directories.get(at));
+        if let Some(directory) = metadata.filter(|directory| directory.health.is_offline()) {
+            return Err(directory.unusable("it holds the metadata log"));
+        }
+        match self.directories.last() {
+            Some(last) if self.directories.iter().all(|directory| directory.health.is_offline()) => {
+                Err(last.unusable("no other log directory is online"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The ids of the online directories.
+    #[must_use]
+    pub fn directory_ids(&self) -> Vec<DirectoryId> {
+        let online = self.directories.iter().filter_map(DataDirectory::online);
+        online.map(|open| open.id).collect()
+    }
+
+    /// The health of all directories.
+    pub fn healths(&self) -> impl Iterator<Item = &Arc<DirectoryHealth>> {
+        self.directories.iter().map(|directory| &directory.health)
+    }
+
+    /// The health of one directory.
+    #[must_use]
+    pub fn health(&self, at: usize) -> &Arc<DirectoryHealth> {
+        &self.directories[at].health
+    }
+
+    /// The ids of the directories that failed while this process ran.
+    #[must_use]
+    pub fn offline_directory_ids(&self) -> Vec<DirectoryId> {
+        let offline = self
+            .directories
+            .iter()
+            .filter(|directory| directory.health.is_offline());
+        offline
+            .filter_map(|directory| Some(directory.open.as_ref()?.id))
+            .collect()
+    }
+
+    /// Whether any data directory is offline.
+    #[must_use]
+    pub fn any_offline(&self) -> bool {
+        self.directories.iter().any(|directory| directory.health.is_offline())
+    }
+
+    /// Returns the age of the oldest running write or sync. If one hangs, its directory is taken offline.
+    ///
+    /// Call it several times a second, from a task that never waits for a disk.
+    pub fn watch_pending(&self, now: Instant) -> Duration {
+        let mut pending = self.pending.lock();
+        let mut oldest = Duration::ZERO;
+        for (seen, directory) in pending.iter_mut().zip(&self.directories) {
+            let ticket = directory.health.oldest_pending();
+            *seen = match (ticket, *seen) {
+                (Some(ticket), Some((before, since))) if ticket == before => Some((ticket, since)),
+                (ticket, _) => ticket.map(|ticket| (ticket, now)),
+            };
+            let Some((_, since)) = *seen else { continue };
+            let age = now.saturating_duration_since(since);
+            if age >= STALLED {
+                directory
+                    .health
+                    .fail_hanging(&format!("a write or sync hangs for {} s", age.as_secs()));
+            } else if !directory.health.is_offline() {
+                oldest = oldest.max(age);
+            }
+        }
+        oldest
+    }
+
+    /// Runs `work` in every online directory. A directory that fails goes offline, and the others continue.
+    pub(super) fn in_each(
+        &self,
+        mut work: impl FnMut(usize, &LogDirectory, DirectoryId) -> Result<(), LogManagerError>,
+    ) -> Result<(), LogManagerError> {
+        for (at, data) in self.directories.iter().enumerate() {
+            let Some(open) = data.online() else { continue };
+            match work(at, &open.directory, open.id) {
+                Err(LogManagerError::Directory(_) | LogManagerError::Log(_)) if data.health.is_offline() => {}
+                other => other?,
+            }
+        }
+        self.check_usable()
+    }
+
+    /// The cluster id in the directories' `meta.properties`.
+    ///
+    /// # Errors
+    /// A disk error.
+    pub fn cluster_id(&self) -> Result<Option<ClusterId>, LogManagerError> {
+        let mut found = None;
+        self.in_each(|_, directory, _| {
+            if found.is_none() {
+                found = directory
+                    .meta_properties()?
+                    .and_then(|properties| properties.cluster_id);
+            }
+            Ok(())
+        })?;
+        Ok(found)
+    }
+
+    /// Writes the cluster id to the directories without one.
+    ///
+    /// # Errors
+    /// A directory belongs to another cluster.
+    pub fn join_cluster(&self, cluster: &ClusterId) -> Result<(), LogManagerError> {
+        self.in_each(|_, directory, id| {
+            let properties = directory.meta_properties()?.unwrap_or_default();
+            match &properties.cluster_id {
+                Some(found) if found == cluster => Ok(()),
+                Some(found) => Err(LogManagerError::OtherCluster {
+                    path: directory.path().to_owned(),
+                    found: found.clone(),
+                    ours: cluster.clone(),
+                }),
+                None => {
+                    let joined = MetaProperties {
+                        cluster_id: Some(cluster.clone()),
+                        node_id: Some(self.node),
+                        directory_id: Some(id),
+                    };
+                    Ok(directory.write_meta_properties(&joined)?)
+                }
+            }
+        })
+    }
+
+    /// Chooses the online directory with the fewest partitions for a new partition, and increments that directory's
+    /// count. A full directory is chosen only if all online directories are full.
+    #[must_use]
+    pub fn choose(&self) -> usize {
+        let mut counts = self.partitions.lock();
+        let online = counts
+            .iter()
+            .zip(&self.directories)
+            .enumerate()
+            .filter(|(_, (_, data))| !data.health.is_offline());
+        let at = online
+            .min_by_key(|(_, (count, data))| (data.health.is_full(), **count))
+            .map(|(at, _)| at);
+        if let Some(count) = at.and_then(|at| counts.get_mut(at)) {
+            *count += 1;
+        }
+        at.unwrap_or(0)
+    }
+
+    /// Opens or creates a partition's log in the directory that [`Self::choose`] returned.
+    ///
+    /// # Errors
+    /// A disk error.
+    pub fn create(
+        &self,
+        chosen: usize,
+        partition: &TopicPartition,
+        id: TopicIdPartition,
+        config: LogConfig,
+        now: TimestampMs,
+    ) -> Result<Log, LogManagerError> {
+        self.create_in(chosen, partition, id, config, now)
+            .inspect_err(|_| self.forget(chosen))
+    }
+
+    fn create_in(
+        &self,
+        at: usize,
+        partition: &TopicPartition,
+        id: TopicIdPartition,
+        config: LogConfig,
+        now: TimestampMs,
+    ) -> Result<Log, LogManagerError> {
+        let directory = self.open_directory(at)?;
+        let (input, cleaned) = self.input_of(at, id, now);
+        let path = directory.partition_path(partition);
+        let open = |config| Log::open(directory.shared_file_system(), &path, id.topic_id, config, input);
+        let mut log = match open(config.clone()) {
+            Err(LogError::InconsistentTopicId { found, .. }) => {
+                // The topic was deleted and created again while this broker was down.
+                logging::info!(
+                    %partition,
+                    old_topic_id = %found,
+                    "deleting the log of an earlier topic with the same name"
+                );
+                let retired = directory.retire_partitions(&[(partition, found.0)])?;
+                for removal in retired {
+                    removal?.map_or(Ok(()), DirectoryRemoval::run)?;
+                }
+                open(config)?
+            }
+            other => other?,
+        };
+        if let Some(cleaned) = cleaned {
+            log.set_first_dirty_offset(cleaned);
+        }
+        self.on_opened(at, id, partition);
+        Ok(log)
+    }
+
+    /// Increments the partition count of directory `at`. New partitions go to the directory with the lowest count.
+    pub fn take_place(&self, at: usize) {
+        if let Some(count) = self.partitions.lock().get_mut(at) {
+            *count += 1;
+        }
+    }
+
+    /// Decrements the partition count of directory `at`.
+    pub(crate) fn forget(&self, at: usize) {
+        if let Some(count) = self.partitions.lock().get_mut(at) {
+            *count = count.saturating_sub(1);
+        }
+    }
+
+    pub(super) fn open_directory(&self, at: usize) -> Result<&LogDirectory, LogManagerError> {
+        let data = &self.directories[at];
+        let open = data.online().ok_or_else(|| data.unusable("it holds the partition"))?;
+        Ok(&open.directory)
+    }
+
+    /// Renames the directories of deleted partitions. The caller runs the returned tasks to delete the files.
+    ///
+    /// # Errors
+    /// A disk error. The caller must not delete any files then, because the renames may not be durable.
+    pub fn retire(
+        &self,
+        at: usize,
+        partitions: &[(TopicPartition, TopicId)],
+    ) -> Result<Vec<RetiredPartition>, LogManagerError> {
+        let awaited = self.awaits_rewriting(at);
+        for (name, topic_id) in partitions {
+            self.forget(at);
+            let id = TopicIdPartition {
+                topic_id: *topic_id,
+                partition: name.partition,
+            };
+            self.unopened.lock().remove(&(id, at));
+        }
+        let names: Vec<(&TopicPartition, Uuid)> = partitions.iter().map(|(name, id)| (name, id.0)).collect();
+        let retired = self.open_directory(at)?.retire_partitions(&names)?;
+        if awaited && retired.iter().all(Result::is_ok) {
+            self.catch_up_unless_waiting(at);
+        }
+        Ok(retired)
+    }
+
+    /// Takes the list of deleted partitions' directories that the previous broker process didn't remove.
+    #[must_use]
+    pub fn take_leftovers(&self, at: usize) -> Vec<DirectoryRemoval> {
+        let open = self.directories.get(at).and_then(|data| data.open.as_ref());
+        open.map(|open| std::mem::take(&mut *open.leftovers.lock()))
+            .unwrap_or_default()
+    }
+
+    /// Writes one checkpoint file of one directory.
+    ///
+    /// # Errors
+    /// A disk error.
+    pub fn write_checkpoint(
+        &self,
+        at: usize,
+        checkpoint: Checkpoint,
+        entries: &[CheckpointEntry],
+    ) -> Result<(), LogManagerError> {
+        let entries = self.with_unopened(at, checkpoint, entries);
+        Ok(self.open_directory(at)?.write_checkpoint(checkpoint, &entries)?)
+    }
+
+    /// The number of directories.
+    #[must_use]
+    pub fn directory_count(&self) -> usize {
+        self.directories.len()
+    }
+
+    /// A directory's path.
+    #[must_use]
+    pub fn path(&self, at: usize) -> &Path {
+        self.directories[at].health.path()
+    }
+
+    /// Total and usable bytes of a directory's volume. `None` if they are unknown.
+    #[must_use]
+    pub fn volume(&self, at: usize) -> Option<(u64, u64)> {
+        let directory = self.open_directory(at).ok()?;
+        Some((directory.total_bytes().ok()?, directory.free_bytes().ok()?))
+    }
+
+    /// Writes the clean-shutdown marker, after all logs of the directory were closed.
+    ///
+    /// A process that never registered with the controller writes no marker. Otherwise a directory that was unclean at
+    /// this startup would look clean at the next one.
+    ///
+    /// # Errors
+    /// A disk error.
+    pub fn write_clean_shutdown(&self, at: usize, epoch: BrokerEpoch) -> Result<(), LogManagerError> {
+        if self.incarnation.lock().is_none() {
+            return Ok(());
+        }
+        Ok(self.open_directory(at)?.write_clean_shutdown(epoch)?)
+    }
+}
+
+#[cfg(test)]
+#[path = "log_manager_tests.rs"]
+mod tests;

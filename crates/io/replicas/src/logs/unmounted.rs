@@ -1,0 +1,42 @@
+//! Handles unmounted disks. At startup, an unmounted disk looks like an empty data directory. The broker replicates the
+//! missing partitions again, into any of its directories. When the disk is mounted again, two directories may hold the
+//! same partition.
+
+use super::{FoundLog, LogManager};
+use crate::logging;
+
+impl LogManager {
+    /// Paths of the online directories without any partition.
+    pub(crate) fn empty_directories(&self) -> Vec<String> {
+        let counts = self.partitions.lock().clone();
+        let directories = self.directories.iter().zip(counts).enumerate();
+        directories
+            .filter(|(at, (directory, count))| *count == 0 && !directory.health.is_offline() && !self.has_unopened(*at))
+            .map(|(_, (directory, _))| directory.health.path().display().to_string())
+            .collect()
+    }
+
+    /// Chooses between two logs of the same partition. The log with the higher leader epoch wins, or with equal epochs
+    /// the higher end offset. The losing log stays on disk, because it may hold the only copy of some records.
+    pub(super) fn farther(&self, one: FoundLog, other: FoundLog) -> FoundLog {
+        let end = |found: &FoundLog| (found.log.latest_epoch(), found.log.log_end_offset());
+        let (kept, left) = if end(&one) > end(&other) {
+            (one, other)
+        } else {
+            (other, one)
+        };
+        self.forget(left.directory);
+        logging::warn!(
+            ignored_path = %left.log.directory().display(),
+            ignored_leader_epoch = left.log.latest_epoch().map(|epoch| epoch.0),
+            ignored_log_end_offset = %left.log.log_end_offset(),
+            served_path = %kept.log.directory().display(),
+            served_leader_epoch = kept.log.latest_epoch().map(|epoch| epoch.0),
+            served_log_end_offset = %kept.log.log_end_offset(),
+            effect = "the broker serves the log with the later leader epoch or end offset",
+            hint = "delete the ignored log if its records aren't needed",
+            "two directories hold a log of the same partition"
+        );
+        kept
+    }
+}

@@ -1,0 +1,254 @@
+//! The log cleaner: one task for each data directory compacts the logs that are due.
+//!
+//! - CLEANER-1: a log that can't be compacted, because of damage or a transaction, is skipped, logged and counted in a
+//!   metric. The other logs are still compacted.
+//! - CLEANER-2: a compaction pass doesn't delay requests. It runs without the partition's lock, and is throttled to
+//!   `log.cleaner.io.max.bytes.per.second`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use config::{BrokerDefaults, ServerConfig};
+use storage::{Cleaning, CleaningStep, LogError};
+use tokio::time::{Instant, sleep};
+use types::Offset;
+
+use super::ReplicaManager;
+use crate::logging;
+use crate::partition::Partition;
+use crate::replication::Throttle;
+
+/// Bytes that one step of a compaction pass reads. Each step is a job on the directory's thread pool.
+const STEP_BYTES: u64 = 4 << 20;
+
+/// Interval at which the cleaner checks the offsets topic, whose logs must stay small.
+const EARLY_BACKOFF: Duration = Duration::from_secs(1);
+
+/// Kafka's minimum for `log.cleaner.dedupe.buffer.size`.
+const KEY_BYTES_MIN: u64 = 1 << 20;
+
+const BACKOFF_MS: &str = "log.cleaner.backoff.ms";
+const KEY_BYTES: &str = "log.cleaner.dedupe.buffer.size";
+
+/// The cleaner's dynamic configuration.
+#[derive(Debug)]
+pub(crate) struct CleanerSettings {
+    backoff_ms: AtomicU64,
+    /// Bytes of memory for the key map of one compaction pass.
+    key_bytes: AtomicU64,
+    throttle: Throttle,
+}
+
+impl Default for CleanerSettings {
+    fn default() -> Self {
+        Self {
+            backoff_ms: AtomicU64::new(0),
+            key_bytes: AtomicU64::new(0),
+            throttle: Throttle::new("log.cleaner.io.max.bytes.per.second"),
+        }
+    }
+}
+
+impl CleanerSettings {
+    pub(crate) fn configure(&self, configs: &BrokerDefaults) {
+        let read = |key| configs.number(key).and_then(|value| u64::try_from(value).ok());
+        self.backoff_ms.store(read(BACKOFF_MS).unwrap_or(0), Ordering::Relaxed);
+        self.key_bytes.store(read(KEY_BYTES).unwrap_or(0), Ordering::Relaxed);
+        self.throttle.configure(configs);
+    }
+
+    fn backoff(&self) -> Duration {
+        // Wait at least 10 ms, because a backoff of 0 would keep a whole core busy.
+        Duration::from_millis(self.backoff_ms.load(Ordering::Relaxed).max(10))
+    }
+
+    fn key_bytes(&self) -> usize {
+        let bytes = self.key_bytes.load(Ordering::Relaxed).max(KEY_BYTES_MIN);
+        usize::try_from(bytes).unwrap_or(usize::MAX)
+    }
+}
+
+/// Starts a cleaner task for each log directory. The tasks run until the async runtime shuts down.
+pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig) {
+    if !config.log.cleaner_enable {
+        return;
+    }
+    for directory in 0..replicas.logs().directory_count() {
+        let replicas = Arc::clone(replicas);
+        tokio::spawn(async move {
+            let mut round = Instant::now();
+            loop {
+                let backoff = replicas.cleaner.backoff();
+                sleep(backoff.min(EARLY_BACKOFF)).await;
+                let all = round.elapsed() >= backoff;
+                replicas.clean(directory, all).await;
+                if all {
+                    round = Instant::now();
+                }
+            }
+        });
+    }
+}
+
+/// The result of one step of a compaction pass.
+enum Passed {
+    /// The compaction pass is over.
+    Over,
+    /// The pass continues. The step read and wrote this many bytes.
+    Worked(u64),
+}
+
+impl ReplicaManager {
+    /// Compacts the directory's logs that are due. Unless `all` is set, it checks only the offsets topic.
+    async fn clean(self: &Arc<Self>, directory: usize, all: bool) {
+        let candidates: Vec<Arc<Partition>> = self
+            .partitions_in(directory)
+            .into_iter()
+            .filter(|partition| (all || partition.is_kept_small()) && self.may_clean(partition))
+            .collect();
+        if candidates.is_empty() || self.logs().health(directory).is_full() {
+            return;
+        }
+        let replicas = Arc::clone(self);
+        let due = self
+            .pool_of(directory)
+            .run(move || replicas.due(directory, candidates))
+            .await;
+        for (partition, checkpointed) in due.unwrap_or_default() {
+            if self.logs().health(directory).is_full() {
+                return;
+            }
+            self.clean_log(directory, &partition, checkpointed).await;
+        }
+    }
+
+    fn may_clean(&self, partition: &Partition) -> bool {
+        let is_here = || {
+            let hosted = self.partition(partition.id());
+            hosted.is_some_and(|hosted| std::ptr::eq(Arc::as_ptr(&hosted), partition))
+        };
+        partition.is_cleanable() && is_here() && !self.is_moving(partition.id())
+    }
+
+    /// The logs that are due for compaction, each with its durable recovery point. Blocks on the disk.
+    fn due(&self, directory: usize, candidates: Vec<Arc<Partition>>) -> Vec<(Arc<Partition>, Offset)> {
+        let mut due = Vec::new();
+        for partition in candidates {
+            if let Err(error) = partition.roll_for_cleaning() {
+                logging::warn!(partition = %partition.name(), %error, "failed to roll the segment for compaction");
+                continue;
+            }
+            let synced = partition.recovery_point();
+            match partition.plan_cleaning(synced, 0) {
+                Ok(Some(_)) => due.push((partition, synced)),
+                Ok(None) => {}
+                Err(error) => partition.on_cleaning_failed(&error),
+            }
+        }
+        if !due.is_empty()
+            && let Err(error) = self.write_checkpoints(directory)
+        {
+            let path = self.logs.path(directory).display();
+            logging::warn!(%path, %error, effect = "compaction is postponed", "failed to write the checkpoint files");
+            due.clear();
+        }
+        due
+    }
+
+    async fn clean_log(self: &Arc<Self>, directory: usize, partition: &Arc<Partition>, checkpointed: Offset) {
+        let key_bytes = self.cleaner.key_bytes() / self.logs().directory_count().max(1);
+        let planned = Arc::clone(partition);
+        let plan = move || planned.plan_cleaning(checkpointed, key_bytes);
+        let Some(Ok(Some(mut cleaning))) = self.pool_of(directory).run(plan).await else {
+            return;
+        };
+        loop {
+            let worker = Arc::clone(partition);
+            let work = move || {
+                let passed = worker.clean_on(&mut cleaning);
+                (cleaning, passed)
+            };
+            let Some((back, passed)) = self.pool_of(directory).run(work).await else {
+                return;
+            };
+            cleaning = back;
+            match passed {
+                Ok(Passed::Worked(bytes)) => {
+                    let throttle = &self.cleaner.throttle;
+                    throttle.take(usize::try_from(bytes).unwrap_or(usize::MAX));
+                    while let Some(wait) = throttle.wait() {
+                        sleep(wait).await;
+                    }
+                    // Stop if the topic is no longer compacted, or if the replica is moving to another log directory.
+                    // Compaction would force the move to restart its copy.
+                    if self.may_clean(partition) {
+                        continue;
+                    }
+                }
+                Ok(Passed::Over) => {}
+                // Ignores the error, because the log was truncated or replaced during the compaction pass.
+                Err(_) if !partition.is_cleaned_by(&cleaning) => {}
+                Err(error) => partition.on_cleaning_failed(&error),
+            }
+            // Errors are ignored, because leftover files are deleted at the next startup.
+            let _ = self.pool_of(directory).run(move || cleaning.abandon()).await;
+            return;
+        }
+    }
+}
+
+impl Partition {
+    /// Runs one step of a compaction pass. Blocks on the disk.
+    fn clean_on(&self, cleaning: &mut Cleaning) -> Result<Passed, LogError> {
+        let metrics = self.metrics();
+        match cleaning.step(STEP_BYTES)? {
+            CleaningStep::More(bytes) => Ok(Passed::Worked(bytes)),
+            CleaningStep::Overtaken => Ok(Passed::Over),
+            CleaningStep::Group(group) => {
+                let (before, after) = group.size_bytes();
+                let installed = self.install_cleaned(&group);
+                if !matches!(installed, Ok(true)) {
+                    group.abandon();
+                    return installed.map(|_| Passed::Over);
+                }
+                metrics.cleaner_read_bytes.inc_by(before);
+                metrics.cleaner_written_bytes.inc_by(after);
+                logging::debug!(partition = %self.name(), bytes_before = before, bytes_after = after,
+                    "compacted segments");
+                Ok(Passed::Worked(0))
+            }
+            CleaningStep::Done(end) => {
+                self.wants_room_to_clean(false);
+                self.on_cleaned(cleaning, end);
+                // Sync the log before its cleaner checkpoint is written. Otherwise a power cut could bring back old
+                // segments that the checkpoint records as compacted (CLEAN-6 of `storage`).
+                self.flush()?;
+                logging::debug!(partition = %self.name(), %end, "compaction pass finished");
+                Ok(Passed::Over)
+            }
+        }
+    }
+
+    fn on_cleaning_failed(&self, error: &LogError) {
+        if error.is_full() {
+            if !self.wants_room_to_clean(true) {
+                logging::warn!(
+                    partition = %self.name(),
+                    %error,
+                    "the disk is too full to compact the log, retrying later"
+                );
+            }
+        } else if matches!(error, LogError::Storage { .. } | LogError::Poisoned { .. }) {
+            logging::warn!(partition = %self.name(), %error, "compaction failed with a storage error");
+        } else {
+            logging::error!(
+                partition = %self.name(),
+                %error,
+                effect = "the log grows until its configuration changes or the broker restarts",
+                "this log can't be compacted"
+            );
+            self.mark_uncleanable();
+        }
+    }
+}

@@ -1,0 +1,390 @@
+//! Applies the partitions' metadata: creates missing replicas, and makes each one a leader or a follower.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use futures::future::join_all;
+use metadata::{MetadataImage, PartitionRegistration};
+use storage::{Log, LogConfig};
+use types::{Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
+
+use super::removal::name_of;
+use super::replica_manager::ReplicaManager;
+use super::role_news::RoleNews;
+use crate::logging;
+use crate::logs::LogManagerError;
+use crate::partition::{Partition, PartitionSettings, ReplicaDisk, RoleChange};
+
+/// Maximum number of logs that one job on a directory's thread pool creates. It is small so that the first partitions
+/// of a large topic are available early.
+const MADE_AT_ONCE: usize = 64;
+
+/// For each new replica: the index of its log directory, and its log or the error of the creation. A replica has no
+/// entry if its directory went offline meanwhile.
+type MadeLogs = HashMap<TopicIdPartition, (usize, Result<Log, Arc<LogManagerError>>)>;
+
+/// A cache of topic settings, so that they are resolved once per topic and not for each partition.
+pub(super) type Settings = HashMap<TopicId, PartitionSettings>;
+
+struct WantedLog {
+    id: TopicIdPartition,
+    name: TopicPartition,
+    config: LogConfig,
+}
+
+impl ReplicaManager {
+    /// Applies the metadata image to these partitions. The caller holds the lock `applying`.
+    pub(super) async fn apply_partitions(
+        self: &Arc<Self>,
+        image: &Arc<MetadataImage>,
+        ids: &BTreeSet<TopicIdPartition>,
+    ) {
+        self.remove_replaced(image, ids).await;
+        let ids: Vec<TopicIdPartition> = ids.iter().copied().collect();
+        let (mut settings, mut news) = (Settings::new(), RoleNews::default());
+        for ids in ids.chunks(MADE_AT_ONCE) {
+            let mut made = self.make_logs(image, ids, &mut settings).await;
+            let mut leaving = Vec::new();
+            for id in ids {
+                let Some((registration, topic)) = registered(image, *id) else {
+                    continue;
+                };
+                if registration.replicas.contains(&self.shared.local) {
+                    if let Some(partition) = self.hosted(image, *id, topic, &mut made, &mut settings) {
+                        self.apply_role(&partition, registration, topic, &mut news);
+                    }
+                } else {
+                    self.offline.lock().remove(id);
+                    leaving.push((*id, topic.clone()));
+                }
+            }
+            self.remove(leaving).await;
+        }
+        news.log();
+    }
+
+    /// Returns this broker's replica of the partition, and creates it if it is missing. Returns `None` if the replica
+    /// is offline or can't be created.
+    fn hosted(
+        self: &Arc<Self>,
+        image: &Arc<MetadataImage>,
+        id: TopicIdPartition,
+        topic: &TopicName,
+        made: &mut MadeLogs,
+        settings: &mut Settings,
+    ) -> Option<Arc<Partition>> {
+        if self.offline.lock().contains(&id) {
+            return None;
+        }
+        self.partition(id).or_else(|| {
+            let settings = self.settings_of(image, id, topic, settings);
+            self.host_replica(id, topic, settings, made)
+        })
+    }
+
+    fn apply_role(
+        &self,
+        partition: &Arc<Partition>,
+        registration: &PartitionRegistration,
+        topic: &TopicName,
+        news: &mut RoleNews,
+    ) {
+        let id = partition.id();
+        let name = || format!("{topic}-{}", id.partition);
+        let isr = partition.leading_isr();
+        match partition.apply_registration(registration) {
+            RoleChange::Leads { newly: false } => {
+                news.keeps_leading(name, &isr.unwrap_or_default(), &registration.isr);
+            }
+            RoleChange::Follows { unchanged: true, .. } => {}
+            RoleChange::Leads { newly: true } => {
+                news.leads(name);
+                self.fetchers.unfollow(id);
+            }
+            RoleChange::Leaderless => self.fetchers.unfollow(id),
+            RoleChange::Follows {
+                leader,
+                leader_epoch,
+                unchanged: false,
+            } => {
+                self.fetchers.follow(partition, leader, leader_epoch);
+            }
+        }
+    }
+
+    /// Creates the logs of new replicas.
+    async fn make_logs(
+        self: &Arc<Self>,
+        image: &MetadataImage,
+        ids: &[TopicIdPartition],
+        settings: &mut Settings,
+    ) -> MadeLogs {
+        let mut made = MadeLogs::new();
+        let mut jobs = Vec::new();
+        for (directory, wanted) in self.wanted_logs(image, ids, settings) {
+            let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
+            let replicas = Arc::clone(self);
+            let make = move || {
+                let forgotten = replicas.forget_removed(directory).map_err(Arc::new);
+                let make = |WantedLog { id, name, config }| match &forgotten {
+                    // Create no new log while the checkpoint files may still list a deleted replica of the same name.
+                    // After a kill, the old log start offset would apply to the new log, and delete its records.
+                    Err(error) if logs.directory_of_unopened(id).is_none() => {
+                        logs.forget(directory);
+                        (id, Err(Arc::clone(error)))
+                    }
+                    _ => (id, logs.create(directory, &name, id, config, now).map_err(Arc::new)),
+                };
+                wanted.into_iter().map(make).collect::<Vec<_>>()
+            };
+            let making = self.pool_of(directory).run(make);
+            jobs.push(async move { (directory, self.unless_offline(directory, making).await) });
+        }
+        for (directory, logs) in join_all(jobs).await {
+            let logs = logs.into_iter().flatten();
+            made.extend(logs.map(|(id, log)| (id, (directory, log))));
+        }
+        made
+    }
+
+    pub(super) fn settings_of(
+        &self,
+        image: &MetadataImage,
+        id: TopicIdPartition,
+        topic: &TopicName,
+        known: &mut Settings,
+    ) -> PartitionSettings {
+        let settings = known.entry(id.topic_id);
+        settings.or_insert_with(|| self.settings(image, topic)).clone()
+    }
+
+    fn wanted_logs(
+        &self,
+        image: &MetadataImage,
+        ids: &[TopicIdPartition],
+        settings: &mut Settings,
+    ) -> BTreeMap<usize, Vec<WantedLog>> {
+        let mut wanted: BTreeMap<usize, Vec<WantedLog>> = BTreeMap::new();
+        let mut missing = Vec::new();
+        {
+            let (hosted, offline) = (self.hosted.read(), self.offline.lock());
+            for id in ids {
+                let Some((registration, topic)) = registered(image, *id) else {
+                    continue;
+                };
+                let local = registration.replicas.contains(&self.shared.local);
+                if local && !hosted.contains_key(id) && !offline.contains(id) {
+                    missing.push((*id, registration, topic));
+                }
+            }
+        }
+        let found = self.found.lock();
+        for (id, registration, topic) in missing {
+            // The replica's log may be in an offline directory. Then no log is created, because an empty log would
+            // replace the existing records.
+            let may_be_offline = self.logs.any_offline() && self.logs.directory_of_unopened(id).is_none();
+            if found.contains_key(&id) || (may_be_offline && !registration.is_new()) {
+                continue;
+            }
+            let name = name_of(id, topic.clone());
+            let config = self.settings_of(image, id, topic, settings).log;
+            let directory = self.preferred_directory(id).unwrap_or_else(|| self.logs.choose());
+            wanted
+                .entry(directory)
+                .or_default()
+                .push(WantedLog { id, name, config });
+        }
+        wanted
+    }
+
+    /// Creates the replica from the log that was found at startup, or from a new log.
+    fn host_replica(
+        self: &Arc<Self>,
+        id: TopicIdPartition,
+        topic: &TopicName,
+        settings: PartitionSettings,
+        made: &mut MadeLogs,
+    ) -> Option<Arc<Partition>> {
+        let _handover = self.handover.lock();
+        let found = self.found.lock().remove(&id);
+        let (log, directory, high_watermark) = match (found, made.remove(&id)) {
+            (Some(mut found), _) => {
+                found.log.set_config(settings.log.clone());
+                (found.log, found.directory, found.high_watermark)
+            }
+            (None, Some((directory, Ok(log)))) => (log, directory, Offset::ZERO),
+            (None, Some((_, Err(error)))) => {
+                let effect = if error.is_full() {
+                    "the broker retries"
+                } else {
+                    "the replica is offline"
+                };
+                logging::warn!(%topic, partition = %id.partition, %error, effect, "failed to create the replica's log");
+                if error.is_full() {
+                    self.missing.lock().insert(id);
+                } else {
+                    self.mark_offline(vec![id]);
+                }
+                return None;
+            }
+            (None, None) => {
+                self.mark_offline(vec![id]);
+                return None;
+            }
+        };
+        let partition = Partition::new(
+            id,
+            topic.clone(),
+            Arc::clone(&self.shared),
+            ReplicaDisk {
+                log,
+                directory,
+                health: Arc::clone(self.logs.health(directory)),
+            },
+            settings,
+            high_watermark,
+        );
+        self.missing.lock().remove(&id);
+        self.hosted.write().insert(id, Arc::clone(&partition));
+        Some(partition)
+    }
+}
+
+fn registered(image: &MetadataImage, id: TopicIdPartition) -> Option<(&PartitionRegistration, &TopicName)> {
+    Some((image.partition(id)?, &image.topic_by_id(id.topic_id)?.name))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::ErrorKind;
+    use std::path::{Path, PathBuf};
+    use std::time::Duration;
+
+    use metadata::ImageDelta;
+    use records::{BatchBuilder, NewRecord};
+    use storage::testing::{MemoryFileSystem, Operation};
+    use storage::{Checkpoint, CheckpointEntry, FileSystem, read_text};
+    use tokio::task::yield_now;
+    use tokio::time::timeout;
+    use types::{BrokerId, PartitionIndex, TimestampMs, Uuid};
+
+    use super::*;
+    use crate::BlockingPool;
+    use crate::logs::LogManager;
+    use crate::testing::{LoneReplicas, image, topic_id_of};
+
+    const CHECKPOINT: &str = "/one/log-start-offset-checkpoint";
+
+    /// A disk with the log of an earlier topic of this name.
+    fn with_deleted_topic(topic: &str) -> MemoryFileSystem {
+        with_log_of(topic, TopicId(Uuid::from_u128(77)))
+    }
+
+    /// A disk with the log of a topic's partition 0. The log's checkpointed start offset is 1.
+    fn with_log_of(topic: &str, topic_id: TopicId) -> MemoryFileSystem {
+        let old = TopicIdPartition {
+            topic_id,
+            partition: PartitionIndex(0),
+        };
+        let (name, now) = (name_of(old, TopicName::new(topic)), TimestampMs(1));
+        let disk = MemoryFileSystem::new();
+        let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
+        let paths = [PathBuf::from("/one")];
+        let logs = LogManager::open(&files, &paths, None, BrokerId(1), &mut || Uuid::from_u128(1)).unwrap();
+        let mut log = logs.create(0, &name, old, LogConfig::default(), now).unwrap();
+        let batch = BatchBuilder::new().with(NewRecord::new(now, bytes::Bytes::new(), "value"));
+        log.append(&[batch.finish().unwrap()], now).unwrap();
+        let entry = CheckpointEntry {
+            partition: name,
+            offset: Offset(1),
+        };
+        logs.write_checkpoint(0, Checkpoint::LogStartOffset, &[entry]).unwrap();
+        disk
+    }
+
+    fn has_old_checkpoint(disk: &MemoryFileSystem) -> bool {
+        read_text(disk, Path::new(CHECKPOINT)).unwrap().as_deref() != Some("0\n0\n")
+    }
+
+    /// If the old topic's checkpoint entry remained, its log start offset would hide the new log's first records after
+    /// a kill. The test has many topics, so that the broker needs several jobs to create the logs.
+    #[tokio::test]
+    async fn a_topic_that_was_created_again_while_the_broker_was_down_gets_no_old_checkpoint() {
+        let names: Vec<String> = ('A'..='Z').chain('a'..='z').map(String::from).collect();
+        assert!(2 * names.len() > MADE_AT_ONCE, "each topic has two partitions");
+        let topics: Vec<&str> = names.iter().map(String::as_str).collect();
+        let disk = with_deleted_topic(topics.iter().max_by_key(|topic| topic_id_of(topic)).unwrap());
+        let _lone = LoneReplicas::on_disk(&topics, &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        assert!(!has_old_checkpoint(&disk));
+    }
+
+    /// Starts a broker whose disk is too full for `operation` on `path`, and then frees the disk. Checks that the new
+    /// topic's replica never exists together with the deleted topic's checkpoint entry.
+    async fn create_again_on_a_full_disk(operation: Operation, path: &str) {
+        let disk = with_deleted_topic("a");
+        disk.fail(operation, path, ErrorKind::StorageFull);
+        let lone = LoneReplicas::on_disk(&["a"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        let replicas = &lone.replicas;
+        let new = TopicIdPartition {
+            topic_id: topic_id_of("a"),
+            partition: PartitionIndex(0),
+        };
+        assert!(replicas.partition(new).is_none());
+        disk.heal();
+        replicas.make_missing().await;
+        assert!(replicas.partition(new).is_some());
+        assert!(!has_old_checkpoint(&disk));
+    }
+
+    #[tokio::test]
+    async fn a_new_log_waits_until_the_checkpoints_can_be_rewritten() {
+        create_again_on_a_full_disk(Operation::Write, CHECKPOINT).await;
+    }
+
+    #[tokio::test]
+    async fn a_new_log_gets_no_checkpoint_of_an_old_log_that_had_no_room_to_open() {
+        create_again_on_a_full_disk(Operation::Open, "/one/a-0/0000").await;
+    }
+
+    /// The old log may be what fills the disk. If its deletion waited for the checkpoints, the disk would stay full.
+    #[tokio::test]
+    async fn the_old_log_is_deleted_although_the_checkpoints_can_not_be_rewritten() {
+        let disk = with_deleted_topic("a");
+        disk.fail(Operation::Write, CHECKPOINT, ErrorKind::StorageFull);
+        let lone = LoneReplicas::on_disk(&["a"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        let names = || disk.read_dir(Path::new("/one")).unwrap();
+        let deleted = async {
+            while names().iter().any(|name| name.starts_with("a-0")) {
+                assert!(!lone.replicas.make_room(0));
+                yield_now().await;
+            }
+        };
+        timeout(Duration::from_secs(30), deleted).await.unwrap();
+    }
+
+    fn has_log(disk: &MemoryFileSystem) -> bool {
+        disk.exists(Path::new("/one/a-0")).unwrap()
+    }
+
+    #[tokio::test]
+    async fn an_unopened_log_is_removed_if_its_topic_was_deleted_while_the_broker_was_down() {
+        let disk = with_deleted_topic("a");
+        disk.fail(Operation::Open, "/one/a-0/0000", ErrorKind::StorageFull);
+        let _lone = LoneReplicas::on_disk(&["b"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        assert!(!has_log(&disk));
+    }
+
+    #[tokio::test]
+    async fn an_unopened_log_stays_until_its_topic_is_deleted() {
+        let disk = with_log_of("a", topic_id_of("a"));
+        disk.fail(Operation::Open, "/one/a-0/0000", ErrorKind::StorageFull);
+        let lone = LoneReplicas::on_disk(&["a"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        assert!(has_log(&disk) && has_old_checkpoint(&disk));
+        let deletion = ImageDelta {
+            topics_deleted: [(topic_id_of("a"), TopicName::new("a"))].into(),
+            ..ImageDelta::default()
+        };
+        lone.replicas.apply(&Arc::new(image(&[])), &deletion).await;
+        assert!(!has_log(&disk));
+    }
+}

@@ -1,0 +1,334 @@
+//! Work on a whole data directory: its checkpoints, a full or failed disk, and the clean shutdown.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::future::Future;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use metadata::proto::PartitionId;
+use parking_lot::Mutex;
+use storage::{Checkpoint, CheckpointEntry, DirectoryStatus};
+use tokio::sync::watch;
+use tokio::time::sleep;
+use types::{ErrorCode, Offset, TopicIdPartition, TopicName};
+
+use super::ReplicaManager;
+use super::removal::name_of;
+use crate::logging;
+use crate::logs::{FoundLog, LogManagerError, RecoveryThreads, on_threads};
+use crate::partition::Partition;
+
+/// How often a task that waits for disk work checks whether the log directory has gone offline.
+const OFFLINE_CHECK: Duration = Duration::from_millis(250);
+/// Maximum length of each of a heartbeat's lists of replicas whose directory is offline or full. The limit is needed
+/// because a disk may hold thousands of replicas.
+const REPORTS_MAX: usize = 1_000;
+
+/// Tracks whether a directory's checkpoint files still list removed replicas. If so, they must be rewritten before a
+/// log is created. Otherwise a new log of the same name would get the old offsets.
+#[derive(Debug, Default)]
+pub(super) struct Removals {
+    /// The number of removals from this directory since startup.
+    count: AtomicU64,
+    /// The checkpoint files are up to date while `count` is below this value. Both start at 0, so the files start as
+    /// outdated, because the previous process may have removed replicas too.
+    checkpointed: AtomicU64,
+}
+
+fn checkpoint_entry(id: TopicIdPartition, topic: &TopicName, offset: Offset) -> CheckpointEntry {
+    let partition = name_of(id, topic.clone());
+    CheckpointEntry { partition, offset }
+}
+
+impl ReplicaManager {
+    /// Writes all checkpoints of a directory. Blocks on the disk.
+    ///
+    /// # Errors
+    /// A checkpoint file can't be written.
+    pub fn write_checkpoints(&self, directory: usize) -> Result<(), LogManagerError> {
+        self.write_checkpoints_with(directory, None, &Checkpoint::ALL)
+    }
+
+    /// Rewrites a directory's checkpoint files if they may still list replicas that this broker has removed. Blocks on
+    /// the disk.
+    ///
+    /// # Errors
+    /// A checkpoint file can't be written. The next call tries again.
+    pub(super) fn forget_removed(&self, directory: usize) -> Result<(), LogManagerError> {
+        let Some(removals) = self.removals.get(directory) else {
+            return Ok(());
+        };
+        let count = removals.count.load(Ordering::Acquire);
+        if removals.checkpointed.load(Ordering::Acquire) <= count {
+            // Force a write of the cleaner checkpoint. The remembered entries don't include those of unopened logs.
+            if let Some(last_cleaned) = self.checkpoints.get(directory) {
+                *last_cleaned.lock() = None;
+            }
+            self.write_checkpoints(directory)?;
+            removals.checkpointed.fetch_max(count + 1, Ordering::AcqRel);
+        }
+        Ok(())
+    }
+
+    /// Notes that the directory's checkpoints list a replica that the broker no longer has.
+    pub(super) fn note_removal(&self, directory: usize) {
+        if let Some(removals) = self.removals.get(directory) {
+            removals.count.fetch_add(1, Ordering::AcqRel);
+        }
+    }
+
+    /// Writes the checkpoint files in `which`. They also get entries for `coming`, a future replica (KIP-113) that is
+    /// synced to disk and about to replace the current log.
+    ///
+    /// # Errors
+    /// A checkpoint file can't be written.
+    pub(super) fn write_checkpoints_with(
+        &self,
+        directory: usize,
+        coming: Option<&Partition>,
+        which: &[Checkpoint],
+    ) -> Result<(), LogManagerError> {
+        let mut last_cleaned = self.checkpoints.get(directory).map(Mutex::lock);
+        let (mut recovery, mut high, mut start) = (Vec::new(), Vec::new(), Vec::new());
+        let mut cleaned = Vec::new();
+        let handover = self.handover.lock();
+        // Keep the checkpoint entries of logs that were found on disk at startup, but aren't used by a replica yet.
+        for (id, found) in self
+            .found
+            .lock()
+            .iter()
+            .filter(|(_, found)| found.directory == directory)
+        {
+            let entry = |offset| checkpoint_entry(*id, &found.topic, offset);
+            recovery.push(entry(found.log.recovery_point()));
+            high.push(entry(found.high_watermark));
+            if found.log.log_start_offset() > Offset::ZERO {
+                start.push(entry(found.log.log_start_offset()));
+            }
+            cleaned.extend(found.log.cleaned_up_to().map(entry));
+        }
+        let partitions = self.partitions_in(directory);
+        drop(handover);
+        for partition in partitions {
+            let status = partition.status();
+            let entry = |offset| checkpoint_entry(partition.id(), partition.topic(), offset);
+            recovery.push(entry(partition.recovery_point()));
+            high.push(entry(status.high_watermark));
+            if status.log_start_offset > Offset::ZERO {
+                start.push(entry(status.log_start_offset));
+            }
+            cleaned.extend(partition.cleaned_up_to().map(entry));
+        }
+        if let Some(partition) = coming {
+            let status = partition.status();
+            let entry = |offset| checkpoint_entry(partition.id(), partition.topic(), offset);
+            recovery.push(entry(status.log_end_offset));
+            high.push(entry(status.high_watermark));
+            start.push(entry(status.log_start_offset));
+            cleaned.extend(partition.cleaned_up_to().map(entry));
+        }
+        for (checkpoint, entries) in [
+            (Checkpoint::RecoveryPoint, &recovery),
+            (Checkpoint::HighWatermark, &high),
+            (Checkpoint::LogStartOffset, &start),
+        ] {
+            if which.contains(&checkpoint) {
+                self.logs.write_checkpoint(directory, checkpoint, entries)?;
+            }
+        }
+        // The cleaner checkpoint rarely changes, so it is written only after a change.
+        if let Some(last) = &mut last_cleaned
+            && last.as_ref() != Some(&cleaned)
+            && which.contains(&Checkpoint::Cleaner)
+        {
+            self.logs.write_checkpoint(directory, Checkpoint::Cleaner, &cleaned)?;
+            **last = Some(cleaned);
+        }
+        Ok(())
+    }
+
+    /// Drops the replicas of a failed directory and reports them to the controller. They are offline until the broker
+    /// restarts. Never waits for a lock that a hanging write may hold.
+    pub fn take_offline(&self, directory: usize) {
+        let is_here = |_: &_, partition: &mut Arc<Partition>| partition.directory() == directory;
+        let hosted: Vec<_> = self.hosted.write().extract_if(is_here).collect();
+        let is_here = |_: &_, log: &mut FoundLog| log.directory == directory;
+        let found: Vec<_> = self.found.lock().extract_if(is_here).collect();
+        let lost = hosted.iter().map(|(id, _)| *id).chain(found.iter().map(|(id, _)| *id));
+        self.mark_offline(lost.collect());
+        for (id, partition) in hosted {
+            self.fetchers.unfollow(id);
+            partition.give_up();
+        }
+    }
+
+    /// Waits for work on a directory, or returns `None` if the directory goes offline first. Work on a hanging disk
+    /// never returns, and must not keep this broker from applying metadata.
+    pub async fn unless_offline<T>(&self, directory: usize, work: impl Future<Output = Option<T>>) -> Option<T> {
+        tokio::pin!(work);
+        loop {
+            tokio::select! {
+                done = &mut work => return done,
+                () = sleep(OFFLINE_CHECK) => {
+                    if self.logs.health(directory).is_offline() {
+                        return None;
+                    }
+                }
+            }
+        }
+    }
+
+    pub(super) fn mark_offline(&self, lost: Vec<TopicIdPartition>) {
+        if lost.is_empty() {
+            return;
+        }
+        self.offline.lock().extend(lost);
+        self.offline_changed.send_modify(|changes| *changes += 1);
+    }
+
+    /// Triggers a heartbeat to the controller, because a directory became full or has free space again. Never blocks.
+    pub(crate) fn note_room_changed(&self) {
+        self.offline_changed.send_modify(|changes| *changes += 1);
+    }
+
+    /// A receiver that is notified when replicas go offline, or when a directory becomes full or has free space again.
+    #[must_use]
+    pub fn offline_changes(&self) -> watch::Receiver<u64> {
+        self.offline_changed.subscribe()
+    }
+
+    /// Offline replicas that the metadata doesn't show as offline yet, up to 1,000.
+    #[must_use]
+    pub fn offline_to_report(&self) -> Vec<PartitionId> {
+        let image = self.shared.image.load();
+        let offline = self.offline.lock();
+        let local = self.shared.local;
+        let untold = offline.iter().filter(|id| {
+            let assigned = image
+                .partition(**id)
+                .is_some_and(|known| known.replicas.contains(&local));
+            assigned && !image.is_replica_offline(**id, local)
+        });
+        untold.take(REPORTS_MAX).map(|id| (*id).into()).collect()
+    }
+
+    /// Returns two lists for the controller, with up to 1,000 replicas each. The first has the replicas whose directory
+    /// is full, although the metadata doesn't say so yet. The second has the replicas whose directory has free space,
+    /// although the metadata says it is full.
+    #[must_use]
+    pub fn full_to_report(&self) -> (Vec<PartitionId>, Vec<PartitionId>) {
+        let image = self.shared.image.load();
+        let local = self.shared.local;
+        let known = image.broker(local).map(|broker| &broker.full_replicas);
+        let mut full: BTreeSet<TopicIdPartition> = self.missing.lock().clone();
+        for directory in (0..self.logs.directory_count()).filter(|at| self.logs.health(*at).is_full()) {
+            full.extend(self.partitions_in(directory).iter().map(|partition| partition.id()));
+        }
+        full.retain(|id| {
+            image
+                .partition(*id)
+                .is_some_and(|partition| partition.replicas.contains(&local))
+        });
+        let is_known = |id: &TopicIdPartition| known.is_some_and(|known| known.contains(id));
+        let named =
+            |ids: &mut dyn Iterator<Item = &TopicIdPartition>| ids.take(REPORTS_MAX).map(|id| (*id).into()).collect();
+        // A replica in an offline directory is reported as offline, not as full.
+        let is_offline = |id: &TopicIdPartition| {
+            // `self.partition` locks `hosted`. Call it before locking `offline`, because `wanted_logs` takes the two
+            // locks in that order.
+            let partition = self.partition(*id);
+            partition.is_some_and(|partition| partition.health().is_offline()) || self.offline.lock().contains(id)
+        };
+        let not_full = known
+            .into_iter()
+            .flatten()
+            .filter(|id| !full.contains(id) && !is_offline(id));
+        (
+            named(&mut full.iter().filter(|id| !is_known(id))),
+            named(&mut not_full.into_iter()),
+        )
+    }
+
+    /// The error code for a request to a partition that has no replica on this broker.
+    #[must_use]
+    pub fn refusal(&self, id: TopicIdPartition) -> ErrorCode {
+        if self.offline.lock().contains(&id) {
+            ErrorCode::KafkaStorageError
+        } else {
+            ErrorCode::NotLeaderOrFollower
+        }
+    }
+
+    /// Frees space in a full directory: applies retention, and deletes files without waiting for
+    /// `file.delete.delay.ms`. Returns whether the directory accepts records again. Blocks on the disk.
+    #[must_use]
+    pub fn make_room(&self, directory: usize) -> bool {
+        let health = self.logs.health(directory);
+        for partition in self.partitions_in(directory) {
+            if let Err(error) = partition.apply_retention() {
+                logging::debug!(partition = %partition.id(), %error, "retention failed");
+            }
+        }
+        self.shared.hurry.notify_waiters();
+        if !health.has_room() {
+            return false;
+        }
+        // HEALTH-3: write the checkpoints before appends resume. A truncation may have lowered a recovery point, which
+        // must be durable before the next append.
+        let written = self
+            .write_checkpoints(directory)
+            .and_then(|()| self.logs.catch_up(directory));
+        match written {
+            Ok(()) => {
+                health.resume();
+                true
+            }
+            Err(error) => {
+                logging::debug!(%error, "the directory stays marked as full because its checkpoints could not be written");
+                false
+            }
+        }
+    }
+
+    /// Retries creating the replicas whose log couldn't be created because the disk was full.
+    pub async fn make_missing(self: &Arc<Self>) {
+        let _one = self.applying.lock().await;
+        let missing = std::mem::take(&mut *self.missing.lock());
+        let image = self.shared.image.load_full();
+        self.apply_partitions(&image, &missing).await;
+    }
+
+    /// Updates the gauges of the data directories.
+    pub fn count_directories(&self) {
+        let count = |wanted| {
+            let found = self.logs.healths().filter(|health| health.status() == wanted).count();
+            i64::try_from(found).unwrap_or(i64::MAX)
+        };
+        let metrics = &self.shared.metrics;
+        metrics.offline_log_directories.set(count(DirectoryStatus::Offline));
+        metrics.full_log_directories.set(count(DirectoryStatus::Full));
+    }
+
+    /// Clean shutdown: stops replication, closes every log, and writes the clean-shutdown markers. Blocks on the disk.
+    ///
+    /// A failed or full directory gets no marker, so its logs are recovered at the next startup.
+    pub fn close(&self, threads: RecoveryThreads) {
+        self.fetchers.stop();
+        self.stop_moves();
+        let directories: Vec<usize> = (0..self.logs.directory_count()).collect();
+        let Ok(_) = on_threads(threads.directories(directories.len()), &directories, |directory| {
+            if let Err(error) = self.close_directory(*directory, threads.logs()) {
+                logging::warn!(path = %self.logs.path(*directory).display(), %error, "failed to close the log directory cleanly");
+            }
+            Ok::<_, Infallible>(())
+        });
+    }
+
+    fn close_directory(&self, directory: usize, threads: usize) -> Result<(), LogManagerError> {
+        on_threads(threads, &self.partitions_in(directory), |partition| partition.close())?;
+        self.write_checkpoints(directory)?;
+        self.logs.write_clean_shutdown(directory, self.shared.broker_epoch())
+    }
+}

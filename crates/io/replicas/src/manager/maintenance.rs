@@ -1,0 +1,229 @@
+//! Periodic background work: syncs, checkpoints, retention, expiry of producers, and the check for lagging replicas.
+//!
+//! In one log directory, two runs of the same kind of work never overlap. No request waits for this work.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::ServerConfig;
+use storage::{Checkpoint, DeletionTask, LogConfig};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
+use types::TopicIdPartition;
+
+use super::ReplicaManager;
+use crate::broker_shared::FlushRequest;
+use crate::logging;
+use crate::partition::Partition;
+
+/// Number of checks for lagging replicas per `replica.lag.time.max.ms`. The next two constants bound the interval.
+const LAG_CHECKS: u32 = 10;
+const LAG_CHECK_MIN: Duration = Duration::from_millis(100);
+const LAG_CHECK_MAX: Duration = Duration::from_secs(3);
+/// Interval of the periodic fsync of the logs. If all replicas lose power, at most the records of one interval are
+/// lost. The same task also drops cached records that are more than one interval old.
+const SYNC_ROUND: Duration = Duration::from_secs(5);
+/// Minimum interval between two checkpoint writes. It prevents a busy loop if the configured interval is 0.
+const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
+/// Maximum number of partitions in one directory's queue of requested fsyncs.
+const FLUSHES_DEPTH: usize = 16_384;
+
+/// Starts the maintenance tasks. They run until the async runtime shuts down.
+pub(crate) fn start(
+    replicas: &Arc<ReplicaManager>,
+    config: &ServerConfig,
+    flushes: mpsc::Receiver<FlushRequest>,
+    deletions: mpsc::Receiver<DeletionTask>,
+) {
+    tokio::spawn(flush_on_demand(Arc::clone(replicas), flushes));
+    tokio::spawn(delete_files(Arc::clone(replicas), deletions));
+    let log = config.log;
+    let period = config.replication.replica_lag_time_max / LAG_CHECKS;
+    let period = period.clamp(LAG_CHECK_MIN, LAG_CHECK_MAX);
+    tokio::spawn(check_lag(Arc::clone(replicas), period));
+    // Each directory has its own tasks, so that a hanging disk doesn't delay the others.
+    for at in 0..replicas.logs().directory_count() {
+        // Leftover partition directories are deleted after a delay, so that the deletion doesn't slow down the startup.
+        let delay = LogConfig::default().file_delete_delay;
+        let leftovers = replicas.logs().take_leftovers(at).into_iter();
+        replicas.remove_later(at, leftovers.map(|removal| (delay, removal)).collect());
+        blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
+            for partition in replicas.partitions_in(at) {
+                if partition.has_unsynced() {
+                    // Errors need no handling here, because a failed sync takes the directory offline. If the disk is
+                    // full, the next periodic sync retries.
+                    let _ = partition.flush();
+                }
+                partition.release_old();
+            }
+        });
+        let checkpoints = [
+            (Checkpoint::RecoveryPoint, log.recovery_point_checkpoint_interval),
+            (Checkpoint::Cleaner, log.recovery_point_checkpoint_interval),
+            (Checkpoint::HighWatermark, log.high_watermark_checkpoint_interval),
+            (Checkpoint::LogStartOffset, log.log_start_offset_checkpoint_interval),
+        ];
+        tokio::spawn(write_checkpoints(Arc::clone(replicas), at, checkpoints.to_vec()));
+        blocking_every(
+            at,
+            log.producer_id_expiration_check_interval,
+            replicas,
+            move |replicas| {
+                let expiration_ms = replicas.producer_id_expiration_ms();
+                for partition in replicas.partitions_in(at) {
+                    partition.expire_producers(expiration_ms);
+                }
+            },
+        );
+        blocking_every(at, log.retention_check_interval, replicas, move |replicas| {
+            for partition in replicas.partitions_in(at) {
+                if let Err(error) = partition.apply_retention() {
+                    logging::warn!(partition = %partition.name(), %error, "failed to delete expired segments");
+                }
+            }
+        });
+    }
+}
+
+/// Periodically removes lagging replicas from the ISR. It never expands the ISR: the leader proposes that as soon as a
+/// replica catches up.
+async fn check_lag(replicas: Arc<ReplicaManager>, period: Duration) {
+    let mut ticks = interval(period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        ticks.tick().await;
+        for partition in replicas.partitions() {
+            partition.tick();
+        }
+    }
+}
+
+fn blocking_every(
+    directory: usize,
+    period: Duration,
+    replicas: &Arc<ReplicaManager>,
+    work: impl Fn(&ReplicaManager) + Clone + Send + 'static,
+) {
+    let replicas = Arc::clone(replicas);
+    tokio::spawn(async move {
+        loop {
+            sleep(period).await;
+            let (job, work) = (Arc::clone(&replicas), work.clone());
+            replicas.pool_of(directory).run(move || work(&job)).await;
+        }
+    });
+}
+
+/// Writes a directory's checkpoints, each kind at its own interval. Checkpoints that are due together share one pass
+/// over all partitions.
+async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kinds: Vec<(Checkpoint, Duration)>) {
+    let interval = |interval: Duration| interval.max(CHECKPOINTS_PAUSE);
+    let start = Instant::now();
+    let mut due: Vec<Instant> = kinds.iter().map(|(_, every)| start + interval(*every)).collect();
+    while let Some(next) = due.iter().min() {
+        sleep_until(*next).await;
+        let now = Instant::now();
+        let mut which = Vec::new();
+        for ((checkpoint, every), due) in kinds.iter().zip(&mut due) {
+            if *due <= now {
+                which.push(*checkpoint);
+                *due = now + interval(*every);
+            }
+        }
+        let job = Arc::clone(&replicas);
+        // Errors need no handling here, because a failed write takes the directory offline. If the disk is full, the
+        // write is retried after the next interval.
+        let written = move || drop(job.write_checkpoints_with(directory, None, &which));
+        replicas.pool_of(directory).run(written).await;
+    }
+}
+
+/// Passes each partition's fsync request to the task of its data directory. A request caused by `flush.ms` is delayed
+/// until it is due.
+async fn flush_on_demand(replicas: Arc<ReplicaManager>, mut flushes: mpsc::Receiver<FlushRequest>) {
+    let tasks: Vec<_> = (0..replicas.logs().directory_count())
+        .map(|directory| {
+            let (tx, rx) = mpsc::channel(FLUSHES_DEPTH);
+            tokio::spawn(flush_directory(Arc::clone(&replicas), directory, rx));
+            tx
+        })
+        .collect();
+    let hand_over = |partition: &Partition| {
+        if let Some(task) = tasks.get(partition.directory()) {
+            // If the queue is full, the request is dropped. The next periodic sync flushes the partition instead.
+            let _ = task.try_send(partition.id());
+        }
+    };
+    // The timers of the delayed fsync requests, at most one for each partition.
+    let mut timers = BTreeSet::new();
+    loop {
+        let next = timers.first().map(|(at, _)| *at);
+        tokio::select! {
+            request = flushes.recv() => {
+                let Some(FlushRequest { partition: id, within }) = request else { return };
+                if !within.is_zero() {
+                    timers.insert((Instant::now() + within.min(SYNC_ROUND), id));
+                } else if let Some(partition) = replicas.partition(id) {
+                    hand_over(&partition);
+                }
+            }
+            () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {
+                let partition = timers.pop_first().and_then(|(_, id)| replicas.partition(id));
+                if let Some(partition) = partition {
+                    partition.end_flush_timer();
+                    hand_over(&partition);
+                }
+            }
+        }
+    }
+}
+
+/// Syncs the requested partitions of one directory. Appends that arrive during a sync share the next one (group
+/// commit).
+async fn flush_directory(
+    replicas: Arc<ReplicaManager>,
+    directory: usize,
+    mut flushes: mpsc::Receiver<TopicIdPartition>,
+) {
+    let mut due = Vec::new();
+    loop {
+        due.clear();
+        if flushes.recv_many(&mut due, 1024).await == 0 {
+            return;
+        }
+        due.sort_unstable();
+        due.dedup();
+        let pool = replicas.pool_of(directory);
+        let jobs: Vec<_> = due
+            .iter()
+            .filter_map(|id| replicas.partition(*id))
+            .map(|partition| pool.run(move || partition.flush().map(|_| ())))
+            .collect();
+        futures::future::join_all(jobs).await;
+    }
+}
+
+async fn delete_files(replicas: Arc<ReplicaManager>, mut deletions: mpsc::Receiver<DeletionTask>) {
+    while let Some(deletion) = deletions.recv().await {
+        let replicas = Arc::clone(&replicas);
+        tokio::spawn(async move {
+            let hurry = replicas.shared().hurry.notified();
+            if !replicas.logs().healths().any(|health| health.is_full()) {
+                tokio::select! {
+                    () = sleep(deletion.delay()) => {}
+                    () = hurry => {}
+                }
+            }
+            // The deletion runs on the thread pool of the file's directory. In a shared pool, a hanging disk would also
+            // delay the other disks.
+            let pool = match replicas.logs().directory_of(deletion.directory()) {
+                Some(at) => replicas.pool_of(at),
+                None => replicas.pool(),
+            };
+            if let Some(Err(error)) = pool.run(move || deletion.run()).await {
+                logging::warn!(%error, effect = "the next startup retries", "failed to delete segment files");
+            }
+        });
+    }
+}

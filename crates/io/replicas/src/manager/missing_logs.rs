@@ -1,0 +1,119 @@
+//! Warns about replicas whose log is missing at startup, before empty logs are created for them. The usual cause is an
+//! unmounted disk.
+
+use metadata::MetadataImage;
+
+use super::ReplicaManager;
+use crate::logging;
+
+/// Maximum number of partitions listed in one warning.
+const NAMED: usize = 20;
+
+/// Replicas of this broker without a log in any of its directories.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct MissingLogs {
+    /// Partitions that have other replicas, from which the missing log will be copied.
+    pub(super) copied: Vec<String>,
+    /// Partitions whose only replica is the one with the missing log.
+    pub(super) lost: Vec<String>,
+}
+
+impl ReplicaManager {
+    /// Warns once about replicas without a log, when the first metadata image is applied. Does nothing while a
+    /// directory is offline: that directory may hold the logs, so no empty ones are created.
+    pub(super) fn warn_of_missing_logs(&self, image: &MetadataImage) {
+        if *self.sorted_out.lock() || self.logs.any_offline() {
+            return;
+        }
+        let MissingLogs { copied, lost } = self.missing_logs(image);
+        let empty_directories = self.logs.empty_directories().join(", ");
+        if !copied.is_empty() {
+            logging::warn!(
+                partition_count = copied.len(),
+                examples = first(&copied),
+                empty_directories,
+                hint = "check that all disks are mounted",
+                "logs are missing, copying them from other brokers"
+            );
+        }
+        if !lost.is_empty() {
+            logging::warn!(
+                partition_count = lost.len(),
+                examples = first(&lost),
+                empty_directories,
+                hint = "check that all disks are mounted",
+                effect = "the partitions start empty",
+                "logs are missing and have no other replica"
+            );
+        }
+    }
+
+    pub(super) fn missing_logs(&self, image: &MetadataImage) -> MissingLogs {
+        let (hosted, found) = (self.hosted.read(), self.found.lock());
+        let mut missing = MissingLogs::default();
+        for id in image.partitions_of(self.shared.local) {
+            let (Some(registration), Some(topic)) = (image.partition(id), image.topic_by_id(id.topic_id)) else {
+                continue;
+            };
+            // A missing log is expected if the partition is new, or if a reassignment is adding this replica.
+            let is_coming = registration.is_new() || registration.adding.contains(&self.shared.local);
+            let is_here = found.contains_key(&id) || hosted.contains_key(&id);
+            if is_coming || is_here || self.logs.directory_of_unopened(id).is_some() {
+                continue;
+            }
+            let name = format!("{}-{}", topic.name, id.partition);
+            if registration.replicas.len() > 1 {
+                missing.copied.push(name);
+            } else {
+                missing.lost.push(name);
+            }
+        }
+        missing
+    }
+}
+
+fn first(names: &[String]) -> String {
+    let more = if names.len() > NAMED { ", …" } else { "" };
+    format!("{}{more}", names.get(..NAMED).unwrap_or(names).join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::proto::Partition;
+    use types::BrokerId;
+
+    use crate::testing::{LoneReplicas, image, topic_id_of};
+
+    #[tokio::test]
+    async fn replicas_without_a_log_are_missing_unless_they_are_new_or_being_added() {
+        let lone = LoneReplicas::with_topics(&["here"]).await;
+        let mut image = image(&["here"]);
+        let mut add = |topic: &str, replicas: Vec<i32>, adding: Vec<i32>, leader_epoch| {
+            let topic_id = bytes::Bytes::copy_from_slice(topic_id_of(topic).0.as_bytes());
+            let record = metadata::proto::Topic {
+                topic_id: topic_id.clone(),
+                name: topic.to_owned(),
+            };
+            let partition = Partition {
+                topic_id,
+                isr: replicas.clone(),
+                leader: replicas[0],
+                replicas,
+                adding,
+                leader_epoch,
+                ..Partition::default()
+            };
+            image.replay_all(&[record.into(), partition.into()]).unwrap();
+        };
+        add("copied", vec![2, 1], vec![], 3);
+        add("lost", vec![1], vec![], 3);
+        add("new", vec![1, 2], vec![], 0);
+        add("added", vec![2, 1], vec![1], 3);
+        add("elsewhere", vec![2], vec![], 3);
+        let replicas = &lone.replicas;
+        assert_eq!(replicas.shared().local, BrokerId(1));
+        let missing = replicas.missing_logs(&image);
+        assert_eq!(missing.copied, ["copied-0"]);
+        assert_eq!(missing.lost, ["lost-0"]);
+    }
+}

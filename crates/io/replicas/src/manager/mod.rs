@@ -1,0 +1,19 @@
+//! The replicas on this broker: created, changed and removed as the metadata says.
+//!
+//! Start with `replica_manager`, the counterpart of Kafka's `ReplicaManager`. `maintenance`, `cleaner` and
+//! `directory_watch` are its background tasks.
+
+mod cleaner;
+mod creation;
+mod directories;
+mod directory_watch;
+mod maintenance;
+mod missing_logs;
+mod moves;
+mod removal;
+mod replica_manager;
+mod role_news;
+mod tasks;
+
+pub use moves::FutureReplica;
+pub use replica_manager::{OFFSETS_TOPIC, ReplicaManager};

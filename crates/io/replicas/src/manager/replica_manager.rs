@@ -1,0 +1,299 @@
+//! `ReplicaManager`: finds a partition's replica, and applies each new metadata image to all of them.
+//!
+//! RM-1: a replica's topic id must match the id of its topic in the metadata image. A log with another id is deleted,
+//! so that a recreated topic never shows old records.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use config::BrokerDefaults;
+use metadata::{ConfigResource, ImageDelta, MetadataImage};
+use parking_lot::{Mutex, RwLock};
+use storage::CheckpointEntry;
+use tokio::sync::watch;
+use types::{ErrorCode, PartitionIndex, TopicId, TopicIdPartition, TopicName};
+
+use super::cleaner::CleanerSettings;
+use super::creation::Settings;
+use super::directories::Removals;
+use super::moves::Moves;
+use crate::blocking::BlockingPool;
+use crate::broker_shared::BrokerShared;
+use crate::logs::{FoundLog, LogManager};
+use crate::metadata::stored_configs::warn_of_ignored;
+use crate::partition::{Partition, PartitionSettings, resolve};
+use crate::replication::{ReplicaFetchers, Throttles};
+
+/// The topic that holds groups and their committed offsets.
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+
+/// An active segment of the offsets topic is rolled at this size, so that it can be compacted. With Kafka's default of
+/// 100 MiB, the topic's fifty partitions would occupy gigabytes, and a new coordinator would load them slowly.
+const OFFSETS_ROLL_BYTES: u64 = 16 << 20;
+
+/// All replicas on this broker.
+#[derive(Debug)]
+pub struct ReplicaManager {
+    pub(super) shared: Arc<BrokerShared>,
+    pub(super) logs: Arc<LogManager>,
+    pub(super) fetchers: ReplicaFetchers,
+    pub(super) defaults: BrokerDefaults,
+    pub(super) pool: BlockingPool,
+    /// A thread pool for each data directory, so that a hanging disk blocks only its own threads.
+    pub(super) pools: Vec<BlockingPool>,
+    /// A second thread pool for each directory, used only to read records. This keeps slow reads from delaying syncs,
+    /// checkpoints or the creation of replicas.
+    pub(super) read_pools: Vec<BlockingPool>,
+    pub(super) hosted: RwLock<HashMap<TopicIdPartition, Arc<Partition>>>,
+    pub(super) found: Mutex<HashMap<TopicIdPartition, FoundLog>>,
+    /// Held while a log moves from `found` to `hosted`, and while the checkpoint writer lists both. Otherwise the
+    /// checkpoint files could omit the log.
+    pub(super) handover: Mutex<()>,
+    /// Whether a metadata image with this broker's registration has been applied. From then on, no log is reported as
+    /// missing.
+    pub(super) sorted_out: Mutex<bool>,
+    /// One lock per directory, held while its checkpoints are collected and written, so that older offsets can't
+    /// overwrite newer ones. The value is the cleaner checkpoint that was written last.
+    pub(super) checkpoints: Vec<Mutex<Option<Vec<CheckpointEntry>>>>,
+    /// For each directory: whether its checkpoints may still list removed replicas.
+    pub(super) removals: Vec<Removals>,
+    /// Held while a metadata image is applied, because that creates and removes replicas.
+    pub(super) applying: tokio::sync::Mutex<()>,
+    /// Replicas whose log couldn't be created because the directory was full.
+    pub(super) missing: Mutex<BTreeSet<TopicIdPartition>>,
+    /// Replicas whose directory is offline.
+    pub(super) offline: Mutex<BTreeSet<TopicIdPartition>>,
+    pub(super) offline_changed: watch::Sender<u64>,
+    pub(super) moves: Moves,
+    pub(crate) throttles: Throttles,
+    pub(crate) cleaner: CleanerSettings,
+}
+
+impl ReplicaManager {
+    /// Creates a manager without replicas. `found` has the logs that were opened at startup.
+    #[must_use]
+    pub fn new(
+        shared: Arc<BrokerShared>,
+        logs: Arc<LogManager>,
+        fetchers: ReplicaFetchers,
+        defaults: BrokerDefaults,
+        pool: BlockingPool,
+        found: HashMap<TopicIdPartition, FoundLog>,
+    ) -> Arc<Self> {
+        let checkpoints = (0..logs.directory_count()).map(|_| Mutex::default()).collect();
+        let pools = (0..logs.directory_count()).map(|_| pool.another()).collect();
+        let read_pools = (0..logs.directory_count()).map(|_| pool.another()).collect();
+        let removals = (0..logs.directory_count()).map(|_| Removals::default()).collect();
+        let manager = Arc::new(Self {
+            shared,
+            pools,
+            read_pools,
+            logs,
+            fetchers,
+            defaults,
+            pool,
+            hosted: RwLock::default(),
+            found: Mutex::new(found),
+            handover: Mutex::default(),
+            sorted_out: Mutex::new(false),
+            checkpoints,
+            removals,
+            applying: tokio::sync::Mutex::default(),
+            missing: Mutex::default(),
+            offline: Mutex::default(),
+            offline_changed: watch::Sender::new(0),
+            moves: Moves::default(),
+            throttles: Throttles::default(),
+            cleaner: CleanerSettings::default(),
+        });
+        manager.cleaner.configure(&manager.defaults);
+        manager.fetchers.belong_to(&manager);
+        manager
+    }
+
+    /// The state that all partitions share.
+    #[must_use]
+    pub fn shared(&self) -> &Arc<BrokerShared> {
+        &self.shared
+    }
+
+    /// The log directories.
+    #[must_use]
+    pub fn logs(&self) -> &Arc<LogManager> {
+        &self.logs
+    }
+
+    /// The thread pool for blocking work that belongs to no data directory.
+    #[must_use]
+    pub fn pool(&self) -> &BlockingPool {
+        &self.pool
+    }
+
+    /// The thread pool for reads of records in a data directory.
+    #[must_use]
+    pub fn reads_of(&self, directory: usize) -> &BlockingPool {
+        self.read_pools.get(directory).unwrap_or(&self.pool)
+    }
+
+    /// The thread pool for a data directory's blocking work, except for reads of records.
+    #[must_use]
+    pub fn pool_of(&self, directory: usize) -> &BlockingPool {
+        self.pools.get(directory).unwrap_or(&self.pool)
+    }
+
+    /// The broker's static configuration, which supplies the defaults of topic settings.
+    #[must_use]
+    pub fn defaults(&self) -> &BrokerDefaults {
+        &self.defaults
+    }
+
+    /// This broker's replica of a partition.
+    #[must_use]
+    pub fn partition(&self, id: TopicIdPartition) -> Option<Arc<Partition>> {
+        self.hosted.read().get(&id).cloned()
+    }
+
+    /// This broker's replica of a partition, by the topic's name.
+    ///
+    /// # Errors
+    /// - UNKNOWN_TOPIC_OR_PARTITION: there is no such partition.
+    /// - NOT_LEADER_OR_FOLLOWER: this broker has no replica of it.
+    /// - KAFKA_STORAGE_ERROR: the replica's directory is offline.
+    pub fn partition_by_name(&self, topic: &str, partition: PartitionIndex) -> Result<Arc<Partition>, ErrorCode> {
+        let image = self.shared.image.load();
+        let found = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        if found.partition(partition).is_none() {
+            return Err(ErrorCode::UnknownTopicOrPartition);
+        }
+        let id = TopicIdPartition {
+            topic_id: found.id,
+            partition,
+        };
+        self.partition(id).ok_or_else(|| self.refusal(id))
+    }
+
+    /// All replicas on this broker.
+    #[must_use]
+    pub fn partitions(&self) -> Vec<Arc<Partition>> {
+        self.hosted.read().values().cloned().collect()
+    }
+
+    /// The replicas in one data directory.
+    #[must_use]
+    pub fn partitions_in(&self, directory: usize) -> Vec<Arc<Partition>> {
+        let hosted = self.hosted.read();
+        hosted
+            .values()
+            .filter(|partition| partition.directory() == directory)
+            .cloned()
+            .collect()
+    }
+
+    /// The partitions with a proposed ISR change that the controller hasn't committed or refused yet.
+    #[must_use]
+    pub fn partitions_with_proposals(&self) -> Vec<TopicIdPartition> {
+        let partitions = self.partitions();
+        partitions
+            .iter()
+            .filter(|partition| partition.pending_proposal().is_some())
+            .map(|p| p.id())
+            .collect()
+    }
+
+    /// A topic's settings on this broker.
+    #[must_use]
+    pub fn settings(&self, image: &MetadataImage, topic: &TopicName) -> PartitionSettings {
+        let mut settings = resolve(image.topic_config(topic), &self.configs(image));
+        if topic.as_str() == OFFSETS_TOPIC
+            && let Some(compaction) = &mut settings.log.compaction
+        {
+            compaction.roll_bytes = Some(OFFSETS_ROLL_BYTES);
+        }
+        settings
+    }
+
+    /// The current `producer.id.expiration.ms`.
+    pub(crate) fn producer_id_expiration_ms(&self) -> i64 {
+        let configs = self.configs(&self.shared.image.load());
+        configs.number("producer.id.expiration.ms").unwrap_or(i64::MAX)
+    }
+
+    /// This broker's configuration, including dynamic changes.
+    pub fn configs(&self, image: &MetadataImage) -> BrokerDefaults {
+        let local = Some(self.shared.local);
+        self.defaults
+            .with_dynamic(image.broker_config(None), image.broker_config(local))
+    }
+
+    /// Applies a new metadata image to the replicas.
+    pub async fn apply(self: &Arc<Self>, image: &Arc<MetadataImage>, delta: &ImageDelta) {
+        let _one = self.applying.lock().await;
+        warn_of_ignored(self.shared.local, self.defaults(), image, delta);
+        let configs = self.configs(image);
+        self.throttles.configure(&configs);
+        self.cleaner.configure(&configs);
+        if !delta.topics_deleted.is_empty() {
+            self.offline
+                .lock()
+                .retain(|id| !delta.topics_deleted.contains_key(&id.topic_id));
+            self.remove(self.hosted_of(&delta.topics_deleted)).await;
+        }
+        let broker_defaults = delta.configs_changed.iter().any(|resource| match resource {
+            ConfigResource::DefaultBroker => true,
+            ConfigResource::Broker(id) => *id == self.shared.local,
+            ConfigResource::Topic(_) | ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => false,
+        });
+        if !delta.configs_changed.is_empty() {
+            let mut settings = Settings::new();
+            for partition in self.partitions() {
+                let resource = ConfigResource::Topic(partition.topic().clone());
+                if broker_defaults || delta.configs_changed.contains(&resource) {
+                    partition.apply_settings(self.settings_of(image, partition.id(), partition.topic(), &mut settings));
+                }
+            }
+        }
+        self.warn_of_missing_logs(image);
+        // Partition changes are applied after configuration changes, so that a new ISR is compared with the new
+        // `min.insync.replicas`.
+        self.apply_partitions(image, &delta.partitions_changed).await;
+        if !delta.brokers_changed.is_empty() {
+            // A broker may just have been unfenced, so each leader checks whether more replicas can join the ISR.
+            for partition in self.partitions() {
+                partition.tick();
+            }
+        }
+        self.remove_strays(image).await;
+    }
+
+    fn hosted_of(&self, topics: &BTreeMap<TopicId, TopicName>) -> Vec<(TopicIdPartition, TopicName)> {
+        let hosted = self.hosted.read();
+        let of_them = |id: &TopicIdPartition| Some((*id, topics.get(&id.topic_id)?.clone()));
+        hosted.keys().filter_map(of_them).collect()
+    }
+
+    /// Updates the gauges that are computed from all replicas. It takes no partition's lock.
+    pub fn count(&self) {
+        let (mut leaders, mut under_replicated, mut under_min_isr, mut waiting) = (0, 0, 0, 0);
+        let mut uncleanable = 0;
+        let partitions = self.partitions();
+        let image = self.shared.image.load();
+        for partition in &partitions {
+            let status = partition.gauges();
+            leaders += i64::from(status.is_leader);
+            let registration = image.partition(partition.id()).filter(|_| status.is_leader);
+            under_replicated += i64::from(registration.is_some_and(|registration| registration.is_under_replicated()));
+            under_min_isr += i64::from(status.under_min_isr);
+            waiting += i64::from(status.waiting);
+            uncleanable += i64::from(partition.is_uncleanable());
+        }
+        let metrics = &self.shared.metrics;
+        metrics
+            .partition_count
+            .set(i64::try_from(partitions.len()).unwrap_or(i64::MAX));
+        metrics.leader_count.set(leaders);
+        metrics.under_replicated_partitions.set(under_replicated);
+        metrics.under_min_isr_partitions.set(under_min_isr);
+        metrics.uncleanable_partitions.set(uncleanable);
+        metrics.purgatory_produce.set(waiting);
+    }
+}

@@ -1,0 +1,18 @@
+//! Starts the replica manager's background tasks.
+
+use std::sync::Arc;
+
+use config::ServerConfig;
+
+use super::{ReplicaManager, cleaner, directory_watch, maintenance};
+use crate::broker_shared::DiskQueues;
+use crate::fault::FaultSink;
+
+impl ReplicaManager {
+    /// Starts the directory watch, the cleaner and the maintenance. They run until the async runtime shuts down.
+    pub fn start_tasks(self: &Arc<Self>, config: &ServerConfig, faults: FaultSink, queues: DiskQueues) {
+        directory_watch::start(self, faults);
+        cleaner::start(self, config);
+        maintenance::start(self, config, queues.flushes, queues.deletions);
+    }
+}

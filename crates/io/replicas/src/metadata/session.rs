@@ -1,0 +1,435 @@
+//! The broker's session: a stream to the active controller that registers the broker, carries its heartbeats and brings
+//! the metadata records. It replaces Kafka's BrokerRegistration, BrokerHeartbeat and the metadata log's Fetch.
+//!
+//! - SESS-3: a heartbeat reports a metadata offset only after this broker has fully applied it. The controller waits
+//!   for these reports before it answers a metadata change ("promise META" in `docs/glossary.md`).
+//! - SESS-4: a process registers once. When the active controller changes, the session continues with the same broker
+//!   epoch.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use metadata::proto::RegisterBrokerRequest;
+use rpc::proto::broker_to_controller::Message as ToController;
+use rpc::proto::controller_to_broker::Message as FromController;
+use rpc::proto::{BrokerToController, ControllerToBroker, Heartbeat, SessionHello, SessionRefused};
+use rpc::{Link, LinkReceiver, Network, PeerAddress, PeerIdentity};
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
+use types::{BrokerEpoch, ClusterId, ErrorCode, MetadataOffset};
+
+use super::ControllerClient;
+use super::applier::Applier;
+use super::controller_search::ControllerSearch;
+use super::lease::Renewals;
+use super::publisher::MetadataPublisher;
+use crate::logging;
+
+/// Timeout for connecting to a controller.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for a registration, for which the controller must commit a record to the metadata log.
+const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for resuming a session at another controller. It is short, because that controller can answer at once.
+const RESUME_TIMEOUT: Duration = Duration::from_millis(500);
+/// After this many unanswered heartbeats, the broker tries the other controllers. Another controller may already be
+/// active, and would fence this broker after the session timeout. The session timeout is at least this many heartbeat
+/// intervals.
+const UNANSWERED_BEATS: u32 = 4;
+/// Initial pause between attempts to open a session. A controller election takes tens of milliseconds.
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// Maximum unanswered heartbeats before the stream is reopened. The limit is high, because each applied chunk of
+/// metadata triggers a heartbeat.
+const UNANSWERED_MAX: usize = 1_024;
+/// The retry pause doubles up to this value while no controller is reachable.
+const RETRY_PAUSE_MAX: Duration = Duration::from_millis(250);
+
+/// The data for this broker's registration.
+#[derive(Debug, Clone)]
+pub struct BrokerIdentity {
+    /// The registration request. Its unclean shutdown flags are derived from the data directories at startup.
+    pub registration: RegisterBrokerRequest,
+    /// How long to retry after DUPLICATE_BROKER_REGISTRATION. The controller may not have noticed yet that the previous
+    /// process has exited. If the refusals last longer, another running process must be using this broker id.
+    pub duplicate_wait: Duration,
+}
+
+/// The state of this broker's session with the active controller.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct SessionState {
+    /// The broker epoch, once the broker is registered.
+    pub broker_epoch: Option<BrokerEpoch>,
+    /// A stream to the active controller is open.
+    pub open: bool,
+    /// The controller has unfenced this broker.
+    pub unfenced: bool,
+    /// The controlled shutdown is complete.
+    pub may_stop: bool,
+    /// Leaderships that the controlled shutdown hasn't moved yet.
+    pub remaining_leaderships: u32,
+    /// The error code, if the controller has rejected this process and it must exit. For example, another process uses
+    /// its broker id, or the controllers belong to another cluster.
+    pub rejected: Option<ErrorCode>,
+    /// The controller's message for `rejected`.
+    pub rejection: Option<Arc<str>>,
+    /// The controller's metadata offset in the last heartbeat reply.
+    pub metadata_offset: MetadataOffset,
+    /// When the last heartbeat reply arrived.
+    pub answered: Option<Instant>,
+}
+
+/// The task that registers this broker, sends its heartbeats and receives metadata from the active controller.
+#[derive(Debug)]
+pub struct BrokerSession {
+    network: Arc<dyn Network>,
+    identity: PeerIdentity,
+    controllers: Arc<ControllerClient>,
+    broker: BrokerIdentity,
+    publisher: Arc<MetadataPublisher>,
+    applier: Applier,
+    state: watch::Sender<SessionState>,
+    shutdown: watch::Receiver<bool>,
+    duplicate_since: Option<Instant>,
+    /// The advertised addresses that the controller can't connect to. They are remembered so that the warning isn't
+    /// repeated.
+    refused_addresses: BTreeSet<String>,
+    search: ControllerSearch,
+}
+
+enum Ended {
+    /// The stream broke or the active controller changed.
+    Retry,
+    /// The controller belongs to another cluster. If at least half of the controllers do, this broker has the wrong
+    /// controller addresses or data, and exits.
+    Stranger(String),
+    /// The controller has rejected this process, which must exit. Holds the controller's error code and message.
+    Rejected(ErrorCode, String),
+}
+
+/// Calls `on_closed` each time the session with the controller closes, because the active controller may have died.
+/// Returns when the session's task ends.
+pub async fn whenever_closed<F: Future<Output = ()>>(
+    mut session: watch::Receiver<SessionState>,
+    mut on_closed: impl FnMut() -> F,
+) {
+    for open in [true, false].into_iter().cycle() {
+        if session.wait_for(|state| state.open == open).await.is_err() {
+            return;
+        }
+        if !open {
+            on_closed().await;
+        }
+    }
+}
+
+impl BrokerSession {
+    /// Creates a session that isn't open yet. Metadata is applied on the caller's tokio runtime, even if the session
+    /// runs on a different runtime. Setting `shutdown` to true requests a controlled shutdown.
+    #[must_use]
+    pub fn new(
+        network: Arc<dyn Network>,
+        identity: PeerIdentity,
+        controllers: Arc<ControllerClient>,
+        broker: BrokerIdentity,
+        publisher: Arc<MetadataPublisher>,
+        shutdown: watch::Receiver<bool>,
+    ) -> Self {
+        let state = watch::Sender::new(SessionState::default());
+        Self {
+            network,
+            identity,
+            controllers,
+            broker,
+            applier: Applier::start(Arc::clone(&publisher)),
+            publisher,
+            state,
+            shutdown,
+            duplicate_since: None,
+            refused_addresses: BTreeSet::new(),
+            search: ControllerSearch::default(),
+        }
+    }
+
+    /// A receiver that sees every change of the session's state.
+    #[must_use]
+    pub fn state(&self) -> watch::Receiver<SessionState> {
+        self.state.subscribe()
+    }
+
+    /// Keeps a session open until the controller rejects this process.
+    pub async fn run(mut self) {
+        let (mut pause, mut warned) = (RETRY_PAUSE, false);
+        loop {
+            let candidates = self.controllers.candidates();
+            let mut strangers = Vec::new();
+            for address in &candidates {
+                let began = Instant::now();
+                match self.session(address).await {
+                    Ended::Stranger(message) => strangers.push(message),
+                    Ended::Rejected(code, message) => return self.reject(code, message),
+                    Ended::Retry if began.elapsed() > RETRY_PAUSE_MAX => pause = RETRY_PAUSE,
+                    Ended::Retry => {}
+                }
+            }
+            if let Some(message) = strangers.first() {
+                if strangers.len() * 2 >= candidates.len() {
+                    return self.reject(ErrorCode::InconsistentClusterId, message.clone());
+                }
+                if !std::mem::replace(&mut warned, true) {
+                    logging::warn!(
+                        reason = message,
+                        "one of the configured controllers belongs to another cluster"
+                    );
+                }
+            }
+            if let Some(controllers) = self.search.warning() {
+                logging::warn!(
+                    errors_by_controller = controllers,
+                    "no active controller found, trying again"
+                );
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(RETRY_PAUSE_MAX);
+        }
+    }
+
+    fn reject(&self, code: ErrorCode, message: String) {
+        self.state.send_modify(|state| {
+            state.rejected = Some(code);
+            state.rejection = Some(message.into());
+        });
+    }
+
+    async fn session(&mut self, address: &PeerAddress) -> Ended {
+        let link = match self.network.session(address, OPEN_TIMEOUT).await {
+            Ok(link) => link,
+            Err(error) => {
+                self.search.failed(address, error);
+                return Ended::Retry;
+            }
+        };
+        let Link { tx, mut rx } = link;
+        let epoch = self.publisher.shared().broker_epoch();
+        let hello = SessionHello {
+            header: Some(self.identity.header(epoch)),
+            register: (epoch == BrokerEpoch::NONE).then(|| self.broker.registration.clone()),
+            metadata_offset: self.publisher.applied().0,
+        };
+        if !send(&tx, ToController::Hello(hello)).await {
+            return Ended::Retry;
+        }
+        let patience = if epoch == BrokerEpoch::NONE {
+            REGISTER_TIMEOUT
+        } else {
+            RESUME_TIMEOUT
+        };
+        let reply = timeout(patience, rx.recv()).await.ok().flatten();
+        let accepted = match reply.and_then(|reply| reply.message) {
+            Some(FromController::Accepted(accepted)) => accepted,
+            Some(FromController::NotActive(answer)) => {
+                self.search.failed(address, "isn't the active controller");
+                self.controllers.note_not_active(&answer);
+                return Ended::Retry;
+            }
+            Some(FromController::Refused(refused)) => return self.on_refused(&refused),
+            _ => {
+                self.search.failed(address, "gave no answer");
+                return Ended::Retry;
+            }
+        };
+        self.search = ControllerSearch::default();
+        if !accepted.cluster_id.is_empty() && !self.identity.learn_cluster(&ClusterId(accepted.cluster_id.clone())) {
+            let ours = self.identity.cluster_id().map(|id| id.0).unwrap_or_default();
+            let message = format!(
+                "this node belongs to cluster {ours}, but the controller {address} belongs to cluster {}: \
+                 configure the controllers of this node's cluster, or use an empty data directory",
+                accepted.cluster_id
+            );
+            return Ended::Stranger(message);
+        }
+        self.controllers.note_active(address);
+        let epoch = BrokerEpoch(accepted.broker_epoch);
+        self.publisher.shared().broker_epoch.store(epoch.0, Ordering::Release);
+        self.state.send_modify(|state| {
+            state.broker_epoch = Some(epoch);
+            state.open = true;
+        });
+        logging::info!(controller = %address, broker_epoch = %epoch, "opened the session with the active controller");
+        let every = Duration::from_millis(u64::from(accepted.heartbeat_interval_ms.max(10)));
+        let ended = self.serve(tx, rx, every).await;
+        self.state.send_modify(|state| state.open = false);
+        ended
+    }
+
+    fn on_refused(&mut self, refused: &SessionRefused) -> Ended {
+        let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
+        let message = refused.message.as_str();
+        match code {
+            // The controller may not have noticed yet that this broker's previous process has exited, so the broker
+            // retries. If the refusals last longer than `duplicate_wait`, another running process uses this broker id.
+            ErrorCode::DuplicateBrokerRegistration
+                if self.state.borrow().broker_epoch.is_none()
+                    && self.duplicate_since.get_or_insert_with(Instant::now).elapsed() < self.broker.duplicate_wait =>
+            {
+                logging::debug!(message, "registration refused, trying again");
+                Ended::Retry
+            }
+            ErrorCode::InconsistentClusterId => Ended::Stranger(message.to_owned()),
+            ErrorCode::StaleBrokerEpoch | ErrorCode::UnsupportedVersion | ErrorCode::DuplicateBrokerRegistration => {
+                Ended::Rejected(code, message.to_owned())
+            }
+            _ => {
+                logging::warn!(
+                    error_code = %code,
+                    reason = message,
+                    "the controller refused this broker's session, trying again"
+                );
+                Ended::Retry
+            }
+        }
+    }
+
+    fn warn_of_refused(&mut self, addresses: &[String]) {
+        for address in addresses {
+            if self.refused_addresses.len() < self.broker.registration.listeners.len()
+                && self.refused_addresses.insert(address.clone())
+            {
+                logging::warn!(
+                    address,
+                    hint = "check advertised.listeners",
+                    "the active controller can't reach this broker's advertised address"
+                );
+            }
+        }
+    }
+
+    fn heartbeat(&self) -> Heartbeat {
+        let replicas = self.publisher.replicas();
+        let pending = replicas.logs().watch_pending(Instant::now());
+        let offline = replicas.logs().offline_directory_ids();
+        let (full_replicas, not_full_replicas) = replicas.full_to_report();
+        Heartbeat {
+            applied_offset: self.publisher.applied().0,
+            want_shutdown: *self.shutdown.borrow(),
+            oldest_pending_write_ms: u64::try_from(pending.as_millis()).unwrap_or(u64::MAX),
+            log_ends: self.publisher.log_end_reports(),
+            offline_directory_ids: offline
+                .into_iter()
+                .map(|id| metadata::record::uuid_bytes(id.0))
+                .collect(),
+            offline_replicas: replicas.offline_to_report(),
+            full_replicas,
+            not_full_replicas,
+        }
+    }
+
+    async fn serve(
+        &mut self,
+        tx: mpsc::Sender<BrokerToController>,
+        mut rx: LinkReceiver<ControllerToBroker>,
+        every: Duration,
+    ) -> Ended {
+        // The send times of the unanswered heartbeats. Each heartbeat gets one reply, in order.
+        let mut unanswered: VecDeque<Instant> = VecDeque::new();
+        let mut renewals = Renewals::default();
+        let mut beats = interval(every);
+        beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut silent_beats = 0;
+        let mut applied = self.publisher.subscribe();
+        let mut offline = self.publisher.replicas().offline_changes();
+        self.applier.misfits.borrow_and_update();
+        loop {
+            let room = self.applier.chunks.capacity() > 0;
+            let beat = tokio::select! {
+                biased;
+                _ = beats.tick() => {
+                    silent_beats += 1;
+                    true
+                }
+                changed = self.shutdown.changed() => {
+                    if changed.is_err() {
+                        return Ended::Retry;
+                    }
+                    true
+                }
+                // Reports a newly applied metadata offset at once. The controller delays its response to a metadata
+                // change until the brokers have applied it ("promise META" in `docs/glossary.md`).
+                changed = applied.changed() => changed.is_ok(),
+                // Reports offline replicas at once, because the controller must move their leaderships.
+                changed = offline.changed() => changed.is_ok(),
+                _ = self.applier.misfits.changed() => return Ended::Retry,
+                message = rx.recv(), if room => {
+                    let Some(message) = message else { return Ended::Retry };
+                    silent_beats = 0;
+                    match message.message {
+                        Some(FromController::Metadata(chunk)) => {
+                            if self.applier.chunks.try_send(chunk).is_err() {
+                                return Ended::Retry;
+                            }
+                            false
+                        }
+                        Some(FromController::Heartbeat(reply)) => {
+                            self.warn_of_refused(&reply.refused_addresses);
+                            if let Some(sent) = unanswered.pop_front().filter(|_| !reply.fenced) {
+                                let until = sent + Duration::from_millis(u64::from(reply.lease_ms));
+                                renewals.answered(until, MetadataOffset(reply.metadata_offset));
+                            }
+                            self.state.send_if_modified(|state| {
+                                let before = (state.unfenced, state.may_stop, state.remaining_leaderships);
+                                state.unfenced = !reply.fenced;
+                                state.may_stop = reply.may_stop;
+                                state.remaining_leaderships = reply.remaining_leaderships;
+                                state.metadata_offset = MetadataOffset(reply.metadata_offset);
+                                state.answered = Some(Instant::now());
+                                before != (state.unfenced, state.may_stop, state.remaining_leaderships)
+                            });
+                            // A heartbeat reply doesn't trigger an extra heartbeat, even if this broker is still
+                            // fenced.
+                            false
+                        }
+                        Some(FromController::NotActive(answer)) => {
+                            self.controllers.note_not_active(&answer);
+                            return Ended::Retry;
+                        }
+                        Some(FromController::Refused(refused)) => return self.on_refused(&refused),
+                        Some(FromController::Accepted(_)) | None => false,
+                    }
+                }
+            };
+            if let Some(until) = renewals.take_applied(self.publisher.applied()) {
+                self.publisher.shared().lease.renew(until);
+            }
+            if !room {
+                // While the queue of metadata to apply is full, this task doesn't read the controller's replies. The
+                // missing replies aren't the controller's fault, so the count of unanswered heartbeats is reset.
+                silent_beats = 0;
+            }
+            if silent_beats > UNANSWERED_BEATS {
+                logging::info!(
+                    unanswered_heartbeats = silent_beats,
+                    effect = "the broker tries the other controllers",
+                    "the active controller doesn't answer heartbeats"
+                );
+                return Ended::Retry;
+            }
+            if beat {
+                applied.borrow_and_update();
+                offline.borrow_and_update();
+                let heartbeat = self.heartbeat();
+                if unanswered.len() >= UNANSWERED_MAX {
+                    return Ended::Retry;
+                }
+                unanswered.push_back(Instant::now());
+                if !send(&tx, ToController::Heartbeat(heartbeat)).await {
+                    return Ended::Retry;
+                }
+            }
+        }
+    }
+}
+
+/// Sends a message to the controller. Returns false if the stream is broken.
+async fn send(tx: &mpsc::Sender<BrokerToController>, message: ToController) -> bool {
+    tx.send(BrokerToController { message: Some(message) }).await.is_ok()
+}

@@ -1,0 +1,7 @@
+//! The counters that the replicas update or own. `broker/metrics` gives them their names and scrapes them.
+
+mod replica_metrics;
+mod topic_traffic;
+
+pub use replica_metrics::ReplicaMetrics;
+pub use topic_traffic::{TopicTraffic, TrafficByTopic};

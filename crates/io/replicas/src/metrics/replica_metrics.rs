@@ -1,0 +1,46 @@
+//! The counters and gauges of the replicas, their logs and the applied metadata.
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
+
+use super::TrafficByTopic;
+
+/// The metrics of a broker's replicas. They measure the same quantities as Kafka's metrics.
+#[derive(Debug, Default)]
+pub struct ReplicaMetrics {
+    /// The counters of each topic.
+    pub topics: TrafficByTopic,
+    /// Bytes of record batches replicated from leaders.
+    pub replicated_bytes: Counter,
+    /// ISR shrinks that this broker proposed and the controller committed.
+    pub isr_shrinks: Counter,
+    /// ISR expansions that this broker proposed and the controller committed.
+    pub isr_expands: Counter,
+    /// The number of partitions that this broker leads.
+    pub leader_count: Gauge,
+    /// The number of replicas on this broker.
+    pub partition_count: Gauge,
+    /// Partitions that this broker leads and whose ISR lacks at least one replica.
+    pub under_replicated_partitions: Gauge,
+    /// Partitions that this broker leads and whose ISR is below `min.insync.replicas`, capped at the replication
+    /// factor.
+    pub under_min_isr_partitions: Gauge,
+    /// Partitions of the cluster without a leader.
+    pub offline_partitions: Gauge,
+    /// The number of requests that wait for the high watermark to reach their records.
+    pub purgatory_produce: Gauge,
+    /// The metadata offset that this broker has applied.
+    pub metadata_offset: Gauge,
+    /// 1 while the controller has this broker fenced.
+    pub fenced: Gauge,
+    /// Data directories that failed.
+    pub offline_log_directories: Gauge,
+    /// The number of data directories that are too full to accept records.
+    pub full_log_directories: Gauge,
+    /// Replicas whose log can't be compacted.
+    pub uncleanable_partitions: Gauge,
+    /// Total size of the segments that compaction has processed, before they were compacted.
+    pub cleaner_read_bytes: Counter,
+    /// Bytes of the segments that compaction has written.
+    pub cleaner_written_bytes: Counter,
+}

@@ -1,0 +1,338 @@
+//! The leader's side of one partition's replication.
+//!
+//! A follower sends one *follow*: a request for all records from an offset on. The leader then pushes records as they
+//! are appended, and the follower acknowledges them. Each follow has an id, so that late messages of an earlier follow
+//! can be ignored.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use partition::{FollowAnswer, FollowRefusal, FollowRequest, FollowerAck};
+use rpc::proto::{Ack, Push};
+use storage::{CachedRead, FileRead, Log, LogError, ReadOutcome, ReadRequest};
+use types::{BrokerId, FollowId, Offset};
+
+use super::partition::{LogEpochs, Partition, Role, State};
+use super::push_stream::PushStream;
+use crate::logging;
+
+/// Each log directory of a follower has two replication streams (lanes) to the leader's broker. A replica at most this
+/// many bytes behind uses the tail lane, the stream for caught-up replicas. A replica that is further behind uses the
+/// catch-up lane.
+const TAIL_BYTES: u64 = 1 << 20;
+
+/// The leader's state for one follower whose replication request (follow) it has accepted.
+#[derive(Debug)]
+pub(super) struct FollowSlot {
+    replica: BrokerId,
+    follow_id: FollowId,
+    stream: Arc<dyn PushStream>,
+    next_offset: Offset,
+    sent_high_watermark: Offset,
+    sent_log_start: Offset,
+    /// The follower's log start offset, as last acknowledged.
+    log_start: Offset,
+    /// The end offset and the size in bytes of each message that the follower hasn't acknowledged yet.
+    in_flight: VecDeque<(Offset, usize)>,
+}
+
+impl FollowSlot {
+    /// Whether this state belongs to the replication session `follow_id` on `stream`. The id alone isn't enough,
+    /// because a restarted follower may reuse it while its old stream is half-open.
+    fn is_of(&self, stream: &dyn PushStream, follow_id: FollowId) -> bool {
+        self.follow_id == follow_id && std::ptr::addr_eq(&*self.stream, stream)
+    }
+
+    /// The first offset that wasn't sent to the follower.
+    pub(super) fn next_offset(&self) -> Offset {
+        self.next_offset
+    }
+}
+
+impl Drop for FollowSlot {
+    /// Subtracts this partition's unacknowledged bytes from the stream's total, so that they no longer count toward the
+    /// stream's limit.
+    fn drop(&mut self) {
+        self.stream.freed(self.in_flight.iter().map(|(_, bytes)| bytes).sum());
+    }
+}
+
+/// The leader's reply to a follower's request to replicate (a follow).
+#[derive(Debug)]
+pub(crate) enum FollowReply {
+    /// The request is accepted, and the leader will send records.
+    Appends {
+        /// The leader's log end offset.
+        log_end: Offset,
+    },
+    /// The follower is too far behind for the stream of caught-up replicas. It must use the stream for lagging replicas
+    /// (the catch-up lane).
+    Behind,
+    /// The follower must truncate its log, or restart it at the leader's log start offset.
+    Answer(FollowAnswer),
+    /// This broker doesn't lead the partition.
+    NotLeader,
+    /// The follower's leader epoch is fenced or unknown, or its broker has no replica of the partition.
+    Refused(FollowRefusal),
+}
+
+/// What a replication stream should do next for one partition.
+#[derive(Debug)]
+pub(crate) enum NextPush {
+    /// Send this message to the follower.
+    Push(Push),
+    /// There is nothing to send, or the follower no longer replicates the partition.
+    Nothing,
+    /// The next record can't be read, so the follower must request replication again.
+    Lost,
+    /// The records must be read from the disk. The caller runs this read outside the partition's lock, then calls
+    /// `next_push` again with the result.
+    Cold(Offset, FileRead),
+}
+
+/// The result of the read in [`NextPush::Cold`].
+#[derive(Debug)]
+pub(crate) struct ColdRead {
+    pub(crate) from: Offset,
+    pub(crate) read: Result<ReadOutcome, LogError>,
+}
+
+impl Partition {
+    /// Handles a follower's request to replicate, which came over `stream`. `log_start` is the follower's log start
+    /// offset.
+    pub(crate) fn on_follow(
+        &self,
+        request: &FollowRequest,
+        log_start: Offset,
+        stream: Arc<dyn PushStream>,
+        tail_lane: bool,
+    ) -> FollowReply {
+        let now = self.shared.clock.now();
+        let (reply, wakes) = {
+            let mut state = self.lock();
+            let state = &mut *state;
+            let Role::Leader(leader) = &mut state.role else {
+                return FollowReply::NotLeader;
+            };
+            if tail_lane
+                && request.leader_epoch == leader.leader_epoch()
+                && bytes_from(&state.log, request.offset) > TAIL_BYTES
+            {
+                return FollowReply::Behind;
+            }
+            let answered = leader.on_follow(
+                request,
+                &LogEpochs(&state.log),
+                &|id| self.shared.eligible(self.id, id),
+                now,
+            );
+            let (answer, effects) = match answered {
+                Ok(answered) => answered,
+                Err(refusal) => return FollowReply::Refused(refusal),
+            };
+            state.slots.retain(|slot| slot.replica != request.replica);
+            let reply = match answer {
+                FollowAnswer::Append(offset) => {
+                    state.slots.push(FollowSlot {
+                        replica: request.replica,
+                        follow_id: request.follow_id,
+                        stream,
+                        next_offset: offset,
+                        sent_high_watermark: Offset(-1),
+                        sent_log_start: Offset(-1),
+                        log_start,
+                        in_flight: VecDeque::new(),
+                    });
+                    self.log_starts.notify_waiters();
+                    let log_end = state.log.log_end_offset();
+                    FollowReply::Appends { log_end }
+                }
+                answer => FollowReply::Answer(answer),
+            };
+            (reply, state.settle(effects))
+        };
+        self.run(wakes);
+        self.leave_full_behind();
+        reply
+    }
+
+    /// Whether `replica` is in the maximal ISR, so that the high watermark waits for it (rule ISR-1).
+    pub(crate) fn counts(&self, replica: BrokerId) -> bool {
+        match &self.lock().role {
+            Role::Leader(leader) => leader.isr().counts(replica),
+            Role::Follower(_) => false,
+        }
+    }
+
+    /// The bytes of this partition that were sent to the follower and aren't acknowledged yet.
+    pub(crate) fn in_flight(&self, stream: &dyn PushStream, follow_id: FollowId) -> usize {
+        let state = self.lock();
+        let slot = state.slots.iter().find(|slot| slot.is_of(stream, follow_id));
+        slot.map_or(0, |slot| slot.in_flight.iter().map(|(_, bytes)| bytes).sum())
+    }
+
+    /// The next message for the follower: record batches, or only a new high watermark or log start offset.
+    pub(crate) fn next_push(
+        &self,
+        stream: &dyn PushStream,
+        follow_id: FollowId,
+        max_bytes: usize,
+        cold: Option<ColdRead>,
+    ) -> NextPush {
+        let mut state = self.lock();
+        let state = &mut *state;
+        let high_watermark = state.high_watermark();
+        let log_start = state.log.log_start_offset();
+        let log_end = state.log.log_end_offset();
+        let Some(slot) = state.slots.iter_mut().find(|slot| slot.is_of(stream, follow_id)) else {
+            return NextPush::Nothing;
+        };
+        let mut push = Push {
+            follow_id: follow_id.0,
+            base_offset: slot.next_offset.0,
+            high_watermark: high_watermark.0,
+            log_start_offset: log_start.0,
+            leader_log_end: log_end.0,
+            ..Push::default()
+        };
+        if slot.next_offset < log_end && max_bytes > 0 {
+            let wanted = ReadRequest {
+                from: slot.next_offset,
+                max_bytes,
+                up_to: log_end,
+                min_one_batch: true,
+            };
+            // Discards the disk read if the follower's next offset has changed meanwhile.
+            let cold = cold.filter(|cold| cold.from == slot.next_offset);
+            match read_or_resume(&state.log, wanted, cold) {
+                Ok(CachedRead::Cold(read)) => return NextPush::Cold(slot.next_offset, read),
+                Ok(CachedRead::Found(read)) if !read.is_empty() => {
+                    slot.next_offset = read.next_offset;
+                    slot.in_flight.push_back((read.next_offset, read.size_bytes));
+                    push.records = read.into_bytes();
+                    push.near = bytes_from(&state.log, slot.next_offset) <= TAIL_BYTES;
+                }
+                Ok(CachedRead::Found(_)) => return NextPush::Nothing,
+                Err(error) => {
+                    // The follower's next offset is now below the log start offset, or the log is unreadable at that
+                    // offset.
+                    logging::warn!(partition = %self.name(), %error, "reading records for a follower failed");
+                    self.report_fault(&error);
+                    state.unfollow(stream, follow_id);
+                    return NextPush::Lost;
+                }
+            }
+        } else if slot.sent_high_watermark == high_watermark && slot.sent_log_start == log_start {
+            return NextPush::Nothing;
+        }
+        slot.sent_high_watermark = high_watermark;
+        slot.sent_log_start = log_start;
+        NextPush::Push(push)
+    }
+
+    /// Handles a follower's acknowledgement. It is ignored unless it arrived on the stream on which the follower
+    /// requested replication.
+    pub(crate) fn on_ack(&self, stream: &dyn PushStream, ack: &Ack) {
+        let follow_id = FollowId(ack.follow_id);
+        let log_start = Offset(ack.log_start_offset);
+        let (end, log_end) = (Offset(ack.end), Offset(ack.log_end));
+        let now = self.shared.clock.now();
+        let wakes = {
+            let mut state = self.lock();
+            let state = &mut *state;
+            let Role::Leader(leader) = &mut state.role else { return };
+            let counts = |slot: &FollowSlot| slot.is_of(stream, follow_id);
+            #[cfg(feature = "bugs")]
+            let counts = |slot: &FollowSlot| counts(slot) || bugs::is_planted(bugs::Bug::CountOldStreamsAck);
+            let Some(slot) = state.slots.iter_mut().find(|slot| counts(slot)) else {
+                return;
+            };
+            let mut freed = 0;
+            while let Some((_, bytes)) = slot.in_flight.pop_front_if(|(sent, _)| *sent <= log_end) {
+                freed += bytes;
+            }
+            slot.stream.freed(freed);
+            if log_start > slot.log_start {
+                slot.log_start = log_start;
+                self.log_starts.notify_waiters();
+            }
+            let ack = FollowerAck {
+                replica: slot.replica,
+                follow_id: slot.follow_id,
+                end,
+            };
+            let effects = leader.on_follower_ack(ack, &|id| self.shared.eligible(self.id, id), now);
+            state.settle(effects)
+        };
+        self.run(wakes);
+    }
+
+    /// Stops replicating to a follower, because its stream closed or it sent Unfollow.
+    pub(crate) fn on_unfollow(&self, stream: &dyn PushStream, follow_id: FollowId) {
+        self.lock().unfollow(stream, follow_id);
+    }
+}
+
+impl State {
+    fn unfollow(&mut self, stream: &dyn PushStream, follow_id: FollowId) {
+        let Some(slot) = self.slots.iter().find(|slot| slot.is_of(stream, follow_id)) else {
+            return;
+        };
+        let replica = slot.replica;
+        self.slots.retain(|slot| !slot.is_of(stream, follow_id));
+        if let Role::Leader(leader) = &mut self.role {
+            leader.on_unfollow(replica, follow_id);
+        }
+    }
+
+    /// The log start offset that a follower last acknowledged. `None` if that follower isn't currently replicating from
+    /// this leader.
+    pub(super) fn log_start_of(&self, replica: BrokerId) -> Option<Offset> {
+        let slot = self.slots.iter().find(|slot| slot.replica == replica)?;
+        Some(slot.log_start)
+    }
+
+    /// The stream and the replication session id of each follower that replicates this partition.
+    pub(super) fn followers(&self) -> Vec<(Arc<dyn PushStream>, FollowId)> {
+        self.slots
+            .iter()
+            .map(|slot| (Arc::clone(&slot.stream), slot.follow_id))
+            .collect()
+    }
+}
+
+/// Returns the result of the finished disk read `cold`. If compaction has left no records in the range that was read,
+/// continues at the offset that the read suggests. Without `cold`, tries to read from memory.
+fn read_or_resume(log: &Log, wanted: ReadRequest, cold: Option<ColdRead>) -> Result<CachedRead, LogError> {
+    let Some(cold) = cold else {
+        return log.read_cached(wanted);
+    };
+    let read = cold.read?;
+    match wanted.continuation(&read) {
+        Some(next) => log.read_cached(next),
+        None => Ok(CachedRead::Found(read)),
+    }
+}
+
+/// The size in bytes of the log from `offset` to its end. Whole segments are counted exactly. The part of the segment
+/// that contains `offset` is estimated.
+fn bytes_from(log: &Log, offset: Offset) -> u64 {
+    let log_end = log.log_end_offset();
+    let mut bytes = 0_u64;
+    let mut end = log_end;
+    let segments: Vec<_> = log.segments().collect();
+    for segment in segments.iter().rev() {
+        let records = u64::try_from(end.0 - segment.base_offset.0).unwrap_or(0);
+        if offset <= segment.base_offset {
+            bytes = bytes.saturating_add(segment.size_bytes);
+        } else if offset < end {
+            let wanted = u64::try_from(end.0 - offset.0).unwrap_or(0);
+            let share = u128::from(segment.size_bytes) * u128::from(wanted) / u128::from(records.max(1));
+            return bytes.saturating_add(u64::try_from(share).unwrap_or(u64::MAX));
+        } else {
+            return bytes;
+        }
+        end = segment.base_offset;
+    }
+    bytes
+}

@@ -1,0 +1,52 @@
+//! One partition's replica on this broker: the counterpart of Kafka's `Partition` and its log.
+//!
+//! The rules (ISR, high watermark, epochs) are pure functions in `logic/partition`. This folder takes the partition's
+//! lock, calls them, and writes the log. After unlocking, it wakes the requests and replication streams that the change
+//! affects. No await happens under the lock, and the bytes of an append are written without it (`writer`).
+//!
+//! `leader_side` serves followers, `follower_side` writes what the leader sends. `append` and `read` serve clients.
+
+mod ack_queue;
+mod append;
+mod cleaning;
+mod deletion;
+mod flush;
+mod follower_side;
+mod gauges;
+mod held_locks;
+mod leader_side;
+mod list_offsets;
+#[expect(clippy::module_inception, reason = "the folder's main type")]
+mod partition;
+mod partition_settings;
+mod push_stream;
+mod read;
+mod relocation;
+mod role;
+#[cfg(test)]
+mod role_tests;
+#[cfg(test)]
+mod slow_disk_tests;
+mod transactions;
+#[cfg(test)]
+mod transactions_tests;
+mod wakes;
+mod writer;
+
+pub(crate) use ack_queue::AckQueue;
+pub use append::{AppendError, Appended};
+pub use deletion::DeleteRecordsError;
+pub(crate) use follower_side::FollowTurn;
+pub use follower_side::{PushError, PushOutcome};
+pub use gauges::ReplicaGauges;
+pub use held_locks::hold_locks;
+pub(crate) use leader_side::{ColdRead, FollowReply, NextPush};
+pub use list_offsets::{ListOffsetsTarget, ListedOffset};
+pub use partition::{Partition, PartitionStatus, ReplicaDisk};
+pub use partition_settings::PartitionSettings;
+pub(crate) use partition_settings::resolve;
+pub(crate) use push_stream::PushStream;
+pub use read::{ReadError, ReadRequest, ReadResult, ReadWaiter};
+pub(crate) use relocation::{Adoption, NewDirectory, RelocationError};
+pub use role::RoleChange;
+pub use writer::REACTOR_WRITES;

@@ -1,0 +1,158 @@
+//! Guards and markers on a leader.
+
+use std::sync::Arc;
+
+use partition::{Acks, VerificationGuard};
+use records::{Batch, BatchBuilder, NewRecord};
+use types::TransactionVersion::{self, V1, V2};
+use types::{ErrorCode, PartitionIndex, ProducerIdAndEpoch, TimestampMs, TransactionMarker};
+
+use super::Partition;
+use crate::KafkaError;
+use crate::testing::LoneReplicas;
+
+struct Leader {
+    lone: LoneReplicas,
+    partition: Arc<Partition>,
+    version: TransactionVersion,
+}
+
+fn producer(epoch: i16) -> ProducerIdAndEpoch {
+    ProducerIdAndEpoch::new(7, epoch)
+}
+
+impl Leader {
+    async fn new(version: TransactionVersion) -> Self {
+        let lone = LoneReplicas::with_topics(&["a"]).await;
+        let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+        Self {
+            lone,
+            partition,
+            version,
+        }
+    }
+
+    fn guard(&self, epoch: i16, sequence: i32) -> Option<VerificationGuard> {
+        self.partition
+            .begin_verification(producer(epoch), sequence, self.version)
+            .unwrap()
+    }
+
+    fn append(&self, epoch: i16, sequence: i32, guard: Option<VerificationGuard>) -> Result<i64, ErrorCode> {
+        let ProducerIdAndEpoch { id, epoch } = producer(epoch);
+        let builder = BatchBuilder::new()
+            .producer(id, epoch, sequence)
+            .transactional(true)
+            .with(NewRecord::new(TimestampMs(5), "k", "v"));
+        let batch = Batch::parse(&builder.finish().unwrap()).unwrap();
+        let appended = self.partition.append_in_transaction(batch, Acks::All, None, guard);
+        appended
+            .map(|appended| appended.base_offset.0)
+            .map_err(|error| error.code())
+    }
+
+    fn send(&self, epoch: i16, sequence: i32) -> Result<i64, ErrorCode> {
+        self.append(epoch, sequence, self.guard(epoch, sequence))
+    }
+
+    fn abort(&self, epoch: i16) -> Result<(), ErrorCode> {
+        let marker = TransactionMarker {
+            producer: producer(epoch),
+            committed: false,
+            coordinator_epoch: 0,
+            version: self.version,
+        };
+        self.partition
+            .append_marker(&marker, None)
+            .map(drop)
+            .map_err(|error| error.code())
+    }
+}
+
+#[tokio::test]
+async fn after_the_marker_a_late_batch_is_refused_and_a_retry_is_a_duplicate() {
+    let leader = Leader::new(V1).await;
+    let late = leader.guard(0, 0);
+    leader.abort(0).unwrap();
+    let next = leader.guard(0, 0);
+    assert_eq!(leader.append(0, 0, late), Err(ErrorCode::InvalidTxnState));
+    assert_eq!(leader.append(0, 0, next), Ok(1));
+    assert_eq!(leader.guard(0, 1), None);
+    leader.abort(0).unwrap();
+    assert_eq!(leader.append(0, 1, None), Err(ErrorCode::InvalidTxnState));
+    assert_eq!(leader.guard(0, 0), None);
+    assert_eq!(leader.send(0, 0), Ok(1));
+}
+
+#[tokio::test]
+async fn a_marker_of_the_second_protocol_leaves_the_next_transaction_alone() {
+    let leader = Leader::new(V2).await;
+    leader.send(0, 0).unwrap();
+    let next = leader.guard(1, 0);
+    assert_eq!(leader.append(1, 0, next), Err(ErrorCode::InvalidTxnState));
+    leader.abort(1).unwrap();
+    leader.abort(1).unwrap();
+    assert!(leader.partition.begin_verification(producer(0), 1, V2).is_err());
+    assert_eq!(leader.append(1, 0, next), Ok(3));
+    assert_eq!(leader.abort(1), Err(ErrorCode::InvalidProducerEpoch));
+}
+
+#[tokio::test]
+async fn a_forgotten_producer_starts_with_its_first_waiting_batch() {
+    for (version, accepted) in [(V1, [true, false]), (V2, [false, false])] {
+        let leader = Leader::new(version).await;
+        let guard = leader.guard(0, 4);
+        assert_eq!(leader.guard(0, 5), guard);
+        let state = leader.partition.lock();
+        let accepts = |sequence| {
+            let builder = BatchBuilder::new()
+                .producer(producer(0).id, producer(0).epoch, sequence)
+                .with(NewRecord::new(TimestampMs(5), "k", "v"));
+            let header = Batch::parse(&builder.finish().unwrap()).unwrap().header;
+            state.guards.check(state.log.producers(), &header, guard).is_ok()
+        };
+        assert_eq!([4, 5].map(accepts), accepted);
+    }
+}
+
+#[tokio::test]
+async fn a_guard_of_an_earlier_leadership_causes_a_retry() {
+    let leader = Leader::new(V1).await;
+    let old = leader.guard(0, 0);
+    let image = leader.lone.shared.image.load();
+    let mut registration = (**image.partition(leader.partition.id()).unwrap()).clone();
+    registration.leader_epoch.0 += 1;
+    registration.partition_epoch.0 += 1;
+    leader.partition.apply_registration(&registration);
+    assert_eq!(leader.append(0, 0, old), Err(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(leader.send(0, 0), Ok(0));
+}
+
+#[tokio::test]
+async fn a_lost_marker_is_not_replaced_after_another_batch_or_marker() {
+    let leader = Leader::new(V1).await;
+    let state = || leader.partition.producers().remove(0);
+    leader.send(0, 0).unwrap();
+    let outdated = state();
+    leader.send(0, 1).unwrap();
+    leader.partition.append_lost_marker(&outdated, false).unwrap_err();
+    let current = state();
+    leader.partition.append_lost_marker(&current, false).unwrap();
+    assert_eq!(state().current_txn_first_offset, None);
+    leader.partition.append_lost_marker(&current, false).unwrap_err();
+}
+
+#[tokio::test]
+async fn a_closed_log_takes_no_marker_and_no_new_leadership() {
+    let leader = Leader::new(V1).await;
+    leader.send(0, 0).unwrap();
+    leader.partition.close().unwrap();
+    assert_eq!(leader.abort(0), Err(ErrorCode::NotLeaderOrFollower));
+    let image = leader.lone.shared.image.load();
+    let mut registration = (**image.partition(leader.partition.id()).unwrap()).clone();
+    registration.leader_epoch.0 += 1;
+    registration.partition_epoch.0 += 1;
+    leader.partition.apply_registration(&registration);
+    assert_eq!(leader.abort(0), Err(ErrorCode::NotLeaderOrFollower));
+    assert!(!leader.partition.has_unsynced());
+}

@@ -1,0 +1,481 @@
+//! The follower's end of one replication stream. Each log directory has two streams (lanes) to each leader broker: one
+//! for nearly caught-up replicas, and one for replicas that are far behind.
+//!
+//! A task keeps the stream open while it has partitions to replicate. After the stream breaks, the task requests every
+//! partition again with a new request id (`FollowId`). The task appends the leader's records itself, and acknowledges
+//! several messages at once.
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use rpc::proto::follower_to_leader::Message as ToLeader;
+use rpc::proto::leader_to_follower::Message as FromLeader;
+use rpc::proto::{
+    Ack, AckBatch, FollowPartition, FollowRefused, FollowerToLeader, Lane, LeaderToFollower, Probe, Push,
+    ReplicationHello,
+};
+use rpc::{Link, PUSHES_BYTES, PeerAddress};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until, timeout};
+use types::{BrokerId, EpochEnd, ErrorCode, FollowId, LeaderEpoch, Offset, TopicIdPartition};
+
+use super::replica_fetchers::FetcherShared;
+use super::to_leader::{Closed, ToLeaderTx, send, unfollow};
+use crate::logging;
+use crate::partition::{AckQueue, FollowTurn, Partition, PushError};
+
+/// Timeout for opening a stream.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
+/// Pause before a broken stream is opened again. It is short, because a restarting broker is back within milliseconds.
+const REOPEN_PAUSE: Duration = Duration::from_millis(50);
+/// The pause before reopening a stream doubles up to this value while the leader is unreachable.
+const REOPEN_PAUSE_MAX: Duration = Duration::from_millis(500);
+/// Pause before repeating a replication request that the leader refused. The leader's metadata may lag slightly.
+const REFUSED_PAUSE: Duration = Duration::from_millis(20);
+/// Interval at which a replica in a full directory checks for free space.
+const FULL_PAUSE: Duration = Duration::from_millis(500);
+/// Maximum number of the leader's messages that the follower handles before it sends its acknowledgements.
+const ACK_EVERY: usize = 16;
+
+/// A command for the task that runs one replication stream.
+#[derive(Debug)]
+pub(super) enum LaneCommand {
+    /// Follow a partition's leader.
+    Follow(FollowTurn),
+    /// Stop following the partition.
+    Unfollow(TopicIdPartition),
+}
+
+#[derive(Debug)]
+struct Followed {
+    turn: FollowTurn,
+    follow_id: Option<FollowId>,
+    /// Whether the leader's batches couldn't be written because the log directory was full.
+    lacks_room: bool,
+}
+
+/// The follower's end of one replication stream (a lane) to a leader's broker.
+#[derive(Debug)]
+pub(super) struct LaneTask {
+    fetcher: Arc<FetcherShared>,
+    leader: BrokerId,
+    lane: Lane,
+    followed: HashMap<TopicIdPartition, Followed>,
+    by_follow: HashMap<FollowId, TopicIdPartition>,
+    retries: BTreeSet<(Instant, TopicIdPartition)>,
+    acks: Arc<AckQueue>,
+    /// The numbers of the liveness probes sent on this stream that the leader hasn't answered yet (see
+    /// `metadata/peers`).
+    questions: VecDeque<u64>,
+}
+
+impl LaneTask {
+    pub(super) fn new(fetcher: Arc<FetcherShared>, leader: BrokerId, lane: Lane) -> Self {
+        Self {
+            fetcher,
+            leader,
+            lane,
+            followed: HashMap::new(),
+            by_follow: HashMap::new(),
+            retries: BTreeSet::new(),
+            acks: Arc::new(AckQueue::default()),
+            questions: VecDeque::new(),
+        }
+    }
+
+    /// Runs until the command channel closes.
+    pub(super) async fn run(mut self, mut commands: mpsc::Receiver<LaneCommand>) {
+        let mut pause = REOPEN_PAUSE;
+        loop {
+            if self.followed.is_empty() {
+                let Some(command) = commands.recv().await else { return };
+                self.take(command);
+                while let Ok(command) = commands.try_recv() {
+                    self.take(command);
+                }
+                continue;
+            }
+            match self.open().await {
+                Some(link) => {
+                    pause = REOPEN_PAUSE;
+                    self.fetcher.shared.peers.on_reached(self.leader);
+                    let goes_on = matches!(self.serve(link, &mut commands).await, Err(Closed));
+                    self.questions.clear();
+                    if goes_on && !self.followed.is_empty() {
+                        self.fetcher.shared.peers.on_lost(self.leader);
+                    }
+                    self.fetcher.shared.peers.on_closed(self.leader);
+                    if !goes_on {
+                        return;
+                    }
+                }
+                None => self.fetcher.shared.peers.on_lost(self.leader),
+            }
+            self.by_follow.clear();
+            for followed in self.followed.values_mut() {
+                followed.follow_id = None;
+            }
+            self.retries.clear();
+            let until = Instant::now() + pause;
+            pause = (pause * 2).min(REOPEN_PAUSE_MAX);
+            loop {
+                tokio::select! {
+                    () = sleep_until(until) => break,
+                    command = commands.recv() => match command {
+                        Some(command) => self.take(command),
+                        None => return,
+                    },
+                }
+            }
+        }
+    }
+
+    /// Applies a command to the set of followed partitions, without sending anything to the leader.
+    fn take(&mut self, command: LaneCommand) {
+        match command {
+            // Ignore the command if a newer one for this partition has superseded it (REPL-4).
+            LaneCommand::Follow(turn) if self.is_outdated(&turn) => {}
+            LaneCommand::Follow(turn) => {
+                let followed = Followed {
+                    turn,
+                    follow_id: None,
+                    lacks_room: false,
+                };
+                self.followed.insert(followed.turn.partition.id(), followed);
+            }
+            LaneCommand::Unfollow(id) => {
+                self.followed.remove(&id);
+            }
+        }
+    }
+
+    fn address(&self) -> Option<PeerAddress> {
+        let image = self.fetcher.shared.image.load();
+        let broker = image.broker(self.leader)?;
+        let listener = broker.listener(&self.fetcher.inter_broker_listener)?;
+        Some(PeerAddress::new(&listener.host, listener.port))
+    }
+
+    async fn open(&self) -> Option<Link<FollowerToLeader, LeaderToFollower>> {
+        let address = self.address()?;
+        let opened = self.fetcher.network.replication(&address, self.lane, OPEN_TIMEOUT);
+        let mut link = match opened.await {
+            Ok(link) => link,
+            Err(error) => {
+                logging::debug!(leader = %self.leader, %error, "a replication stream could not be opened");
+                return None;
+            }
+        };
+        let hello = ToLeader::Hello(ReplicationHello {
+            header: Some(self.fetcher.identity.header(self.fetcher.shared.broker_epoch())),
+            lane: self.lane.into(),
+            largest_pushes_bytes: PUSHES_BYTES as u64,
+        });
+        send(&link.tx, hello).await.ok()?;
+        let reply = timeout(OPEN_TIMEOUT, link.rx.recv()).await.ok()??;
+        matches!(reply.message, Some(FromLeader::Accepted(_))).then_some(link)
+    }
+
+    /// Serves an open stream until it ends. Returns `Ok` if the command channel closes first, which ends the task.
+    async fn serve(
+        &mut self,
+        link: Link<FollowerToLeader, LeaderToFollower>,
+        commands: &mut mpsc::Receiver<LaneCommand>,
+    ) -> Result<(), Closed> {
+        let Link { tx, mut rx } = link;
+        let acks = Arc::clone(&self.acks);
+        let mut questions = self.fetcher.shared.peers.questions();
+        let ids: Vec<TopicIdPartition> = self.followed.keys().copied().collect();
+        for id in ids {
+            self.follow(id, &tx).await?;
+        }
+        loop {
+            let retry = self.retries.first().map(|(at, _)| *at);
+            tokio::select! {
+                message = rx.recv() => {
+                    let message = message.ok_or(Closed)?;
+                    self.fetcher.shared.peers.on_heard(self.leader);
+                    self.handle(message, &tx).await?;
+                    for _ in 1..ACK_EVERY {
+                        let Some(message) = rx.try_recv() else { break };
+                        self.handle(message, &tx).await?;
+                    }
+                    self.send_acks(&tx).await?;
+                }
+                Ok(()) = questions.changed() => {
+                    let question = *questions.borrow_and_update();
+                    self.questions.push_back(question);
+                    send(&tx, ToLeader::Probe(Probe {})).await?;
+                }
+                () = acks.marked() => self.send_acks(&tx).await?,
+                command = commands.recv() => {
+                    let Some(command) = command else { return Ok(()) };
+                    self.obey(command, &tx).await?;
+                    if self.followed.is_empty() {
+                        return Err(Closed);
+                    }
+                }
+                () = sleep_until(retry.unwrap_or_else(Instant::now)), if retry.is_some() => {
+                    let now = Instant::now();
+                    while let Some((_, id)) = self.retries.first().copied().filter(|(at, _)| *at <= now) {
+                        self.retries.pop_first();
+                        let waits = self.followed.get(&id).is_some_and(|followed| followed.follow_id.is_none());
+                        if waits {
+                            self.follow(id, &tx).await?;
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    async fn obey(&mut self, command: LaneCommand, tx: &ToLeaderTx) -> Result<(), Closed> {
+        match command {
+            LaneCommand::Follow(turn) if self.is_outdated(&turn) => Ok(()),
+            LaneCommand::Follow(turn) => {
+                let id = turn.partition.id();
+                self.forget(id);
+                self.take(LaneCommand::Follow(turn));
+                self.follow(id, tx).await
+            }
+            LaneCommand::Unfollow(id) => {
+                let before = self.forget(id);
+                self.followed.remove(&id);
+                unfollow(tx, before).await
+            }
+        }
+    }
+
+    fn is_outdated(&self, turn: &FollowTurn) -> bool {
+        let followed = self.followed.get(&turn.partition.id());
+        followed.is_some_and(|followed| followed.turn.number > turn.number)
+    }
+
+    fn forget(&mut self, id: TopicIdPartition) -> Option<FollowId> {
+        let follow_id = self.followed.get_mut(&id)?.follow_id.take()?;
+        self.by_follow.remove(&follow_id);
+        Some(follow_id)
+    }
+
+    /// Asks the leader to send the partition's records. This replaces any earlier request for the partition.
+    async fn follow(&mut self, id: TopicIdPartition, tx: &ToLeaderTx) -> Result<(), Closed> {
+        let before = self.forget(id);
+        let Some(followed) = self.followed.get_mut(&id) else {
+            return Ok(());
+        };
+        let partition = &followed.turn.partition;
+        // A replica in a full directory keeps replicating until a write fails. This lets it stay in the ISR as long as
+        // there is nothing to write.
+        followed.lacks_room &= partition.health().is_full();
+        let full = followed.lacks_room.then_some(FULL_PAUSE);
+        if let Some(wait) = full.or_else(|| self.fetcher.must_wait(partition)) {
+            self.retry_after(id, wait);
+            return unfollow(tx, before).await;
+        }
+        let follow_id = self.fetcher.next_follow_id();
+        let Some(request) = partition.begin_follow(&followed.turn, follow_id, &self.acks) else {
+            // This command is obsolete: the replica's role has changed, or a newer command has replaced this one.
+            self.followed.remove(&id);
+            return unfollow(tx, before).await;
+        };
+        followed.follow_id = Some(follow_id);
+        self.by_follow.insert(follow_id, id);
+        let message = FollowPartition {
+            topic_id: id.topic_id.0.as_bytes().to_vec().into(),
+            partition: id.partition.0,
+            leader_epoch: request.leader_epoch.0,
+            follow_id: follow_id.0,
+            offset: request.offset.0,
+            acknowledgeable_end: request.acknowledgeable_end.0,
+            last_epoch: request.last_epoch.0,
+            log_start_offset: partition.status().log_start_offset.0,
+        };
+        send(tx, ToLeader::Follow(message)).await
+    }
+
+    async fn handle(&mut self, message: LeaderToFollower, tx: &ToLeaderTx) -> Result<(), Closed> {
+        match message.message {
+            Some(FromLeader::Pushes(batch)) => {
+                for push in batch.pushes {
+                    self.on_push(&push, tx).await?;
+                }
+                Ok(())
+            }
+            Some(FromLeader::Truncate(truncate)) => {
+                let end = EpochEnd {
+                    epoch: LeaderEpoch(truncate.epoch),
+                    end_offset: Offset(truncate.end_offset),
+                };
+                let follow_id = FollowId(truncate.follow_id);
+                let Some(partition) = self.partition_of(follow_id) else {
+                    return Ok(());
+                };
+                let done = partition.on_truncate(follow_id, end);
+                self.follow_again(partition.id(), done, tx).await
+            }
+            Some(FromLeader::Restart(restart)) => {
+                let follow_id = FollowId(restart.follow_id);
+                let Some(partition) = self.partition_of(follow_id) else {
+                    return Ok(());
+                };
+                let done = partition.on_restart(follow_id, Offset(restart.log_start_offset));
+                self.follow_again(partition.id(), done, tx).await
+            }
+            Some(FromLeader::Refused(refused)) => {
+                self.on_refused(&refused);
+                Ok(())
+            }
+            Some(FromLeader::Behind(behind)) => self.move_to(Lane::CatchUp, FollowId(behind.follow_id), tx).await,
+            Some(FromLeader::Probed(_)) => {
+                if let Some(question) = self.questions.pop_front() {
+                    self.fetcher.shared.peers.on_answered(self.leader, question);
+                }
+                Ok(())
+            }
+            Some(FromLeader::Appends(_) | FromLeader::Accepted(_)) | None => Ok(()),
+        }
+    }
+
+    fn partition_of(&self, follow_id: FollowId) -> Option<Arc<Partition>> {
+        let followed = self.followed.get(self.by_follow.get(&follow_id)?)?;
+        Some(Arc::clone(&followed.turn.partition))
+    }
+
+    /// Asks the leader for the partition's records again after a truncation. `done` is the truncation's result.
+    async fn follow_again(
+        &mut self,
+        id: TopicIdPartition,
+        done: Result<bool, PushError>,
+        tx: &ToLeaderTx,
+    ) -> Result<(), Closed> {
+        match done {
+            Ok(recovery_point_lowered) => {
+                // Checkpoint the lowered recovery point before the next append. Otherwise a recovery after a crash
+                // would treat the new, unsynced records as synced.
+                if recovery_point_lowered && let Some(followed) = self.followed.get(&id) {
+                    let directory = followed.turn.partition.directory();
+                    self.fetcher.write_checkpoints(directory).await;
+                }
+                self.follow(id, tx).await
+            }
+            Err(error) => {
+                let partition = self.followed.get(&id).map(|followed| followed.turn.partition.name());
+                logging::warn!(partition, %error, "could not truncate the log to match the leader's log");
+                // If the log is damaged, don't retry until the leader changes or the stream is reopened. Each retry
+                // would scan the damaged segment again.
+                if !error.is_damaged_log() {
+                    self.retry(id);
+                }
+                Ok(())
+            }
+        }
+    }
+
+    async fn on_push(&mut self, push: &Push, tx: &ToLeaderTx) -> Result<(), Closed> {
+        let follow_id = FollowId(push.follow_id);
+        let Some(partition) = self.partition_of(follow_id) else {
+            return Ok(());
+        };
+        match partition.on_push(follow_id, push) {
+            Ok(written) => {
+                if !push.records.is_empty() {
+                    self.acks.mark(follow_id);
+                    if let Some(wait) = self.fetcher.taken(&partition, push, written.log_end) {
+                        return self.pause(partition.id(), wait, tx).await;
+                    }
+                    if push.near && self.lane == Lane::CatchUp {
+                        return self.move_to(Lane::Tail, follow_id, tx).await;
+                    }
+                }
+                Ok(())
+            }
+            Err(PushError::NotFollower) => {
+                self.forget(partition.id());
+                self.followed.remove(&partition.id());
+                Ok(())
+            }
+            Err(PushError::Refused(refusal)) => {
+                logging::debug!(id = %partition.id(), %refusal,
+                    "restarting replication after refusing the leader's batches");
+                self.follow(partition.id(), tx).await
+            }
+            Err(PushError::DiskFull) => {
+                // The disk is full, so the replica pauses replication. The leader then removes it from the ISR.
+                logging::debug!(
+                    id = %partition.id(),
+                    effect = "replication pauses until there is space",
+                    "the log directory is full"
+                );
+                if let Some(followed) = self.followed.get_mut(&partition.id()) {
+                    followed.lacks_room = true;
+                }
+                self.pause(partition.id(), FULL_PAUSE, tx).await
+            }
+            Err(error) => {
+                // A failed partition doesn't stop the others on this stream (REPL-2).
+                logging::warn!(partition = %partition.name(), %error, "could not append the records from the leader");
+                self.retry(partition.id());
+                Ok(())
+            }
+        }
+    }
+
+    fn on_refused(&mut self, refused: &FollowRefused) {
+        let Some(id) = self.by_follow.get(&FollowId(refused.follow_id)).copied() else {
+            return;
+        };
+        let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
+        logging::debug!(%id, %code, message = refused.message, "the leader refused the replication request");
+        self.retry(id);
+    }
+
+    fn retry(&mut self, id: TopicIdPartition) {
+        self.forget(id);
+        self.retry_after(id, REFUSED_PAUSE);
+    }
+
+    /// Stops replicating the partition until `pause` has elapsed.
+    async fn pause(&mut self, id: TopicIdPartition, pause: Duration, tx: &ToLeaderTx) -> Result<(), Closed> {
+        let before = self.forget(id);
+        self.retry_after(id, pause);
+        unfollow(tx, before).await
+    }
+
+    fn retry_after(&mut self, id: TopicIdPartition, pause: Duration) {
+        self.retries.insert((Instant::now() + pause, id));
+    }
+
+    async fn move_to(&mut self, lane: Lane, follow_id: FollowId, tx: &ToLeaderTx) -> Result<(), Closed> {
+        let Some(id) = self.by_follow.get(&follow_id).copied() else {
+            return Ok(());
+        };
+        let before = self.forget(id);
+        let sent = unfollow(tx, before).await;
+        if let Some(followed) = self.followed.remove(&id) {
+            self.fetcher.hand_over(self.leader, lane, followed.turn);
+        }
+        sent
+    }
+
+    async fn send_acks(&self, tx: &ToLeaderTx) -> Result<(), Closed> {
+        let acks: Vec<Ack> = self
+            .acks
+            .drain()
+            .into_iter()
+            .filter_map(|follow_id| {
+                let outcome = self.partition_of(follow_id)?.current_ack(follow_id)?;
+                Some(Ack {
+                    follow_id: follow_id.0,
+                    end: outcome.acknowledgeable_end.0,
+                    log_end: outcome.log_end.0,
+                    log_start_offset: outcome.log_start.0,
+                })
+            })
+            .collect();
+        if acks.is_empty() {
+            return Ok(());
+        }
+        send(tx, ToLeader::Acks(AckBatch { acks })).await
+    }
+}

@@ -1,0 +1,180 @@
+//! Assigns each follower replica of this broker to a replication stream. The stream depends on the leader's broker, the
+//! replica's data directory, and the replica's `Lane` (nearly caught up, or far behind).
+//!
+//! This module is the counterpart of Kafka's `ReplicaFetcherManager`.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rpc::proto::{Lane, Push};
+use rpc::{Network, PeerIdentity};
+use tokio::sync::mpsc;
+use types::{BrokerId, FollowId, LeaderEpoch, Offset, TopicIdPartition};
+
+use super::lane::{LaneCommand, LaneTask};
+use crate::broker_shared::BrokerShared;
+use crate::logging;
+use crate::manager::ReplicaManager;
+use crate::partition::{FollowTurn, Partition};
+
+/// Capacity of the command queue of a replication stream's task. A full queue means that the task is blocked on its
+/// disk. New commands are then dropped, because applying metadata must never wait for a stream.
+const COMMAND_DEPTH: usize = 65_536;
+
+/// The state that all of this broker's replication streams to leaders (lanes) share.
+#[derive(Debug)]
+pub(crate) struct FetcherShared {
+    pub(crate) shared: Arc<BrokerShared>,
+    pub(crate) network: Arc<dyn Network>,
+    pub(crate) identity: PeerIdentity,
+    pub(crate) inter_broker_listener: String,
+    follow_ids: AtomicU64,
+    turns: AtomicU64,
+    /// The async runtime for the tasks of the replication streams.
+    runtime: tokio::runtime::Handle,
+    /// The command queue of each stream's task, by leader, lane (caught up or catching up) and data directory. Each
+    /// directory has its own tasks, so a hanging write delays only that directory's replicas.
+    lanes: Mutex<HashMap<(BrokerId, Lane, usize), mpsc::Sender<LaneCommand>>>,
+    replicas: OnceLock<Weak<ReplicaManager>>,
+}
+
+impl FetcherShared {
+    /// Writes a directory's checkpoints. If that fails, the directory goes offline, or refuses records until the
+    /// checkpoints are written.
+    pub(crate) async fn write_checkpoints(&self, directory: usize) {
+        let Some(replicas) = self.replicas.get().and_then(Weak::upgrade) else {
+            return;
+        };
+        let pool = replicas.pool_of(directory).clone();
+        pool.run(move || drop(replicas.write_checkpoints(directory))).await;
+    }
+
+    /// How long the follower throttle pauses this partition, if at all. See [`ReplicaManager::must_wait`].
+    pub(crate) fn must_wait(&self, partition: &Partition) -> Option<Duration> {
+        self.replicas.get()?.upgrade()?.must_wait(partition)
+    }
+
+    /// Counts the leader's batches towards the follower throttle. See [`ReplicaManager::taken`].
+    pub(crate) fn taken(&self, partition: &Partition, push: &Push, log_end: Offset) -> Option<Duration> {
+        self.replicas.get()?.upgrade()?.taken(partition, push, log_end)
+    }
+
+    pub(crate) fn next_follow_id(&self) -> FollowId {
+        FollowId(self.follow_ids.fetch_add(1, Ordering::Relaxed))
+    }
+
+    /// The command queue of a stream's task. The first call starts the task.
+    fn lane(self: &Arc<Self>, leader: BrokerId, lane: Lane, directory: usize) -> mpsc::Sender<LaneCommand> {
+        let mut lanes = self.lanes.lock();
+        let tx = lanes.entry((leader, lane, directory)).or_insert_with(|| {
+            let (tx, rx) = mpsc::channel(COMMAND_DEPTH);
+            let task = LaneTask::new(Arc::clone(self), leader, lane);
+            self.runtime.spawn(task.run(rx));
+            tx
+        });
+        tx.clone()
+    }
+
+    /// Moves a partition between the two streams to its leader: one is for replicas that are caught up, the other for
+    /// lagging ones.
+    pub(crate) fn hand_over(self: &Arc<Self>, leader: BrokerId, lane: Lane, turn: FollowTurn) {
+        let tx = self.lane(leader, lane, turn.partition.directory());
+        let _ = tx.try_send(LaneCommand::Follow(turn));
+    }
+}
+
+/// Starts and stops the replication of partitions from their leaders.
+#[derive(Debug)]
+pub struct ReplicaFetchers {
+    fetcher: Arc<FetcherShared>,
+    /// The leader of each followed partition, and the index of its data directory.
+    following: Mutex<HashMap<TopicIdPartition, (BrokerId, usize)>>,
+}
+
+impl ReplicaFetchers {
+    /// Creates the fetchers, with no partition yet. They connect to leaders on `inter_broker_listener`.
+    #[must_use]
+    pub fn new(
+        shared: Arc<BrokerShared>,
+        network: Arc<dyn Network>,
+        identity: PeerIdentity,
+        inter_broker_listener: String,
+    ) -> Self {
+        let first_follow_id = u64::try_from(shared.clock.now().0).unwrap_or(0) << 20;
+        let fetcher = Arc::new(FetcherShared {
+            shared,
+            network,
+            identity,
+            inter_broker_listener,
+            // A follow id identifies one request to replicate a partition. The first id comes from the clock, so that
+            // ids from before a restart aren't reused. The leader may still have a stream from before the restart open.
+            follow_ids: AtomicU64::new(first_follow_id),
+            turns: AtomicU64::new(1),
+            runtime: tokio::runtime::Handle::current(),
+            lanes: Mutex::new(HashMap::new()),
+            replicas: OnceLock::new(),
+        });
+        Self {
+            fetcher,
+            following: Mutex::new(HashMap::new()),
+        }
+    }
+
+    /// Sets the replica manager. Call it once, before any partition is replicated.
+    pub(crate) fn belong_to(&self, replicas: &Arc<ReplicaManager>) {
+        let _ = self.fetcher.replicas.set(Arc::downgrade(replicas));
+    }
+
+    /// Starts to replicate the partition from `leader`, and stops replicating it from its previous leader.
+    pub fn follow(&self, partition: &Arc<Partition>, leader: BrokerId, leader_epoch: LeaderEpoch) {
+        let id = partition.id();
+        let directory = partition.directory();
+        let turn = FollowTurn {
+            partition: Arc::clone(partition),
+            leader_epoch,
+            number: self.fetcher.turns.fetch_add(1, Ordering::Relaxed),
+        };
+        partition.begin_turn(&turn);
+        let before = self.following.lock().insert(id, (leader, directory));
+        if let Some(before) = before {
+            // The partition may be on either of the two streams to its previous leader.
+            self.command(before, Lane::CatchUp, LaneCommand::Unfollow(id));
+            if before != (leader, directory) {
+                self.command(before, Lane::Tail, LaneCommand::Unfollow(id));
+            }
+        }
+        self.command((leader, directory), Lane::Tail, LaneCommand::Follow(turn));
+    }
+
+    /// Stops replicating the partition from its leader.
+    pub fn unfollow(&self, id: TopicIdPartition) {
+        if let Some(before) = self.following.lock().remove(&id) {
+            self.command(before, Lane::CatchUp, LaneCommand::Unfollow(id));
+            self.command(before, Lane::Tail, LaneCommand::Unfollow(id));
+        }
+    }
+
+    /// Stops all replication, because the node shuts down.
+    pub fn stop(&self) {
+        self.following.lock().clear();
+        self.fetcher.lanes.lock().clear();
+    }
+
+    fn command(&self, (leader, directory): (BrokerId, usize), lane: Lane, command: LaneCommand) {
+        let is_unfollow = matches!(command, LaneCommand::Unfollow(_));
+        if is_unfollow && !self.fetcher.lanes.lock().contains_key(&(leader, lane, directory)) {
+            return;
+        }
+        if self.fetcher.lane(leader, lane, directory).try_send(command).is_err() {
+            logging::info!(
+                %leader,
+                reason = "the replica fetcher's queue is full",
+                hint = "check for a hanging disk",
+                "failed to start or stop replicating a partition"
+            );
+        }
+    }
+}

@@ -1,0 +1,127 @@
+use std::collections::BTreeSet;
+
+use metadata::PartitionRegistration;
+use partition::Acks;
+use records::{Batch, BatchBuilder, NewRecord};
+use rpc::proto::ReplicationHello;
+use storage::testing::MemoryFileSystem;
+use tokio::time::timeout;
+use types::{PartitionEpoch, PartitionIndex};
+
+use super::*;
+use crate::BlockingPool;
+use crate::testing::LoneReplicas;
+
+fn hello(largest_pushes_bytes: u64) -> FromFollower {
+    let identity = PeerIdentity::new(BrokerId(2), None);
+    FromFollower::Hello(ReplicationHello {
+        header: Some(identity.header(BrokerEpoch(2))),
+        lane: Lane::CatchUp.into(),
+        largest_pushes_bytes,
+    })
+}
+
+/// Appends a record of `bytes` bytes to the topic. Returns a follower's request to replicate the topic from the log
+/// start offset.
+fn follow(lone: &LoneReplicas, follow_id: u64, topic: &str, bytes: usize) -> FromFollower {
+    let replicas = &lone.replicas;
+    let partition = replicas.partition_by_name(topic, PartitionIndex(0)).unwrap();
+    let image = lone.shared.image.load();
+    partition.apply_registration(&PartitionRegistration {
+        replicas: vec![BrokerId(1), BrokerId(2)],
+        leader_epoch: LeaderEpoch(7),
+        partition_epoch: PartitionEpoch(7),
+        ..(**image.partition(partition.id()).unwrap()).clone()
+    });
+    let mut batch = BatchBuilder::new();
+    batch.append(NewRecord::new(lone.shared.clock.now(), "k", vec![7; bytes]));
+    let batch = Batch::parse(&batch.finish().unwrap()).unwrap();
+    partition.append(batch, Acks::Leader, None).unwrap();
+    FromFollower::Follow(FollowPartition {
+        topic_id: partition.id().topic_id.0.as_bytes().to_vec().into(),
+        leader_epoch: 7,
+        follow_id,
+        last_epoch: -1,
+        ..FollowPartition::default()
+    })
+}
+
+/// Serves a follower that sends `messages`. Calls `then` once the request with follow id 2 has received records, and
+/// waits until follow id `last` has received records too. Returns the follow ids that received records.
+async fn pushed(lone: &LoneReplicas, messages: Vec<FromFollower>, then: impl FnOnce(), last: u64) -> BTreeSet<u64> {
+    let replicas = &lone.replicas;
+    let server = ReplicationServer::new(Arc::clone(replicas), PeerIdentity::new(BrokerId(1), None));
+    let (Link { tx, mut rx }, far) = Link::<FollowerToLeader, LeaderToFollower>::pair();
+    for message in messages {
+        tx.send(FollowerToLeader { message: Some(message) }).await.unwrap();
+    }
+    let mut pushed = BTreeSet::new();
+    let mut then = Some(then);
+    let reading = async {
+        while !pushed.contains(&2) || !pushed.contains(&last) {
+            if let Some(ToFollower::Pushes(batch)) = rx.recv().await.unwrap().message {
+                let with_records = batch.pushes.into_iter().filter(|push| !push.records.is_empty());
+                pushed.extend(with_records.map(|push| push.follow_id));
+            }
+            if pushed.contains(&2)
+                && let Some(then) = then.take()
+            {
+                then();
+            }
+        }
+    };
+    tokio::select! {
+        () = server.stream(far) => unreachable!("the stream ended"),
+        () = reading => {}
+    }
+    pushed
+}
+
+/// Replicates the topics "large" (follow id 1, with a batch of 1.5 MiB) and "small" (follow id 2). Returns the follow
+/// ids that have received records by the time "small" has.
+async fn pushed_to(largest_pushes_bytes: u64) -> BTreeSet<u64> {
+    let lone = LoneReplicas::with_topics(&["large", "small"]).await;
+    let messages = vec![
+        hello(largest_pushes_bytes),
+        follow(&lone, 1, "large", 3 << 19),
+        follow(&lone, 2, "small", 10),
+    ];
+    pushed(&lone, messages, || {}, 2).await
+}
+
+/// Followers of an earlier release announce no size limit, and close the stream if a batch exceeds their built-in
+/// limit.
+#[tokio::test]
+async fn a_batch_that_the_follower_cannot_take_keeps_no_other_partition_from_it() {
+    assert_eq!(pushed_to(0).await, BTreeSet::from([1, 2]));
+    assert_eq!(pushed_to(3 << 20).await, BTreeSet::from([2]));
+}
+
+#[tokio::test]
+async fn a_disk_that_hangs_keeps_only_the_partitions_waiting_that_are_read_from_it() {
+    let disk = MemoryFileSystem::new();
+    let files = Arc::new(disk.clone());
+    let lone = LoneReplicas::on_disk(&["cold", "warm"], &["/data"], files, BlockingPool::threads()).await;
+    let cold = follow(&lone, 1, "cold", 10);
+    let replicas = &lone.replicas;
+    for _ in 0..2 {
+        // Two calls of `release_old` drop all cached batches, so the leader must read this partition from the disk.
+        let partition = replicas.partition_by_name("cold", PartitionIndex(0));
+        partition.unwrap().release_old();
+    }
+    disk.stall("/data/cold-0/0000");
+    let messages = vec![hello(0), cold, follow(&lone, 2, "warm", 10)];
+    let both = pushed(&lone, messages, || disk.resume(), 1);
+    let both = timeout(Duration::from_secs(60), both).await;
+    // Resume the disk after a timeout too. Otherwise the stalled read would keep a failing test from ending.
+    disk.resume();
+    assert_eq!(both, Ok(BTreeSet::from([1, 2])));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_without_a_first_message_is_closed() {
+    let lone = LoneReplicas::with_topics(&[]).await;
+    let server = ReplicationServer::new(Arc::clone(&lone.replicas), PeerIdentity::new(BrokerId(1), None));
+    let (_silent, far) = Link::<FollowerToLeader, LeaderToFollower>::pair();
+    assert_eq!(timeout(HELLO_TIMEOUT * 2, server.stream(far)).await, Ok(()));
+}

@@ -1,0 +1,11 @@
+//! The leader's side of replication: sends records to followers, handles their acknowledgements, and sends ISR changes
+//! to the controller.
+
+mod cold_reads;
+mod follower_stream;
+mod follows;
+mod isr_reporter;
+mod ready_queue;
+
+pub use follower_stream::ReplicationServer;
+pub use isr_reporter::report_isr_changes;

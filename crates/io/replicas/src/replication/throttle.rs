@@ -1,0 +1,230 @@
+//! Replication throttles (KIP-73), and the throttle for future replicas (KIP-113).
+//!
+//! They limit the bandwidth of replicas that catch up. The rate is the sum over all of a broker's throttled replicas.
+//!
+//! - The leader (`leader.replication.throttled.rate`) delays sending records.
+//! - The follower (`follower.replication.throttled.rate`) pauses replication until its average rate is below the limit.
+//!   The leader sends a replica with this throttle one message at a time, so that the follower discards few bytes when
+//!   it pauses.
+//!
+//! THR-1: a throttle never delays a replica in the maximal ISR, because the high watermark waits for that replica.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use config::BrokerDefaults;
+use parking_lot::Mutex;
+use quota::{TokenBucket, Windows};
+use rpc::proto::Push;
+use tokio::time::Instant;
+use types::{BrokerId, Offset, TimestampMs};
+
+use crate::manager::ReplicaManager;
+use crate::partition::Partition;
+
+/// The throttle allows a burst of one second's worth of bytes without a delay.
+const BURST: Windows = Windows {
+    count: 1,
+    length_ms: 1_000,
+};
+/// Interval at which a throttled replica is checked again. By then the configured rate may have changed, or the replica
+/// may have joined the ISR.
+const SLICE: Duration = Duration::from_millis(100);
+
+/// The rate of a throttle that isn't set.
+const UNLIMITED: u64 = u64::MAX;
+
+/// A bandwidth limit for leader replication, follower replication, moves between data directories, or the log cleaner.
+#[derive(Debug)]
+pub(crate) struct Throttle {
+    /// The configuration key of the rate, in bytes per second.
+    rate_key: &'static str,
+    rate: AtomicU64,
+    since: Instant,
+    bucket: Mutex<TokenBucket>,
+}
+
+impl Throttle {
+    pub(crate) fn new(rate_key: &'static str) -> Self {
+        Self {
+            rate_key,
+            rate: AtomicU64::new(UNLIMITED),
+            since: Instant::now(),
+            bucket: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn configure(&self, configs: &BrokerDefaults) {
+        #[expect(
+            clippy::cast_possible_truncation,
+            clippy::cast_sign_loss,
+            reason = "the cast turns invalid rates into 0, and too large ones into the maximum"
+        )]
+        let rate = |text: &str| {
+            text.trim()
+                .parse()
+                .ok()
+                .or_else(|| Some(text.trim().parse::<f64>().ok()? as u64))
+        };
+        let rate = configs.get(self.rate_key).and_then(rate);
+        self.rate.store(rate.unwrap_or(UNLIMITED), Ordering::Relaxed);
+    }
+
+    #[expect(clippy::cast_precision_loss, reason = "very large rates needn't be exact")]
+    fn limit(&self) -> Option<f64> {
+        let rate = self.rate.load(Ordering::Relaxed);
+        (rate != UNLIMITED).then_some(rate as f64)
+    }
+
+    /// Monotonic time since this throttle was created. The wall clock isn't used, because setting it back would stop
+    /// replication.
+    fn now(&self) -> TimestampMs {
+        TimestampMs(i64::try_from(self.since.elapsed().as_millis()).unwrap_or(i64::MAX))
+    }
+
+    /// How long to wait before checking the throttle again; `None` if data may be transferred now.
+    pub(crate) fn wait(&self) -> Option<Duration> {
+        let debt_ms = self.bucket.lock().debt_ms(BURST, self.now(), self.limit()?);
+        let debt = Duration::from_millis(u64::try_from(debt_ms).unwrap_or(0));
+        (!debt.is_zero()).then(|| debt.min(SLICE))
+    }
+
+    /// Counts transferred bytes towards the rate.
+    pub(crate) fn take(&self, bytes: usize) {
+        if let Some(limit) = self.limit() {
+            #[expect(clippy::cast_precision_loss, reason = "far below 2^53 bytes")]
+            let used = bytes as f64;
+            self.bucket.lock().take(BURST, self.now(), limit, used);
+        }
+    }
+}
+
+/// A broker's bandwidth limits for replication and for moves between data directories.
+#[derive(Debug)]
+pub(crate) struct Throttles {
+    sending: Throttle,
+    taking: Throttle,
+    /// The throttle for future replicas, which move between this broker's data directories.
+    pub(crate) moving: Throttle,
+}
+
+impl Default for Throttles {
+    fn default() -> Self {
+        Self {
+            sending: Throttle::new("leader.replication.throttled.rate"),
+            taking: Throttle::new("follower.replication.throttled.rate"),
+            moving: Throttle::new("replica.alter.log.dirs.io.max.bytes.per.second"),
+        }
+    }
+}
+
+impl Throttles {
+    /// Reads the rates from the broker's configuration.
+    pub(crate) fn configure(&self, configs: &BrokerDefaults) {
+        for throttle in [&self.sending, &self.taking, &self.moving] {
+            throttle.configure(configs);
+        }
+    }
+}
+
+/// Whether the leader may send more to a replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sending {
+    /// The leader may send, and no throttle applies.
+    Free,
+    /// The leader may send, and the bytes count towards the throttle.
+    Counted,
+    /// The leader must wait this long, or until the follower sends an acknowledgement.
+    Held(Duration),
+}
+
+impl ReplicaManager {
+    /// Whether the leader may send more records of `partition` to the broker `replica`. `in_flight` returns the bytes
+    /// that this follower hasn't acknowledged yet.
+    pub(crate) fn sending(
+        &self,
+        partition: &Partition,
+        replica: BrokerId,
+        in_flight: impl FnOnce() -> usize,
+    ) -> Sending {
+        let throttled = partition.throttled(self.shared().local, replica);
+        if !(throttled.by_leader || throttled.by_follower) || partition.counts(replica) {
+            return Sending::Free;
+        }
+        if throttled.by_follower && in_flight() > 0 {
+            return Sending::Held(SLICE);
+        }
+        if !throttled.by_leader {
+            return Sending::Free;
+        }
+        self.throttles.sending.wait().map_or(Sending::Counted, Sending::Held)
+    }
+
+    /// Counts bytes that were sent to a throttled replica.
+    pub(crate) fn sent(&self, bytes: usize) {
+        self.throttles.sending.take(bytes);
+    }
+
+    /// Counts batches from the leader towards the follower throttle. Returns how long to pause, see
+    /// [`Self::must_wait`].
+    pub(crate) fn taken(&self, partition: &Partition, push: &Push, log_end: Offset) -> Option<Duration> {
+        let local = self.shared().local;
+        if !partition.throttled(local, local).by_follower {
+            return None;
+        }
+        // A replica that has reached the high watermark may be in the ISR, even if this broker's metadata doesn't show
+        // that yet. So it isn't throttled (THR-1).
+        partition.set_behind(log_end.0 < push.high_watermark);
+        if push.base_offset < push.high_watermark {
+            self.throttles.taking.take(push.records.len());
+        }
+        self.must_wait(partition)
+    }
+
+    /// How long the follower throttle pauses replication of this partition, or `None` if it needn't pause.
+    pub(crate) fn must_wait(&self, partition: &Partition) -> Option<Duration> {
+        let local = self.shared().local;
+        if !partition.throttled(local, local).by_follower || !partition.is_behind() {
+            return None;
+        }
+        self.throttles.taking.wait()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use config::Properties;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn bytes_pass_at_the_rate_after_a_second_of_them() {
+        let rate = |text: &str| BrokerDefaults::new(Properties::parse(&format!("any={text}")));
+        let throttle = Throttle::new("any");
+        throttle.take(1 << 40);
+        assert_eq!(throttle.wait(), None);
+        throttle.configure(&rate("1000"));
+        let begin = Instant::now();
+        let mut taken = 0;
+        while taken < 50_000 {
+            while let Some(wait) = throttle.wait() {
+                assert!(wait <= SLICE);
+                tokio::time::sleep(wait).await;
+            }
+            throttle.take(3_000);
+            taken += 3_000;
+        }
+        // The loop ends right after the last 3,000 bytes are counted, so the elapsed time includes no wait for them.
+        let seconds = begin.elapsed().as_secs_f64();
+        assert!((46.9..48.2).contains(&seconds), "{seconds}");
+        // A higher rate shortens the wait. With no rate set, there is no wait.
+        throttle.configure(&rate("1000000000"));
+        assert!(throttle.wait().is_some_and(|wait| wait <= Duration::from_millis(1)));
+        throttle.configure(&rate("0"));
+        throttle.take(1);
+        tokio::time::sleep(Duration::from_secs(3_600)).await;
+        assert_eq!(throttle.wait(), Some(SLICE));
+        throttle.configure(&BrokerDefaults::default());
+        assert_eq!(throttle.wait(), None);
+    }
+}

@@ -1,0 +1,99 @@
+//! The replicas of a single broker, with their logs and background tasks. There are no APIs, coordinators or
+//! controller. The test supplies the metadata.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use rpc::{Network, PeerIdentity};
+use storage::{FileSystem, RealFileSystem};
+use tempfile::TempDir;
+use types::{BootId, Clock, Uuid};
+
+use super::{NoNetwork, image, lone_config};
+use crate::{
+    BlockingPool, BrokerShared, ControllerClient, FaultSink, LogManager, MetadataPublisher, ReplicaFetchers,
+    ReplicaManager, SystemClock, report_isr_changes,
+};
+
+/// The replicas of the broker with node id 1.
+pub(crate) struct LoneReplicas {
+    pub(crate) shared: Arc<BrokerShared>,
+    pub(crate) replicas: Arc<ReplicaManager>,
+    _directory: Option<TempDir>,
+}
+
+impl LoneReplicas {
+    /// Leads partition 0 of each of `topics`, with real logs in a temporary directory.
+    pub(crate) async fn with_topics(topics: &[&str]) -> Self {
+        let directory = TempDir::new().unwrap();
+        let path = directory.path().join("0").display().to_string();
+        let lone = Self::on_disk(topics, &[&path], Arc::new(RealFileSystem), BlockingPool::Inline).await;
+        Self {
+            _directory: Some(directory),
+            ..lone
+        }
+    }
+
+    /// As [`Self::with_topics`], with the caller's data directories.
+    pub(crate) async fn on_disk(
+        topics: &[&str],
+        paths: &[&str],
+        file_system: Arc<dyn FileSystem>,
+        pool: BlockingPool,
+    ) -> Self {
+        let config = lone_config(paths);
+        let (node, metadata) = (config.node_id, Some(config.metadata_log_dir.as_path()));
+        let mut ids = 0;
+        let mut new_uuid = || {
+            ids += 1;
+            Uuid::from_u64_pair(ids << 32, ids)
+        };
+        let logs = LogManager::open(&file_system, &config.log_dirs, metadata, node, &mut new_uuid).unwrap();
+        let threads = pool.recovery_threads(config.log.recovery_threads_per_data_dir as usize);
+        let found = logs
+            .load(&BootId("boot".to_owned()), SystemClock.now(), threads)
+            .unwrap();
+
+        let (shared, queues) = BrokerShared::new(&config, Arc::new(SystemClock));
+        let network: Arc<dyn Network> = Arc::new(NoNetwork::default());
+        let identity = PeerIdentity::new(node, None);
+        let fetchers = ReplicaFetchers::new(
+            Arc::clone(&shared),
+            Arc::clone(&network),
+            identity.clone(),
+            "PLAINTEXT".to_owned(),
+        );
+        let replicas = ReplicaManager::new(
+            Arc::clone(&shared),
+            Arc::new(logs),
+            fetchers,
+            config.defaults.clone(),
+            pool,
+            found.logs,
+        );
+        let controllers = ControllerClient::new(
+            network,
+            identity,
+            Arc::clone(&shared),
+            Vec::new(),
+            "CONTROLLER".to_owned(),
+        );
+        replicas.start_tasks(&config, FaultSink::new().0, queues.disk);
+        tokio::spawn(report_isr_changes(
+            Arc::clone(&replicas),
+            Arc::new(controllers),
+            queues.proposals,
+        ));
+
+        // Sets a broker epoch, as if the broker had registered. An unregistered broker doesn't apply metadata to its
+        // replicas (PUB-1).
+        shared.broker_epoch.store(i64::from(node.0), Ordering::Release);
+        let publisher = MetadataPublisher::new(Arc::clone(&replicas), Vec::new());
+        publisher.publish_snapshot(image(topics)).await;
+        Self {
+            shared,
+            replicas,
+            _directory: None,
+        }
+    }
+}
