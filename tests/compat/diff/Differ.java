@@ -1,227 +1,176 @@
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
-import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.apache.kafka.common.protocol.ApiKeys;
 
 /**
- * `Differ KAFKA KLAMM DIFFERENCES SCENARIOS..`: sends the same requests to both clusters, and compares the responses field by field.
- * If a difference isn't listed, the scenario runs a second time, under other names. The difference is no failure if Klamm responds the
- * same way both times, and Kafka's second response is equal to Klamm's. Then only Kafka's responses vary.
+ * `Differ recorded|live|record DIFFERENCES SCENARIOS..`: compares the responses of Klamm with those of Apache Kafka, field by field.
+ * run.sh describes the modes, and passes these system properties:
+ * <pre>
+ * klamm, kafka    the bootstrap servers
+ * only            the beginning of the names of the chosen scenarios
+ * users           the users of the secured node
+ * recordings      the folder of {@link Recordings}
+ * kafka.version, node.properties, sources    for {@link Fingerprint}
+ * </pre>
  */
 public final class Differ {
-    /** A line of differences.txt: `SCENARIO API PATH = reason`. In the first three words, `*` stands for any text and `?` for a digit. */
-    private static final class Known {
-        private final Pattern pattern;
-        private final String line;
-        /** Whether the difference doesn't occur in every run. */
-        private final boolean may;
-        private int met = 0;
+    private static final String ONLY = System.getProperty("only", "");
+    private static final boolean SECURED = System.getProperty("users") != null;
 
-        Known(String line) {
-            this.line = line;
-            this.may = line.startsWith("? ");
-            String[] words = line.substring(may ? 2 : 0, line.indexOf(" = ")).trim().split(" +");
-            this.pattern = Pattern.compile(glob(words[0]) + " " + glob(words[1]) + " " + glob(words[2]));
-        }
-
-        private static String glob(String words) {
-            return Pattern.quote(words).replace("*", "\\E.*\\Q").replace("?", "\\E\\d\\Q");
-        }
-    }
+    private final Map<Path, List<Scenario>> files = new LinkedHashMap<>();
+    private final Settings settings = new Settings();
+    private final Findings findings;
+    private final Recordings recordings = new Recordings(Path.of(System.getProperty("recordings")), System.getProperty("kafka.version"));
+    private final Fingerprint fingerprint = new Fingerprint(System.getProperty("kafka.version"),
+        Path.of(System.getProperty("node.properties")), Path.of(System.getProperty("sources")));
+    private final Side klamm;
 
     public static void main(String[] args) throws Exception {
-        Settings settings = new Settings();
-        Side kafka = new Side("Apache Kafka", true, args[0], settings);
-        Side klamm = new Side("Klamm", false, args[1], settings);
-        List<Known> known = new ArrayList<>();
-        for (String line : Files.readAllLines(Path.of(args[2]))) {
-            if (!line.isBlank() && !line.startsWith("#")) {
-                known.add(new Known(line));
-            }
+        Differ differ = new Differ(Path.of(args[1]), Stream.of(args).skip(2).map(Path::of).toList());
+        boolean passed = args[0].equals("recorded") ? differ.compareRecorded() : differ.compareLive(args[0].equals("record"));
+        System.exit(passed ? 0 : 1);
+    }
+
+    private Differ(Path differences, List<Path> scenarios) throws IOException {
+        findings = new Findings(differences);
+        for (Path file : scenarios) {
+            files.put(file, Scenario.read(file));
         }
-        new Differ(kafka, klamm, settings, known).tell(args);
+        klamm = new Side("Klamm", false, System.getProperty("klamm"), settings);
     }
 
-    private final Side kafka;
-    private final Side klamm;
-    private final Settings settings;
-    private final List<Known> known;
-    private final Map<ApiKeys, Short> common = new HashMap<>();
-    /** Daemon threads, so that an error in the main thread ends the program. */
-    private final ExecutorService both = Executors.newFixedThreadPool(2, task -> {
-        Thread thread = new Thread(task);
-        thread.setDaemon(true);
-        return thread;
-    });
-    /** Differences, with the steps and versions in which they occurred. */
-    private final Map<Difference, Set<String>> found = new LinkedHashMap<>();
-    private int answers = 0;
-    private int runs = 0;
-    private int broken = 0;
-    private int unsteady = 0;
-
-    private Differ(Side kafka, Side klamm, Settings settings, List<Known> known) {
-        this.kafka = kafka;
-        this.klamm = klamm;
-        this.settings = settings;
-        this.known = known;
-        kafka.versions.forEach((api, range) -> {
-            if (klamm.versions.containsKey(api)) {
-                common.put(api, (short) Math.min(range[1], klamm.versions.get(api)[1]));
-            }
-        });
-    }
-
-    /** The responses of both clusters to one run of a scenario. */
-    private record Telling(List<Side.Answer> kafka, List<Side.Answer> klamm) { }
-
-    /** `where` is `SCENARIO API PATH`. */
-    private record Difference(String where, String kafka, String klamm) { }
-
-    private void tell(String[] args) throws Exception {
+    private boolean compareLive(boolean records) throws Exception {
+        Side kafka = new Side("Apache Kafka", true, System.getProperty("kafka"), settings);
+        Versions common = new Versions(kafka.versions, klamm.versions);
         kafka.makeInternalTopics();
         klamm.makeInternalTopics();
-        String only = System.getProperty("only", "");
-        Set<ApiKeys> untested = new LinkedHashSet<>(common.keySet());
-        for (int file = 3; file < args.length; file++) {
-            for (Scenario scenario : Scenario.read(Path.of(args[file]))) {
-                if (scenario.name().startsWith(only) || scenario.name().equals("setup")) {
-                    tell(scenario);
+        LiveComparison comparison = new LiveComparison(kafka, klamm, settings, common, findings);
+        Map<Path, List<Recordings.Recorded>> recorded = new LinkedHashMap<>();
+        for (Path file : records ? neededFiles() : files.keySet()) {
+            recorded.put(file, new ArrayList<>());
+            for (Scenario scenario : files.get(file)) {
+                if ((records || isChosen(scenario)) && isSupported(scenario, common)) {
+                    long start = System.nanoTime();
+                    recorded.get(file).add(new Recordings.Recorded(scenario.name(), fingerprint.of(scenario, common), comparison.compare(scenario)));
+                    noteTime(scenario, start);
                 }
-                untested.remove(scenario.subject());
             }
         }
-        // Every API needs a check of its permissions.
-        if (System.getProperty("users") != null && !untested.isEmpty()) {
-            System.out.println("FAIL no scenario has the subject " + untested);
-            broken++;
+        boolean passed = report(common);
+        if (passed && records) {
+            recordings.writeVersions(kafka.versions);
+            for (Path file : recorded.keySet()) {
+                recordings.write(file, recorded.get(file));
+            }
+            for (Path orphan : recordings.orphans(List.copyOf(files.keySet()))) {
+                Files.delete(orphan);
+            }
         }
-        report(only.isEmpty());
+        return passed;
     }
 
-    private void tell(Scenario scenario) throws Exception {
-        ApiKeys subject = scenario.subject();
-        if (subject != null && !common.containsKey(subject)) {
-            System.out.println("FAIL " + scenario.name() + ": " + subject + " isn't supported by both clusters");
-            broken++;
+    private boolean compareRecorded() throws IOException {
+        Map<ApiKeys, short[]> ofKafka = recordings.readVersions();
+        if (ofKafka.isEmpty()) {
+            return reportStale(List.of("there is no recording of Kafka " + System.getProperty("kafka.version")));
+        }
+        Versions common = new Versions(ofKafka, klamm.versions);
+        Map<Scenario, Recordings.Recorded> recorded = new LinkedHashMap<>();
+        List<String> stale = new ArrayList<>();
+        for (Path file : neededFiles()) {
+            match(file, common, recorded, stale);
+        }
+        recordings.orphans(List.copyOf(files.keySet())).forEach(orphan -> stale.add(orphan.getFileName() + " has no file of scenarios"));
+        if (!stale.isEmpty()) {
+            return reportStale(stale);
+        }
+        klamm.makeInternalTopics();
+        RecordedComparison comparison = new RecordedComparison(klamm, settings, common, findings);
+        List<Scenario> scenarios = List.copyOf(recorded.keySet());
+        for (int i = 0; scenarios.stream().skip(i).anyMatch(Differ::isChosen); i++) {
+            Scenario scenario = scenarios.get(i);
+            long start = System.nanoTime();
+            comparison.compare(scenario, recorded.get(scenario), isChosen(scenario));
+            noteTime(scenario, start);
+        }
+        return report(common);
+    }
+
+    /** Puts each scenario of `file` with its recording into `matched`, or the reason why it has none into `stale`. */
+    private void match(Path file, Versions common, Map<Scenario, Recordings.Recorded> matched, List<String> stale) throws IOException {
+        List<Recordings.Recorded> recorded = recordings.read(file);
+        List<Scenario> scenarios = files.get(file);
+        if (!recorded.stream().map(Recordings.Recorded::name).toList().equals(scenarios.stream().map(Scenario::name).toList())) {
+            stale.add(file.getFileName() + ": scenarios were added, removed, renamed or moved");
             return;
         }
-        // ApiVersions lists Produce from version 0 for old clients, but brokers only support it from version 3.
-        int first = subject == null ? 0 : Math.max(Math.max(kafka.versions.get(subject)[0], klamm.versions.get(subject)[0]),
-            subject.oldestVersion());
-        int last = subject == null ? 0 : common.get(subject);
-        for (int version = first; version <= last; version++) {
-            runs++;
-            Telling told = telling(scenario, (short) version, "v" + version);
-            if (told == null) {
-                broken++;
-                continue;
-            }
-            answers += told.kafka().size();
-            Map<Difference, Set<String>> differences = compare(scenario, version, told.kafka(), told.klamm());
-            if (hasUnlisted(differences)) {
-                Telling again = telling(scenario, (short) version, "v" + version + "again");
-                if (again != null && isOfKafkaAlone(scenario, version, told, again)) {
-                    unsteady++;
-                    differences = compare(scenario, version, again.kafka(), again.klamm());
-                }
-            }
-            differences.forEach((difference, places) -> found.computeIfAbsent(difference, none -> new LinkedHashSet<>()).addAll(places));
-        }
-    }
-
-    /** Null if the scenario failed on one of the clusters. */
-    private Telling telling(Scenario scenario, short version, String called) throws Exception {
-        settings.clear();
-        Future<List<Side.Answer>> left = both.submit(() -> kafka.run(scenario, version, called, common));
-        Future<List<Side.Answer>> right = both.submit(() -> klamm.run(scenario, version, called, common));
-        try {
-            return new Telling(left.get(), right.get());
-        } catch (ExecutionException failed) {
-            System.out.println("FAIL " + scenario.name() + ": " + failed.getCause().getMessage());
-            if (!(failed.getCause() instanceof IllegalStateException)) {
-                failed.printStackTrace(System.out);
-            }
-            kafka.close();
-            klamm.close();
-            return null;
-        }
-    }
-
-    private boolean isOfKafkaAlone(Scenario scenario, int version, Telling told, Telling again) {
-        if (!compare(scenario, version, told.klamm(), again.klamm()).isEmpty()
-            || hasUnlisted(compare(scenario, version, again.kafka(), again.klamm()))) {
-            return false;
-        }
-        compare(scenario, version, told.kafka(), again.kafka()).keySet().forEach(difference -> System.out.println("UNSTEADY "
-            + difference.where() + " at " + version + "\n     Apache Kafka, first:  " + difference.kafka()
-            + "\n     Apache Kafka, second: " + difference.klamm()));
-        return true;
-    }
-
-    private Known listed(Difference difference) {
-        return known.stream().filter(entry -> entry.pattern.matcher(difference.where()).matches()).findFirst().orElse(null);
-    }
-
-    private boolean hasUnlisted(Map<Difference, Set<String>> differences) {
-        return differences.keySet().stream().anyMatch(difference -> listed(difference) == null);
-    }
-
-    private void report(boolean all) {
-        int unlisted = 0;
-        for (Map.Entry<Difference, Set<String>> entry : found.entrySet()) {
-            Difference difference = entry.getKey();
-            Known reason = listed(difference);
-            if (reason == null) {
-                unlisted++;
-                System.out.println("DIFF " + difference.where() + " (" + String.join("; ", entry.getValue()) + ")\n     Apache Kafka: "
-                    + difference.kafka() + "\n     Klamm:        " + difference.klamm());
-            } else {
-                reason.met++;
-            }
-        }
-        if (all) {
-            for (Known entry : known) {
-                if (entry.met == 0 && !entry.may) {
-                    unlisted++;
-                    System.out.println("DIFF listed, but didn't occur: " + entry.line);
+        List<String> changed = new ArrayList<>();
+        for (int i = 0; i < scenarios.size(); i++) {
+            Scenario scenario = scenarios.get(i);
+            if (isSupported(scenario, common)) {
+                matched.put(scenario, recorded.get(i));
+                if (!recorded.get(i).hash().equals(fingerprint.of(scenario, common))) {
+                    changed.add(scenario.name());
                 }
             }
         }
-        System.out.println(answers + " answers of " + runs + " runs of scenarios: " + found.size() + " differences, " + unlisted
-            + " of them not listed; " + unsteady + " runs in which only Kafka's responses varied; " + broken + " runs failed");
-        System.out.println((answers - Math.min(answers, unlisted)) + " passed, " + (unlisted + broken) + " failed");
-        System.exit(unlisted == 0 && broken == 0 && answers > 0 ? 0 : 1);
+        if (!changed.isEmpty()) {
+            stale.add(file.getFileName() + ": the hash differs for " + String.join(", ", changed));
+        }
     }
 
-    private static Map<Difference, Set<String>> compare(Scenario scenario, int version, List<Side.Answer> kafka, List<Side.Answer> klamm) {
-        Map<Difference, Set<String>> found = new LinkedHashMap<>();
-        if (kafka.size() != klamm.size()) {
-            found.put(new Difference(scenario.name() + " answers", kafka.size() + " of them", klamm.size() + " of them"), Set.of("at " + version));
-            return found;
+    private static boolean reportStale(List<String> reasons) {
+        reasons.forEach(reason -> System.out.println("FAIL stale recording: " + reason));
+        System.out.println("The hash covers the scenario's requests and their versions, the nodes' settings, Kafka's version, and the classes that "
+            + "Fingerprint.java names.\nRecord again with `tests/compat/diff/run.sh --record" + (SECURED ? " secured" : "")
+            + " [SCENARIO]`, and commit the recordings.\n0 passed, " + reasons.size() + " failed");
+        return false;
+    }
+
+    private static boolean isChosen(Scenario scenario) {
+        return scenario.name().startsWith(ONLY) || scenario.name().equals("setup");
+    }
+
+    /**
+     * A response can show the state that earlier scenarios have left behind. So a file is recorded as a whole, and replayed from its
+     * beginning. The files of the secured node also share their users, ACLs and topics.
+     */
+    private List<Path> neededFiles() {
+        return files.keySet().stream().filter(file -> SECURED || files.get(file).stream().anyMatch(Differ::isChosen)).toList();
+    }
+
+    private boolean isSupported(Scenario scenario, Versions common) {
+        if (!common.supports(scenario)) {
+            findings.fail(scenario.name() + ": one of its APIs isn't supported by both clusters");
         }
-        for (int i = 0; i < kafka.size(); i++) {
-            List<Tree.Difference> differences = new ArrayList<>();
-            Tree.compare("", kafka.get(i).tree(), klamm.get(i).tree(), differences);
-            for (Tree.Difference difference : differences) {
-                String[] step = kafka.get(i).step().split(" ", 2);
-                String path = difference.path().isEmpty() ? "all" : difference.path().replace(" ", "_");
-                Difference where = new Difference(scenario.name() + " " + step[0] + " " + path, String.valueOf(difference.kafka()),
-                    String.valueOf(difference.klamm()));
-                found.computeIfAbsent(where, none -> new LinkedHashSet<>()).add(step[1] + " at " + version);
-            }
+        return common.supports(scenario);
+    }
+
+    private boolean report(Versions common) {
+        // Every API needs a check of its permissions.
+        Set<ApiKeys> untested = new LinkedHashSet<>(common.apis());
+        files.values().forEach(scenarios -> scenarios.forEach(scenario -> untested.remove(scenario.subject())));
+        if (SECURED && !untested.isEmpty()) {
+            findings.fail("no scenario has the subject " + untested);
         }
-        return found;
+        return findings.report(ONLY.isEmpty());
+    }
+
+    private static void noteTime(Scenario scenario, long start) throws IOException {
+        String file = System.getenv("KLAMM_TIMES");
+        if (file != null && !file.isEmpty()) {
+            String line = String.format(Locale.ROOT, "%.1f %s: %s\n", (System.nanoTime() - start) / 1e9, SECURED ? "diff secured" : "diff", scenario.name());
+            Files.writeString(Path.of(file), line, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+        }
     }
 }

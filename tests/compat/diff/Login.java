@@ -15,7 +15,7 @@ import org.apache.kafka.common.security.scram.internals.ScramSaslClient;
 final class Login {
     private Login() { }
 
-    /** Logs in as one of the users of secured.sh. */
+    /** Logs in as one of the users of properties.sh. */
     static void plain(Node node, String user) throws IOException {
         node.call(ApiKeys.SASL_HANDSHAKE, (short) 1, Map.of("mechanism", "PLAIN"));
         Object answer = node.call(ApiKeys.SASL_AUTHENTICATE, (short) 2, Map.of("auth_bytes", "\0" + user + "\0" + user + "-secret"));

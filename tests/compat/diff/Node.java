@@ -9,6 +9,7 @@ import java.nio.ByteBuffer;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
 import org.apache.kafka.common.message.RequestHeaderData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
@@ -20,6 +21,7 @@ import org.apache.kafka.common.requests.ResponseHeader;
 /** A connection to a broker. */
 final class Node implements AutoCloseable {
     private static final int TIMEOUT_MS = 20_000;
+    private static final Map<ApiKeys, Set<String>> FIELD_NAMES = new ConcurrentHashMap<>();
     private final Socket socket = new Socket();
     private final String clientId;
     private int correlation = 0;
@@ -41,7 +43,7 @@ final class Node implements AutoCloseable {
         Schema[] schemas = api.messageType.requestSchemas();
         Set<String> unknown = new TreeSet<>();
         fieldNames(body, unknown);
-        unknown.removeAll(Codec.names(schemas));
+        unknown.removeAll(FIELD_NAMES.computeIfAbsent(api, first -> Codec.names(schemas)));
         if (!unknown.isEmpty()) {
             throw new IllegalArgumentException(api + " has no field " + unknown);
         }

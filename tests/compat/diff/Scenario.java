@@ -19,7 +19,7 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * </pre>
  * The client id is `differ-$v`.
  * NODE: a broker's number, `leader(TOPIC,PARTITION)`, `coordinator(GROUP)`, `transaction(ID)` for the coordinator of a transactional id,
- * or `controller`, with `#x` for another connection. With secured.sh also `listener(NAME)` without a login, `user(NAME)` after a login,
+ * or `controller`, with `#x` for another connection. In secured/ also `listener(NAME)` without a login, `user(NAME)` after a login,
  * and `users`, which sends the request as each user, with the name as $u.
  * WORD: `quiet` (not compared), `async`, `silent` (has no response), `let x=PATH`, `until PATH=VALUE` (repeated until then),
  * `vary` (sent unchanged, and once for each field with an extreme value), `leave PATH` (except for this field),

@@ -20,10 +20,18 @@ final class Settings {
     record Setting(String key, String value) { }
 
     private final BlockingQueue<List<Setting>> described = new LinkedBlockingQueue<>();
+    private final List<List<Setting>> taken = new ArrayList<>();
 
-    /** Removes the settings of an earlier run. */
-    void clear() {
+    /** Removes the settings of an earlier run. `recorded` are the settings that Kafka described in the recording of the next run. */
+    void reset(List<List<Setting>> recorded) {
         described.clear();
+        described.addAll(recorded);
+        taken.clear();
+    }
+
+    /** The settings that this run has used. */
+    List<List<Setting>> taken() {
+        return List.copyOf(taken);
     }
 
     /** Stores the configurations that one cluster described, so that both clusters get the same requests. */
@@ -39,6 +47,7 @@ final class Settings {
             if (settings == null) {
                 throw new IOException("no configurations were described");
             }
+            taken.add(settings);
             return settings;
         } catch (InterruptedException stopped) {
             throw new IOException(stopped);

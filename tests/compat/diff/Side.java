@@ -1,8 +1,6 @@
 import java.io.IOException;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -13,9 +11,8 @@ import org.apache.kafka.common.protocol.Errors;
 
 /** One of the two clusters, with the state of the scenario that runs on it. */
 final class Side {
-    private static final Pattern UUID = Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?<=^uuid:).{22}$");
+    private static final Pattern VARIABLE = Pattern.compile("\\$([a-z]+)");
     private static final long PATIENCE_NS = 30_000_000_000L;
-    private static final long HOUR_MS = 3_600_000;
     /** The key types of FindCoordinator. */
     private static final int GROUP = 0;
     private static final int TRANSACTION = 1;
@@ -35,9 +32,7 @@ final class Side {
     private final Map<String, Node> connections = new HashMap<>();
     private Map<String, String> variables = new HashMap<>();
     private String subject = "";
-    private Map<String, String> uuids = new LinkedHashMap<>();
-    /** The producer ids that `let` has taken, with the names of their variables. */
-    private final Map<Object, String> producers = new HashMap<>();
+    private Normalizer normalizer;
     private Map<String, Object> waiting = new HashMap<>();
     private final Map<Integer, Node> settling = new HashMap<>();
     private final Map<String, String> listeners = new HashMap<>();
@@ -52,6 +47,7 @@ final class Side {
         this.isReference = isReference;
         this.settings = settings;
         this.bootstrap = bootstrap.split(",");
+        Ready.await(this.bootstrap);
         try (Node node = connect(this.bootstrap[0])) {
             Object answer = node.call(ApiKeys.API_VERSIONS, (short) 3, Tree.parse("{client_software_name:differ,client_software_version:1}"));
             for (Object key : (List<?>) Tree.at(answer, "api_keys")) {
@@ -95,7 +91,7 @@ final class Side {
         }
     }
 
-    private static Node connect(String address) throws IOException {
+    static Node connect(String address) throws IOException {
         return connect(address, "differ");
     }
 
@@ -104,12 +100,11 @@ final class Side {
         return new Node(address.substring(0, colon), Integer.parseInt(address.substring(colon + 1)), clientId);
     }
 
-    /** Runs the scenario with `version` of its subject. `called` becomes part of names. `common` has the newest common version of each API. */
-    List<Answer> run(Scenario scenario, short version, String called, Map<ApiKeys, Short> common) throws Exception {
+    /** Runs the scenario with `version` of its subject. `called` becomes part of names. */
+    List<Answer> run(Scenario scenario, short version, String called, Versions common) throws Exception {
         variables = new HashMap<>(Map.of("v", called));
         subject = called;
-        uuids = new LinkedHashMap<>();
-        producers.clear();
+        normalizer = new Normalizer(called, nodes.keySet());
         waiting = new HashMap<>();
         List<Answer> answers = new ArrayList<>();
         for (Scenario.Step step : scenario.steps()) {
@@ -126,17 +121,16 @@ final class Side {
         return answers;
     }
 
-    private void step(Scenario scenario, Scenario.Step step, short version, Map<ApiKeys, Short> common, List<Answer> answers)
-        throws IOException {
+    private void step(Scenario scenario, Scenario.Step step, short version, Versions common, List<Answer> answers) throws IOException {
         if (step.awaits()) {
             Object[] sent = (Object[]) waiting.remove(step.node());
             Object answer = connections.get(step.node()).receive((ApiKeys) sent[0], (Short) sent[1]);
             remember(step, answer);
-            answers.add(new Answer(sent[0] + " line " + step.line(), normal("", answer)));
+            answers.add(new Answer(sent[0] + " line " + step.line(), normalizer.normal(answer)));
             return;
         }
         ApiKeys api = step.api();
-        short served = step.version() >= 0 ? step.version() : api == scenario.subject() ? version : common.get(api);
+        short served = common.of(step, scenario, version);
         if (step.has("settings")) {
             settings(step, api, served, answers);
             return;
@@ -173,7 +167,7 @@ final class Side {
             if (until == null || String.valueOf(Tree.at(answer, until.split("=")[0])).equals(until.split("=", 2)[1])) {
                 remember(step, answer);
                 if (!step.has("quiet")) {
-                    answers.add(new Answer(api + " line " + step.line(), normal("", answer)));
+                    answers.add(new Answer(api + " line " + step.line(), normalizer.normal(answer)));
                 }
                 return;
             }
@@ -231,7 +225,7 @@ final class Side {
             if (answer instanceof String) {
                 connections.remove(connection).close();
             }
-            answers.add(new Answer(step.api() + " line " + step.line(), Map.of(user, normal("", answer))));
+            answers.add(new Answer(step.api() + " line " + step.line(), Map.of(user, normalizer.normal(answer))));
         }
     }
 
@@ -242,7 +236,7 @@ final class Side {
             if (answer instanceof String) {
                 connections.remove(connection).close();
             }
-            answers.add(new Answer(api + " line " + step.line() + " with " + variant.what(), normal("", answer)));
+            answers.add(new Answer(api + " line " + step.line() + " with " + variant.what(), normalizer.normal(answer)));
         }
     }
 
@@ -257,7 +251,7 @@ final class Side {
                 connections.remove(step.node()).close();
             }
             String tried = setting.key() + "=" + setting.value();
-            answers.add(new Answer(api + " line " + step.line() + " with " + tried, Map.of(tried, normal("", answer))));
+            answers.add(new Answer(api + " line " + step.line() + " with " + tried, Map.of(tried, normalizer.normal(answer))));
         }
     }
 
@@ -277,16 +271,16 @@ final class Side {
             Object value = Tree.at(answer, let.split("=")[1]);
             variables.put(let.split("=")[0], String.valueOf(value).replaceFirst("^uuid:", ""));
             if (let.endsWith("producer_id")) {
-                producers.put(value, let.split("=")[0]);
+                normalizer.nameProducer(value, let.split("=")[0]);
             } else if (let.endsWith("topic_id")) {
                 // Otherwise the numbers of ids would depend on their order in a response.
-                uuids.putIfAbsent(variables.get(let.split("=")[0]), "<id" + uuids.size() + ">");
+                normalizer.nameId(variables.get(let.split("=")[0]));
             }
         }
     }
 
     private String fill(String text) {
-        Matcher names = Pattern.compile("\\$([a-z]+)").matcher(text);
+        Matcher names = VARIABLE.matcher(text);
         return names.replaceAll(name -> {
             String value = variables.get(name.group(1));
             if (value == null) {
@@ -377,71 +371,6 @@ final class Side {
                 Tree.parse("{topics:[{topic_name:__cluster_metadata,partitions:[{partition_index:0}]}]}"));
             return ((Long) Tree.at(answer, "topics.0.partitions.0.leader_id")).intValue();
         }
-    }
-
-    /** Replaces ids, addresses and times by words that are the same for both clusters. */
-    private Object normal(String field, Object value) {
-        if (value instanceof Map) {
-            Map<String, Object> fields = new LinkedHashMap<>();
-            Tree.map(value).forEach((name, item) -> fields.put(name, normal(name, item)));
-            if (fields.containsKey("current_voters")) {
-                // The leader of the quorum and the number of elections are random.
-                fields.computeIfPresent("leader_id", (name, id) -> nodes.containsKey(((Long) id).intValue()) ? "<voter>" : id);
-                fields.computeIfPresent("leader_epoch", (name, epoch) -> (Long) epoch > 0 ? "<epoch>" : epoch);
-            }
-            return fields;
-        }
-        if (value instanceof List) {
-            List<Object> items = new ArrayList<>(((List<?>) value).stream().sorted((a, b) ->
-                a instanceof Map && b instanceof Map ? shape(a).compareTo(shape(b)) : 0).toList());
-            items.replaceAll(item -> normal(field, item));
-            if (field.equals("mechanisms")) {
-                // Kafka takes them out of a hash set.
-                items.sort(Comparator.comparing(Object::toString));
-            }
-            return items;
-        }
-        if (value instanceof String) {
-            if (field.equals("cluster_id")) {
-                return "<cluster>";
-            }
-            if (field.equals("token_id") || field.equals("hmac")) {
-                return "<" + ((String) value).length() + " characters>";
-            }
-            String words = UUID.matcher((String) value).replaceAll(id ->
-                id.group().startsWith("AAAAAAAAAAAAAAAAAAAAA") ? id.group() : uuids.computeIfAbsent(id.group(), known -> "<id" + uuids.size() + ">"));
-            return words.replaceAll(subject + "\\b", "v").replaceAll("/[^ ,]*/[^ ,]*", "<path>").replaceAll("127.0.0.1:\\d+", "<address>")
-                .replaceAll("\\b[12]\\d{12}\\b", "<time>");
-        }
-        if (value instanceof Long) {
-            long number = (Long) value;
-            if (field.equals("usable_bytes") || field.equals("total_bytes")) {
-                return number > 0 ? "<bytes>" : number;
-            }
-            if (field.equals("producer_id") && number >= 0 && number < 1_000_000 && !subject.equals("")) {
-                return producers.containsKey(value) ? "<producer " + producers.get(value) + ">" : "<producer>";
-            }
-            if (field.equals("throttle_time_ms") && number > 0) {
-                return "<wait>";
-            }
-            if (field.equals("session_lifetime_ms") && number > HOUR_MS) {
-                return "<the rest of the credential's life>";
-            }
-            if (field.equals("port")) {
-                return "<port>";
-            }
-            if (field.equals("controller_id") && number >= 0) {
-                return "<controller>";
-            }
-            if (number > 1_000_000_000_000L && number < 2_500_000_000_000L && !(number >= 1_700_000_000_000L && number < 1_700_000_100_000L)) {
-                return "<time>";
-            }
-        }
-        return value;
-    }
-
-    private static String shape(Object item) {
-        return UUID.matcher(Tree.show(item)).replaceAll("");
     }
 
     void close() throws IOException {

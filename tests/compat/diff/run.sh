@@ -1,66 +1,122 @@
 #!/usr/bin/env bash
-# run.sh [SCENARIO]   sends the same requests to three nodes of Apache Kafka and to three of Klamm, and compares the responses field
-#                     by field. Both clusters have the same server.properties. With SCENARIO, only scenarios whose names begin with it.
-#                     Without SCENARIO, secured.sh runs first. `run.sh secured [SCENARIO]` runs only that.
+# run.sh [MODE] [secured] [SCENARIO]   compares Klamm's responses with those of Apache Kafka, field by field. Both have the same
+#                                      server.properties. scenarios/ runs on three nodes, secured/ on one node with SASL and an authorizer.
 #
-# KLAMM_BIN      the binary (default: the release build)
+# no MODE     starts only Klamm, and compares with Kafka's recorded responses. Fails if a recording is stale.
+# --live      also starts Apache Kafka, and sends it the same requests. Needs 4 GB of memory.
+# --record    like --live, and writes recordings/ and secured/recordings/, each only if its scenarios have passed.
+# --prepare   only downloads the jars that a run without MODE needs.
+#
+# secured     only secured/.
+# SCENARIO    only the scenarios whose names begin with it, by default of scenarios/. Responses can show the state that earlier scenarios
+#             have left. So --record records the whole file, and a run without MODE first sends the file's earlier scenarios. The files
+#             of secured/ count as one.
+#
+# KLAMM_BIN      the binary (default: the debug build)
+# KLAMM_TIMES    a file that gets a line `SECONDS NAME` for each scenario
+# KLAMM_KEEP     keeps the nodes' files and logs
 # COMPAT_HOME    where jars are kept between runs (default: ~/.cache/klamm-compat)
-# Needs a JDK, Maven and 4 GB of memory. A difference that isn't in differences.txt is a failure. The last line of the output has the
-# numbers.
+# Needs a JDK and Maven. A difference that isn't in differences.txt is a failure. Each of the two parts ends with `N passed, N failed`.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export COMPAT_HOME=${COMPAT_HOME:-$HOME/.cache/klamm-compat} BROKER_VERSION=4.4.0
-KLAMM_BIN=${KLAMM_BIN:-${CARGO_TARGET_DIR:-$here/../../../target}/release/klamm}
-export KLAMM_BIN
-[ "${1:-}" != secured ] || exec bash "$here/secured.sh" "${2:-}"
-secured=0
-[ $# -gt 0 ] || bash "$here/secured.sh" || secured=$?
-WORK=$(mktemp -d)
+KLAMM_BIN=${KLAMM_BIN:-${CARGO_TARGET_DIR:-$here/../../../target}/debug/klamm}
 . "$here/../cluster.sh"
 . "$here/../java/jars.sh"
+. "$here/properties.sh"
 
+mode=recorded parts=(secured plain)
+case ${1:-} in --live | --record | --prepare) mode=${1#--} && shift ;; esac
+if [ "${1:-}" = secured ]; then
+  parts=(secured) && shift
+elif [ -n "${1:-}" ]; then
+  parts=(plain)
+fi
+only=${1:-}
+[[ $# -le 1 && $only != -* ]] || { sed -n '2,/^# Needs/s/^# \?//p' "$0" >&2 && exit 2; }
+
+clients=$(jars clients "$BROKER_VERSION")
+[ "$mode" != prepare ] || exit 0
+[ -x "$KLAMM_BIN" ] || { echo "no binary at $KLAMM_BIN; build it with 'cargo build'" >&2 && exit 2; }
+
+WORK=$(mktemp -d)
+differ_pids=()
 finish() {
+  node_pids+=("${differ_pids[@]}")
   stop_cluster
-  bash "$here/../../chaos/kafka.sh" "$WORK/kafka" down || true
   [ -n "${KLAMM_KEEP:-}" ] && echo "kept: $WORK" || rm -rf "$WORK"
 }
 trap finish EXIT
 
-clients=$(jars clients "$BROKER_VERSION")
-mkdir "$WORK/classes"
-javac -nowarn -d "$WORK/classes" -cp "$clients/*" "$here"/*.java
-# A consumer group is full with three members, and each node has its own rack. The periodic checks must not delete a scenario's
-# records, whose timestamps are years old, or its empty groups.
-export MORE_PROPERTIES='group.consumer.max.size=3
-log.retention.check.interval.ms=86400000
-offsets.retention.check.interval.ms=86400000
-broker.rack=rack-NODE
-replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector'
-kafka=$(bash "$here/../../chaos/kafka.sh" "$WORK/kafka" up)
+# The runs are too short for the optimising compiler to pay off.
+quick=-XX:TieredStopAtLevel=1
+declare -A servers
+# One call for all clusters, because two calls could return the same port.
+read -ra unused_ports < <(free_ports 24)
 
-# Klamm's properties are Kafka's, with other ports and folders.
-edits=(-e "s#$WORK/kafka/#$WORK/klamm/#g")
-read -ra ports < <(free_ports 6)
-next=0 klamm=""
-for n in 1 2 3; do
-  for old in $(sed -n "s#^listeners=PLAINTEXT://127.0.0.1:\([0-9]*\),CONTROLLER://127.0.0.1:\([0-9]*\)#\1 \2#p" "$WORK/kafka/$n.properties"); do
-    edits+=(-e "s#:$old\b#:${ports[$next]}#g")
-    [ $((next % 2)) = 1 ] || klamm+=${klamm:+,}127.0.0.1:${ports[$next]}
-    next=$((next + 1))
+start_nodes() { # start_nodes PART klamm|kafka
+  local ports=("${unused_ports[@]:0:6}") nodes=(1) node name
+  unused_ports=("${unused_ports[@]:6}")
+  [ "$1" = secured ] || nodes=(1 2 3)
+  for node in "${nodes[@]}"; do
+    name=$WORK/$1-$2-$node
+    "$1_properties" "$node" "$name" "${ports[@]}" >"$name.properties"
+    "run_$2" "$name" >"$name.out" 2>&1 </dev/null &
+    node_pids+=($!)
+    servers[$1-$2]+=${servers[$1-$2]:+,}127.0.0.1:${ports[node - 1]}
   done
-done
-mkdir "$WORK/klamm"
-for n in 1 2 3; do
-  sed "${edits[@]}" "$WORK/kafka/$n.properties" >"$WORK/klamm/$n.properties"
-  "$KLAMM_BIN" server "$WORK/klamm/$n.properties" >"$WORK/klamm/$n.log" 2>&1 </dev/null &
-  node_pids+=($!)
-done
+}
 
-for servers in "$kafka" "$klamm"; do
-  java -Xmx256m -cp "$WORK/classes:$clients/*" Ready "$servers" || {
-    tail -n 30 "$WORK"/k*/[123].log
-    exit 1
-  }
-done
-timeout 1500 java -Xmx512m -Donly="${1:-}" -cp "$WORK/classes:$clients/*" Differ "$kafka" "$klamm" "$here/differences.txt" "$here"/scenarios/*.txt
-exit $secured
+run_klamm() { exec "$KLAMM_BIN" server "$1.properties"; }
+
+run_kafka() {
+  local java=(java "$quick" "-Dkafka.logfile=$1.log" "${broker[@]}")
+  "${java[@]}" kafka.tools.StorageTool format -t MkU3OEVBNTcwNTJENDM2Qk -c "$1.properties"
+  exec "${java[@]}" kafka.Kafka "$1.properties"
+}
+
+start_differ() { # start_differ PART
+  local options=("-Drecordings=$here/recordings") files=("$here/differences.txt" "$here"/scenarios/*.txt)
+  if [ "$1" = secured ]; then
+    options=("-Drecordings=$here/secured/recordings" "-Dusers=$users")
+    files=("$here"/secured/{differences,permissions,acls,scram,tokens,logins}.txt)
+  fi
+  "$1_properties" 1 LOG_DIR PORT{1..6} >"$WORK/$1.properties"
+  timeout 1500 java "$quick" -XX:+UseSerialGC -Xmx512m -Dfile.encoding=UTF-8 -cp "$WORK/classes:$clients/*" "${options[@]}" "-Donly=$only" \
+    "-Dklamm=${servers[$1-klamm]}" "-Dkafka=${servers[$1-kafka]:-}" "-Dkafka.version=$BROKER_VERSION" "-Dsources=$here" \
+    "-Dnode.properties=$WORK/$1.properties" Differ "$mode" "${files[@]}" >"$WORK/$1.result" 2>&1 &
+  differ_pids+=($!)
+}
+
+status=0
+run_together() { # run_together PART..
+  local part index=0
+  for part; do
+    start_nodes "$part" klamm
+    [ "$mode" = recorded ] || start_nodes "$part" kafka
+  done
+  [ -d "$WORK/classes" ] || javac "-J$quick" -J-XX:+UseSerialGC -proc:none -nowarn -d "$WORK/classes" -cp "$clients/*" "$here"/*.java
+  for part; do start_differ "$part"; done
+  for part; do
+    wait "${differ_pids[index++]}" || status=1
+    # Without its last line, the differ has ended early, for example because a node didn't start.
+    grep -q ' passed, .* failed$' "$WORK/$part.result" || tail -n 30 "$WORK/$part"-*.{out,log} 2>/dev/null || true
+    if grep -A 3 'panicked' "$WORK/$part"-klamm-*.out; then
+      echo "FAIL a node of Klamm has panicked"
+      status=1
+    fi
+    cat "$WORK/$part.result"
+  done
+  differ_pids=()
+  stop_cluster
+}
+
+if [ "$mode" = recorded ]; then
+  run_together "${parts[@]}"
+else
+  arguments=$(bash "$here/../../chaos/kafka.sh" "$WORK" java)
+  mapfile -t broker <<<"$arguments"
+  # One after the other, because four brokers of Kafka would compete for the cores.
+  for name in "${parts[@]}"; do run_together "$name"; done
+fi
+exit $status
