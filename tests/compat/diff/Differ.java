@@ -1,14 +1,17 @@
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
+import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.apache.kafka.common.protocol.ApiKeys;
 
@@ -85,7 +88,7 @@ public final class Differ {
             return reportStale(List.of("there is no recording of Kafka " + System.getProperty("kafka.version")));
         }
         Versions common = new Versions(ofKafka, klamm.versions);
-        Map<Scenario, Recordings.Recorded> recorded = new LinkedHashMap<>();
+        Map<Scenario, Recordings.Recorded> recorded = new IdentityHashMap<>();
         List<String> stale = new ArrayList<>();
         for (Path file : neededFiles()) {
             match(file, common, recorded, stale);
@@ -95,13 +98,18 @@ public final class Differ {
             return reportStale(stale);
         }
         klamm.makeInternalTopics();
-        RecordedComparison comparison = new RecordedComparison(klamm, settings, common, findings);
-        List<Scenario> scenarios = List.copyOf(recorded.keySet());
-        for (int i = 0; scenarios.stream().skip(i).anyMatch(Differ::isChosen); i++) {
-            Scenario scenario = scenarios.get(i);
-            long start = System.nanoTime();
-            comparison.compare(scenario, recorded.get(scenario), isChosen(scenario));
-            noteTime(scenario, start);
+        RecordedComparison comparison = new RecordedComparison(klamm, common, findings);
+        long left = recorded.keySet().stream().filter(Differ::isChosen).count();
+        for (List<Scenario> scenarios : files.values()) {
+            List<CompletableFuture<Void>> running = new ArrayList<>();
+            for (Scenario scenario : scenarios) {
+                if (left > 0 && recorded.containsKey(scenario)) {
+                    left -= isChosen(scenario) ? 1 : 0;
+                    long start = System.nanoTime();
+                    running.add(comparison.compare(scenario, recorded.get(scenario), isChosen(scenario)).thenRun(() -> noteTime(scenario, start)));
+                }
+            }
+            running.forEach(CompletableFuture::join);
         }
         return report(common);
     }
@@ -141,12 +149,13 @@ public final class Differ {
         return scenario.name().startsWith(ONLY) || scenario.name().equals("setup");
     }
 
-    /**
-     * A response can show the state that earlier scenarios have left behind. So a file is recorded as a whole, and replayed from its
-     * beginning. The files of the secured node also share their users, ACLs and topics.
-     */
+    /** The files up to the last with a chosen scenario. A response can show the state that any earlier scenario has left behind. */
     private List<Path> neededFiles() {
-        return files.keySet().stream().filter(file -> SECURED || files.get(file).stream().anyMatch(Differ::isChosen)).toList();
+        List<Path> needed = new ArrayList<>(files.keySet());
+        while (!needed.isEmpty() && files.get(needed.get(needed.size() - 1)).stream().noneMatch(Differ::isChosen)) {
+            needed.remove(needed.size() - 1);
+        }
+        return needed;
     }
 
     private boolean isSupported(Scenario scenario, Versions common) {
@@ -166,11 +175,15 @@ public final class Differ {
         return findings.report(ONLY.isEmpty());
     }
 
-    private static void noteTime(Scenario scenario, long start) throws IOException {
+    private static void noteTime(Scenario scenario, long start) {
         String file = System.getenv("KLAMM_TIMES");
         if (file != null && !file.isEmpty()) {
             String line = String.format(Locale.ROOT, "%.1f %s: %s\n", (System.nanoTime() - start) / 1e9, SECURED ? "diff secured" : "diff", scenario.name());
-            Files.writeString(Path.of(file), line, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+            try {
+                Files.writeString(Path.of(file), line, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+            } catch (IOException failed) {
+                throw new UncheckedIOException(failed);
+            }
         }
     }
 }

@@ -51,19 +51,19 @@ final class Findings {
     }
 
     /** Adds one run of a scenario. */
-    void add(int compared, Map<Difference, Set<String>> differences) {
+    synchronized void add(int compared, Map<Difference, Set<String>> differences) {
         runs++;
         answers += compared;
         differences.forEach((difference, places) -> found.computeIfAbsent(difference, none -> new LinkedHashSet<>()).addAll(places));
     }
 
-    void fail(String reason) {
+    synchronized void fail(String reason) {
         System.out.println("FAIL " + reason);
         broken++;
     }
 
     /** Adds a run that has ended with an error on one of the clusters. */
-    void failRun(Scenario scenario, Throwable error) {
+    synchronized void failRun(Scenario scenario, Throwable error) {
         runs++;
         fail(scenario.name() + ": " + error.getMessage());
         if (!(error instanceof IllegalStateException)) {

@@ -11,6 +11,7 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * A list of requests that both clusters get. It runs once for every version of its subject that both clusters support. The file:
  * <pre>
  * == NAME API               begins a scenario. API is its subject; with `-` it has none and runs once
+ * == NAME API together      the same. Against a recording, its runs overlap with each other and with the rest of the file
  * topic NAME 0:1,2 1:2,3    creates a topic with these replicas, and waits until all brokers know it
  * NODE API[@V] BODY [WORD..]   a request. $v is the subject's version, $x the value that `let x=PATH` took from an earlier response
  * await NODE [WORD..]       the response to an earlier `async` request
@@ -25,9 +26,10 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * `vary` (sent unchanged, and once for each field with an extreme value), `leave PATH` (except for this field),
  * `settings TYPE:NAME` or `settings KEY,KEY` (sent for each configuration of the resource, as $key, with each of many values, as $value),
  * `scram` (BODY is for {@link Login#scram}), `bare` (BODY is for {@link Node#callBare}).
+ * `together` is for slow scenarios that share no topic, group or setting with the others of their file.
  * A scenario named `setup` also runs when only some scenarios are chosen.
  */
-record Scenario(String name, ApiKeys subject, List<Step> steps) {
+record Scenario(String name, ApiKeys subject, boolean together, List<Step> steps) {
     record Step(int line, String node, ApiKeys api, short version, String body, List<String> words, boolean awaits) {
         boolean has(String word) {
             return words.contains(word);
@@ -76,7 +78,8 @@ record Scenario(String name, ApiKeys subject, List<Step> steps) {
             try {
                 String[] words = line.trim().split(" +");
                 if (words[0].equals("==")) {
-                    scenarios.add(new Scenario(words[1], words[2].equals("-") ? null : api(words[2]), new ArrayList<>()));
+                    boolean together = words.length > 3 && words[3].equals("together");
+                    scenarios.add(new Scenario(words[1], words[2].equals("-") ? null : api(words[2]), together, new ArrayList<>()));
                 } else if (words[0].equals("define")) {
                     last = new Definition(List.of(words).subList(2, words.length), new ArrayList<>());
                     definitions.put(words[1], last);

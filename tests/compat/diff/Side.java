@@ -12,7 +12,7 @@ import org.apache.kafka.common.protocol.Errors;
 /** One of the two clusters, with the state of the scenario that runs on it. */
 final class Side {
     private static final Pattern VARIABLE = Pattern.compile("\\$([a-z]+)");
-    private static final long PATIENCE_NS = 30_000_000_000L;
+    static final long PATIENCE_NS = 30_000_000_000L;
     /** The key types of FindCoordinator. */
     private static final int GROUP = 0;
     private static final int TRANSACTION = 1;
@@ -34,10 +34,9 @@ final class Side {
     private String subject = "";
     private Normalizer normalizer;
     private Map<String, Object> waiting = new HashMap<>();
-    private final Map<Integer, Node> settling = new HashMap<>();
+    private final Settling settling;
     private final Map<String, String> listeners = new HashMap<>();
     private final Settings settings;
-    private int settled = 0;
 
     /** The response to a step. Ids, addresses and times are replaced by words that are the same for both clusters. */
     record Answer(String step, Object tree) { }
@@ -47,6 +46,7 @@ final class Side {
         this.isReference = isReference;
         this.settings = settings;
         this.bootstrap = bootstrap.split(",");
+        this.settling = new Settling(nodes);
         Ready.await(this.bootstrap);
         try (Node node = connect(this.bootstrap[0])) {
             Object answer = node.call(ApiKeys.API_VERSIONS, (short) 3, Tree.parse("{client_software_name:differ,client_software_version:1}"));
@@ -63,6 +63,16 @@ final class Side {
                 nodes.put(((Long) fields.get("node_id")).intValue(), fields.get("host") + ":" + fields.get("port"));
             }
         }
+    }
+
+    /** The same cluster, for another run at the same time. */
+    Side(Side other, Settings settings) {
+        this.name = other.name;
+        this.isReference = other.isReference;
+        this.settings = settings;
+        this.bootstrap = other.bootstrap;
+        this.settling = other.settling;
+        nodes.putAll(other.nodes);
     }
 
     /** Creates the internal topics with the same replicas in both clusters, so that groups and transactions have the same coordinators. */
@@ -111,7 +121,7 @@ final class Side {
             try {
                 step(scenario, step, version, common, answers);
                 if (!step.awaits() && CHANGES.contains(step.api()) && !step.has("async") && !step.has("silent")) {
-                    settle();
+                    settling.settle();
                 }
             } catch (Exception failed) {
                 throw new IllegalStateException(name + ", line " + step.line() + ", version " + version + ": " + failed.getMessage(), failed);
@@ -175,45 +185,6 @@ final class Side {
                 throw new IllegalStateException("never " + until + ", but " + Tree.show(answer));
             }
             java.util.concurrent.locks.LockSupport.parkNanos(50_000_000);
-        }
-    }
-
-    /**
-     * Waits until every broker has applied all changes, also to its partitions, coordinators and quotas. A broker of Kafka shows a
-     * change in its responses before it has applied the change completely. So this method makes two changes, the second one when all
-     * brokers show the first. A broker that shows the second change has completely applied everything before the first.
-     */
-    private void settle() throws IOException {
-        for (int change = 0; change < 2; change++) {
-            String value = String.valueOf(600_000_000 + ++settled);
-            await(1, ApiKeys.INCREMENTAL_ALTER_CONFIGS, "{resources:[{resource_type:2,resource_name:__consumer_offsets,"
-                + "configs:[{name:retention.ms,config_operation:0,value:\"" + value + "\"}]}]}", "responses.0.error_code", "0");
-            for (int node : nodes.keySet()) {
-                await(node, ApiKeys.DESCRIBE_CONFIGS, "{resources:[{resource_type:2,resource_name:__consumer_offsets,"
-                    + "configuration_keys:[retention.ms]}]}", "results.0.configs.0.value", value);
-            }
-        }
-    }
-
-    private void await(int broker, ApiKeys api, String body, String path, String value) throws IOException {
-        long end = System.nanoTime() + PATIENCE_NS;
-        while (true) {
-            Node node = settling.get(broker);
-            if (node == null) {
-                node = connect(nodes.get(broker));
-                settling.put(broker, node);
-            }
-            Object answer = node.call(api, (short) 1, Tree.parse(body));
-            if (answer instanceof String) {
-                settling.remove(broker).close();
-            }
-            if (value.equals(String.valueOf(Tree.at(answer, path)))) {
-                return;
-            }
-            if (System.nanoTime() > end) {
-                throw new IllegalStateException("never settled: " + Tree.show(answer));
-            }
-            java.util.concurrent.locks.LockSupport.parkNanos(2_000_000);
         }
     }
 

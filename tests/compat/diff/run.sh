@@ -9,8 +9,8 @@
 #
 # secured     only secured/.
 # SCENARIO    only the scenarios whose names begin with it, by default of scenarios/. Responses can show the state that earlier scenarios
-#             have left. So --record records the whole file, and a run without MODE first sends the file's earlier scenarios. The files
-#             of secured/ count as one.
+#             have left. So a run without MODE first sends those without comparing them, and --record records all files up to the
+#             scenario's.
 #
 # KLAMM_BIN      the binary (default: the debug build)
 # KLAMM_TIMES    a file that gets a line `SECONDS NAME` for each scenario
@@ -39,7 +39,9 @@ clients=$(jars clients "$BROKER_VERSION")
 [ "$mode" != prepare ] || exit 0
 [ -x "$KLAMM_BIN" ] || { echo "no binary at $KLAMM_BIN; build it with 'cargo build'" >&2 && exit 2; }
 
-WORK=$(mktemp -d)
+# Each change of the metadata waits for a flush, so the files are in memory if it has 4 GB of room.
+room_kb=$(df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 { print $4 }') || true
+if [[ $mode = recorded && -w /dev/shm && ${room_kb:-0} -gt 4000000 ]]; then WORK=$(mktemp -d -p /dev/shm); else WORK=$(mktemp -d); fi
 differ_pids=()
 finish() {
   node_pids+=("${differ_pids[@]}")
