@@ -178,7 +178,8 @@ public final class Differ {
     private static void noteTime(Scenario scenario, long start) {
         String file = System.getenv("KLAMM_TIMES");
         if (file != null && !file.isEmpty()) {
-            String line = String.format(Locale.ROOT, "%.1f %s: %s\n", (System.nanoTime() - start) / 1e9, SECURED ? "diff secured" : "diff", scenario.name());
+            String name = (SECURED ? "diff secured: " : "diff: ") + scenario.name();
+            String line = String.format(Locale.ROOT, "%.1f %s\n", (System.nanoTime() - start) / 1e9, name);
             try {
                 Files.writeString(Path.of(file), line, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
             } catch (IOException failed) {
