@@ -4,13 +4,13 @@ failures=0
 
 # check NAME COMMAND..: runs the command, which must have its own time limit.
 check() {
-  local name=$1 output
+  local check_name=$1 output
   shift
   if output=$("$@" 2>&1); then
-    echo "ok $name"
+    echo "ok $check_name"
   else
     failures=$((failures + 1))
-    printf 'FAIL %s\n%s\n' "$name" "$output" | head -n 30
+    printf 'FAIL %s\n%s\n' "$check_name" "$output" | head -n 30
   fi
 }
 

@@ -4,19 +4,29 @@
 
 node_pids=()
 
-free_ports() { # free_ports COUNT: below the ephemeral range, so that no outgoing connection uses one
+# free_ports COUNT. A port stays unbound until its node has started, so all callers on the machine take turns in one sequence of ports.
+# They are below the ephemeral range, and below the range of `klamm dev`, the Rust tests and chaos/kafka.sh, which begins at 15000.
+free_ports() {
   python3 - "$1" <<'P'
-import os, random, socket, sys
-held, want = [], int(sys.argv[1])
-rnd = random.Random(os.getpid())
-while len(held) < want:
-    s = socket.socket()
-    try:
-        s.bind(("127.0.0.1", rnd.randrange(15000, 32000)))
-        held.append(s)
-    except OSError:
-        s.close()
-print(*[s.getsockname()[1] for s in held])
+import fcntl, os, socket, sys
+FIRST, COUNT = 10000, 5000
+ports, want = [], int(sys.argv[1])
+last = os.open(f"/tmp/klamm-compat-port-{os.getuid()}", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+fcntl.flock(last, fcntl.LOCK_EX)
+start = int(os.read(last, 5) or FIRST) - FIRST + 1
+for place in range(start, start + COUNT):
+    port = FIRST + place % COUNT
+    with socket.socket() as probe:
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            continue
+    ports.append(port)
+    if len(ports) == want:
+        os.pwrite(last, b"%d" % port, 0)
+        print(*ports)
+        sys.exit()
+sys.exit(f"fewer than {want} ports are free")
 P
 }
 

@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # Runs Kafka's tools and Klamm's with the same arguments against the same cluster. Standard output and exit codes must be equal,
 # except for ids and times. Needs BOOTSTRAP, KLAMM_BIN and WORK, and LOG_DIRS for kafka-dump-log.
+# The landing check compares with a recording and skips what is marked live_only; see same-output.sh.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/check.sh"
 . "$here/java/jars.sh"
 . "$here/same-output.sh"
-jars tools "$TOOLS_VERSION" tools >/dev/null || exit
+[ "$TOOLS_MODE" = replay ] || jars tools "$TOOLS_VERSION" tools >/dev/null || exit
+open_recording side-by-side || exit
 # Both tools read this topic, and Kafka's tools never change it.
 one=$of_klamm
 at=(--bootstrap-server "$BOOTSTRAP")
@@ -35,4 +37,4 @@ read_in_group() { "$KLAMM_BIN" consume "$1" -b "$BOOTSTRAP" --group "$1" --from-
 . "$here/tools-side-by-side/client-metrics.sh"
 . "$here/tools-side-by-side/transactions.sh"
 [ -z "${LOG_DIRS:-}" ] || . "$here/tools-side-by-side/dump-log.sh"
-finish_part
+finish_part && save_recording

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Kafka's DumpLogSegments checks the files of the brokers: all batches, offset and time indexes, producer snapshots, and the group
-# records of __consumer_offsets. Needs LOG_DIRS, and BOOTSTRAP to write records first.
+# records of __consumer_offsets. Needs LOG_DIRS, and BOOTSTRAP to write records first. EARLIER_LOG_DIRS has the directories of
+# other clusters, which have stopped.
 set -uo pipefail
 . "$(dirname "$0")/../check.sh"
 . "$(dirname "$0")/jars.sh"
@@ -42,7 +43,7 @@ large_logs() { # the number of replicas with a closed segment that is still full
 # Lists the files with a suffix in all partition folders, separated by commas.
 files() { # files SUFFIX [PARTITION-PATTERN]
   # shellcheck disable=SC2086
-  find $LOG_DIRS -path "*/${2:-*-[0-9]*}/*.$1" -size +0c -not -path '*/__cluster_metadata*' -not -name '*.deleted' | sort | paste -sd,
+  find $LOG_DIRS ${EARLIER_LOG_DIRS:-} -path "*/${2:-*-[0-9]*}/*.$1" -size +0c -not -path '*/__cluster_metadata*' -not -name '*.deleted' | sort | paste -sd,
 }
 
 dump() { # dump WHAT FILES ARGUMENT..

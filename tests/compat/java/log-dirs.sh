@@ -5,8 +5,8 @@ set -uo pipefail
 . "$(dirname "$0")/../cluster.sh"
 WORK=$WORK/log-dirs MORE_DIRS=1 METRICS=
 mkdir -p "$WORK/classes"
-folder=$(jars clients 4.4.0) || exit
-javac -nowarn -d "$WORK/classes" -cp "$folder/*" "$java_folder/of-3.1/Release.java" "$java_folder/Clients.java" "$java_folder/LogDirs.java" || exit
+folder=$(jars clients "$CLIENTS_VERSION") || exit
+compile -d "$WORK/classes" -cp "$folder/*" "$java_folder/of-3.1/Release.java" "$java_folder/Clients.java" "$java_folder/LogDirs.java" || exit
 trap stop_cluster EXIT
 start_cluster || exit
-timeout 200 java -Xmx256m -XX:+UseSerialGC -cp "$WORK/classes:$folder/*" LogDirs "$BOOTSTRAP"
+timeout 200 java -Xmx256m "${cheap_jvm[@]}" -cp "$WORK/classes:$folder/*" LogDirs "$BOOTSTRAP"

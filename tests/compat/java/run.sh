@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# The Java producer, consumer and AdminClient of three releases: the current one, the last one before 4.0, and 2.8. Needs BOOTSTRAP,
-# METRICS and WORK.
+# The Java producer, consumer and AdminClient of three releases: the current one, the last one before 4.0, and 2.8. With QUICK, only
+# the current one. Needs BOOTSTRAP, METRICS and WORK.
 set -uo pipefail
 . "$(dirname "$0")/jars.sh"
 result=0
-for version in 4.4.0 3.9.1 2.8.2; do
+for version in "$CLIENTS_VERSION" "${old_versions[@]}"; do
   folder=$(jars clients "$version") || exit
   classes=$WORK/java-$version
   mkdir -p "$classes"
@@ -16,10 +16,10 @@ for version in 4.4.0 3.9.1 2.8.2; do
   release=of-3.1
   [[ $version != 2.* ]] || release=of-2.8
   sources=("${programs[@]/#/$java_folder/}")
-  javac -nowarn -d "$classes" -cp "$folder/*" "$java_folder/$release/Release.java" "${sources[@]/%/.java}" || exit
+  compile -d "$classes" -cp "$folder/*" "$java_folder/$release/Release.java" "${sources[@]/%/.java}" || exit
   for program in "${programs[@]}"; do
-    timeout 400 java -Xmx256m -XX:+UseSerialGC -cp "$classes:$folder/*" "$program" "$BOOTSTRAP" "$METRICS" \
-      | sed -E "s/^(ok|FAIL) /\1 kafka-clients $version: /" || result=1
+    timeout 400 java -Xmx256m "${cheap_jvm[@]}" -cp "$classes:$folder/*" "$program" "$BOOTSTRAP" "$METRICS" \
+      | sed -uE "s/^(ok|FAIL) /\1 kafka-clients $version: /" || result=1
   done
 done
 exit $result

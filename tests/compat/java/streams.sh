@@ -1,25 +1,25 @@
 #!/usr/bin/env bash
 # Kafka Streams of three releases: the current one, the last one before 4.0, and 2.8. Then the current one with exactly_once_v2, and
-# kafka-streams-application-reset. Needs BOOTSTRAP and WORK.
+# kafka-streams-application-reset. With QUICK, only the current one. Needs BOOTSTRAP and WORK.
 set -uo pipefail
 . "$(dirname "$0")/../check.sh"
 . "$(dirname "$0")/jars.sh"
-versions=("$TOOLS_VERSION" 3.9.1 2.8.2)
+versions=("$TOOLS_VERSION" "${old_versions[@]}")
 application() { echo "streams-$1-$$"; }
 
-# story VERSION: runs the checks of Streams.java with this version. Writes their lines to $WORK/streams-VERSION.lines.
+# story VERSION: runs the checks of Streams.java with this version.
 story() {
   local folder=$WORK/streams-$1 jars hours=of-3.0 release=of-3.1
   jars=$(jars streams "$1" streams) || return
   [[ $1 != 2.* ]] || hours=of-2.8 release=of-2.8
   mkdir -p "$folder/classes"
-  javac -nowarn -d "$folder/classes" -cp "$jars/*" "$java_folder/Clients.java" "$java_folder/$release/Release.java" \
+  compile -d "$folder/classes" -cp "$jars/*" "$java_folder/Clients.java" "$java_folder/$release/Release.java" \
     "$java_folder"/streams/*.java "$java_folder/streams/$hours/Hours.java" || return
-  checks "$1" "$(application "$1")" "$folder" at_least_once >"$folder.lines"
+  checks "$1" "$(application "$1")" "$folder" at_least_once | sed -uE "s/^(ok|FAIL) /\1 kafka-streams $1: /"
 }
 
 checks() { # checks VERSION APPLICATION FOLDER GUARANTEE
-  timeout 400 java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn \
+  timeout 400 java -Xmx256m "${cheap_jvm[@]}" -Dorg.slf4j.simpleLogger.defaultLogLevel=warn \
     -cp "$WORK/streams-$1/classes:$(jars streams "$1" streams)/*" Streams "$BOOTSTRAP" "${@:2}"
 }
 
@@ -33,8 +33,6 @@ reset() { # the group's offsets are 0, and the internal topics are deleted
   ! tool TopicCommand --bootstrap-server "$BOOTSTRAP" --list | grep -E "^$id-.*-(repartition|changelog)$"
 }
 
-# Downloads everything first, because Maven must not run twice at the same time.
-for version in "${versions[@]}"; do jars streams "$version" streams >/dev/null || exit; done
 jars tools "$TOOLS_VERSION" tools >/dev/null || exit
 # All versions run at the same time. They mostly wait, for example six seconds for the session timeout of a killed member.
 pids=()
@@ -49,7 +47,6 @@ for at in "${!versions[@]}"; do
     echo "the checks of version $version ended with an error"
     tail -n 40 "$WORK/streams-$version.err" "$WORK/streams-$version"/*.log
   fi
-  [ ! -f "$WORK/streams-$version.lines" ] || sed -E "s/^(ok|FAIL) /\1 kafka-streams $version: /" "$WORK/streams-$version.lines"
 done
 mkdir -p "$WORK/streams-once"
 if ! checks "$TOOLS_VERSION" "$(application once)" "$WORK/streams-once" exactly_once_v2; then

@@ -1,22 +1,29 @@
 #!/usr/bin/env bash
 # confluent-kafka in the current version and in one that is older than Kafka 4, kafka-python, and aiokafka. Needs BOOTSTRAP and WORK.
 # With the argument `secured`, it runs the cases of security/cases.py. With `printed`, it runs printed.py for security/dev.sh.
+# With `prepare`, it only installs the clients. QUICK leaves out the old version.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-home=${COMPAT_HOME:-$HOME/.cache/klamm-compat}
+. "$here/../lock.sh"
 result=0
+# The old version has no wheels for Python 3.12 and later.
+with_old() { [ -z "${QUICK:-}" ] && python3 -c 'import sys; sys.exit(sys.version_info >= (3, 12))'; }
 
-# clients NAME REQUIREMENTS PROGRAM: runs the program in the virtual environment NAME, with the packages of the file REQUIREMENTS.
-clients() {
-  local venv=$home/$1
-  if ! cmp -s "$here/$2" "$venv/installed"; then
-    python3 -m venv "$venv" &&
-      "$venv/bin/pip" install -q --disable-pip-version-check --only-binary :all: -r "$here/$2" >&2 &&
-      cp "$here/$2" "$venv/installed" || return
-  fi
-  timeout 400 "$venv/bin/python" -B "$here/$3" "$BOOTSTRAP"
+# environment NAME REQUIREMENTS: makes the virtual environment NAME, with the packages of the file REQUIREMENTS.
+environment() { locked "$1" install_packages "$COMPAT_HOME/$1" "$here/$2" >&2; }
+install_packages() {
+  ! cmp -s "$2" "$1/installed" || return 0
+  python3 -m venv "$1" && "$1/bin/pip" install -q --disable-pip-version-check --only-binary :all: -r "$2" && cp "$2" "$1/installed"
 }
 
+# clients NAME REQUIREMENTS PROGRAM: runs the program in that environment.
+clients() { environment "$1" "$2" && timeout 400 "$COMPAT_HOME/$1/bin/python" -B "$here/$3" "$BOOTSTRAP"; }
+
+if [ "${1:-}" = prepare ]; then
+  ! with_old || environment venv-old requirements-old.txt || exit
+  environment venv requirements.txt && environment venv-pure requirements-pure.txt
+  exit
+fi
 if [ "${1:-}" = printed ]; then
   clients venv requirements.txt printed.py
   exit
@@ -28,9 +35,9 @@ if [ "${1:-}" = secured ]; then
   exit $result
 fi
 
-# The old version runs at the same time, because both mostly wait. It has no wheels for Python 3.12 and later.
+# The old version runs at the same time, because both mostly wait.
 old=
-if python3 -c 'import sys; sys.exit(sys.version_info >= (3, 12))'; then
+if with_old; then
   clients venv-old requirements-old.txt clients.py >"$WORK/python-old" &
   old=$!
 fi

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Clients of all languages and Kafka's tools against three nodes with TLS, SASL and ACLs. cases.py describes what the clients do. Needs
-# KLAMM_BIN, WORK, openssl, keytool and curl.
+# Clients of all languages and Kafka's tools against three nodes with TLS, SASL and ACLs. cases.py describes what the clients do. QUICK
+# leaves out Node, Rust and Apache Kafka. Needs KLAMM_BIN, WORK, openssl, keytool and curl.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/../check.sh"
@@ -13,6 +13,7 @@ KLAMM_BIN=$(realpath "$KLAMM_BIN") WORK=$WORK/security
 mkdir "$WORK"
 cd "$WORK"
 trap stop_cluster EXIT
+open_recording security
 
 make_certificates >&2
 make_tokens
@@ -22,14 +23,14 @@ tls_port=$(address SASL13 1 | cut -d: -f2)
 exec {silent}<>"/dev/tcp/127.0.0.1/$tls_port" {stalled}<>"/dev/tcp/127.0.0.1/$tls_port"
 printf '\x16\x03\x01\x00\xc8\x01\x00\x00\xc4\x03\x03' >&"$stalled"
 python3 "$here/cases.py" write
-clients=$(jars clients 4.4.0)
+clients=$(jars clients "$CLIENTS_VERSION")
 tools=$(jars tools "$TOOLS_VERSION" tools)
 # The client needs these libraries for OAUTHBEARER, but doesn't declare them.
 oauth=$(printf :%s "$tools"/{jackson,jose4j}-*.jar)
-javac -nowarn -d classes -cp "$clients/*" "$java_folder"/{of-3.1/Release,Clients}.java "$java_folder"/secured/*.java
+compile -d classes -cp "$clients/*" "$java_folder"/{of-3.1/Release,Clients}.java "$java_folder"/secured/*.java
 # With this limit, Java changes the keys of a TLS 1.3 connection after every 64 KiB. The default is 128 GiB.
 echo 'jdk.tls.keyLimits=AES/GCM/NoPadding KeyUpdate 2^16' >java.security
-java=(timeout 200 java -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djava.security.properties=java.security
+java=(timeout 200 java -Xmx512m "${cheap_jvm[@]}" -Djava.security.properties=java.security
   "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file:$PWD/alice.jwt,file:$PWD/foreign.jwt" -cp "classes:$clients/*$oauth")
 "${java[@]}" Administration "$(addresses SASL13)"
 set +e
@@ -37,7 +38,9 @@ set +e
 cases() { python3 "$here/cases.py" run "$@" || failures=$((failures + 1)); }
 cases java "${java[@]}" Cases
 cases kcat bash "$here/kcat.sh"
-for language in python go node rust; do cases $language bash "$here/../$language/run.sh" secured; done
+languages=(python go)
+[ -n "${QUICK:-}" ] || languages+=(node rust)
+for language in "${languages[@]}"; do cases "$language" bash "$here/../$language/run.sh" secured; done
 
 for algorithm in none HS256; do
   check "a node names the forbidden algorithm $algorithm" grep -q "the token's algorithm .*$algorithm.* isn't allowed" ./?/node.log
@@ -70,5 +73,6 @@ check 'no secret is in the logs' has_no_secret SCRAM-SHA-512 ./?/node.log
 check 'no secret is in the metrics' has_no_secret SCRAM-SHA-512 ./?/metrics.txt
 check 'no secret is in the descriptions' has_no_secret ssl.keystore.password described.txt
 
-. "$here/apache-kafka.sh"
+[ -n "${QUICK:-}" ] || . "$here/apache-kafka.sh"
 finish_part || { cluster_logs >&2 && exit 1; }
+save_recording

@@ -5,7 +5,7 @@ subscribe_to_metrics() {
   client_metrics --alter --name TWIN-cm --interval 7000 --metrics a.,b. --metrics c. --match client_id=none &&
     client_metrics --alter --name refused --interval 1 && wrote '^Error while executing' &&
     client_metrics --describe --name TWIN-cm && wrote '^  metrics=a.,b.,c.$' &&
-    client_metrics --list && wrote "^$of_klamm-cm$" &&
+    live_only client_metrics --list && wrote "^$of_klamm-cm$" &&
     client_metrics --delete --name TWIN-cm && client_metrics --delete &&
     client_metrics --describe --name TWIN-cm && wrote "doesn't exist"
 }

@@ -2,13 +2,15 @@
 
 list_all_groups() {
   "$KLAMM_BIN" group reset-offsets -b "$BOOTSTRAP" "$one-for-the-list" --topic "$one" --to-latest --execute >/dev/null &&
-    same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list && wrote "^$one-for-the-list " &&
-    same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list --consumer && same $tools.GroupsCommand kafka-groups "${at[@]}" --list --share &&
-    same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list --group-type classic &&
+    live_only same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list && wrote "^$one-for-the-list " &&
+    live_only same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list --consumer &&
+    live_only same $tools.GroupsCommand kafka-groups "${at[@]}" --list --share &&
+    live_only same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list --group-type classic &&
     same $tools.GroupsCommand kafka-groups "${at[@]}" && same $tools.GroupsCommand kafka-groups "${at[@]}" --list --group-type nonsense
 }
 quorum_status() {
-  same --quorum $tools.MetadataQuorumCommand kafka-metadata-quorum "${at[@]}" describe --status && wrote '^CurrentVoters: +\[\{"id": 1, "directoryId": "' &&
+  live_only same --quorum $tools.MetadataQuorumCommand kafka-metadata-quorum "${at[@]}" describe --status &&
+    wrote '^CurrentVoters: +\[\{"id": 1, "directoryId": "' &&
     same $tools.MetadataQuorumCommand kafka-metadata-quorum "${at[@]}" describe
 }
 quorum_replication() {
@@ -23,8 +25,9 @@ update_features() {
 }
 cluster_tool() {
   same $tools.ClusterTool kafka-cluster cluster-id "${at[@]}" && wrote '^Cluster ID: ' &&
-    same --sorted $tools.ClusterTool kafka-cluster list-endpoints "${at[@]}" && wrote 'unfenced' &&
-    same --sorted $tools.ClusterTool kafka-cluster list-endpoints -b "$BOOTSTRAP" --include-fenced-brokers && same $tools.ClusterTool kafka-cluster nonsense
+    live_only same --sorted $tools.ClusterTool kafka-cluster list-endpoints "${at[@]}" && wrote 'unfenced' &&
+    live_only same --sorted $tools.ClusterTool kafka-cluster list-endpoints -b "$BOOTSTRAP" --include-fenced-brokers &&
+    same $tools.ClusterTool kafka-cluster nonsense
 }
 api_versions() {
   same --sorted $tools.BrokerApiVersionsCommand kafka-broker-api-versions "${at[@]}" && wrote 'Fetch\(1\): 4 to 1[0-9] \[usable: '
@@ -32,8 +35,8 @@ api_versions() {
 
 check 'kafka-groups' list_all_groups
 check 'kafka-metadata-quorum describe --status' quorum_status
-check 'kafka-metadata-quorum describe --replication' quorum_replication
-check 'kafka-features describe' features
+live_only check 'kafka-metadata-quorum describe --replication' quorum_replication
+live_only check 'kafka-features describe' features
 check 'kafka-features upgrade' update_features
 check 'kafka-cluster' cluster_tool
-check 'kafka-broker-api-versions' api_versions
+live_only check 'kafka-broker-api-versions' api_versions

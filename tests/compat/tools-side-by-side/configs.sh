@@ -3,7 +3,7 @@
 topic_configs() {
   configs --alter --topic TWIN --add-config 'cleanup.policy=[compact,delete],segment.ms=7200000' && wrote '^Completed updating config' &&
     configs --describe --topic TWIN && wrote 'cleanup.policy=compact,delete sensitive=false synonyms=' &&
-    configs --describe --entity-type topics --entity-name TWIN --all && wrote 'min.insync.replicas=2' &&
+    live_only configs --describe --entity-type topics --entity-name TWIN --all && wrote 'min.insync.replicas=2' &&
     configs --alter --entity-type topics --entity-name TWIN --delete-config segment.ms,cleanup.policy && configs --describe --topic TWIN
 }
 topic_configs_refused() {
@@ -46,7 +46,7 @@ check 'kafka-configs of a topic' topic_configs
 check 'kafka-configs of a topic, refused' topic_configs_refused
 check 'kafka-configs of a broker' broker_configs
 check 'kafka-configs of all brokers' default_broker_configs
-check 'kafka-configs --all of a broker' all_broker_configs
+live_only check 'kafka-configs --all of a broker' all_broker_configs
 check 'kafka-configs of a group' group_configs
 check 'kafka-configs of client metrics' client_metrics_configs
 check 'kafka-configs of clients and users' quotas

@@ -25,15 +25,15 @@ consume_in_a_group() {
   for name in "$of_java" "$of_klamm"; do groups --describe --group "$name-console" && wrote '[1-9][0-9]* +0 +-' || return; done
 }
 consume_a_new_topic() {
-  consumer --topic TWIN-new --from-beginning --timeout-ms 5000 && topics --list --topic ".*$$-new" && wrote "^$of_klamm-new$" && wrote "^$of_java-new$"
+  consumer --topic TWIN-new --from-beginning --timeout-ms 5000 && topics --list --topic ".*-$run_id-new" && wrote "^$of_klamm-new$" && wrote "^$of_java-new$"
 }
 consume_refused() { consumer && consumer --topic "$one" --offset 1 && consumer --topic "$one" --partition 0 --offset soon && consumer --topic "$one" --group a --partition 0; }
 
 check 'kafka-console-producer' produce_lines
 check 'kafka-console-producer, refused' produce_refused
 check 'kafka-console-consumer' consume_all
-check 'kafka-console-consumer --formatter-property' consume_formatted
+live_only check 'kafka-console-consumer --formatter-property' consume_formatted
 check 'kafka-console-consumer --partition and --include' consume_partition
-check 'kafka-console-consumer --group' consume_in_a_group
+live_only check 'kafka-console-consumer --group' consume_in_a_group
 check 'kafka-console-consumer of a topic that is not there yet' consume_a_new_topic
 check 'kafka-console-consumer with wrong arguments' consume_refused

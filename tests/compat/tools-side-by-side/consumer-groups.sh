@@ -61,9 +61,9 @@ owns_partitions() {
 describe_live() {
   local what
   for what in --members '--members --verbose' --state '--state --verbose' --offsets; do
-    groups --describe --group "$live" $what || return
+    live_only groups --describe --group "$live" $what || return
   done
-  groups --describe --group "$live" --members && wrote '/127.0.0.1' || return
+  live_only groups --describe --group "$live" --members && wrote '/127.0.0.1' || return
   groups --reset-offsets --group "$live" --topic "$one" --to-latest --dry-run && wrote 'is inactive' || return
   groups --delete --group "$live" && wrote 'GroupNotEmptyException'
 }
@@ -76,10 +76,10 @@ wrong_group_arguments() {
 }
 
 check 'kafka-consumer-groups: groups with offsets' prepare_groups
-check 'kafka-consumer-groups --list' list_groups
+live_only check 'kafka-consumer-groups --list' list_groups
 check 'kafka-consumer-groups --describe' describe_groups
-check 'kafka-consumer-groups --describe --all-groups' describe_all_groups
-check 'kafka-consumer-groups --state' describe_states
+live_only check 'kafka-consumer-groups --describe --all-groups' describe_all_groups
+live_only check 'kafka-consumer-groups --state' describe_states
 check 'kafka-consumer-groups --members of an empty group' describe_empty_members
 check 'kafka-consumer-groups --describe of a missing group' describe_missing_group
 check 'kafka-consumer-groups --reset-offsets --dry-run' reset_dry_run

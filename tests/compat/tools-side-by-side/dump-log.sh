@@ -25,10 +25,10 @@ dump_groups() {
     --max-messages 1 >/dev/null || return
   cp -r "${LOG_DIRS%% *}"/__consumer_offsets-* "$copies"
   # The names of other groups needn't be ASCII, and Java prints them by its locale.
-  same "--only=-$$-(events|dump)" $tools.DumpLogSegments kafka-dump-log \
+  same "--only=-$run_id-(events|dump)" $tools.DumpLogSegments kafka-dump-log \
     --files "$(commas "$copies"/__consumer_offsets-*/*.log)" --offsets-decoder && wrote '"subscription":\{' && wrote '"memberEpoch"' && wrote '<DELETE>'
 }
 
-check 'kafka-dump-log' dump_files
-check 'kafka-dump-log of damaged files' dump_damaged
-check 'kafka-dump-log --offsets-decoder' dump_groups
+live_only check 'kafka-dump-log' dump_files
+live_only check 'kafka-dump-log of damaged files' dump_damaged
+live_only check 'kafka-dump-log --offsets-decoder' dump_groups

@@ -15,7 +15,8 @@ describe_topics() {
 }
 describe_by_id() {
   local id
-  id=$("$KLAMM_BIN" topic describe "$one" -b "$BOOTSTRAP" | sed -n 's/.*TopicId: \([^ ]*\) .*/\1/p') && topics --describe --topic-id "$id" && wrote 'LastKnownElr: N/A' &&
+  id=$("$KLAMM_BIN" topic describe "$one" -b "$BOOTSTRAP" | sed -n 's/.*TopicId: \([^ ]*\) .*/\1/p') &&
+    live_only topics --describe --topic-id "$id" && wrote 'LastKnownElr: N/A' &&
     topics --describe --topic-id AAAAAAAAAAAAAAAAAAAAAQ && wrote 'does not exist as expected'
 }
 describe_all_topics() { sorted topics --describe --exclude-internal; }
@@ -31,10 +32,12 @@ describe_missing() {
     topics --describe --topic no-such-topic --if-exists
 }
 alter_topics() {
-  topics --alter --topic TWIN --partitions 5 && topics --describe --topic "$one" --exclude-internal && wrote 'PartitionCount: 5' &&
+  topics --alter --topic TWIN --partitions 5 && live_only topics --describe --topic "$one" --exclude-internal && wrote 'PartitionCount: 5' &&
     topics --alter --topic TWIN --partitions 2 && wrote '^Error while executing topic command'
 }
-list_topics() { topics --list && topics --list --exclude-internal && topics --list --topic "$one.*" && wrote "^$one$"; }
+list_topics() {
+  live_only topics --list && live_only topics --list --exclude-internal && topics --list --topic "$one.*" && wrote "^$one$"
+}
 delete_topics() {
   topics --delete --topic TWIN.dot && topics --delete --topic no-such-topic && topics --delete --topic no-such-topic --if-exists
 }
@@ -47,9 +50,9 @@ check 'kafka-topics --create of an existing topic' create_topics_anew
 check 'kafka-topics --create with an unknown configuration' create_unknown_config
 check 'kafka-topics --create with too many replicas' create_too_many_replicas
 check 'kafka-topics --replica-assignment' create_by_assignment
-check 'kafka-topics --describe' describe_topics
+live_only check 'kafka-topics --describe' describe_topics
 check 'kafka-topics --describe --topic-id' describe_by_id
-check 'kafka-topics --describe of all' describe_all_topics
+live_only check 'kafka-topics --describe of all' describe_all_topics
 check 'kafka-topics --describe of partitions that need care' describe_reports
 check 'kafka-topics --describe of a missing topic' describe_missing
 check 'kafka-topics --alter' alter_topics

@@ -9,9 +9,9 @@ inspect_transactions() {
   # This waits for the last markers, so nothing changes between the two tools afterwards.
   transactions forceTerminateTransaction --transactionalId TWIN-txn &&
     [ "$("$KLAMM_BIN" consume "$topic" -b "$BOOTSTRAP" --from-beginning --exit-at-end | wc -l)" -eq 40 ] &&
-    sorted transactions list --transactional-id-pattern "sbs-.-$$-txn" && wrote "^$of_java-txn.*Empty" &&
-    transactions describe --transactional-id "$of_klamm-txn" && wrote 'Empty.*None' &&
-    sorted transactions describe-producers --topic "$topic" --partition 0 && wrote None &&
+    live_only sorted transactions list --transactional-id-pattern "sbs-.-$run_id-txn" && wrote "^$of_java-txn.*Empty" &&
+    live_only transactions describe --transactional-id "$of_klamm-txn" && wrote 'Empty.*None' &&
+    live_only sorted transactions describe-producers --topic "$topic" --partition 0 && wrote None &&
     transactions find-hanging --topic "$topic" && wrote StartOffset &&
     transactions abort --topic "$topic" --partition 0 --start-offset 0 && grep -q 'Could not find' "$WORK/klamm.err"
 }
@@ -19,9 +19,9 @@ dump_transactions() {
   local copies=$WORK/transaction-copies files
   mkdir -p "$copies" && cp -r "${LOG_DIRS%% *}"/__transaction_state-* "$copies" || return
   files=$(printf '%s,' "$copies"/*/*.log)
-  same "--only=-$$-txn" $tools.DumpLogSegments kafka-dump-log --files "${files%,}" --transaction-log-decoder &&
+  same "--only=-$run_id-txn" $tools.DumpLogSegments kafka-dump-log --files "${files%,}" --transaction-log-decoder &&
     wrote '"partitionIds":\[0\]' && wrote '"clientTransactionVersion":2'
 }
 
 check 'kafka-transactions' inspect_transactions
-[ -z "${LOG_DIRS:-}" ] || check 'kafka-dump-log --transaction-log-decoder' dump_transactions
+[ -z "${LOG_DIRS:-}" ] || live_only check 'kafka-dump-log --transaction-log-decoder' dump_transactions

@@ -1,0 +1,35 @@
+#!/usr/bin/env bash
+# prepare.sh PART..   downloads and builds the clients of these parts. With QUICK, only the newest ones, and none for Node and Rust.
+# Each step has a lock, and does nothing if its result is there.
+set -uo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+. "$here/java/jars.sh"
+result=0
+declare -A tried
+
+step() { # step COMMAND..
+  [ -z "${tried[$*]:-}" ] || return 0
+  tried[$*]=1
+  "$@" >/dev/null || { echo "couldn't prepare: $*" >&2 && result=1; }
+}
+clients() { bash "$here/$1" prepare; } # clients SCRIPT
+tools() { jars tools "$TOOLS_VERSION" tools; }
+apache_kafka() { BROKER_VERSION=$CLIENTS_VERSION with_maven bash "$here/../chaos/kafka.sh" "$COMPAT_HOME" java; }
+
+for part in "$@"; do
+  case $part in
+    old) step clients kcat-old.sh ;;
+    python | go | node | rust) step clients "$part/run.sh" ;;
+    java) for version in "$CLIENTS_VERSION" "${old_versions[@]}"; do step jars clients "$version"; done ;;
+    log-dirs) step jars clients "$CLIENTS_VERSION" ;;
+    streams) for version in "$TOOLS_VERSION" "${old_versions[@]}"; do step jars streams "$version" streams; done ;;&
+    connect) step jars connect "$TOOLS_VERSION" connect ;;&
+    security)
+      step jars clients "$CLIENTS_VERSION"
+      [ -n "${QUICK:-}" ] || { step clients node/run.sh && step clients rust/run.sh && step apache_kafka; }
+      ;;&
+    security | dev) step clients python/run.sh && step clients go/run.sh ;;&
+    tools | side-by-side | streams | connect | dump | security | dev) step tools ;;
+  esac
+done
+exit $result
