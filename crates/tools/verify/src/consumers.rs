@@ -14,13 +14,14 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Message as _};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
+use super::closing::{CloseWatch, close_and_check, watched};
 use super::plan::Plan;
 use super::read_runs::ReadRuns;
 use super::recorder::Recorder;
 
 /// The poll timeout. When a poll times out, the records consumed so far are written to the run's history.
 const POLL: Duration = Duration::from_millis(50);
-/// The time limit for consumers to stop. librdkafka may wait for an unavailable coordinator.
+/// The time limit for clients to stop. It includes a last commit and the close, which has a shorter limit.
 const END_WITHIN: Duration = Duration::from_secs(60);
 
 /// The running consumers.
@@ -59,6 +60,7 @@ impl Consumers {
                     }
                 }
                 runs.flush();
+                close_and_check(consumer, &format!("consumer {reader}"), &recorder);
             })?);
         }
         Ok(Self {
@@ -82,7 +84,7 @@ impl Consumers {
     /// Stops the consumers.
     pub(super) fn finish(self, recorder: &Recorder) -> Result<()> {
         self.stop.store(true, Ordering::Relaxed);
-        join_closing("consumer", self.threads, recorder).map(drop)
+        join("consumer", self.threads, recorder).map(drop)
     }
 }
 
@@ -103,16 +105,9 @@ pub(super) fn next_offset(message: &BorrowedMessage<'_>) -> u64 {
     u64::try_from(message.offset()).map_or(0, |offset| offset + 1)
 }
 
-/// Waits for reader threads to exit after they have read everything. A thread that hangs is noted in the history, but
-/// doesn't fail the test. Such a hang is librdkafka's fault, because a request that the cluster doesn't answer would
-/// fail at the socket timeout.
-pub(super) fn join_closing<T>(what: &str, threads: Vec<JoinHandle<T>>, recorder: &Recorder) -> Result<Vec<T>> {
-    join(what, threads, |text| recorder.record(Event::Note { text }))
-}
-
 /// Waits for the threads' results, but at most [`END_WITHIN`], so that a stuck thread can't keep the test from
-/// reporting its verdict. `on_late` is called with a message for each thread that is still running.
-pub(super) fn join<T>(what: &str, threads: Vec<JoinHandle<T>>, on_late: impl Fn(String)) -> Result<Vec<T>> {
+/// reporting its verdict. A thread that is still running violates LIVE-1.
+pub(super) fn join<T>(what: &str, threads: Vec<JoinHandle<T>>, recorder: &Recorder) -> Result<Vec<T>> {
     let deadline = Instant::now() + END_WITHIN;
     let mut ended = Vec::new();
     for thread in threads {
@@ -122,10 +117,9 @@ pub(super) fn join<T>(what: &str, threads: Vec<JoinHandle<T>>, on_late: impl Fn(
         if thread.is_finished() {
             ended.push(thread.join().map_err(|_| anyhow!("the thread of a {what} panicked"))?);
         } else {
-            on_late(format!(
-                "a {what} hasn't stopped {} s after the request to stop",
-                END_WITHIN.as_secs()
-            ));
+            let seconds = END_WITHIN.as_secs();
+            let what = format!("a {what} hasn't stopped {seconds} s after the request to stop");
+            recorder.record(Event::Stalled { what });
         }
     }
     Ok(ended)
@@ -152,10 +146,10 @@ pub(super) fn note_refusal(recorder: &Recorder, reader: u16, error: &KafkaError)
 }
 
 /// Creates a consumer without a group, and assigns it every partition of the test topic at offset 0.
-pub(super) fn assigned_consumer(plan: &Plan) -> Result<BaseConsumer<Quiet>> {
+pub(super) fn assigned_consumer(plan: &Plan) -> Result<BaseConsumer<CloseWatch>> {
     let mut config = plan.consumer("klamm-verify-without-group");
     config.set("auto.offset.reset", "error");
-    let consumer: BaseConsumer<Quiet> = plan.connection.create(&config, Quiet)?;
+    let consumer: BaseConsumer<CloseWatch> = plan.connection.create(&watched(config), CloseWatch::default())?;
     consumer.assign(&beginnings(plan)?)?;
     Ok(consumer)
 }

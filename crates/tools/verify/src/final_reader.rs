@@ -7,6 +7,7 @@ use history::Event;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::message::Message as _;
 
+use super::closing::close_and_check;
 use super::consumers::{Quiet, assigned_consumer, next_offset, note_refusal};
 use super::plan::Plan;
 use super::read_runs::ReadRuns;
@@ -68,5 +69,6 @@ pub(super) fn read_back(plan: &Plan, recorder: &Recorder, reader: u16, ends: &[u
         }
     }
     runs.flush();
+    close_and_check(consumer, "the final reader", recorder);
     Ok(())
 }

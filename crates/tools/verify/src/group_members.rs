@@ -14,11 +14,13 @@ use anyhow::{Context as _, Result};
 use history::{CommitOutcome, Event};
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
-use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _, ConsumerContext, Rebalance};
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _, ConsumerContext, RebalanceProtocol};
 use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
+use rdkafka::types::RDKafkaRespErr;
 
-use super::consumers::{Quiet, beginnings, first_behind, join_closing, next_offset, note_refusal};
+use super::closing::{CloseWatch, close, close_and_check, watched};
+use super::consumers::{Quiet, beginnings, first_behind, join, next_offset, note_refusal};
 use super::plan::Plan;
 use super::read_runs::ReadRuns;
 use super::recorder::Recorder;
@@ -98,12 +100,10 @@ impl GroupMembers {
         })
     }
 
-    /// Stops the members. They leave their groups.
+    /// Stops the members. Each commits once more and leaves its group, and the cluster must answer both requests.
     pub(super) fn finish(self, recorder: &Recorder) -> Result<()> {
         self.stop.store(true, Ordering::Relaxed);
-        join_closing("group member", self.threads, recorder)?
-            .into_iter()
-            .collect()
+        join("group member", self.threads, recorder)?.into_iter().collect()
     }
 }
 
@@ -167,6 +167,9 @@ struct Member {
     runs: Mutex<ReadRuns>,
     /// Partitions that were assigned or revoked. `Consuming::run` empties this list after each poll.
     moved: Mutex<Vec<i32>>,
+    watch: CloseWatch,
+    /// Whether the user has asked for debug lines in the history.
+    is_verbose: bool,
 }
 
 impl Member {
@@ -180,22 +183,31 @@ impl Member {
 }
 
 impl ClientContext for Member {
-    /// Copies librdkafka's log lines to the history. Only these lines show when librdkafka resets a position, which
+    /// Copies librdkafka's warnings to the history. Only these lines show when librdkafka resets a position, which
     /// explains why a member reads earlier offsets again.
-    fn log(&self, _level: RDKafkaLogLevel, facility: &str, message: &str) {
-        let text = format!("reader {}: {facility} {message}", self.reader);
-        self.recorder.record(Event::Note { text });
+    fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
+        self.watch.log(level, facility, message);
+        if self.is_verbose || level as i32 <= RDKafkaLogLevel::Warning as i32 {
+            let text = format!("reader {}: {facility} {message}", self.reader);
+            self.recorder.record(Event::Note { text });
+        }
+    }
+}
+
+impl AsRef<CloseWatch> for Member {
+    fn as_ref(&self) -> &CloseWatch {
+        &self.watch
     }
 }
 
 impl ConsumerContext for Member {
-    fn pre_rebalance(&self, _consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
+    /// Changes the assignment as the default method does, except during a close, when that can hang.
+    fn rebalance(&self, consumer: &BaseConsumer<Self>, kind: RDKafkaRespErr, partitions: &mut TopicPartitionList) {
+        if self.watch.takes_rebalance() {
+            return;
+        }
         self.runs().flush();
-        let (partitions, are_given) = match rebalance {
-            Rebalance::Assign(partitions) => (partitions, true),
-            Rebalance::Revoke(partitions) => (partitions, false),
-            Rebalance::Error(_) => return,
-        };
+        let are_given = kind == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
         for element in partitions.elements() {
             self.moved().push(element.partition());
             if let Some(partition) = u32::try_from(element.partition()).ok().filter(|_| are_given) {
@@ -205,6 +217,13 @@ impl ConsumerContext for Member {
                 });
             }
         }
+        // librdkafka logs a failed call as a warning, which `log` copies to the history.
+        let _ = match (consumer.rebalance_protocol(), are_given) {
+            (RebalanceProtocol::Cooperative, true) => consumer.incremental_assign(partitions),
+            (RebalanceProtocol::Cooperative, false) => consumer.incremental_unassign(partitions),
+            (RebalanceProtocol::Eager | RebalanceProtocol::None, true) => consumer.assign(partitions),
+            (RebalanceProtocol::Eager | RebalanceProtocol::None, false) => consumer.unassign(),
+        };
     }
 }
 
@@ -221,14 +240,16 @@ impl Identity {
     /// that unsubscribes during a revocation may later send an incomplete ConsumerGroupHeartbeat, which the coordinator
     /// must reject.
     fn client(&self) -> Result<BaseConsumer<Member>> {
+        let config = self.plan.member(self.group);
         let context = Member {
             recorder: self.recorder.clone(),
             reader: self.reader,
             runs: Mutex::new(ReadRuns::new(self.recorder.clone(), self.reader, self.plan.run)),
             moved: Mutex::default(),
+            watch: CloseWatch::default(),
+            is_verbose: config.get("debug").is_some(),
         };
-        let config = self.plan.member(self.group);
-        self.plan.connection.create(&config, context)
+        self.plan.connection.create(&watched(config), context)
     }
 }
 
@@ -260,8 +281,8 @@ impl Consuming {
                 self.consumer.context().runs().flush();
                 read.clear();
                 let next = self.identity.client()?;
-                // Dropping the old consumer makes it leave the group.
-                drop(std::mem::replace(&mut self.consumer, next));
+                // The old consumer leaves the group. A fault may be active, so the cluster needn't answer.
+                let _ = close(std::mem::replace(&mut self.consumer, next));
                 self.join()?;
                 leaves = deadline_in(churn.saturating_mul(u32::from(turn) + 1));
             }
@@ -295,6 +316,29 @@ impl Consuming {
             }
         }
         self.consumer.context().runs().flush();
+        self.leave()
+    }
+
+    /// Commits once more and leaves the group, as an application does when it stops.
+    ///
+    /// The group has caught up, so the commit repeats an acknowledged offset. Any response will do, also a refusal.
+    /// librdkafka retries a commit, but not a leave. So the commit also replaces a connection that a fault has broken.
+    fn leave(self) -> Result<()> {
+        let Identity {
+            plan,
+            recorder,
+            reader,
+            group,
+        } = &self.identity;
+        let partitions = self.committed.get(usize::from(*group));
+        if let Some(offset) = partitions.and_then(|partitions| partitions.first()) {
+            let offset = Offset::Offset(i64::try_from(offset.load(Ordering::Relaxed))?);
+            let mut offsets = TopicPartitionList::new();
+            offsets.add_partition_offset(&plan.topic, 0, offset)?;
+            // `close_and_check` finds the outcome in librdkafka's log.
+            let _ = self.consumer.commit(&offsets, CommitMode::Sync);
+        }
+        close_and_check(self.consumer, &format!("reader {reader} of group {group}"), recorder);
         Ok(())
     }
 

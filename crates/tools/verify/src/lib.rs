@@ -7,12 +7,14 @@
 //! * `producers`, `consumers`, `group_members`, `final_reader`: client threads. They report each operation to
 //!   `recorder`.
 //! * `transactions`: transactional writers, and jobs that consume and copy their records. They use a second topic.
+//! * `closing`: closes a consumer, and checks that its last requests are answered.
 //! * `recorder`: a thread that writes the history, checks each event, and collects statistics over time.
 //! * `chaos`: fault injection into a test cluster, into Docker Compose, or by the user's commands.
 //! * `run`: the steps of a run, from creating the topic to the verdict. `summary` and `report` present the results.
 //! * `stored`: checks a stored history again.
 
 mod chaos;
+mod closing;
 mod consumers;
 mod final_reader;
 mod group_members;

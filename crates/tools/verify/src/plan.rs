@@ -117,10 +117,7 @@ impl Plan {
     /// the consumer protocol (KIP-848).
     pub(super) fn member(&self, group: u16) -> ClientConfig {
         let mut config = self.consumer(&self.group(group));
-        config
-            .set("auto.offset.reset", "error")
-            .set("log_level", "4")
-            .set_log_level(RDKafkaLogLevel::Warning);
+        config.set("auto.offset.reset", "error");
         let mut classic = |assignor: &str| {
             config
                 .set("partition.assignment.strategy", assignor)

@@ -92,12 +92,13 @@ impl Client {
         })
     }
 
-    /// Runs the client until its work is done. The consumer is then closed on another thread, because closing a
-    /// librdkafka consumer can block without a time limit.
+    /// Runs the client until its work is done. It then closes its consumer.
     pub(super) fn run(mut self) -> Result<()> {
         let result = self.run_instances();
-        // If the thread can't be spawned, the client is dropped on this thread instead.
-        let _ = std::thread::Builder::new().spawn(move || drop(self));
+        if let Some((zombie, _)) = self.zombie {
+            zombie.kill();
+        }
+        self.reader.close(&format!("transactional client {}", self.number));
         result
     }
 

@@ -11,7 +11,7 @@ use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
 use super::value;
-use crate::consumers::Quiet;
+use crate::closing::{CloseWatch, close_and_check, watched};
 use crate::plan::Plan;
 use crate::recorder::Recorder;
 
@@ -33,7 +33,7 @@ pub(super) struct Received {
 
 /// A consumer with assigned partitions.
 pub(super) struct Reader {
-    consumer: BaseConsumer<Quiet>,
+    consumer: BaseConsumer<CloseWatch>,
     recorder: Recorder,
     run: u64,
     topic: String,
@@ -63,7 +63,7 @@ impl Reader {
             .set("isolation.level", level)
             .set("auto.offset.reset", "error");
         let reader = Self {
-            consumer: plan.connection.create(&config, Quiet)?,
+            consumer: plan.connection.create(&watched(config), CloseWatch::default())?,
             recorder: recorder.clone(),
             run: plan.run,
             topic: plan.transactions_topic(),
@@ -148,6 +148,11 @@ impl Reader {
         }
     }
 
+    /// Closes the consumer. The cluster must answer the probe that the last `resume` has committed.
+    pub(super) fn close(self, who: &str) {
+        close_and_check(self.consumer, who, &self.recorder);
+    }
+
     fn committed_up_to(&self, last: i32) -> Result<Vec<u64>> {
         let mut asked = TopicPartitionList::new();
         asked.add_partition_range(&self.topic, 0, last);
@@ -186,5 +191,33 @@ impl Reader {
             list.add_partition_offset(&self.topic, partition, Offset::Offset(i64::try_from(offset)?))?;
         }
         Ok(list)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::closing::tests::mock_run::{MockRun, Swallow, wait_until};
+
+    fn violations_at_close(swallow: Swallow) -> Vec<String> {
+        let run = MockRun::start(swallow);
+        let mut reader = Reader::new(&run.plan, &run.recorder, "job", Isolation::ReadCommitted, 1).unwrap();
+        run.begin_swallowing();
+        wait_until("the probe is committed", || reader.resume().is_ok());
+        reader.close("the copy job");
+        run.violations()
+    }
+
+    #[test]
+    fn a_copy_job_whose_last_commit_is_answered_violates_nothing() {
+        assert_eq!(violations_at_close(Swallow::Nothing), [""; 0]);
+    }
+
+    #[test]
+    fn a_copy_job_whose_last_commit_is_applied_but_not_answered_violates_live_1() {
+        assert_eq!(
+            violations_at_close(Swallow::Commits),
+            ["the copy job got no response to its last OffsetCommit"]
+        );
     }
 }

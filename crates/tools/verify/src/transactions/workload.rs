@@ -62,7 +62,7 @@ impl Workload {
         let mut all_stopped = true;
         for (what, threads, partitions) in stages {
             let count = threads.len();
-            let results = join(what, threads, |what| recorder.record(Event::Stalled { what }))?;
+            let results = join(what, threads, recorder)?;
             all_stopped &= results.len() == count;
             results.into_iter().collect::<Result<()>>()?;
             if let Err(error) = write_ends(plan, &producer, partitions) {
@@ -84,6 +84,7 @@ impl Workload {
                 recorder.transaction(TransactionEvent::ReadBack(isolation, received.offset, received.record));
             }
             recorder.transaction(TransactionEvent::ReadBackEnded(isolation, reader.unfinished()));
+            reader.close("the final reader of the transactions");
         }
         Ok(())
     }
