@@ -10,6 +10,8 @@ use crate::metadata::Package;
 use crate::sources::{Source, sources};
 
 const LOGIC: &str = "crates/logic";
+/// The switch for deliberate bugs is a thread-local. Only tests compile this crate.
+const BUGS: &str = "crates/logic/bugs/";
 /// Modules of the standard library with access to the system, or with shared state.
 const STD_MODULES: [&str; 6] = ["fs", "net", "thread", "env", "process", "io"];
 /// Paths that pure code must not use.
@@ -42,8 +44,8 @@ const CRATES: [&str; 9] = [
 pub(crate) fn purity(root: &Path, packages: &[Package]) -> anyhow::Result<Vec<String>> {
     let mut violations = Vec::new();
     for package in packages.iter().filter(|package| package.folder.starts_with(LOGIC)) {
-        for dependency in package.dependencies.iter().filter(|dependency| !dependency.dev) {
-            if CRATES.contains(&dependency.name.as_str()) {
+        for dependency in &package.dependencies {
+            if !dependency.dev && CRATES.contains(&dependency.name.as_str()) {
                 violations.push(format!(
                     "{} is logic and may not depend on {}",
                     package.name, dependency.name
@@ -53,7 +55,7 @@ pub(crate) fn purity(root: &Path, packages: &[Package]) -> anyhow::Result<Vec<St
     }
     for file in sources(root, LOGIC)?
         .iter()
-        .filter(|file| !file.is_test() && !file.path.ends_with("/build.rs"))
+        .filter(|file| !file.is_test() && !file.path.ends_with("/build.rs") && !file.path.starts_with(BUGS))
     {
         violations.extend(impure_lines(file));
     }
