@@ -80,15 +80,15 @@ pub(crate) fn run(command: Command, whole: clap::Command) -> ExitCode {
 
 fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
     let done = match command {
-        Command::Topic(command) => runtime()?.block_on(command.run()),
-        Command::Group(command) => runtime()?.block_on(command.run()),
-        Command::Config(command) => runtime()?.block_on(command.run()),
-        Command::Cluster(command) => runtime()?.block_on(command.run()),
-        Command::Quorum(command) => runtime()?.block_on(command.run()),
-        Command::Acl(command) => runtime()?.block_on(command.run()),
-        Command::User(command) => runtime()?.block_on(command.run()),
+        Command::Topic(command) => command.run(&runtime()?),
+        Command::Group(command) => command.run(&runtime()?),
+        Command::Config(command) => command.run(&runtime()?),
+        Command::Cluster(command) => command.run(&runtime()?),
+        Command::Quorum(command) => command.run(&runtime()?),
+        Command::Acl(command) => command.run(&runtime()?),
+        Command::User(command) => command.run(&runtime()?),
         Command::Produce(args) => args.run(&runtime()?),
-        Command::Consume(args) => return runtime()?.block_on(args.run()),
+        Command::Consume(args) => return args.run(&runtime()?),
         Command::Verify(args) => args.run(),
         Command::Bench(command) => command.run(),
         Command::Healthcheck(args) => args.run(),

@@ -3,6 +3,7 @@
 
 use anyhow::Result;
 use clap::Subcommand;
+use tokio::runtime::Runtime;
 
 use crate::recover::RecoverArgs;
 
@@ -17,10 +18,10 @@ pub(crate) enum QuorumCommand {
 }
 
 impl QuorumCommand {
-    pub(crate) async fn run(self) -> Result<()> {
+    pub(crate) fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
-            Self::Asking(command) => command.run().await,
-            Self::Recover(args) => args.run().await,
+            Self::Asking(command) => command.run(runtime),
+            Self::Recover(args) => runtime.block_on(args.run()),
         }
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use access::StandardAuthorizer;
 use config::ServerConfig;
+use futures::future::BoxFuture;
 use login::NodeSecurity;
 use metadata::proto::{Listener, RegisterBrokerRequest};
 use replicas::{
@@ -75,7 +76,12 @@ impl Broker {
     ///
     /// # Errors
     /// The data directories can't be used.
-    pub async fn open(environment: BrokerEnvironment) -> Result<(Self, BrokerSession), LogManagerError> {
+    pub fn open(environment: BrokerEnvironment) -> BoxFuture<'static, Result<(Self, BrokerSession), LogManagerError>> {
+        // A future is compiled in the crate that polls it. The box keeps the broker's tasks in this crate.
+        Box::pin(Self::open_and_connect(environment))
+    }
+
+    async fn open_and_connect(environment: BrokerEnvironment) -> Result<(Self, BrokerSession), LogManagerError> {
         let BrokerEnvironment {
             config,
             network,

@@ -21,6 +21,7 @@ use rdkafka::consumer::{CommitMode, Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Message as _};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
+use tokio::runtime::Runtime;
 use wire::messages::FindCoordinatorRequest;
 
 use crate::partition_faults::{TopicHealth, missing_partition};
@@ -69,7 +70,11 @@ pub struct ConsumeArgs {
 
 impl ConsumeArgs {
     /// Reads records and prints them. Returns the exit code.
-    pub async fn run(self) -> Result<ExitCode> {
+    pub fn run(self, runtime: &Runtime) -> Result<ExitCode> {
+        runtime.block_on(self.consume())
+    }
+
+    async fn consume(self) -> Result<ExitCode> {
         if self.max_messages == Some(0) {
             return Ok(ExitCode::SUCCESS);
         }

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use metadata::proto::MetadataRecord;
 use openraft::ReadPolicy;
 use openraft::errors::{ClientWriteError, RaftError};
@@ -74,7 +75,16 @@ impl MetadataQuorum {
     /// # Errors
     /// The directory is damaged or belongs to another node or cluster, or the configuration is invalid. Nothing was
     /// changed.
-    pub async fn start(
+    pub fn start(
+        config: QuorumConfig,
+        file_system: Arc<dyn FileSystem>,
+        transport: Arc<dyn RaftTransport>,
+    ) -> BoxFuture<'static, Result<Self, QuorumError>> {
+        // A future is compiled in the crate that polls it. Without the box, each caller would compile openraft again.
+        Box::pin(Self::start_on_its_runtime(config, file_system, transport))
+    }
+
+    async fn start_on_its_runtime(
         config: QuorumConfig,
         file_system: Arc<dyn FileSystem>,
         transport: Arc<dyn RaftTransport>,

@@ -3,6 +3,7 @@
 use access::Permission;
 use anyhow::Result;
 use clap::Subcommand;
+use tokio::runtime::Runtime;
 
 use super::add::AddArgs;
 use super::check::CheckArgs;
@@ -26,13 +27,13 @@ pub enum AclCommand {
 
 impl AclCommand {
     /// Runs the command and writes its result to standard output.
-    pub async fn run(self) -> Result<()> {
+    pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
-            Self::List(selection) => selection.list().await,
-            Self::Allow(args) => args.run(Permission::Allow).await,
-            Self::Deny(args) => args.run(Permission::Deny).await,
-            Self::Remove(selection) => selection.remove().await,
-            Self::Check(args) => args.run().await,
+            Self::List(selection) => runtime.block_on(selection.list()),
+            Self::Allow(args) => runtime.block_on(args.run(Permission::Allow)),
+            Self::Deny(args) => runtime.block_on(args.run(Permission::Deny)),
+            Self::Remove(selection) => runtime.block_on(selection.remove()),
+            Self::Check(args) => runtime.block_on(args.run()),
         }
     }
 }

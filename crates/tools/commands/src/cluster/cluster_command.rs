@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use clap::Subcommand;
+use tokio::runtime::Runtime;
 
 use super::describe::DescribeArgs;
 use super::drain::DrainArgs;
@@ -34,15 +35,15 @@ pub enum ClusterCommand {
 
 impl ClusterCommand {
     /// Runs the command and writes its result to standard output.
-    pub async fn run(self) -> Result<()> {
+    pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
-            Self::Describe(args) => args.run().await,
-            Self::SafeToStop(args) => args.run().await,
-            Self::Reassign(args) => args.run().await,
-            Self::Elect(args) => args.run().await,
-            Self::Drain(args) => args.run().await,
-            Self::Versions(args) => args.run().await,
-            Self::Upgrade(UpgradeCommand::Finish(args)) => args.run().await,
+            Self::Describe(args) => runtime.block_on(args.run()),
+            Self::SafeToStop(args) => runtime.block_on(args.run()),
+            Self::Reassign(args) => runtime.block_on(args.run()),
+            Self::Elect(args) => runtime.block_on(args.run()),
+            Self::Drain(args) => runtime.block_on(args.run()),
+            Self::Versions(args) => runtime.block_on(args.run()),
+            Self::Upgrade(UpgradeCommand::Finish(args)) => runtime.block_on(args.run()),
         }
     }
 }

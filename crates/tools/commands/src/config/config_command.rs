@@ -3,6 +3,7 @@
 use admin::configs::{ConfigResource, ResourceType};
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
+use tokio::runtime::Runtime;
 
 use super::alter::AlterArgs;
 use super::describe::DescribeArgs;
@@ -18,10 +19,10 @@ pub enum ConfigCommand {
 
 impl ConfigCommand {
     /// Runs the command and writes its result to standard output.
-    pub async fn run(self) -> Result<()> {
+    pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
-            Self::Describe(args) => args.run().await,
-            Self::Alter(args) => args.run().await,
+            Self::Describe(args) => runtime.block_on(args.run()),
+            Self::Alter(args) => runtime.block_on(args.run()),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use clap::Subcommand;
+use tokio::runtime::Runtime;
 
 use super::delete::DeleteArgs;
 use super::describe::DescribeArgs;
@@ -23,12 +24,12 @@ pub enum GroupCommand {
 
 impl GroupCommand {
     /// Runs the command and writes its result to standard output.
-    pub async fn run(self) -> Result<()> {
+    pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
-            Self::List(args) => args.run().await,
-            Self::Describe(args) => args.run().await,
-            Self::ResetOffsets(args) => args.run().await,
-            Self::Delete(args) => args.run().await,
+            Self::List(args) => runtime.block_on(args.run()),
+            Self::Describe(args) => runtime.block_on(args.run()),
+            Self::ResetOffsets(args) => runtime.block_on(args.run()),
+            Self::Delete(args) => runtime.block_on(args.run()),
         }
     }
 }

@@ -4,6 +4,7 @@
 use anyhow::Result;
 use clap::Subcommand;
 use serde::Serialize;
+use tokio::runtime::Runtime;
 
 use super::add::AddArgs;
 use super::describe::DescribeArgs;
@@ -32,11 +33,11 @@ pub(super) struct ChangedVoter {
 
 impl QuorumCommand {
     /// Runs the command and writes its result to standard output.
-    pub async fn run(self) -> Result<()> {
+    pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
-            Self::Describe(args) => args.run().await,
-            Self::Add(args) => args.run().await,
-            Self::Remove(args) => args.run().await,
+            Self::Describe(args) => runtime.block_on(args.run()),
+            Self::Add(args) => runtime.block_on(args.run()),
+            Self::Remove(args) => runtime.block_on(args.run()),
         }
     }
 }

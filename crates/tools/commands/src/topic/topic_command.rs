@@ -3,6 +3,7 @@
 use admin::size::plain_value;
 use anyhow::Result;
 use clap::Subcommand;
+use tokio::runtime::Runtime;
 
 use super::alter::AlterArgs;
 use super::create::CreateArgs;
@@ -27,13 +28,13 @@ pub enum TopicCommand {
 
 impl TopicCommand {
     /// Runs the command and writes its result to standard output.
-    pub async fn run(self) -> Result<()> {
+    pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
-            Self::Create(args) => args.run().await,
-            Self::List(args) => args.run().await,
-            Self::Describe(args) => args.run().await,
-            Self::Alter(args) => args.run().await,
-            Self::Delete(args) => args.run().await,
+            Self::Create(args) => runtime.block_on(args.run()),
+            Self::List(args) => runtime.block_on(args.run()),
+            Self::Describe(args) => runtime.block_on(args.run()),
+            Self::Alter(args) => runtime.block_on(args.run()),
+            Self::Delete(args) => runtime.block_on(args.run()),
         }
     }
 }

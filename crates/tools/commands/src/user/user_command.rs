@@ -8,6 +8,7 @@ use clap::{Args, Subcommand};
 use sasl::scram::ScramMechanism;
 use serde::Serialize;
 use serde_json::json;
+use tokio::runtime::Runtime;
 
 use super::password::read_password;
 
@@ -71,12 +72,12 @@ struct Credential {
 
 impl UserCommand {
     /// Runs the command and writes its result to standard output.
-    pub async fn run(self) -> Result<()> {
+    pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
-            Self::List(common) => list(&common).await,
-            Self::Create(args) => args.create().await,
-            Self::Passwd(args) => args.passwd().await,
-            Self::Delete(args) => args.run().await,
+            Self::List(common) => runtime.block_on(list(&common)),
+            Self::Create(args) => runtime.block_on(args.create()),
+            Self::Passwd(args) => runtime.block_on(args.passwd()),
+            Self::Delete(args) => runtime.block_on(args.run()),
         }
     }
 }
