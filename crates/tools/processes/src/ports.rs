@@ -2,37 +2,78 @@
 //!
 //! The ports are below the ephemeral range, which starts at 32768. The kernel could give a port in that range to a
 //! client while the node is down. The node then couldn't start again.
+//!
+//! For the same reason, a process takes its ports from blocks that it has claimed until its end. The claim is a UDP
+//! socket on the block's first port. So two clusters on one machine never get the same port.
 
-use std::net::{Ipv4Addr, TcpListener};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::ops::Range;
+use std::sync::{Mutex, PoisonError};
 
-use anyhow::bail;
+use anyhow::Context as _;
 
-const FIRST: u32 = 15_000;
-const COUNT: u32 = 17_000;
-static NEXT: AtomicU32 = AtomicU32::new(0);
+const FIRST: u16 = 15_000;
+const BLOCKS: u16 = 340;
+const BLOCK_PORTS: u16 = 50;
 
-/// Finds `count` free ports on 127.0.0.1. The ports are all different, because each stays bound until the last one is
-/// found. Another process may bind one of them before the node does.
+static CLAIMS: Mutex<Claims> = Mutex::new(Claims::NONE);
+
+/// Finds `count` free ports on 127.0.0.1. No other call returns them while this process runs, not even in another
+/// process. A program that doesn't use this function may still bind one of them before the node does.
 ///
 /// # Errors
 /// Fewer than `count` ports are free.
 pub fn free_ports(count: usize) -> anyhow::Result<Vec<u16>> {
-    // Parallel processes start their search at different ports.
-    let own = std::process::id().wrapping_mul(7919);
-    let mut held = Vec::new();
-    for _ in 0..COUNT {
-        if held.len() == count {
-            break;
-        }
-        let place = own.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % COUNT;
-        let port = u16::try_from(FIRST + place)?;
-        if let Ok(listener) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
-            held.push((port, listener));
+    let mut claims = CLAIMS.lock().unwrap_or_else(PoisonError::into_inner);
+    let ports: Option<Vec<u16>> = (0..count).map(|_| claims.free_port()).collect();
+    ports.with_context(|| format!("fewer than {count} ports are free"))
+}
+
+/// The blocks of one process.
+struct Claims {
+    sockets: Vec<UdpSocket>,
+    /// The rest of the newest block.
+    unused: Range<u16>,
+}
+
+impl Claims {
+    const NONE: Self = Self {
+        sockets: Vec::new(),
+        unused: 0..0,
+    };
+
+    fn free_port(&mut self) -> Option<u16> {
+        let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok();
+        loop {
+            if let Some(port) = self.unused.find(is_free) {
+                return Some(port);
+            }
+            self.claim_block()?;
         }
     }
-    if held.len() < count {
-        bail!("fewer than {count} ports are free");
+
+    fn claim_block(&mut self) -> Option<()> {
+        // Processes start at different blocks. Otherwise clients of a cluster that has just ended would reach the next.
+        let own = u16::try_from(std::process::id() % u32::from(BLOCKS)).ok()?;
+        let mut firsts = (0..BLOCKS).map(|block| FIRST + (own + block) % BLOCKS * BLOCK_PORTS);
+        let (first, socket) =
+            firsts.find_map(|first| Some((first, UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).ok()?)))?;
+        self.sockets.push(socket);
+        self.unused = first..first + BLOCK_PORTS;
+        Some(())
     }
-    Ok(held.into_iter().map(|(port, _)| port).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn two_processes_get_different_ports_although_no_node_has_bound_them() {
+        let (mut one, mut other) = (Claims::NONE, Claims::NONE);
+        let pairs = (0..2 * BLOCK_PORTS).flat_map(|_| [one.free_port().unwrap(), other.free_port().unwrap()]);
+        assert_eq!(pairs.collect::<BTreeSet<u16>>().len(), usize::from(4 * BLOCK_PORTS));
+    }
 }
