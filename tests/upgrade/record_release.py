@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Records the data and the interface of a release: record_release.py BINARY SOURCES FOLDER. Needs confluent-kafka.
+"""Records the data and the interface of a release: record_release.py BINARY SOURCES FOLDER. Needs confluent-kafka and faketime.
 
 clean.tar.gz and killed.tar.gz hold the data directory of one node, and answers.json: commands with the lines that the
 release printed for them. interface.txt lists commands, options, API versions, metrics and settings.
@@ -7,6 +7,7 @@ The tests in crates/testing/cluster/tests/cluster/releases read them. The files 
 """
 
 import json
+import os
 import re
 import signal
 import socket
@@ -51,7 +52,8 @@ alias kafka-cluster -b x -C x -c x -i 1
 alias kafka-metadata-quorum -i 1 -d x
 subcommands kafka-cluster cluster-id list-endpoints unregister
 subcommands kafka-features describe upgrade downgrade disable
-subcommands kafka-metadata-quorum describe""".splitlines()
+subcommands kafka-metadata-quorum describe
+subcommands kafka-transactions list describe describe-producers abort find-hanging forceTerminateTransaction""".splitlines()
 
 
 def wait_until(condition):
@@ -59,6 +61,12 @@ def wait_until(condition):
     while not condition():
         assert time.monotonic() < deadline, "timed out"
         time.sleep(0.2)
+
+
+def clock_in_the_future() -> dict[str, str]:
+    """The environment of a node whose clock is 70 years ahead. Otherwise its transactional ids would expire within days."""
+    library = subprocess.check_output(["faketime", "-m", "now", "printenv", "LD_PRELOAD"], text=True).strip()
+    return {**os.environ, "LD_PRELOAD": library, "FAKETIME": "+70y", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
 
 
 class Node:
@@ -82,8 +90,14 @@ metadata.log.max.record.bytes.between.snapshots=800
 offsets.topic.replication.factor=1
 offsets.topic.num.partitions=6
 group.initial.rebalance.delay.ms=0
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=2
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS
 """)
-        self.process = subprocess.Popen([BINARY, "server", "server.properties", "--log", "warn"], cwd=folder)
+        arguments = [BINARY, "server", "server.properties", "--log", "error"]
+        self.process = subprocess.Popen(arguments, cwd=folder, env=clock_in_the_future())
 
     def get(self, path):
         try:
@@ -109,6 +123,32 @@ group.initial.rebalance.delay.ms=0
 
 def read(topic):
     return f"consume {topic} --from-beginning -e -X check.crcs=true -X fetch.wait.max.ms=10 -o json"
+
+
+def fill_transactions(node: Node) -> list[str]:
+    """Commits and aborts transactions. Returns the commands that show them."""
+    node.run(f"kafka-topics --create --topic payments --config retention.ms=-1 --config message.timestamp.after.max.ms={FOREVER}")
+    for name, outcomes in [("till", ["committed", "aborted", "committed"]), ("shop", ["aborted"])]:
+        producer = Producer({"bootstrap.servers": node.address, "transactional.id": name, "log_level": 4})
+        producer.init_transactions(30)
+        for outcome in outcomes:
+            producer.begin_transaction()
+            for number in range(3):
+                producer.produce("payments", f"{outcome}-{number}", name, timestamp=TIMESTAMP)
+            assert producer.flush(30) == 0
+            (producer.commit_transaction if outcome == "committed" else producer.abort_transaction)(30)
+    wait_until(lambda: "Prepare" not in " ".join(node.run("kafka-transactions list")))
+    committed, uncommitted = (f"{read('payments')} -X isolation.level=read_{level}" for level in ["committed", "uncommitted"])
+    assert (len(node.run(committed)), len(node.run(uncommitted))) == (6, 12)
+    return [committed, uncommitted, "kafka-transactions list"]
+
+
+def fill_security(node: Node) -> list[str]:
+    """Creates a SCRAM user and ACLs. Returns the commands that show them."""
+    node.run("kafka-configs --alter --user grace --add-config SCRAM-SHA-512=[iterations=8192,password=recorded]")
+    node.run("kafka-acls --add --allow-principal User:grace --operation Read --topic events --group classic")
+    node.run("kafka-acls --add --deny-principal User:ada --operation Write --topic pay --resource-pattern-type prefixed")
+    return ["kafka-configs --describe --user grace", "kafka-acls --list"]
 
 
 def fill(node):
@@ -140,6 +180,8 @@ def fill(node):
     node.run("consume events --from-beginning -g classic -n 20 -X group.protocol=classic")
     node.run("consume events --from-beginning -g modern -n 45 -X group.protocol=consumer")
     return [
+        *fill_transactions(node),
+        *fill_security(node),
         read("events"),
         read("table"),
         "kafka-cluster cluster-id",

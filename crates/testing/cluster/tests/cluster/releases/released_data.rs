@@ -16,22 +16,44 @@ const SECONDS: u64 = 60;
 /// The log end offset of `events-0` in the archives.
 const EVENTS_END: i64 = 80;
 
+/// The release whose data already has the newest level.
+const NEWEST_LEVEL: &str = "0.2";
+
 /// Commands, each with the lines that it must print.
 type Answers = BTreeMap<String, Vec<String>>;
 
 #[test]
 fn data_of_release_0_1_is_whole_after_a_clean_stop() {
-    upgrade("0.1/clean.tar.gz");
+    upgrade(ClusterBuilder::new(1), "0.1/clean.tar.gz");
 }
 
 #[test]
 fn data_of_release_0_1_is_whole_after_a_kill() {
-    upgrade("0.1/killed.tar.gz");
+    upgrade(ClusterBuilder::new(1), "0.1/killed.tar.gz");
 }
 
-fn upgrade(archive: &str) {
-    let (mut cluster, mut answers) = unpack(archive);
-    start(&mut cluster);
+#[test]
+fn data_of_release_0_2_is_whole_after_a_clean_stop() {
+    upgrade(with_acls(), "0.2/clean.tar.gz");
+}
+
+#[test]
+fn data_of_release_0_2_is_whole_after_a_kill() {
+    upgrade(with_acls(), "0.2/killed.tar.gz");
+}
+
+fn with_acls() -> ClusterBuilder {
+    ClusterBuilder::new(1)
+        .property(
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
+        .property("super.users", "User:ANONYMOUS")
+}
+
+fn upgrade(builder: ClusterBuilder, archive: &str) {
+    let (mut cluster, mut answers) = unpack(builder, archive);
+    start(&mut cluster, &answers);
     repeat_last_batch(&cluster);
     compare(&cluster, &answers);
     write_on(&cluster, "before", EVENTS_END);
@@ -40,17 +62,22 @@ fn upgrade(archive: &str) {
     }
 
     let finished = run(&cluster, "cluster upgrade finish --yes");
-    assert!(finished[0].starts_with("The upgrade is finished"), "{finished:?}");
+    let expected = if archive.starts_with(NEWEST_LEVEL) {
+        "No upgrade is under way"
+    } else {
+        "The upgrade is finished"
+    };
+    assert!(finished[0].contains(expected), "{finished:?}");
     cluster.terminate(1).unwrap();
-    start(&mut cluster);
+    start(&mut cluster, &answers);
     repeat_last_batch(&cluster);
     compare(&cluster, &answers);
     write_on(&cluster, "after", EVENTS_END + 1);
 }
 
-fn unpack(archive: &str) -> (Cluster, Answers) {
+fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answers) {
     // Offsets and producers must not expire, however old the archive is.
-    let cluster = ClusterBuilder::new(1)
+    let cluster = builder
         .property("offsets.retention.minutes", "2147483647")
         .property("producer.id.expiration.check.interval.ms", "2147483647")
         .prepare_only()
@@ -75,8 +102,8 @@ fn unpack(archive: &str) -> (Cluster, Answers) {
     (cluster, answers)
 }
 
-/// Starts the node, and waits until it leads its partitions and has loaded the groups.
-fn start(cluster: &mut Cluster) {
+/// Starts the node, and waits until it leads its partitions and has loaded the groups and transactions.
+fn start(cluster: &mut Cluster, answers: &Answers) {
     cluster.start_all().unwrap();
     cluster.nodes()[0].wait_until_ready(SECONDS).unwrap();
     for topic in ["events", "table", "__consumer_offsets"] {
@@ -92,6 +119,17 @@ fn start(cluster: &mut Cluster) {
         Ok(Some(()))
     })
     .unwrap();
+    if let Some(expected) = answers.get("kafka-transactions list") {
+        wait_until("the transactions", SECONDS, || {
+            let output = cluster.klamm(&["kafka-transactions", "list", "--bootstrap-server", &cluster.bootstrap()])?;
+            ensure!(
+                String::from_utf8_lossy(&output.stdout).lines().count() == expected.len(),
+                "{output:?}"
+            );
+            Ok(Some(()))
+        })
+        .unwrap();
+    }
 }
 
 /// The sorted lines of a command's output, with single spaces.

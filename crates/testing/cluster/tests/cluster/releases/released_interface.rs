@@ -1,7 +1,7 @@
 //! Checks that this build still has every command, option, API version, metric and setting of earlier releases (promise
 //! UPGRADE). `tests/upgrade/record_release.py` wrote the list of each release.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -12,11 +12,12 @@ use cluster::{Cluster, TopicSpec, wait_until};
 const METRICS: &str = include_str!("../../../../../klamm/src/metrics/names.txt");
 
 #[test]
-fn nothing_of_release_0_1_is_gone() {
-    let list = Path::new("../../../tests/upgrade/0.1/interface.txt");
-    let list = fs::read_to_string(list).unwrap();
+fn nothing_of_an_earlier_release_is_gone() {
+    let read = |release| fs::read_to_string(format!("../../../tests/upgrade/{release}/interface.txt")).unwrap();
+    let lists = ["0.1", "0.2"].map(read);
+    let released: BTreeSet<&str> = lists.iter().flat_map(|list| list.lines()).collect();
     let build = Build::start();
-    let gone: Vec<&str> = list.lines().filter(|line| !build.has(line)).collect();
+    let gone: Vec<&str> = released.into_iter().filter(|line| !build.has(line)).collect();
     assert!(gone.is_empty(), "released names must stay: {gone:#?}");
 
     for absent in [
@@ -69,7 +70,7 @@ impl Build {
             ("command", _) => {
                 let (command, words) = rest.split_once(": ").unwrap();
                 self.help(command)
-                    .is_some_and(|help| words.split(' ').all(|word| lists(&help, word)))
+                    .is_some_and(|help| words.split_whitespace().all(|word| lists(&help, word)))
             }
             ("alias", _) => self.help(rest).is_some(),
             ("subcommands", [tool, names @ ..]) => names.iter().all(|name| {
@@ -78,8 +79,8 @@ impl Build {
             }),
             ("api", [api, oldest, newest]) => self.serves(api, oldest.parse().unwrap(), newest.parse().unwrap()),
             ("metric", _) => METRICS.lines().any(|metric| {
-                // Prometheus reserves the ending `_count`, so such gauges are served without a type.
-                let metric = metric.replace("_count untyped", "_count gauge");
+                // Prometheus reserves the ending `_count`, so such gauges are served without a type since 0.2.
+                let metric = metric.replace("_count untyped", "_count untyped gauge");
                 let parts: Vec<&str> = metric.split(['{', ',', '}', ' ']).collect();
                 words.iter().all(|word| parts.contains(word))
             }),
