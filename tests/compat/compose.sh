@@ -2,11 +2,11 @@
 # Builds and starts the cluster of docker-compose.yml. Kills one node while records are written, then all nodes, and reads the
 # records. Every acknowledged record must be there exactly once. `klamm verify` then does the same with more clients and faults.
 #
-# Needs a running Docker engine, Compose (v2 or 1.29), kcat, and the binary for the image in KLAMM_BIN (default: the release build).
+# Needs a running Docker engine, Compose (v2 or 1.29), kcat, and the binary for the image in KLAMM_BIN (default: the debug build).
 # The project and its volumes are removed at the end.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
-KLAMM_BIN=${KLAMM_BIN:-${CARGO_TARGET_DIR:-target}/release/klamm}
+KLAMM_BIN=${KLAMM_BIN:-${CARGO_TARGET_DIR:-target}/debug/klamm}
 BOOTSTRAP=127.0.0.1:19092,127.0.0.1:29092,127.0.0.1:39092
 # Debian's docker client includes BuildKit. Another client without BuildKit may come first in the PATH.
 [ -x /usr/bin/docker ] && PATH=/usr/bin:$PATH

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs all examples against `klamm dev` and a new PostgreSQL server, and lints the Python ones.
-# Needs KLAMM_BIN, with the workspace's binary log-collection in the same folder.
+# Needs KLAMM_BIN.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 venv=${COMPAT_HOME:-$HOME/.cache/klamm-compat}/venv-examples
@@ -51,7 +51,8 @@ check 'idempotent consumer, SQLite' examples/run idempotent_consumer
 check 'idempotent consumer, PostgreSQL' examples/run idempotent_consumer --postgres "postgresql://examples@/postgres?host=$database"
 check 'event sourcing' examples/run event_sourcing
 # `cargo run` for one package would compile the libraries again, with fewer features.
-check 'log collection' "$(dirname "$KLAMM_BIN")/log-collection"
+cargo build --quiet --locked --workspace --bin log-collection
+check 'log collection' "${CARGO_TARGET_DIR:-target}/debug/log-collection"
 check 'work queue' examples/run work_queue
 check 'stream job' examples/run stream_job
 

@@ -5,7 +5,7 @@
 #
 # Without KLAMM_BIN it builds the static binary. With PACKAGES=DIR it tests the files in that directory.
 # The kinds `symbols` and `helm` also need `archive`.
-# It needs root for namespaces, and the programs that the section `packages` of .ci/run installs.
+# It needs root for namespaces, and the programs that `.ci/run release packages` installs.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 source "$here/../compat/check.sh"

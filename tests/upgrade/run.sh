@@ -1,18 +1,22 @@
 #!/usr/bin/env bash
-# Runs nodes of the last release and of KLAMM_BIN in one cluster: the steps of docs/upgrades.md, then random swaps under load.
+# Runs nodes of earlier releases and of KLAMM_BIN in one cluster. First the steps of docs/upgrades.md from the last release with a lower
+# level, then random swaps with each release under load.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 : "${KLAMM_BIN:?must be the absolute path of the binary under test}"
-KLAMM_LAST_RELEASE=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-last-release.sh)}
+KLAMM_LAST_RELEASE=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-release.sh 0.1)}
 export KLAMM_LAST_RELEASE
 
-cargo test --release --workspace --locked --test cluster -- --ignored releases::upgrade::
+cargo xtask test cluster releases::upgrade:: -- --ignored
 
 # After a failure, the history and the nodes' logs stay in this folder.
 out=$(mktemp -d)
-swap() { "$KLAMM_BIN" verify --chaos swap --other-binary "$KLAMM_LAST_RELEASE" --rate 500 "$@"; }
-# With more swaps than nodes, some go down.
-swap --faults 8 --every 1s --seed 1 --out "$out/swaps"
+swap() { "$KLAMM_BIN" verify --chaos swap --other-binary "$other" --rate 500 "$@"; }
+for release in 0.1 0.2; do
+  other=$(bash tests/upgrade/build-release.sh $release)
+  # With more swaps than nodes, some go down.
+  swap --faults 8 --every 1s --seed 1 --out "$out/swaps-$release"
+done
 
 if swap --duration 1s --every 1h --out "$out/none" >"$out/none.log" 2>&1 || ! grep -q 'before a node changed its binary' "$out/none.log"; then
   cat "$out/none.log"
@@ -20,4 +24,4 @@ if swap --duration 1s --every 1h --out "$out/none" >"$out/none.log" 2>&1 || ! gr
   exit 1
 fi
 rm -rf "$out"
-echo "2 passed, 0 failed"
+echo "3 passed, 0 failed"

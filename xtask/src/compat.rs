@@ -6,6 +6,8 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 
+use crate::klamm_binary::{Profile, klamm_binary};
+
 /// Runs the test script for the given `parts`, or for all parts if the list is empty. The script prints its own
 /// requirements and results.
 pub(crate) fn compat(root: &Path, parts: &[String]) -> anyhow::Result<()> {
@@ -16,6 +18,7 @@ pub(crate) fn compat(root: &Path, parts: &[String]) -> anyhow::Result<()> {
     let status = Command::new("bash")
         .arg(root.join(script))
         .args(parts)
+        .env("KLAMM_BIN", klamm_binary(root, Profile::Dev)?)
         .current_dir(root)
         .status()
         .context("can't start bash")?;

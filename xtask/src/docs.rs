@@ -3,8 +3,10 @@
 
 use std::path::Path;
 
+use crate::cargo::{cargo, run};
+
 /// Writes docs/configuration.md and docs/metrics.md.
 pub(crate) fn docs(root: &Path) -> anyhow::Result<()> {
-    let test = "test --release --workspace --bins --locked the_generated_pages_are_current";
-    crate::ci::cargo(root, test, &[("KLAMM_WRITE_DOCS", "1")])
+    let test = "test --package klamm --locked the_generated_pages_are_current";
+    run(cargo(root, test).env("KLAMM_WRITE_DOCS", "1"))
 }

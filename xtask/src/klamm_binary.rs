@@ -1,23 +1,44 @@
-//! The `klamm` binary for benchmarks and chaos tests.
+//! The `klamm` binary for tests and benchmarks.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::Stdio;
 
 use anyhow::{Context as _, ensure};
+use serde_json::Value;
+
+use crate::cargo::cargo;
+
+/// How the binary is built.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Profile {
+    /// For tests. It has the features of the whole workspace, so that it shares its crates with the simulation.
+    Dev,
+    /// For measurements.
+    Release,
+    /// For the packages: the release build, linked statically. `cargo rustc` passes the flag only to the final crate, so
+    /// the other crates aren't compiled again.
+    Static,
+}
 
 /// The path in `KLAMM_BIN`, or the binary of this workspace, which is built first.
-pub(crate) fn klamm_binary(root: &Path) -> anyhow::Result<PathBuf> {
+pub(crate) fn klamm_binary(root: &Path, profile: Profile) -> anyhow::Result<PathBuf> {
     if let Some(program) = std::env::var_os("KLAMM_BIN") {
-        return Ok(program.into());
+        return Ok(std::path::absolute(program)?);
     }
-    let status = Command::new(env!("CARGO"))
-        .args(["build", "--quiet", "--release", "--locked", "--package", "klamm"])
-        .current_dir(root)
-        .status()
+    let common = "--locked --bin klamm --message-format=json-render-diagnostics";
+    let arguments = match profile {
+        Profile::Dev => format!("build {common} --workspace"),
+        Profile::Release => format!("build {common} --release"),
+        Profile::Static => format!("rustc {common} --package klamm --release -- -C target-feature=+crt-static"),
+    };
+    let output = cargo(root, &arguments)
+        .stderr(Stdio::inherit())
+        .output()
         .context("can't start cargo")?;
-    ensure!(status.success(), "klamm doesn't compile");
-    // cargo puts the `klamm` binary into the same folder as this `xtask` binary.
-    let own = std::env::current_exe()?;
-    let folder = own.parent().context("this program's path has no folder")?;
-    Ok(folder.join("klamm"))
+    ensure!(output.status.success(), "klamm doesn't compile");
+    String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok())
+        .find_map(|message| message["executable"].as_str().map(PathBuf::from))
+        .context("cargo reported no binary")
 }

@@ -4,6 +4,8 @@
 //! * LAYER-1: a crate and its tests depend only on the crates in its row of `layers`. Every crate has a row.
 //! * LAYER-2: a third-party crate that is listed in `doors` is used only in the folders of its row.
 //! * LAYER-3: crates/logic is pure ([`crate::purity`]).
+//! * LAYER-4: tests compile each outside crate with one set of features ([`crate::workspace_hack`]).
+//! * LAYER-5: only crates/testing depends on crates/testing.
 //!
 //! It also checks that each invariant id has one meaning ([`crate::invariant_ids`]).
 
@@ -16,14 +18,24 @@ use crate::invariant_ids::check_ids;
 use crate::metadata::{Package, packages};
 use crate::sources::{Source, sources};
 use crate::table::{Row, table};
+use crate::workspace_hack::{HACK, check_features};
 use crate::{outcome, purity};
+
+const TESTING: &str = "crates/testing";
 
 /// Checks all rules and reports all violations.
 pub(crate) fn layers(root: &Path) -> anyhow::Result<()> {
     let document = fs::read_to_string(root.join("ARCHITECTURE.md")).context("can't read ARCHITECTURE.md")?;
-    let packages = packages(root)?;
+    let mut packages = packages(root)?;
+    let mut violations = check_features(&packages);
+    // This crate has no code, so the other rules don't apply to it.
+    packages.retain(|package| package.name != HACK);
+    for package in &mut packages {
+        package.dependencies.retain(|dependency| dependency.name != HACK);
+    }
     let doors = table(&document, "doors")?;
-    let mut violations = check_layers(&packages, &table(&document, "layers")?);
+    violations.extend(check_layers(&packages, &table(&document, "layers")?));
+    violations.extend(check_testing(&packages));
     violations.extend(check_doors(&packages, &doors));
     let mut files = sources(root, "crates")?;
     for file in &files {
@@ -59,6 +71,21 @@ fn check_layers(packages: &[Package], rows: &[Row]) -> Vec<String> {
             "{} has a row in ARCHITECTURE.md, but there is no such crate",
             row.subject
         ));
+    }
+    violations
+}
+
+fn check_testing(packages: &[Package]) -> Vec<String> {
+    let (testing, product): (Vec<_>, Vec<_>) = packages.iter().partition(|package| is_below(&package.folder, TESTING));
+    let mut violations = Vec::new();
+    for package in product {
+        let inside = package.dependencies.iter().filter(|dependency| dependency.inside);
+        for dependency in inside.filter(|dependency| testing.iter().any(|test| test.name == dependency.name)) {
+            violations.push(format!(
+                "{} may not depend on {} of {TESTING}",
+                package.name, dependency.name
+            ));
+        }
     }
     violations
 }
@@ -122,7 +149,7 @@ mod tests {
         let dependency = Dependency {
             name: dependency.into(),
             inside,
-            dev: false,
+            ..Dependency::default()
         };
         Package {
             name: name.into(),
@@ -150,6 +177,18 @@ mod tests {
     #[test]
     fn a_crate_without_a_row_is_found() {
         assert_eq!(check_layers(&[package("wire", true, "types")], &[]).len(), 1);
+    }
+
+    #[test]
+    fn the_product_may_not_use_a_crate_for_tests() {
+        let sim = Package {
+            folder: "crates/testing/sim".into(),
+            ..package("sim", true, "wire")
+        };
+        assert_eq!(
+            check_testing(&[package("wire", true, "sim"), sim]),
+            ["wire may not depend on sim of crates/testing"]
+        );
     }
 
     #[test]

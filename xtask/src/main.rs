@@ -1,8 +1,9 @@
 //! `cargo xtask …`: the checks, tests and benchmarks of this workspace that need only cargo.
 //!
-//! * `ci` runs all checks for a commit, except real clients and containers, which `.ci/run` adds.
+//! * `test` runs all tests, except real clients and containers, which `.ci/run` adds.
+//! * `lint` runs rustfmt, clippy and the next two checks. `ci` is `lint`, then `test`.
 //! * `layers` and `file-length` check rules for which there is no other tool.
-//! * `sim` runs the deterministic simulation with any number of seeds. Its tests run 300.
+//! * `sim` runs the deterministic simulation with any number of seeds. Its tests run 100.
 //! * `chaos` runs `klamm verify` with every kind of fault that the machine supports.
 //! * `bench` compares the speed of Klamm and Apache Kafka, and writes docs/performance.md.
 //! * `docs` writes docs/configuration.md and docs/metrics.md from the tables in the code.
@@ -10,8 +11,8 @@
 //! * `compat` runs `tests/compat/run.sh`, which needs Python, Java and kcat.
 
 mod bench;
+mod cargo;
 mod chaos;
-mod ci;
 mod columns;
 mod compat;
 mod docs;
@@ -19,13 +20,17 @@ mod file_length;
 mod invariant_ids;
 mod klamm_binary;
 mod layers;
+mod lint;
 mod metadata;
 mod package;
 mod purity;
 mod sim;
 mod sources;
 mod table;
+mod test;
+mod workspace_hack;
 
+use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -41,8 +46,14 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run all checks that need only cargo: format, layers, file length, clippy, build, tests, docs
+    /// Build and run all tests that need only cargo, or some of them
+    Test(test::Options),
+    /// Check format, layers and file length, and run clippy
+    Lint,
+    /// Run `lint`, then `test`
     Ci,
+    /// Build the static binary of the packages, and print its path
+    StaticBinary,
     /// Check the dependencies between crates, the purity of crates/logic, and invariant ids
     Layers,
     /// Check that no source file is longer than 500 lines, not counting tests
@@ -58,6 +69,9 @@ enum Command {
         /// Run transactional clients instead of the ordinary ones
         #[arg(long)]
         transactions: bool,
+        /// Optimise fully. The longer build pays from about 1,000 seeds on
+        #[arg(long)]
+        release: bool,
     },
     /// Run `klamm verify` with every fault that this machine supports (as root: all), with fixed seeds
     Chaos {
@@ -70,6 +84,9 @@ enum Command {
         /// Execute only these runs, named as in the result table. Each keeps the seed that it has in the whole campaign
         #[arg(long, value_delimiter = ',', value_name = "RUN,…", conflicts_with = "against")]
         only: Vec<String>,
+        /// Leave out these kinds of faults
+        #[arg(long, value_delimiter = ',', value_name = "KIND,…", conflicts_with = "against")]
+        without: Vec<String>,
         /// Run the same load and faults against Apache Kafka first; needs a JDK and Maven
         #[arg(long, value_enum, conflicts_with = "full")]
         against: Option<Rival>,
@@ -94,9 +111,10 @@ enum Command {
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
     },
-    /// Test clients of other languages with a real cluster; needs the release binary
+    /// Test clients of other languages with a real cluster
     Compat {
-        /// Parts to run, as listed in tests/compat/run.sh, or `diff` [default: all parts]
+        /// Options and parts of tests/compat/run.sh, or `diff` with those of tests/compat/diff/run.sh
+        #[arg(allow_hyphen_values = true)]
         parts: Vec<String>,
     },
 }
@@ -120,24 +138,46 @@ fn main() -> ExitCode {
 fn run(command: Command) -> anyhow::Result<()> {
     let root = workspace_root()?;
     match command {
-        Command::Ci => ci::ci(&root),
+        Command::Test(options) => test::test(&root, &options),
+        Command::Lint => lint::lint(&root),
+        Command::Ci => lint::lint(&root).and_then(|()| test::test(&root, &test::Options::default())),
+        Command::StaticBinary => {
+            let binary = klamm_binary::klamm_binary(&root, klamm_binary::Profile::Static)?;
+            Ok(writeln!(io::stdout(), "{}", binary.display())?)
+        }
         Command::Layers => layers::layers(&root),
         Command::FileLength => file_length::file_length(&root),
         Command::Sim {
             seeds,
             first,
             transactions,
-        } => sim::sim(&root, seeds, first, transactions),
+            release,
+        } => sim::sim(
+            &root,
+            if release { "release" } else { "dev" },
+            seeds,
+            first,
+            transactions,
+        ),
         Command::Chaos {
             short: _,
             full,
             only,
+            without,
             against,
             faults,
             out,
         } => match against {
             Some(Rival::Kafka) => chaos::against_kafka(&root, faults, out),
-            None => chaos::campaign(&root, &chaos::Campaign { full, only, out }),
+            None => chaos::campaign(
+                &root,
+                &chaos::Campaign {
+                    full,
+                    only,
+                    without,
+                    out,
+                },
+            ),
         },
         Command::Bench(options) => bench::bench(&root, &options),
         Command::Docs => docs::docs(&root),

@@ -1,5 +1,6 @@
 //! The workspace's crates, from `cargo metadata`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
@@ -16,13 +17,25 @@ pub(crate) struct Package {
 }
 
 /// A direct dependency of any kind.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Dependency {
     pub(crate) name: String,
+    /// The version requirement.
+    pub(crate) version: String,
+    /// The requested features, with `default` unless it is switched off.
+    pub(crate) features: BTreeSet<String>,
     /// Whether it is a crate of this workspace.
     pub(crate) inside: bool,
-    /// Whether only tests use it.
-    pub(crate) dev: bool,
+    pub(crate) kind: DependencyKind,
+}
+
+/// The table of the manifest that names a dependency.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DependencyKind {
+    #[default]
+    Normal,
+    Dev,
+    Build,
 }
 
 /// All crates of the workspace with their direct dependencies.
@@ -54,18 +67,28 @@ fn read_package(root: &Path, package: &Value) -> anyhow::Result<Package> {
         .replace('\\', "/");
     let dependencies = list(package, "dependencies")?
         .iter()
-        .map(|dependency| {
-            Ok(Dependency {
-                name: text(dependency, "name")?.to_owned(),
-                inside: dependency["path"].is_string(),
-                dev: dependency["kind"] == "dev",
-            })
-        })
+        .map(read_dependency)
         .collect::<anyhow::Result<_>>()?;
     Ok(Package {
         name: text(package, "name")?.to_owned(),
         folder,
         dependencies,
+    })
+}
+
+fn read_dependency(dependency: &Value) -> anyhow::Result<Dependency> {
+    let named = list(dependency, "features")?.iter().filter_map(Value::as_str);
+    let default = (dependency["uses_default_features"] == true).then_some("default");
+    Ok(Dependency {
+        name: text(dependency, "name")?.to_owned(),
+        version: text(dependency, "req")?.to_owned(),
+        features: named.chain(default).map(str::to_owned).collect(),
+        inside: dependency["path"].is_string(),
+        kind: match dependency["kind"].as_str() {
+            Some("dev") => DependencyKind::Dev,
+            Some("build") => DependencyKind::Build,
+            _ => DependencyKind::Normal,
+        },
     })
 }
 

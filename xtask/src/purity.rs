@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use crate::metadata::Package;
+use crate::metadata::{DependencyKind, Package};
 use crate::sources::{Source, sources};
 
 const LOGIC: &str = "crates/logic";
@@ -45,7 +45,7 @@ pub(crate) fn purity(root: &Path, packages: &[Package]) -> anyhow::Result<Vec<St
     let mut violations = Vec::new();
     for package in packages.iter().filter(|package| package.folder.starts_with(LOGIC)) {
         for dependency in &package.dependencies {
-            if !dependency.dev && CRATES.contains(&dependency.name.as_str()) {
+            if dependency.kind != DependencyKind::Dev && CRATES.contains(&dependency.name.as_str()) {
                 violations.push(format!(
                     "{} is logic and may not depend on {}",
                     package.name, dependency.name

@@ -37,6 +37,10 @@ const THREADS_MAX: usize = 4_096;
 /// directly, and through the process group.
 const ONE_SIGNAL: Duration = Duration::from_secs(1);
 
+/// What a node and `klamm dev` say in a debug build.
+pub(crate) const DEBUG_BUILD: &str =
+    "this debug build is several times slower: for measurements and production, use `cargo build --release`";
+
 /// The arguments of `klamm server`.
 #[derive(Debug, Args)]
 pub(crate) struct ServerArguments {
@@ -102,6 +106,9 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
         tracing::warn!("{warning}");
     }
     let mut config = settings.config?;
+    if cfg!(debug_assertions) {
+        tracing::warn!("{DEBUG_BUILD}");
+    }
     if arguments.keep_default_port
         && let Some(mut listener) = config.listeners.broker.first().cloned()
     {

@@ -11,7 +11,7 @@ use super::results::Results;
 use super::rows::measurements;
 use super::session::Session;
 use crate::Rival;
-use crate::klamm_binary::klamm_binary;
+use crate::klamm_binary::{Profile, klamm_binary};
 
 /// These measurements only run in the first repetition, unless `--only` selects them. They take half of a repetition's
 /// time, and their results vary little and aren't close to the performance goals.
@@ -59,7 +59,12 @@ pub(crate) fn bench(root: &Path, options: &Options) -> anyhow::Result<()> {
         .clone()
         .unwrap_or_else(|| std::env::temp_dir().join(format!("klamm-bench-{}", std::process::id())));
     std::fs::create_dir_all(&folder)?;
-    let programs = Programs::find(root, klamm_binary(root)?, options.against.is_some(), &folder)?;
+    let programs = Programs::find(
+        root,
+        klamm_binary(root, Profile::Release)?,
+        options.against.is_some(),
+        &folder,
+    )?;
     let mut results = Results::default();
     for run in 1..=options.runs {
         let wanted: Vec<&str> = wanted

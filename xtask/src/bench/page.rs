@@ -74,8 +74,6 @@ The host was busy during this run, as *others* shows. That raises the latencies 
   both cores, and the brokers a third.
 - *One record at a time, the p99 from end to end, and the CPU of an idle node.* Release 0.1 reached these goals on a quiet host. On one host
   and in turns, 0.2 was 1 to 6 % slower than 0.1 for one record at a time (four pairs). The other two rows have no such comparison.
-- *Memory of an idle node.* About 3 MB are the node's own data. The rest are pages of the program and its libraries, which all nodes of a
-  machine share. Release 0.1 has a smaller program, and needs 17 MB.
 - *The p99 of a commit with 50 producers of 10,000 records.* The cause hasn't been examined.
 - *1,000 connections.* In a profile of 0.1, a batch of 500 B cost the three brokers 99 µs. The kernel took 58 % of it: 27 % for writes to sockets, 5 % for
   reads from them, 10 % for the page cache, 14 % for interrupts. That alone exceeds the goal, which is a quarter of Kafka's 184 to 189 µs.
@@ -127,7 +125,8 @@ klamm bench transactions -b HOST:PORT,… --producers 50 --records 100 --offsets
 batch.size=131072 buffer.memory=67108864`.
 
 - Every run starts new nodes with empty disks. *Start* ends when every node lists all nodes in its metadata. Kafka's disks are formatted
-  before. *Idle* follows before any load: the nodes are idle for 10 s, then measured for 15 s.
+  before. *Idle* follows before any load: the nodes are idle for 10 s, then measured for 15 s. *Private memory* is `RssAnon`.
+  The rest of the RSS is pages of the program and its libraries, which all nodes of a machine share.
 - Then 1.5 million records are written as a warm-up. Before each measurement, all written data is synced to the disk, 4 GB of free memory are
   used once, and the brokers must be idle. Before the measurement with `flush.messages=1`, the files of deleted
   topics must be gone as well (`log.segment.delete.delay.ms=1000` instead of a minute).

@@ -52,12 +52,21 @@ fn busy_seconds(stat: &str) -> Option<f64> {
 
 /// The resident memory of a process, in bytes.
 pub(super) fn rss_bytes(pid: u32) -> anyhow::Result<f64> {
-    let status = read(&format!("/proc/{pid}/status"))?;
-    resident(&status).with_context(|| format!("/proc/{pid}/status has no VmRSS"))
+    memory(pid, "VmRSS:")
 }
 
-fn resident(status: &str) -> Option<f64> {
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+/// The resident memory that no file backs, in bytes. It excludes the program's pages, which all nodes of a machine share.
+pub(super) fn private_bytes(pid: u32) -> anyhow::Result<f64> {
+    memory(pid, "RssAnon:")
+}
+
+fn memory(pid: u32, field: &str) -> anyhow::Result<f64> {
+    let status = read(&format!("/proc/{pid}/status"))?;
+    bytes_in(&status, field).with_context(|| format!("/proc/{pid}/status has no {field}"))
+}
+
+fn bytes_in(status: &str, field: &str) -> Option<f64> {
+    let line = status.lines().find_map(|line| line.strip_prefix(field))?;
     let kib: f64 = line.split_whitespace().next()?.parse().ok()?;
     Some(kib * 1024.0)
 }
@@ -77,13 +86,17 @@ mod tests {
         assert_eq!(process_seconds(stat, 13), Some(7.3));
         assert_eq!(process_seconds("no", 11), None);
         assert_eq!(busy_seconds("cpu  100 20 30 900 50 4 5 1 0 0\ncpu0 1"), Some(1.6));
-        assert_eq!(resident("VmPeak: 9 kB\nVmRSS:\t  2048 kB\n"), Some(2_097_152.0));
+        assert_eq!(
+            bytes_in("VmPeak: 9 kB\nVmRSS:\t  2048 kB\n", "VmRSS:"),
+            Some(2_097_152.0)
+        );
     }
 
     #[test]
     fn this_process_has_time_and_memory() {
         let own = std::process::id();
         assert!(rss_bytes(own).unwrap() > 100_000.0);
+        assert!(private_bytes(own).unwrap() > 10_000.0);
         assert!(cpu_seconds(&[own]).unwrap() <= machine_seconds().unwrap());
         assert!(children_seconds().unwrap() >= 0.0);
     }

@@ -203,7 +203,7 @@ mod tests {
     fn without_kafka_there_is_no_ratio() {
         let mut results = Results::default();
         results.add(System::Klamm, "start-one", "seconds", 0.2);
-        results.add(System::Klamm, "idle", "rss", 18.0);
+        results.add(System::Klamm, "idle", "private", 3.0);
         let lines = results.lines();
         assert_eq!(
             lines.iter().map(|line| line.is_reached).collect::<Vec<_>>(),

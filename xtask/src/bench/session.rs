@@ -9,7 +9,7 @@ use anyhow::ensure;
 use super::loads::Loaded;
 use super::meter::{Meter, REST_WITHIN, wait, wait_for_rest};
 use super::nodes::{Nodes, Programs, READY_WITHIN, System};
-use super::processes::{cpu_seconds, rss_bytes};
+use super::processes::{cpu_seconds, private_bytes, rss_bytes};
 use super::results::Results;
 
 /// The number of nodes in all measurements except `start-one`. It is also the replication factor.
@@ -119,7 +119,7 @@ impl Session<'_> {
             let seconds = nodes.start(partitions)?;
             self.served_after("many", seconds, results);
             wait(self.scaled_time(IDLE_AFTER));
-            let rss = largest_rss(&nodes.pids())?;
+            let rss = largest(rss_bytes, &nodes.pids())?;
             results.add(self.system, "many", "rss", rss);
             self.say("many", &format!("{rss:.0} MB"));
             self.loaded(nodes).delete("many")?;
@@ -163,16 +163,25 @@ impl Session<'_> {
         wait(self.scaled_time(IDLE_FOR));
         let cost = meter.finish()?;
         let percent = 100.0 * cost.broker_cpu / cost.seconds / pids.len() as f64;
-        let rss = largest_rss(&pids)?;
+        let (private, rss) = (largest(private_bytes, &pids)?, largest(rss_bytes, &pids)?);
+        results.add(self.system, name, "private", private);
         results.add(self.system, name, "rss", rss);
         results.add(self.system, name, "cpu", percent);
         results.add_others(name, cost.others);
-        self.say(name, &format!("{rss:.0} MB, {percent:.2} % of a core"));
+        self.say(
+            name,
+            &format!("{private:.1} MB private, {rss:.0} MB RSS, {percent:.2} % of a core"),
+        );
         Ok(())
     }
 }
 
-fn largest_rss(pids: &[u32]) -> anyhow::Result<f64> {
-    let rss = pids.iter().map(|pid| rss_bytes(*pid));
-    Ok(rss.collect::<anyhow::Result<Vec<_>>>()?.into_iter().fold(0.0, f64::max) / MB)
+/// The largest memory of the processes, in MB.
+fn largest(bytes_of: fn(u32) -> anyhow::Result<f64>, pids: &[u32]) -> anyhow::Result<f64> {
+    let sizes = pids.iter().map(|pid| bytes_of(*pid));
+    Ok(sizes
+        .collect::<anyhow::Result<Vec<_>>>()?
+        .into_iter()
+        .fold(0.0, f64::max)
+        / MB)
 }

@@ -8,6 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 
 use super::verify_run::{Klamm, Outcome};
 use crate::columns::{columns, thousands};
+use crate::klamm_binary::Profile;
 
 /// The kinds of faults that can be injected through shell commands, and so also into Apache Kafka.
 const KINDS: &str = "kill,stop,pause";
@@ -15,7 +16,7 @@ const SEED: u64 = 7;
 
 /// Compares both systems. `out` is the folder for the files of both runs.
 pub(crate) fn against_kafka(root: &Path, faults: u32, out: Option<PathBuf>) -> anyhow::Result<()> {
-    let klamm = Klamm::find(root)?;
+    let klamm = Klamm::find(root, Profile::Release)?;
     let folder = out.unwrap_or_else(|| std::env::temp_dir().join(format!("klamm-chaos-{}", std::process::id())));
     let load = |cluster: &str| -> Vec<String> {
         let line = format!(

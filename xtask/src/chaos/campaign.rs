@@ -11,6 +11,7 @@ use anyhow::{bail, ensure};
 use super::plan::{PlannedRun, full, short};
 use super::verify_run::{Kind, Klamm, Outcome};
 use crate::columns::{columns, thousands};
+use crate::klamm_binary::Profile;
 
 /// The pause between the cluster's recovery and the next fault.
 const EVERY: &str = "1s";
@@ -29,18 +30,21 @@ pub(crate) struct Campaign {
     pub(crate) full: bool,
     /// The names of the runs to execute. If empty, all runs are executed.
     pub(crate) only: Vec<String>,
+    /// The kinds of faults to leave out.
+    pub(crate) without: Vec<String>,
     /// The folder for the files of all runs. If `None`, only the files of failed runs are kept.
     pub(crate) out: Option<PathBuf>,
 }
 
 /// Executes all runs of the campaign. A failed run doesn't stop the later runs.
 pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
-    let klamm = Klamm::find(root)?;
+    // The times of the long campaign are published, so it needs the release build.
+    let klamm = Klamm::find(root, if campaign.full { Profile::Release } else { Profile::Dev })?;
     let faults = klamm.faults()?;
     let can: Vec<String> = faults
         .iter()
         // Skip the `swap` fault, which needs the binary of another release. `tests/upgrade` covers it.
-        .filter(|(name, lacking)| lacking.is_none() && name != "swap")
+        .filter(|(name, lacking)| lacking.is_none() && name != "swap" && !campaign.without.contains(name))
         .map(|(name, _)| name.clone())
         .collect();
     let left_out: Vec<String> = faults

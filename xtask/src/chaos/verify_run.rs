@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
-use crate::klamm_binary::klamm_binary;
+use crate::klamm_binary::{Profile, klamm_binary};
 
 /// The file for the standard output of a run.
 const REPORT: &str = "verify.txt";
@@ -20,9 +20,9 @@ pub(super) struct Klamm {
 
 impl Klamm {
     /// Uses the binary in `KLAMM_BIN`, or builds the one of this workspace.
-    pub(super) fn find(root: &Path) -> anyhow::Result<Self> {
+    pub(super) fn find(root: &Path, profile: Profile) -> anyhow::Result<Self> {
         Ok(Self {
-            program: klamm_binary(root)?,
+            program: klamm_binary(root, profile)?,
         })
     }
 

@@ -2,12 +2,11 @@
 
 use std::env::consts::{ARCH, OS};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
-use anyhow::{Context as _, Result, bail, ensure};
-use serde_json::Value;
+use anyhow::{Context as _, Result, bail};
 
 use super::stage::{Stage, VERSION};
+use crate::klamm_binary::{Profile, klamm_binary};
 
 /// The stripped binary, and the facts that package managers need about it.
 #[derive(Debug)]
@@ -31,10 +30,7 @@ impl Binary {
             ("linux", "aarch64") => ("arm64", "arm64"),
             _ => bail!("packages are built on Linux for x86_64 and aarch64, not on {OS} for {ARCH}"),
         };
-        let source = match std::env::var_os("KLAMM_BIN") {
-            Some(given) => std::path::absolute(given)?,
-            None => build_static(root)?,
-        };
+        let source = klamm_binary(root, Profile::Static)?;
         let source = source.to_str().context("the binary's path isn't UTF-8")?;
         let (stage, symbols) = (Stage::new(root, out)?, format!("klamm-{VERSION}-linux-{ARCH}.debug"));
         stage.run("objcopy", &["--only-keep-debug", source, &symbols])?;
@@ -53,25 +49,6 @@ impl Binary {
             _files: stage,
         })
     }
-}
-
-/// Builds a statically linked `klamm`. `cargo rustc` passes the `crt-static` flag only to the final crate, so the
-/// libraries from `cargo build --release` aren't compiled again.
-fn build_static(root: &Path) -> Result<PathBuf> {
-    let output = Command::new(env!("CARGO"))
-        .args(["rustc", "--release", "--locked", "--package=klamm", "--bin=klamm"])
-        .arg("--message-format=json-render-diagnostics")
-        .args(["--", "-C", "target-feature=+crt-static"])
-        .current_dir(root)
-        .stderr(Stdio::inherit())
-        .output()
-        .context("can't start cargo")?;
-    ensure!(output.status.success(), "klamm doesn't compile");
-    String::from_utf8_lossy(&output.stdout)
-        .lines()
-        .filter_map(|line| serde_json::from_str::<Value>(line).ok())
-        .find_map(|message| message["executable"].as_str().map(PathBuf::from))
-        .context("cargo reported no binary")
 }
 
 fn needed_glibc(version_info: &str) -> Option<u32> {

@@ -16,6 +16,7 @@ use processes::{Layout, LocalCluster, NodeOptions, PortChoice};
 
 use super::secure_clients;
 use super::supervisor::{ANSWER_WITHIN, Supervisor};
+use crate::server::DEBUG_BUILD;
 
 /// The first client port, unless the user chooses another one or it is in use.
 const DEFAULT_PORT: u16 = 9092;
@@ -202,6 +203,9 @@ fn announce(
         writeln!(out, "  kill -9 {last}    # a failover; the node is started again")?;
     }
     writeln!(out)?;
+    if cfg!(debug_assertions) {
+        writeln!(out, "Note: {DEBUG_BUILD}.")?;
+    }
     writeln!(out, "Ctrl-C stops the cluster.")?;
     out.flush()
 }

@@ -24,7 +24,7 @@ pub fn klamm_binary() -> anyhow::Result<PathBuf> {
     match candidates.into_iter().find(|path| path.is_file()) {
         Some(path) => Ok(path),
         None => bail!(
-            "no klamm binary beside {}: build it with `cargo build --release`",
+            "no klamm binary beside {}: run the tests with `cargo xtask test cluster`, which builds it",
             test.display()
         ),
     }

@@ -8,7 +8,7 @@ use processes::free_ports;
 
 use crate::binary::klamm_binary;
 use crate::disk::Disk;
-use crate::members::{Cluster, ClusterLock};
+use crate::members::Cluster;
 use crate::node::{Node, Ports};
 
 /// The number of seconds within which all brokers must register.
@@ -112,7 +112,6 @@ impl ClusterBuilder {
     /// contains the ends of the nodes' logs.
     pub fn start(&self) -> anyhow::Result<Cluster> {
         let binary = self.binary.clone().map_or_else(klamm_binary, Ok)?;
-        let turn = ClusterLock::take();
         let folder = tempfile::Builder::new().prefix("klamm-cluster-").tempdir()?;
         let mut clash = None;
         for attempt in 0..STARTS {
@@ -122,7 +121,7 @@ impl ClusterBuilder {
                 .start_all()
                 .and_then(|()| cluster.wait_for_brokers(self.brokers, READY_SECONDS))
             {
-                Ok(()) => return Ok(cluster.own(folder, turn)),
+                Ok(()) => return Ok(cluster.own(folder)),
                 Err(error) if cluster.has_port_clash() => clash = Some(error),
                 Err(error) => bail!("{error:#}\n{}", cluster.log_tails()),
             }
@@ -157,11 +156,10 @@ impl ClusterBuilder {
     /// There is no binary, or there are too few free ports.
     pub fn prepare_only(&self) -> anyhow::Result<Cluster> {
         let binary = self.binary.clone().map_or_else(klamm_binary, Ok)?;
-        let turn = ClusterLock::take();
         let folder = tempfile::Builder::new().prefix("klamm-cluster-").tempdir()?;
         let place = folder.path().join("start-0");
         let cluster = Cluster::new(self.prepare(&binary, &place)?, self.mount(&place)?);
-        Ok(cluster.own(folder, turn))
+        Ok(cluster.own(folder))
     }
 
     fn places(&self) -> anyhow::Result<Vec<Place>> {

@@ -4,7 +4,7 @@
 //! The tests use only the nodes' processes, ports and files. The client is librdkafka. The checks use none of the
 //! product's code, because a bug that the product and the check share would stay hidden.
 //!
-//! * [`Cluster`]: nodes on free loopback ports with a temporary folder. A test process runs one cluster at a time.
+//! * [`Cluster`]: nodes on free loopback ports with a temporary folder. Several tests run their clusters at a time.
 //! * [`Disk`]: a small disk for a node, which a test can fill.
 //! * [`Workload`]: idempotent producers with `acks=all` that keep sending during faults, and their [`History`].
 //! * [`History::check`]: each acknowledged record is in the log once (ACK-1), at the acknowledged offset (ACK-2) and in
@@ -34,7 +34,7 @@ pub use deadline::{Deadline, wait_until};
 pub use disk::{Disk, can_break_disks, can_cut_power};
 pub use group::Group;
 pub use history::{History, Outcome, Sent};
-pub use members::{Cluster, ClusterLock};
+pub use members::Cluster;
 pub use node::{Node, Ports};
 pub use reader::{ReadRecord, read_all};
 pub use workload::{Workload, WorkloadSpec};

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::process::{Command, Output};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -21,24 +20,6 @@ use crate::node::Node;
 /// The number of lines of each node's log in a test's failure message.
 const TAIL_LINES: usize = 60;
 
-static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-
-/// The lock that allows one running cluster at a time. On two cores, a second cluster would slow down the first.
-#[derive(Debug)]
-pub struct ClusterLock {
-    _guard: MutexGuard<'static, ()>,
-}
-
-impl ClusterLock {
-    /// Waits for the lock.
-    #[must_use]
-    pub fn take() -> Self {
-        Self {
-            _guard: ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner),
-        }
-    }
-}
-
 /// A cluster of nodes on loopback. When this value is dropped, the nodes are killed and their files are deleted. After
 /// a failed test, the last lines of their logs are printed first. If the environment variable `KLAMM_KEEP` is set, the
 /// files are kept.
@@ -48,7 +29,6 @@ pub struct Cluster {
     /// The separate test disks, by node id and name of the log directory.
     disks: BTreeMap<(i32, String), Disk>,
     folder: Option<TempDir>,
-    _turn: Option<ClusterLock>,
 }
 
 impl Cluster {
@@ -66,13 +46,11 @@ impl Cluster {
             nodes,
             disks,
             folder: None,
-            _turn: None,
         }
     }
 
-    pub(crate) fn own(mut self, folder: TempDir, turn: ClusterLock) -> Self {
+    pub(crate) fn own(mut self, folder: TempDir) -> Self {
         self.folder = Some(folder);
-        self._turn = Some(turn);
         self
     }
 

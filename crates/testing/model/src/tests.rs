@@ -1,6 +1,6 @@
 //! Checks that no order of events violates a property of the model, and that each planted bug causes a violation.
 //!
-//! `KLAMM_MODEL_DEPTH=2 cargo test --release -p model -- --nocapture` searches two steps deeper than the default.
+//! `KLAMM_MODEL_DEPTH=2 cargo test -p model -- --nocapture` searches two steps deeper than the default.
 
 use bugs::Bug;
 

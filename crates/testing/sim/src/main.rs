@@ -221,7 +221,7 @@ fn tell(sums: &Sums, started: Instant, transactions: bool) {
         };
         let _ = writeln!(
             out,
-            "run one again with KLAMM_SIM_SEED=… cargo test --release -p sim {test} -- --nocapture"
+            "run one again with KLAMM_SIM_SEED=… cargo test -p sim {test} -- --nocapture"
         );
     }
 }

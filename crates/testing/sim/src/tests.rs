@@ -44,7 +44,7 @@ pub(crate) fn start_log() {
 pub(crate) fn assert_kept(seed: u64, report: &Report) {
     if let Some(Violation { id, why }) = &report.violation {
         panic!(
-            "seed {seed} breaks {id}: {why}\n{}\nrun it again with KLAMM_SIM_SEED={seed} cargo test --release -p sim one_seed -- \
+            "seed {seed} breaks {id}: {why}\n{}\nrun it again with KLAMM_SIM_SEED={seed} cargo test -p sim one_seed -- \
              --nocapture (KLAMM_SIM_LOG=debug for the nodes' logs)",
             report.tail.join("\n")
         );
@@ -276,7 +276,7 @@ fn one_seed() {
 fn seeds() {
     start_log();
     let first = number("KLAMM_SIM_FIRST").unwrap_or(1);
-    let count = number("KLAMM_SIM_SEEDS").unwrap_or(300);
+    let count = number("KLAMM_SIM_SEEDS").unwrap_or(100);
     let (mut broken, mut acked) = (Vec::new(), 0);
     for seed in first..first + count {
         let report = run(Scenario::from_seed(seed), 60);
@@ -290,7 +290,7 @@ fn seeds() {
     println!("{count} seeds from {first}, {acked} records acknowledged");
     assert!(
         broken.is_empty(),
-        "seeds {broken:?}: run one again with KLAMM_SIM_SEED=… cargo test --release -p sim one_seed"
+        "seeds {broken:?}: run one again with KLAMM_SIM_SEED=… cargo test -p sim one_seed"
     );
 }
 

@@ -1,8 +1,7 @@
 //! Runs the fuzz target of `tests/fuzz` under stable Rust. The seeds are fixed, so every run tests the same inputs.
 //!
 //! Without libFuzzer there is no coverage feedback. Instead, inputs that decoded successfully are kept and mutated
-//! again, so that the requests gain fields and elements. All seeds together take about a minute of one core in a
-//! release build.
+//! again, so that the requests gain fields and elements. `KLAMM_FUZZ_INPUTS` sets the number of inputs for each seed.
 
 mod any_request;
 
@@ -18,7 +17,8 @@ use wire::served_apis;
 
 /// Each seed runs on its own thread.
 const SEEDS: [u64; 4] = [1, 2, 3, 4];
-const INPUTS_PER_SEED: usize = 2_000_000;
+/// All seeds together then take about ten seconds of one core.
+const INPUTS_PER_SEED: usize = 400_000;
 /// The maximum number of successfully decoded inputs that are kept for further mutation.
 const KEPT_MAX: usize = 4096;
 const INPUT_BYTES_MAX: usize = 512;
@@ -41,6 +41,12 @@ fn any_bytes_are_refused_or_decoded_within_bounds() {
     assert_eq!(decoded, served, "the inputs must reach the codec of every API");
 }
 
+#[expect(clippy::disallowed_methods, reason = "how the release check fuzzes longer")]
+fn inputs_per_seed() -> usize {
+    let given = std::env::var("KLAMM_FUZZ_INPUTS").ok();
+    given.and_then(|count| count.parse().ok()).unwrap_or(INPUTS_PER_SEED)
+}
+
 /// Generates and decodes the inputs of one seed. Returns the API keys for which at least one input decoded
 /// successfully.
 fn decoded_apis(seed: u64) -> BTreeSet<i16> {
@@ -49,7 +55,7 @@ fn decoded_apis(seed: u64) -> BTreeSet<i16> {
     // versions, and as the byte 1 in flexible versions.
     let mut kept: Vec<Vec<u8>> = vec![vec![0; 64], vec![1; 64]];
     let mut apis = BTreeSet::new();
-    for _ in 0..INPUTS_PER_SEED {
+    for _ in 0..inputs_per_seed() {
         let mut input = kept[random.random_range(0..kept.len())].clone();
         for _ in 0..random.random_range(1..4) {
             change(&mut input, &mut random);

@@ -18,7 +18,7 @@ fn kept(seed: u64) -> Report {
     let report = run(Scenario::with_transactions(seed), 0);
     if let Some(violation) = &report.violation {
         panic!(
-            "seed {seed} breaks {}: {}\n{}\nrun it again with KLAMM_SIM_SEED={seed} cargo test --release -p sim one_transaction_seed",
+            "seed {seed} breaks {}: {}\n{}\nrun it again with KLAMM_SIM_SEED={seed} cargo test -p sim one_transaction_seed",
             violation.id,
             violation.why,
             report.tail.join("\n")

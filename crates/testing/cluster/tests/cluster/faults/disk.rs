@@ -66,9 +66,10 @@ fn a_full_disk_refuses_records_even_after_a_kill_and_takes_them_again_by_itself(
 
     let freed = Instant::now();
     cluster.disk(1, "data").unwrap().free().unwrap();
-    load.wait_for_acks(500, 30).unwrap();
+    load.wait_for_acks(1, 30).unwrap();
     let took = freed.elapsed();
     assert!(took < RESUMED, "the first acknowledgement took {took:?}");
+    load.wait_for_acks(500, 30).unwrap();
     let history = load.finish().unwrap();
     assert!(history.not_acked().is_empty(), "{:?}", history.not_acked());
     history.check(&read_all(&cluster, TOPIC, 60).unwrap()).unwrap();

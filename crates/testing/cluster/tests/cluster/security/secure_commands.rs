@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use cluster::{ClusterLock, klamm_binary, wait_until};
+use cluster::{klamm_binary, wait_until};
 use serde_json::Value;
 
 const ADMIN: &str = "klamm-data/security/client.properties";
@@ -156,7 +156,6 @@ impl Drop for Running {
 
 #[test]
 fn commands_work_on_a_secured_cluster_and_name_refusals() {
-    let _alone = ClusterLock::take();
     let folder = tempfile::tempdir().unwrap();
     let dev = Dev::start(folder.path(), 0);
     dev.run("kafka-topics --create --topic orders --replica-assignment 1", "");

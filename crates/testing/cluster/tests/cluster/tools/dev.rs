@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use cluster::{ClusterLock, klamm_binary, wait_until};
+use cluster::{klamm_binary, wait_until};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 
 /// Waits for the `count`th line of `output` that has this text, and returns the rest of that line.
@@ -24,7 +24,6 @@ fn pid(text: &str) -> Pid {
 
 #[test]
 fn killed_nodes_are_started_again_and_a_closed_input_stops_all() {
-    let _alone = ClusterLock::take();
     let output = tempfile::NamedTempFile::new().unwrap();
     let appended = || File::options().append(true).open(&output).unwrap();
     let printed = |text, count| printed(output.path(), text, count);

@@ -2,6 +2,7 @@
 
 mod bench;
 mod dev;
+mod idle_memory;
 mod metrics;
 mod stopped_consumers;
 mod transaction_tools;

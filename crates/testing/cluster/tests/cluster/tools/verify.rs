@@ -32,7 +32,6 @@ fn falsify(history: &Path, change: impl Fn(&mut Event) -> bool) -> String {
 
 #[test]
 fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
-    let _turn = cluster::ClusterLock::take();
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().join("out");
     let faults = [
@@ -150,7 +149,6 @@ fn a_power_cut_of_all_nodes_costs_what_was_not_synced_and_nothing_that_was() {
     if !can_cut_power("a_power_cut_of_all_nodes_costs_what_was_not_synced_and_nothing_that_was") {
         return;
     }
-    let _turn = cluster::ClusterLock::take();
     let folder = tempfile::tempdir().unwrap();
     // For power cuts, `klamm verify` gives its topic `flush.messages=1` by default, so no record may be lost.
     let (run, summary) = power_cut_of_all(&folder.path().join("synced"), &[]);

@@ -1,0 +1,88 @@
+# shellcheck shell=bash
+# Sourced by run. Installs the programs that the checks need, unless they are there.
+
+: "${logs:?}"
+tools=${COMPAT_HOME:-$HOME/.cache/klamm-compat}
+
+apt_install() {
+  [ -f "$logs/updated" ] || apt-get update -qq
+  touch "$logs/updated"
+  apt-get install -y -qq --no-install-recommends "$@" >/dev/null
+}
+
+# install COMMAND PACKAGE..: installs the packages if the command is missing.
+install() {
+  local command=$1
+  shift
+  # An interrupted run can leave an installation unfinished. The command may then exist, but apt refuses to work.
+  if [ -n "$(dpkg --audit)$(ls /var/lib/dpkg/updates)" ]; then
+    dpkg --configure --pending >/dev/null || apt_install --fix-broken
+  fi
+  command -v "$command" >/dev/null || apt_install "$@"
+}
+
+# from_conda FOLDER PACKAGE: puts a program that Debian lacks first in PATH. Needs micromamba.
+from_conda() {
+  [ -d "$tools/$1/bin" ] || micromamba create -q -y -p "$tools/$1" -c conda-forge "$2"
+  PATH=$tools/$1/bin:$PATH
+}
+
+install_compiler() {
+  install cc gcc g++
+  install make make
+}
+
+install_linters() {
+  install shellcheck shellcheck
+  install go golang-go
+  PATH=$PATH:$tools/bin
+  command -v actionlint >/dev/null || GOBIN=$tools/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
+}
+
+# The programs that cause faults of disks, clocks and networks.
+install_faults() {
+  install strace strace
+  install mkfs.ext4 e2fsprogs
+  install xfs_io xfsprogs
+  install faketime faketime
+  install ip iproute2
+  install iptables iptables
+}
+
+install_java() {
+  install javac default-jdk-headless
+  install mvn maven
+}
+
+install_python() { python3 -c 'import ensurepip, pip' 2>/dev/null || install no-pip python3 python3-pip python3-venv; }
+
+install_clients() {
+  install kcat kcat
+  install curl curl
+  install openssl openssl
+  install go golang-go
+  install_python
+  install_java
+}
+
+install_node() {
+  install npm nodejs npm
+  # npm compiles kafka-javascript if it can't download the binary.
+  [ -f /usr/include/openssl/ssl.h ] || install no-openssl-headers libssl-dev
+}
+
+start_docker() {
+  install kcat kcat
+  install dockerd docker.io iptables
+  docker compose version >/dev/null 2>&1 || install docker-compose docker-compose
+  install debootstrap debootstrap
+  if ! docker info >/dev/null 2>&1; then
+    setsid dockerd >/var/log/dockerd.log 2>&1 </dev/null &
+    echo $! >"$logs/dockerd.pid"
+    for _ in $(seq 120); do docker info >/dev/null 2>&1 && break; sleep 0.5; done
+  fi
+  bash deploy/docker/import-base-images.sh
+}
+
+# Stops dockerd only if this script started it.
+stop_docker() { [ ! -f "$logs/dockerd.pid" ] || kill "$(cat "$logs/dockerd.pid")" 2>/dev/null || true; }

@@ -1,0 +1,66 @@
+# shellcheck shell=bash
+# Sourced by run. The checks that every commit must pass, on the debug binary: it has overflow checks and debug assertions.
+# On two cores and with empty caches, they must take less than 50 minutes. A new feature gets about 90 s of them.
+
+# shellcheck disable=SC2034 # run reads it.
+sections=(build tests chaos clients compose)
+: "${logs:?}"
+
+use_debug_binary() {
+  install_compiler
+  cargo build --quiet --locked --workspace --bin klamm
+  export KLAMM_BIN=$CARGO_TARGET_DIR/debug/klamm
+}
+
+download() {
+  install_linters
+  install_faults
+  install_clients
+  bash tests/compat/run.sh --prepare --quick
+  bash tests/compat/diff/run.sh --prepare
+  start_docker
+}
+
+# Format, layers, linters, and the build of the binary and all tests. The other sections' downloads run meanwhile.
+section_build() {
+  install_compiler
+  download >"$logs/download" 2>&1 &
+  local downloads=$!
+  step 'cargo xtask lint' cargo xtask lint
+  step 'cargo xtask test --no-run' cargo xtask test --no-run
+  # A section that lacks a download tries it again, and reports the failure.
+  wait "$downloads" || cat "$logs/download"
+  install_linters
+  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh
+  check actionlint actionlint
+}
+
+# The README's test command. Logic: unit tests, the model, 100 + 40 seeds of the simulation, deliberate bugs, some fuzzing.
+# Then the cluster tests, which include the stored data and the interface list of every release.
+section_tests() {
+  install_compiler
+  install_faults
+  cargo xtask test
+}
+
+# `klamm verify` on secured nodes, with most kinds of faults.
+section_chaos() {
+  install_faults
+  use_debug_binary
+  check 'chaos run: each' cargo xtask chaos --only each
+}
+
+# Kafka's recorded answers and tools. The newest clients in C, Java, Python and Go, also with TLS, SASL and ACLs. Kafka Streams.
+section_clients() {
+  install_clients
+  use_debug_binary
+  step 'recorded differ' bash tests/compat/diff/run.sh
+  step 'newest clients' bash tests/compat/run.sh --quick
+}
+
+# The cluster of docker-compose.yml, with killed nodes and `klamm verify`.
+section_compose() {
+  start_docker
+  use_debug_binary
+  bash tests/compat/compose.sh
+}

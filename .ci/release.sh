@@ -1,0 +1,94 @@
+# shellcheck shell=bash
+# Sourced by run. The long checks. Run a section when your work touches what it checks, and all of them before a release.
+# Nodes run the static binary of the packages. A section first builds it if the code has changed. Without that build, each section
+# must take less than 30 minutes on two cores.
+
+# shellcheck disable=SC2034 # run reads it.
+sections=(build logic processes clients image packages upgrade)
+
+use_shipped_binary() {
+  install_compiler
+  KLAMM_BIN=$(cargo xtask static-binary)
+  export KLAMM_BIN
+}
+
+has_no_test_features() {
+  local features
+  features=$(cargo tree --locked --package klamm --edges normal --prefix none --format '{p} {f}') &&
+    ! grep -E '^(bugs|workspace-hack) |[ ,]test-util' <<<"$features"
+}
+
+is_static() {
+  local headers
+  headers=$(readelf --program-headers "$KLAMM_BIN") && ! grep INTERP <<<"$headers"
+}
+
+# The binary that ships, and the documentation of the code.
+section_build() {
+  use_shipped_binary
+  check 'the binary is static' is_static
+  check 'the binary has no deliberate bugs and no paused clock' has_no_test_features
+  check rustdoc env RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps --locked --document-private-items
+  step 'doc tests' cargo test --workspace --doc --locked
+}
+
+# The simulation and the fuzzer at length. They run no binary.
+section_logic() {
+  install_compiler
+  check '3,000 seeds' cargo xtask sim --release --seeds 3000
+  check '400 seeds with transactions' cargo xtask sim --release --transactions --seeds 400
+  check 'all fuzzing' env KLAMM_FUZZ_INPUTS=2000000 cargo test --locked --package wire --test fuzz
+}
+
+# The cluster tests, the memory of an idle node, and all short chaos runs.
+section_processes() {
+  install_faults
+  use_shipped_binary
+  step 'cluster tests' cargo xtask test cluster
+  step 'idle memory' cargo xtask test cluster idle_memory:: -- --ignored --show-output
+  # A static binary can't load libfaketime. The landing check has this fault.
+  check 'chaos runs' cargo xtask chaos --short --without clock
+}
+
+# A running Apache Kafka and its tools beside Klamm. All clients, also old versions, Node, Rust and Kafka Connect.
+section_clients() {
+  install_clients
+  install_node
+  use_shipped_binary
+  step 'live differ' bash tests/compat/diff/run.sh --live
+  step 'all clients' bash tests/compat/run.sh
+}
+
+# The compose cluster, and the image in place of Kafka's images, also under Testcontainers.
+section_image() {
+  start_docker
+  install_clients
+  use_shipped_binary
+  step compose bash tests/compat/compose.sh
+  step "the image's contract" bash tests/compat/image/contract.sh
+  from_conda node-22 'nodejs>=22.22'
+  step Testcontainers bash tests/compat/image/testcontainers.sh
+}
+
+# From each package: install, start, write, read, stop. The programs of examples/ against `klamm dev` and PostgreSQL, with ruff and mypy.
+section_packages() {
+  install objcopy binutils
+  install ip iproute2
+  install systemd-analyze systemd
+  install npm nodejs npm
+  install_java
+  install_python
+  /usr/bin/python3 -c 'import yaml' 2>/dev/null || install no-yaml python3-yaml
+  command -v helm >/dev/null || from_conda helm kubernetes-helm
+  compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || install no-initdb postgresql
+  use_shipped_binary
+  step packages bash tests/packages/run.sh
+  step examples bash tests/examples/run.sh
+}
+
+# Nodes of earlier releases and of this commit in one cluster, up and down under load. It builds each release once.
+section_upgrade() {
+  install git git
+  use_shipped_binary
+  bash tests/upgrade/run.sh
+}

@@ -1,0 +1,3 @@
+//! Makes cargo consider the build dependencies.
+
+fn main() {}

@@ -1,0 +1,104 @@
+//! `cargo xtask test`: builds and runs all tests that need only cargo.
+//!
+//! Everything is built before the first test runs, and the groups run one after the other. So no test of real
+//! processes competes with the compiler or the simulation.
+
+use std::num::NonZero;
+use std::path::Path;
+use std::process::Command;
+
+use clap::{Args, ValueEnum};
+
+use crate::cargo::{Steps, cargo, run};
+use crate::klamm_binary::{Profile, klamm_binary};
+
+/// Cluster tests mostly wait, so more of them run at a time than there are cores.
+const CLUSTERS_PER_TWO_CORES: usize = 3;
+/// All clusters share one disk, so more cores don't allow more of them.
+const CLUSTERS_MAX: usize = 6;
+/// The test harness prints each test's time only with this variable. Cargo sets it for the test programs alone, because
+/// build scripts that see it run again.
+const RUNNER: &str = "target.'cfg(all())'.runner = ['env', 'RUSTC_BOOTSTRAP=1']";
+
+/// The options of `cargo xtask test`.
+#[derive(Debug, Default, Args)]
+pub(crate) struct Options {
+    /// Run only this group of tests
+    #[arg(value_enum)]
+    group: Option<Group>,
+    /// Run only the tests whose names contain this text
+    filter: Option<String>,
+    /// Only build the tests
+    #[arg(long)]
+    no_run: bool,
+    /// Arguments for the test programs, such as --nocapture
+    #[arg(last = true)]
+    arguments: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Group {
+    /// Unit tests, the model, the simulation and the fuzzer
+    Logic,
+    /// Real nodes of the debug binary, which is built first, or of the binary in KLAMM_BIN
+    Cluster,
+}
+
+impl Group {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Logic => "logic",
+            Self::Cluster => "cluster",
+        }
+    }
+
+    fn cargo_test(self, root: &Path) -> Command {
+        let selection = match self {
+            Self::Logic => "--workspace --exclude cluster --tests",
+            Self::Cluster => "--package cluster --tests",
+        };
+        cargo(root, &format!("test --locked {selection}"))
+    }
+}
+
+/// Runs the tests. A group that fails doesn't stop the later ones.
+pub(crate) fn test(root: &Path, options: &Options) -> anyhow::Result<()> {
+    let groups = options
+        .group
+        .as_ref()
+        .map_or(Group::value_variants(), std::slice::from_ref);
+    let mut steps = Steps::default();
+    if groups.contains(&Group::Cluster) {
+        steps.step("build klamm", || klamm_binary(root, Profile::Dev).map(drop))?;
+    }
+    for group in groups {
+        let mut build = group.cargo_test(root);
+        steps.step(&format!("build {} tests", group.name()), || run(build.arg("--no-run")))?;
+    }
+    if options.no_run {
+        return Ok(());
+    }
+    let test_group = |group: &Group| {
+        let mut tests = group.cargo_test(root);
+        tests.args([
+            "--no-fail-fast",
+            "--config",
+            RUNNER,
+            "--",
+            "-Zunstable-options",
+            "--report-time",
+        ]);
+        if *group == Group::Cluster {
+            tests.env("RUST_TEST_THREADS", clusters_at_a_time().to_string());
+        }
+        tests.args(&options.filter).args(&options.arguments);
+        steps.step(&format!("{} tests", group.name()), || run(&mut tests))
+    };
+    let results: Vec<_> = groups.iter().map(test_group).collect();
+    results.into_iter().collect()
+}
+
+fn clusters_at_a_time() -> usize {
+    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+    (cores * CLUSTERS_PER_TWO_CORES / 2).min(CLUSTERS_MAX)
+}
