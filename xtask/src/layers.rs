@@ -4,8 +4,8 @@
 //! * LAYER-1: a crate and its tests depend only on the crates in its row of `layers`. Every crate has a row.
 //! * LAYER-2: a third-party crate that is listed in `doors` is used only in the folders of its row.
 //! * LAYER-3: crates/logic is pure ([`crate::purity`]).
-//! * LAYER-4: tests compile each outside crate with one set of features ([`crate::workspace_hack`]).
-//! * LAYER-5: only crates/testing depends on crates/testing.
+//! * LAYER-5: tests compile each outside crate with one set of features ([`crate::workspace_hack`]).
+//! * LAYER-6: only crates/testing depends on crates/testing.
 //!
 //! It also checks that each invariant id has one meaning ([`crate::invariant_ids`]).
 

@@ -1,4 +1,4 @@
-//! Checks that each outside crate is compiled with one set of features, whichever package is tested (LAYER-4).
+//! Checks that each outside crate is compiled with one set of features, whichever package is tested (LAYER-5).
 //!
 //! Cargo unifies features only over the selected packages. So `crates/workspace-hack` names every outside crate with
 //! all its features, and the tests of every package depend on it.
