@@ -39,7 +39,7 @@ const ONE_SIGNAL: Duration = Duration::from_secs(1);
 
 /// What a node and `klamm dev` say in a debug build.
 pub(crate) const DEBUG_BUILD: &str =
-    "this debug build is several times slower: for measurements and production, use `cargo build --release`";
+    "this debug build is slow: for measurements and production, use `cargo build --release`";
 
 /// The arguments of `klamm server`.
 #[derive(Debug, Args)]
