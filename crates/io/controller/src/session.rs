@@ -253,6 +253,13 @@ impl Controller {
         tx: mpsc::Sender<ControllerToBroker>,
         mut rx: LinkReceiver<BrokerToController>,
     ) {
+        // The term can end while the registration is committed. The receiver reports only later changes, so check once
+        // after subscribing. Otherwise the broker would stay with a standby controller, which can't unfence it.
+        let mut leadership = self.quorum.leadership();
+        if self.active_term() != Some(term) {
+            let _ = send(&tx, ToBroker::NotActive(self.not_active())).await;
+            return;
+        }
         let stream = self.sessions.begin(broker, epoch, applied);
         let accepted = SessionAccepted {
             broker_epoch: epoch.0,
@@ -261,7 +268,6 @@ impl Controller {
             cluster_id: self.identity.cluster_id().map(|id| id.0).unwrap_or_default(),
         };
         let mut images = self.quorum.images();
-        let mut leadership = self.quorum.leadership();
         let mut sent = applied;
         let mut last_heard = Instant::now();
         let mut going = send(&tx, ToBroker::Accepted(accepted)).await;

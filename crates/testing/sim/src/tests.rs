@@ -241,6 +241,13 @@ fn seeds_without_the_rarer_faults_keep_the_promises() {
     }
 }
 
+/// In this seed, a controller loses its leadership while it commits a broker's registration.
+#[test]
+fn a_broker_that_registered_with_a_deposed_controller_finds_the_active_one() {
+    start_log();
+    assert_kept(425, &run(Scenario::from_seed(425), 60));
+}
+
 /// The fault scripts that expose the deliberate bugs (`middle_for`) cause no violation if no bug is planted.
 #[test]
 fn the_scripts_break_no_promise() {
