@@ -11,6 +11,7 @@ use storage::{DeletionTask, LogError, TailBudget};
 use tokio::sync::{Notify, mpsc};
 use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 
+use crate::findings::Findings;
 use crate::logging;
 use crate::metadata::{Peers, SessionLease};
 use crate::metrics::ReplicaMetrics;
@@ -66,6 +67,8 @@ pub struct BrokerShared {
     pub limit_warned_at: AtomicI64,
     /// The replicas' metrics.
     pub metrics: Arc<ReplicaMetrics>,
+    /// The problems that this broker has found in its logs.
+    pub findings: Findings,
 }
 
 /// The receivers of the queues in [`BrokerShared`], for the background tasks.
@@ -122,6 +125,7 @@ impl BrokerShared {
             limit_warned_at: AtomicI64::new(0),
             any_full: AtomicBool::new(false),
             metrics: Arc::default(),
+            findings: Findings::default(),
         });
         let queues = Queues {
             proposals: proposals_rx,

@@ -7,6 +7,7 @@ mod broker_shared;
 mod clock;
 mod error_codes;
 mod fault;
+mod findings;
 mod logging;
 mod logs;
 mod manager;
@@ -21,6 +22,7 @@ pub use broker_shared::{BrokerShared, DiskQueues, Queues};
 pub use clock::SystemClock;
 pub use error_codes::KafkaError;
 pub use fault::{Fault, FaultSink};
+pub use findings::Findings;
 pub use logs::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads};
 pub use manager::{FutureReplica, OFFSETS_TOPIC, ReplicaManager};
 pub use metadata::{

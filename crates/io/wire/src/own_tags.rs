@@ -6,3 +6,7 @@ pub const UNREACHABLE_BROKER_TAG: i32 = 10_000;
 /// In a DescribeQuorum request, this tag asks for the Klamm release of each node. In the response, its value is a
 /// `ClusterVersions` message of `proto/controller.proto`.
 pub const VERSIONS_TAG: i32 = 10_001;
+
+/// In a DescribeLogDirs request, this tag asks for the problems that the broker has found in its logs. In the response,
+/// its value is a `Findings` message of `proto/controller.proto`.
+pub const FINDINGS_TAG: i32 = 10_002;

@@ -4,7 +4,7 @@
 //! A level names a set of formats: metadata records and their fields, calls between nodes, files on disk. The cluster
 //! has one level. Every node writes only the formats of this level, even if its release knows newer ones.
 //!
-//! - LEVEL-1: a release supports its own level and that of the release before it.
+//! - LEVEL-1: a release supports its own level and all earlier ones, so it opens the data of every earlier release.
 //! - LEVEL-2: the level rises only when every node supports the new one, and never falls.
 //! - LEVEL-3: a node that doesn't support the cluster's level is refused.
 
@@ -26,6 +26,10 @@ const LEVELS: &[(&str, &str)] = &[
         "0.2",
         "transactions, ACLs, SCRAM users, delegation tokens, and failover from full disks and from unreachable addresses",
     ),
+    (
+        "0.3",
+        "the repair of damaged replicas, and the rescue of logs that were set aside",
+    ),
 ];
 
 /// A version number for the formats that nodes write: metadata records, calls between nodes and files on disk.
@@ -42,6 +46,8 @@ impl Level {
     pub const TRANSACTIONS: Self = Self(2);
     /// From this level on, the metadata may hold ACLs, SCRAM credentials and delegation tokens.
     pub const SECURITY: Self = Self(2);
+    /// From this level on, the metadata and the files hold what the promises KEEP and HEAL need.
+    pub const KEEP_AND_HEAL: Self = Self(3);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 
@@ -116,7 +122,7 @@ impl Release {
     pub fn current() -> Self {
         Self {
             name: env!("CARGO_PKG_VERSION").to_owned(),
-            oldest: Level(Level::NEWEST.0 - 1),
+            oldest: Level::FIRST,
             newest: Level::NEWEST,
         }
     }
@@ -211,7 +217,7 @@ mod tests {
     #[test]
     fn a_release_that_skips_one_names_the_release_between() {
         let third = Release {
-            name: "0.3.0".to_owned(),
+            name: "9.0.0".to_owned(),
             oldest: Level(2),
             newest: Level(3),
         };

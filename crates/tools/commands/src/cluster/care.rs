@@ -7,6 +7,7 @@ use admin::quorum::{QuorumReplica, QuorumRole};
 use serde::Serialize;
 
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
+use super::findings::care_for;
 
 /// The maximum number of partitions to name in a problem's text. The JSON output has the full lists in separate fields.
 const NAMED: usize = 5;
@@ -33,6 +34,9 @@ pub(super) enum CareKind {
     AddressShared,
     LogDirOffline,
     LogDirFull,
+    LogSetAside,
+    RecordsDamaged,
+    ReplicaStuck,
     VoterSilent,
     VoterBehind,
     VotersEven,
@@ -56,6 +60,9 @@ pub(super) fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<C
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.broker(node)));
     care.extend(advisor.shared_addresses());
     care.extend(cluster.nodes.iter().flat_map(|node| advisor.log_dirs(node)));
+    for node in &cluster.nodes {
+        care.extend(node.findings.iter().map(|finding| care_for(node.id, finding)));
+    }
     if let QuorumState::Led { voters, observers } = &cluster.quorum {
         care.extend(advisor.voters(voters));
         care.extend(advisor.even_voters(voters, observers));

@@ -14,13 +14,15 @@ use admin::partitions::{LogDir, Reassignment, all_log_dirs, log_dirs_of, reassig
 use admin::quorum::{QuorumDescription, QuorumReplica, describe_quorum};
 use admin::topics::{TopicDescription, describe_topics, min_isr_of};
 use anyhow::Result;
+use metadata::proto::Finding;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use types::ErrorCode;
 use wire::messages::DescribeClusterRequest;
-use wire::{Client, ClientError, UNREACHABLE_BROKER_TAG};
+use wire::{Client, ClientError, FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
 
 use super::care::{Care, needs_care};
+use super::findings::findings_in;
 
 /// The first version of DescribeCluster that can include fenced brokers.
 const VERSION_WITH_FENCED: i16 = 2;
@@ -75,6 +77,9 @@ pub(super) struct NodeDescription {
     pub(super) unreachable_for_brokers: bool,
     pub(super) log_dirs: Vec<LogDirHealth>,
     pub(super) quorum: Option<QuorumPlace>,
+    /// The problems that the broker has found in its logs.
+    #[serde(skip)]
+    pub(super) findings: Vec<Finding>,
 }
 
 /// The node's role and replication progress in the metadata quorum.
@@ -198,7 +203,8 @@ impl ClusterDescription {
             answers.spawn(async move {
                 let answer = async {
                     let mut client = Client::connect_with(&connector, &address, CLIENT_ID, timeout).await?;
-                    client.call(&all_log_dirs(), timeout).await
+                    let request = all_log_dirs().with_unknown_tagged_field(FINDINGS_TAG, "".into());
+                    client.call(&request, timeout).await
                 };
                 (id, answer.await)
             });
@@ -209,7 +215,10 @@ impl ClusterDescription {
                 continue;
             };
             let log_dirs = match answer {
-                Ok(response) => log_dirs_of(id, response),
+                Ok(response) => {
+                    node.findings = findings_in(&response);
+                    log_dirs_of(id, response)
+                }
                 Err(error @ (ClientError::Unsupported { .. } | ClientError::Decode { .. })) => Err(error.into()),
                 Err(error) => {
                     node.unreachable = Some(match error {

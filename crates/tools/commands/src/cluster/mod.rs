@@ -6,6 +6,7 @@ mod describe;
 mod description;
 mod drain;
 mod elect;
+mod findings;
 mod reassign;
 mod safe_to_stop;
 mod upgrade;

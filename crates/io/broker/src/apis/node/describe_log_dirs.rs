@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use metadata::proto::{Findings, Message};
 use types::{ErrorCode, TopicName};
+use wire::FINDINGS_TAG;
 use wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -19,7 +21,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let body: DescribeLogDirsRequest = decode(&header, request.body)?;
     let wanted = RequestedPartitions::new(body.topics);
     let results = (0..broker.replicas.logs().directory_count()).map(|at| directory(&broker, at, &wanted));
-    let response = DescribeLogDirsResponse::default().with_results(results.collect());
+    let mut response = DescribeLogDirsResponse::default().with_results(results.collect());
+    if body.unknown_tagged_fields.contains_key(&FINDINGS_TAG) {
+        let findings = broker.replicas.shared().findings.all();
+        let encoded = Findings { findings }.encode_to_vec();
+        response.unknown_tagged_fields.insert(FINDINGS_TAG, encoded.into());
+    }
     respond(&header, &response)
 }
 
