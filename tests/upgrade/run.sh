@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Runs nodes of earlier releases and of KLAMM_BIN in one cluster. First the steps of docs/upgrades.md from the last release with a lower
-# level, then random swaps with each release under load.
+# Runs nodes of earlier releases and of KLAMM_BIN in one cluster. First the steps of docs/upgrades.md from the last release,
+# then random swaps with each release under load.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 : "${KLAMM_BIN:?must be the absolute path of the binary under test}"
-KLAMM_LAST_RELEASE=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-release.sh 0.1)}
+KLAMM_LAST_RELEASE=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-release.sh 0.2)}
 export KLAMM_LAST_RELEASE
 
 cargo xtask test cluster releases::upgrade:: -- --ignored

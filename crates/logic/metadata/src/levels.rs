@@ -215,19 +215,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_release_that_skips_one_names_the_release_between() {
-        let third = Release {
+    fn this_release_works_at_the_level_of_every_earlier_one() {
+        for level in 1..=Level::NEWEST.0 {
+            assert_eq!(Release::current().check(Level(level)), Ok(()));
+        }
+        assert_eq!(Release::current().check_neighbour(&Release::first()), Ok(()));
+    }
+
+    #[test]
+    fn a_release_without_the_level_of_another_names_the_release_between() {
+        let later = Release {
             name: "9.0.0".to_owned(),
             oldest: Level(2),
-            newest: Level(3),
+            newest: Level(9),
         };
-        assert_eq!(third.check_neighbour(&Release::current()), Ok(()));
-        let refused = third.check_neighbour(&Release::first()).unwrap_err();
+        assert_eq!(later.check_neighbour(&Release::current()), Ok(()));
+        let refused = later.check_neighbour(&Release::first()).unwrap_err();
         assert_eq!(
             refused.to_string(),
-            "release 0.3.0 can't work at level 1: first upgrade all nodes to release 0.2 and run `klamm cluster upgrade finish`"
+            "release 9.0.0 can't work at level 1: first upgrade all nodes to release 0.2 and run `klamm cluster upgrade finish`"
         );
-        assert_eq!(Release::first().check_neighbour(&third), Err(refused));
+        assert_eq!(Release::first().check_neighbour(&later), Err(refused));
     }
 
     #[test]

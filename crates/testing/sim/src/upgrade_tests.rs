@@ -59,18 +59,19 @@ fn nodes_change_between_two_releases_under_faults_until_the_upgrade_is_finished(
 fn a_node_without_the_clusters_level_ends_and_names_the_release_that_it_needs() {
     from_first_release(11, |world| {
         let between = "can't work at level 1: first upgrade all nodes to release 0.2 and";
-        assert_refused(world, &later(3), between)?;
-        // After the rolling restart, all nodes support upgrade level 2, as release 0.3 does. Release 0.3 must still be
+        assert_refused(world, &later(1), between)?;
+        // After the rolling restart, all nodes have a level in common with the next release. That release must still be
         // refused, because the cluster is at level 1.
         roll(world, std::array::from_fn(|_| Release::current()))?;
-        assert_refused(world, &later(3), between)?;
-        assert_refused(world, &later(4), between)?;
+        assert_refused(world, &later(1), between)?;
+        assert_refused(world, &later(2), between)?;
         upgrade(world)?;
-        assert_refused(world, &Release::first(), "start this node with release 0.2")?;
-        assert_refused(world, &later(4), "can't work at level 2")?;
-        restart_as(world, 1, later(3), false)?;
+        let needed = format!("start this node with {}", Level::NEWEST.release());
+        assert_refused(world, &Release::first(), &needed)?;
+        assert_refused(world, &later(2), &format!("can't work at level {}", Level::NEWEST))?;
+        restart_as(world, 1, later(1), false)?;
         world.run_for(2_000)?;
-        restart(world, 1, later(3))
+        restart(world, 1, later(1))
     });
 }
 
@@ -80,7 +81,7 @@ fn a_controller_that_is_too_far_away_ends_no_other_node() {
         // Node 1 restarts with a release that doesn't support the cluster's upgrade level. It can't detect this,
         // because no controller is active.
         world.kill(3, PATIENCE_MS)?;
-        restart_as(world, 1, later(3), false)?;
+        restart_as(world, 1, later(1), false)?;
         restart(world, 2, Release::first())?;
         world.run_for(3_000)?;
         restart(world, 1, Release::first())
@@ -97,8 +98,9 @@ fn from_first_release(seed: u64, middle: fn(&mut World) -> Result<(), Violation>
     assert_kept(seed, &run_with(scenario, 30, middle));
 }
 
-/// A made-up future release that introduces this upgrade level, and also supports the level before it.
-fn later(level: u32) -> Release {
+/// A made-up release, `steps` after this one. It introduces an upgrade level, and also supports the level before it.
+fn later(steps: u32) -> Release {
+    let level = Level::NEWEST.0 + steps;
     Release {
         name: format!("0.{level}.0"),
         oldest: Level(level - 1),

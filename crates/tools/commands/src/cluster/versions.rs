@@ -134,13 +134,15 @@ impl Versions {
         }
     }
 
-    /// A sentence that names the features which finishing the upgrade enables.
+    /// Names the features which finishing the upgrade enables, in one sentence for each level.
     pub(super) fn gain(&self) -> String {
-        let level = Level(self.newest_level);
-        format!(
-            "Level {level} enables {}.",
-            level.enables().unwrap_or("the features of its release")
-        )
+        // A node of a later release may report any level. All levels that this release doesn't know get one sentence.
+        let known = (self.level.saturating_add(1)..self.newest_level).take_while(|level| *level <= Level::NEWEST.0);
+        let sentences = known.chain([self.newest_level]).map(|level| {
+            let features = Level(level).enables().unwrap_or("the features of its release");
+            format!("Level {level} enables {features}.")
+        });
+        sentences.collect::<Vec<_>>().join(" ")
     }
 
     /// A text for the operator: the state of the upgrade and the next step.
@@ -160,5 +162,25 @@ impl Versions {
                 self.gain()
             )
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_upgrade_over_two_levels_names_the_features_of_both() {
+        let gain = |level| {
+            let versions = Versions {
+                level,
+                newest_level: 3,
+                waiting_for: Vec::new(),
+                nodes: Vec::new(),
+            };
+            versions.gain()
+        };
+        assert!(gain(2).starts_with("Level 3 enables the repair"));
+        assert!(gain(1).starts_with("Level 2 enables transactions") && gain(1).ends_with(&gain(2)));
     }
 }

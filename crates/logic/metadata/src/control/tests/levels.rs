@@ -64,7 +64,7 @@ fn the_level_rises_when_every_node_supports_it_and_then_old_brokers_are_refused(
     cluster.start(1, false);
     assert!(raise(&mut cluster, 2, None).ends_with("but controller 9 doesn't answer."));
     assert!(raise(&mut cluster, 2, Some(Release::first())).ends_with("but controller 9 runs release 0.1.0."));
-    for invalid in [i32::MIN, 0, 3, i32::MAX] {
+    for invalid in [i32::MIN, 0, Level::NEWEST.0.cast_signed() + 1, i32::MAX] {
         assert_ne!(raise(&mut cluster, invalid, new()), "");
     }
     assert_eq!(cluster.image.level(), Level::FIRST);
@@ -77,6 +77,34 @@ fn the_level_rises_when_every_node_supports_it_and_then_old_brokers_are_refused(
         register_old(&mut cluster),
         i32::from(ErrorCode::UnsupportedVersion.code())
     );
+}
+
+#[test]
+fn level_3_is_reached_from_each_earlier_level_once_no_node_runs_release_0_2() {
+    let second = Release {
+        name: "0.2.0".to_owned(),
+        oldest: Level::FIRST,
+        newest: Level(2),
+    };
+    let register_second = |cluster: &mut Cluster| {
+        let request = RegisterBrokerRequest {
+            features: vec![second.to_feature()],
+            ..cluster.registration(1)
+        };
+        cluster.request(Request::RegisterBroker(request)).error_code
+    };
+    for level in [Level::FIRST, Level(2)] {
+        let (mut cluster, new) = (Cluster::at(level, 1), || Some(Release::current()));
+        assert_eq!(register_second(&mut cluster), 0);
+        let obstacles = "but controller 9 runs release 0.2.0, broker 1 is registered with release 0.2.0.";
+        assert!(raise(&mut cluster, 3, Some(second.clone())).ends_with(obstacles));
+        assert_eq!(cluster.image.level(), level);
+        cluster.start(1, false);
+        assert_eq!(raise(&mut cluster, 3, new()), "");
+        assert_eq!(cluster.image.level(), Level::KEEP_AND_HEAL);
+        let refused = i32::from(ErrorCode::UnsupportedVersion.code());
+        assert_eq!(register_second(&mut cluster), refused);
+    }
 }
 
 #[test]

@@ -16,9 +16,6 @@ const SECONDS: u64 = 60;
 /// The log end offset of `events-0` in the archives.
 const EVENTS_END: i64 = 80;
 
-/// The release whose data already has the newest level.
-const NEWEST_LEVEL: &str = "0.2";
-
 /// Commands, each with the lines that it must print.
 type Answers = BTreeMap<String, Vec<String>>;
 
@@ -62,12 +59,7 @@ fn upgrade(builder: ClusterBuilder, archive: &str) {
     }
 
     let finished = run(&cluster, "cluster upgrade finish --yes");
-    let expected = if archive.starts_with(NEWEST_LEVEL) {
-        "No upgrade is under way"
-    } else {
-        "The upgrade is finished"
-    };
-    assert!(finished[0].contains(expected), "{finished:?}");
+    assert_eq!(finished, ["The upgrade is finished. The cluster is at level 3."]);
     cluster.terminate(1).unwrap();
     start(&mut cluster, &answers);
     repeat_last_batch(&cluster);
