@@ -26,8 +26,8 @@ pub mod testing;
 
 pub use atomic_file::{create_dir_durably, read_file, read_text, write_file_atomically};
 pub use directory::{
-    Checkpoint, CheckpointEntry, DirectoryError, DirectoryRemoval, Incarnation, LogDirectory, MetaProperties,
-    PartitionDirectory, RetiredPartition,
+    Checkpoint, CheckpointEntry, CheckpointedOffsets, DirectoryError, DirectoryRemoval, Incarnation, LogDirectory,
+    MetaProperties, PartitionDirectory, RetiredPartition, SetAsideLog, SetAsideNote,
 };
 pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall};
 pub use file_system::{File, FileLock, FileStat, FileSystem, OpenMode};

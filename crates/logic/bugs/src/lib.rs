@@ -54,6 +54,8 @@ pub enum Bug {
     MarkerBeforeItsData,
     /// A log loads a producer snapshot from above its high watermark.
     SnapshotAboveHighWatermark,
+    /// A broker deletes a log that the metadata doesn't know, instead of setting it aside.
+    DeleteUnknownLogs,
 }
 
 impl Bug {

@@ -161,6 +161,11 @@ impl BrokerMetrics {
             registry.register(name, text, gauge.clone());
             registry.register(old_name, format!("The same as {name}"), Untyped(gauge.clone()));
         }
+        registry.register(
+            "klamm_log_manager_set_aside_logs",
+            "Logs that are kept although they belong to no replica",
+            self.replicas.set_aside_logs.clone(),
+        );
         let mut counter = |name: &str, text: &str, counter: &Counter| registry.register(name, text, counter.clone());
         counter(
             "klamm_server_produced_bytes",

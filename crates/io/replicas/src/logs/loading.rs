@@ -35,6 +35,7 @@ impl LogManager {
         now: TimestampMs,
         threads: RecoveryThreads,
     ) -> Result<FoundLogs, LogManagerError> {
+        self.find_set_aside()?;
         self.settle_moves()?;
         let at_a_time = threads.directories(self.directories.len());
         let Ok(mut directories) = on_threads(at_a_time, &self.directories, |data| {

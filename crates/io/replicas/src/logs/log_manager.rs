@@ -34,6 +34,7 @@ use types::{
 
 use super::data_directory::{DataDirectory, UseError};
 use super::log_manager_error::LogManagerError;
+use super::set_aside::SetAsideLogs;
 use super::unopened::UnopenedLog;
 use crate::logging;
 
@@ -80,6 +81,7 @@ pub struct LogManager {
     pub(super) incarnation: Mutex<Option<Incarnation>>,
     /// Logs that couldn't be opened at startup because their directory was full.
     pub(super) unopened: Mutex<BTreeMap<(TopicIdPartition, usize), UnopenedLog>>,
+    pub(super) set_aside: Mutex<SetAsideLogs>,
 }
 
 impl LogManager {
@@ -110,6 +112,7 @@ impl LogManager {
             pending: Mutex::new(vec![None; directories.len()]),
             incarnation: Mutex::default(),
             unopened: Mutex::default(),
+            set_aside: Mutex::default(),
             directories,
         };
         logs.check_usable()?;

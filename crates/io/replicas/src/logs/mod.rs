@@ -9,6 +9,7 @@ mod log_manager_error;
 mod marks;
 mod moves;
 mod recovery_threads;
+mod set_aside;
 mod unmounted;
 mod unopened;
 

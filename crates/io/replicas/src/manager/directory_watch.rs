@@ -51,6 +51,7 @@ fn unmark(runtime: &Handle, replicas: &Arc<ReplicaManager>) {
 async fn watch(replicas: Arc<ReplicaManager>, changed: Arc<Notify>) {
     loop {
         replicas.count_directories();
+        replicas.report_set_aside();
         tokio::select! {
             () = changed.notified() => {}
             () = sleep(ROUND) => {}

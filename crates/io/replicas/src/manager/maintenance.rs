@@ -58,6 +58,9 @@ pub(crate) fn start(
                 partition.release_old();
             }
         });
+        blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
+            replicas.logs().forget_vanished(at)
+        });
         let checkpoints = [
             (Checkpoint::RecoveryPoint, log.recovery_point_checkpoint_interval),
             (Checkpoint::Cleaner, log.recovery_point_checkpoint_interval),

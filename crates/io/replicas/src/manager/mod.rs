@@ -13,6 +13,7 @@ mod moves;
 mod removal;
 mod replica_manager;
 mod role_news;
+mod set_aside;
 mod tasks;
 
 pub use moves::FutureReplica;

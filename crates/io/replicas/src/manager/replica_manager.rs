@@ -108,6 +108,7 @@ impl ReplicaManager {
         });
         manager.cleaner.configure(&manager.defaults);
         manager.fetchers.belong_to(&manager);
+        manager.report_set_aside();
         manager
     }
 

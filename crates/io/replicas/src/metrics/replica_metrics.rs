@@ -37,6 +37,8 @@ pub struct ReplicaMetrics {
     pub offline_log_directories: Gauge,
     /// The number of data directories that are too full to accept records.
     pub full_log_directories: Gauge,
+    /// Logs that are set aside.
+    pub set_aside_logs: Gauge,
     /// Replicas whose log can't be compacted.
     pub uncleanable_partitions: Gauge,
     /// Total size of the segments that compaction has processed, before they were compacted.

@@ -211,7 +211,7 @@ impl LogDirectory {
     /// Finds an unused directory name, which `name_of` builds from the partition and the UUID `unique`. The directory
     /// of an earlier replica that awaits removal may still have that name. In that case `unique` is incremented until
     /// the name is free.
-    fn free_name(
+    pub(super) fn free_name(
         &self,
         partition: &TopicPartition,
         unique: Uuid,

@@ -7,6 +7,7 @@ mod incarnation;
 mod log_directory;
 mod meta_properties;
 mod partition_directory;
+mod set_aside;
 #[cfg(test)]
 mod tests;
 
@@ -16,3 +17,4 @@ pub use incarnation::Incarnation;
 pub use log_directory::{DirectoryRemoval, LogDirectory, RetiredPartition};
 pub use meta_properties::MetaProperties;
 pub use partition_directory::PartitionDirectory;
+pub use set_aside::{CheckpointedOffsets, SetAsideLog, SetAsideNote};

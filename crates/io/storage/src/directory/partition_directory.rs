@@ -1,7 +1,8 @@
 //! Kafka's names of partition directories:
 //! - `<topic>-<partition>`;
 //! - `<topic>-<partition>.<unique id>-delete` before its removal;
-//! - `<topic>-<partition>.<unique id>-future` while the log is being copied from another log directory.
+//! - `<topic>-<partition>.<unique id>-future` while the log is being copied from another log directory;
+//! - `<topic>-<partition>.<unique id>-stray` for a log that is set aside.
 
 use std::path::PathBuf;
 
@@ -11,6 +12,7 @@ use types::{PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
 const MAX_NAME_BYTES: usize = 255;
 const DELETE_SUFFIX: &str = "-delete";
 const FUTURE_SUFFIX: &str = "-future";
+const STRAY_SUFFIX: &str = "-stray";
 
 /// A partition in a log directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +60,16 @@ pub(crate) fn future_name(partition: &TopicPartition, unique: Uuid) -> String {
     unique_name(partition, unique, FUTURE_SUFFIX)
 }
 
+/// The name of the directory of a log that is set aside.
+pub(crate) fn stray_name(partition: &TopicPartition, unique: Uuid) -> String {
+    unique_name(partition, unique, STRAY_SUFFIX)
+}
+
+/// Parses the name of the directory of a log that is set aside.
+pub(crate) fn parse_stray(name: &str) -> Option<TopicPartition> {
+    parse(name.strip_suffix(STRAY_SUFFIX)?.rsplit_once('.')?.0)
+}
+
 fn unique_name(partition: &TopicPartition, unique: Uuid, suffix: &str) -> String {
     let suffix = format!("-{}.{}{suffix}", partition.partition, unique.as_simple());
     let topic: String = partition
@@ -91,6 +103,10 @@ mod tests {
         let future = future_name(&partition, Uuid::from_u128(1));
         assert_eq!(future, "my-topic-12.00000000000000000000000000000001-future");
         assert!(is_retired(&future));
+        let stray = stray_name(&partition, Uuid::from_u128(1));
+        assert_eq!(stray, "my-topic-12.00000000000000000000000000000001-stray");
+        assert!(!is_retired(&stray) && parse(&stray).is_none());
+        assert_eq!(parse_stray(&stray), Some(partition));
         let long = TopicPartition {
             topic: TopicName::new(&"t".repeat(249)),
             partition: PartitionIndex(0),

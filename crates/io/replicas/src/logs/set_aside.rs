@@ -1,0 +1,131 @@
+//! The logs that this broker has set aside (promise KEEP in `docs/glossary.md`). They belong to no replica, so neither
+//! retention nor a full disk deletes them. Only an operator does.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use storage::{SetAsideLog, SetAsideNote};
+use types::{TopicIdPartition, TopicName};
+
+use super::{LogManager, LogManagerError};
+use crate::logging;
+
+/// The notes of at most this many logs are synced. With thousands of logs, the syncs would delay the start by minutes.
+const SYNCED_NOTES_MAX: usize = 100;
+
+/// The logs that are set aside, by path, each with the index of its data directory.
+#[derive(Debug, Default)]
+pub(crate) struct SetAsideLogs {
+    pub(super) logs: BTreeMap<PathBuf, (usize, SetAsideLog)>,
+    /// Whether `logs` has changed since the findings were updated.
+    pub(super) changed: bool,
+}
+
+impl LogManager {
+    /// Sets the logs of these partitions in directory `at` aside, durably. The caller first stops using the logs.
+    /// Blocks on the disk.
+    ///
+    /// # Errors
+    /// A disk error. Some of the logs may be set aside.
+    pub fn set_aside(&self, at: usize, notes: Vec<SetAsideNote>) -> Result<(), LogManagerError> {
+        let awaited = self.awaits_rewriting(at);
+        for note in &notes {
+            self.forget(at);
+            if let Some(topic_id) = note.topic_id {
+                let partition = note.partition.partition;
+                let id = TopicIdPartition { topic_id, partition };
+                self.unopened.lock().remove(&(id, at));
+            }
+        }
+        let directory = self.open_directory(at)?;
+        let with_path = |note: SetAsideNote| (directory.partition_path(&note.partition), note);
+        self.set_paths_aside(at, notes.into_iter().map(with_path).collect())?;
+        if awaited {
+            self.catch_up_unless_waiting(at);
+        }
+        Ok(())
+    }
+
+    /// Sets directories aside that the partition count of directory `at` doesn't include.
+    pub(super) fn set_paths_aside(&self, at: usize, logs: Vec<(PathBuf, SetAsideNote)>) -> Result<(), LogManagerError> {
+        if logs.is_empty() {
+            return Ok(());
+        }
+        let directory = self.open_directory(at)?;
+        let sync = logs.len() <= SYNCED_NOTES_MAX;
+        let (mut done, mut failure) = (Vec::new(), None);
+        for (path, note) in logs {
+            match directory.set_aside(&path, note, sync) {
+                Ok(log) => done.push(log),
+                Err(error) => failure = Some(error),
+            }
+        }
+        warn_of(&done);
+        self.note_set_aside(at, done);
+        directory.sync_names()?;
+        failure.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    /// Finds the logs that earlier processes have set aside.
+    pub(super) fn find_set_aside(&self) -> Result<(), LogManagerError> {
+        self.in_each(|at, directory, _| {
+            let logs = directory.set_aside_logs()?;
+            warn_of(&logs);
+            self.note_set_aside(at, logs);
+            Ok(())
+        })
+    }
+
+    fn note_set_aside(&self, at: usize, logs: Vec<SetAsideLog>) {
+        let mut all = self.set_aside.lock();
+        all.changed |= !logs.is_empty();
+        let by_path = logs.into_iter().map(|log| (log.path.clone(), (at, log)));
+        all.logs.extend(by_path);
+    }
+
+    /// Forgets the set-aside logs of directory `at` that an operator has removed. Blocks on the disk.
+    pub(crate) fn forget_vanished(&self, at: usize) {
+        let Ok(directory) = self.open_directory(at) else { return };
+        let files = directory.shared_file_system();
+        for (_, log) in self.set_aside_logs().into_iter().filter(|(place, _)| *place == at) {
+            if files.exists(&log.path).is_ok_and(|exists| !exists) {
+                let mut all = self.set_aside.lock();
+                all.changed |= all.logs.remove(&log.path).is_some();
+            }
+        }
+    }
+
+    /// The logs that are set aside, each with the index of its data directory.
+    #[must_use]
+    pub fn set_aside_logs(&self) -> Vec<(usize, SetAsideLog)> {
+        self.set_aside.lock().logs.values().cloned().collect()
+    }
+
+    /// Calls `report` with all set-aside logs, if they have changed since the last call.
+    pub(crate) fn report_set_aside(&self, report: impl FnOnce(Vec<&SetAsideLog>)) {
+        let mut all = self.set_aside.lock();
+        if std::mem::take(&mut all.changed) {
+            report(all.logs.values().map(|(_, log)| log).collect());
+        }
+    }
+}
+
+/// Logs one warning for each topic and reason.
+fn warn_of(logs: &[SetAsideLog]) {
+    let mut groups: BTreeMap<(&TopicName, &str), Vec<&SetAsideLog>> = BTreeMap::new();
+    for log in logs {
+        let key = (&log.note.partition.topic, log.note.reason.as_str());
+        groups.entry(key).or_default().push(log);
+    }
+    for ((topic, reason), logs) in groups {
+        logging::warn!(
+            %topic,
+            partition_count = logs.len(),
+            first_path = logs.first().map(|log| log.path.display().to_string()),
+            reason,
+            effect = "the logs are kept, but not served",
+            hint = "run `klamm log list`",
+            "logs are set aside"
+        );
+    }
+}

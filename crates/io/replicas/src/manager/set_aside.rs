@@ -1,0 +1,101 @@
+//! Sets a replica's log aside, and reports all set-aside logs as findings and as a metric.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use metadata::proto::{Finding, FindingKind};
+use storage::{CheckpointedOffsets, SetAsideLog, SetAsideNote};
+use types::TopicIdPartition;
+
+use super::ReplicaManager;
+use super::removal::name_of;
+use crate::logging;
+use crate::partition::Partition;
+
+impl ReplicaManager {
+    /// Sets a replica's log aside, and creates the replica again with an empty log. `reason` is a text for the
+    /// operator. Returns false if the broker has no such replica, or the disk failed.
+    ///
+    /// The caller ensures that the empty replica can't be elected: it must be outside the ISR and the ELR.
+    pub async fn set_replica_aside(self: &Arc<Self>, id: TopicIdPartition, reason: &str) -> bool {
+        let _one = self.applying.lock().await;
+        let Some(partition) = self.partition(id) else {
+            return false;
+        };
+        self.fetchers.unfollow(id);
+        self.hosted.write().remove(&id);
+        partition.retire();
+        let note = note_of(&partition, reason);
+        let done = self
+            .set_aside(partition.directory(), vec![(note, Some(partition))])
+            .await;
+        if done {
+            let image = self.shared.image.load_full();
+            self.apply_partitions(&image, &BTreeSet::from([id])).await;
+        } else {
+            self.mark_offline(vec![id]);
+        }
+        done
+    }
+
+    /// Sets logs of one directory aside. A log that had a replica comes with this retired replica. Returns whether all
+    /// logs were set aside.
+    pub(super) async fn set_aside(
+        self: &Arc<Self>,
+        directory: usize,
+        logs: Vec<(SetAsideNote, Option<Arc<Partition>>)>,
+    ) -> bool {
+        self.note_removal(directory);
+        let manager = Arc::clone(&self.logs);
+        let work = move || {
+            let (notes, ending): (Vec<_>, Vec<_>) = logs.into_iter().unzip();
+            for partition in ending.into_iter().flatten() {
+                partition.end_flushes();
+            }
+            manager.set_aside(directory, notes)
+        };
+        let done = self.unless_offline(directory, self.pool_of(directory).run(work)).await;
+        // A checkpoint that was written meanwhile may still list an unopened log.
+        self.note_removal(directory);
+        self.report_set_aside();
+        if let Some(Err(error)) = &done {
+            logging::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
+        }
+        matches!(done, Some(Ok(())))
+    }
+
+    /// Updates the findings and the metric, if the set-aside logs have changed. Never blocks on the disk.
+    pub fn report_set_aside(&self) {
+        self.logs.report_set_aside(|logs| {
+            let count = i64::try_from(logs.len()).unwrap_or(i64::MAX);
+            self.shared.metrics.set_aside_logs.set(count);
+            let findings = logs.into_iter().map(finding).collect();
+            self.shared.findings.set(FindingKind::LogSetAside, "", findings);
+        });
+    }
+}
+
+/// The note for the log of a retired replica.
+pub(super) fn note_of(partition: &Partition, reason: &str) -> SetAsideNote {
+    let (id, status) = (partition.id(), partition.status());
+    let note = SetAsideNote::new(name_of(id, partition.topic().clone()), Some(id.topic_id), reason);
+    note.with_offsets(CheckpointedOffsets {
+        recovery_point: partition.recovery_point(),
+        log_start_offset: status.log_start_offset,
+        high_watermark: status.high_watermark,
+    })
+}
+
+fn finding(log: &SetAsideLog) -> Finding {
+    Finding {
+        topic: log.note.partition.topic.to_string(),
+        partition: log.note.partition.partition.0,
+        path: log.path.display().to_string(),
+        reason: log.note.reason.clone(),
+        ..Finding::default()
+    }
+}
+
+#[cfg(test)]
+#[path = "set_aside_tests.rs"]
+mod tests;

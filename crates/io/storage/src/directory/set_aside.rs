@@ -1,0 +1,205 @@
+//! Logs that belong to no replica, but may hold the only copy of some records (promise KEEP in `docs/glossary.md`).
+//!
+//! Such a log's directory gets Kafka's name `<topic>-<partition>.<unique id>-stray`, which no release loads or deletes.
+//! The file `klamm.stray` in it has the reason, and the offsets that the checkpoint files had for the log.
+//!
+//! ASIDE-1: the file is optional, because a full disk may have no room for it. A log without it is still listed.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use types::{Offset, TopicId, TopicName, TopicPartition, Uuid};
+
+use crate::atomic_file::{ignore_not_found, read_text_leniently, write_file_atomically};
+use crate::directory::directory_error::DirectoryContext;
+use crate::directory::{DirectoryError, LogDirectory, partition_directory};
+use crate::file_names::{LOG, parse_segment_file};
+use crate::file_system::OpenMode;
+use crate::log::read_topic_id;
+
+const NOTE: &str = "klamm.stray";
+
+/// The offsets of a log that its own files don't hold.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct CheckpointedOffsets {
+    /// All records below this offset were synced.
+    pub recovery_point: Offset,
+    /// The records below this offset were deleted.
+    pub log_start_offset: Offset,
+    /// The records below this offset were committed.
+    pub high_watermark: Offset,
+}
+
+/// What is stored beside a log that is set aside.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SetAsideNote {
+    /// The log's topic and partition. A long topic name is truncated in the directory's name.
+    pub partition: TopicPartition,
+    /// The log's topic id. `None` if `partition.metadata` was missing or invalid.
+    pub topic_id: Option<TopicId>,
+    /// Why the log was set aside, as one line for the operator.
+    pub reason: String,
+    /// `None` if the offsets are unknown.
+    pub offsets: Option<CheckpointedOffsets>,
+    /// The id of the topic that a rescue creates from this log.
+    pub rescue_id: Option<TopicId>,
+}
+
+/// A log that is set aside.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SetAsideLog {
+    /// The log's directory.
+    pub path: PathBuf,
+    /// The total size of its segments.
+    pub size_bytes: u64,
+    /// The log's name, and why it was set aside.
+    pub note: SetAsideNote,
+}
+
+impl SetAsideNote {
+    /// A note without offsets.
+    #[must_use]
+    pub fn new(partition: TopicPartition, topic_id: Option<TopicId>, reason: &str) -> Self {
+        Self {
+            partition,
+            topic_id,
+            reason: reason.replace(['\r', '\n'], " "),
+            offsets: None,
+            rescue_id: None,
+        }
+    }
+
+    /// The same note with these offsets.
+    #[must_use]
+    pub fn with_offsets(mut self, offsets: CheckpointedOffsets) -> Self {
+        self.offsets = Some(offsets);
+        self
+    }
+
+    /// The file's text. It ends with a checksum, because a wrong log start offset would delete records in a rescue.
+    fn encode(&self) -> String {
+        let mut lines = vec![
+            format!("topic={}", self.partition.topic),
+            format!("reason={}", self.reason),
+        ];
+        lines.extend(self.topic_id.map(|id| format!("topic.id={id}")));
+        lines.extend(self.rescue_id.map(|id| format!("rescue.id={id}")));
+        if let Some(offsets) = self.offsets {
+            lines.push(format!("recovery.point={}", offsets.recovery_point));
+            lines.push(format!("log.start.offset={}", offsets.log_start_offset));
+            lines.push(format!("high.watermark={}", offsets.high_watermark));
+        }
+        with_checksum(&(lines.join("\n") + "\n"))
+    }
+
+    fn decode(text: &str, named: &TopicPartition) -> Option<Self> {
+        let text = without_checksum(text)?;
+        let value = |key: &str| text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
+        let offset = |key: &str| value(key)?.parse().ok().map(Offset);
+        let offsets = || {
+            Some(CheckpointedOffsets {
+                recovery_point: offset("recovery.point")?,
+                log_start_offset: offset("log.start.offset")?,
+                high_watermark: offset("high.watermark")?,
+            })
+        };
+        Some(Self {
+            partition: TopicPartition {
+                topic: TopicName::new(value("topic")?),
+                partition: named.partition,
+            },
+            topic_id: value("topic.id").and_then(TopicId::parse),
+            reason: value("reason")?.to_owned(),
+            offsets: offsets(),
+            rescue_id: value("rescue.id").and_then(TopicId::parse),
+        })
+    }
+}
+
+/// Appends a line with the checksum of `text`.
+pub(super) fn with_checksum(text: &str) -> String {
+    format!("{text}crc={:08x}\n", types::crc32c(text.as_bytes()))
+}
+
+/// The reverse of [`with_checksum`]. `None` if the checksum is missing or wrong.
+pub(super) fn without_checksum(whole: &str) -> Option<&str> {
+    let (text, _) = whole.rsplit_once("crc=")?;
+    (with_checksum(text) == whole).then_some(text)
+}
+
+impl LogDirectory {
+    /// Sets the log in the directory `from` aside. The caller first stops using its `Log`, and afterwards calls
+    /// [`LogDirectory::sync_names`]. With `sync`, the note survives a power cut.
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be renamed. It then keeps its name.
+    pub fn set_aside(&self, from: &Path, note: SetAsideNote, sync: bool) -> Result<SetAsideLog, DirectoryError> {
+        let size_bytes = self.segment_bytes(from)?;
+        let file = from.join(NOTE);
+        let written = if sync {
+            write_file_atomically(self.file_system(), &file, note.encode().as_bytes())
+        } else {
+            self.write_unsynced(&file, &note.encode())
+        };
+        match written {
+            // An earlier note would describe the log wrongly (ASIDE-1).
+            Err(error) if crate::room::is_full(&error) => {
+                ignore_not_found(self.file_system().remove_file(&file)).during("remove", &file)?;
+            }
+            written => written.during("write", &file)?,
+        }
+        let unique = note.topic_id.map_or(Uuid::nil(), |id| id.0);
+        let path = self.free_name(&note.partition, unique, partition_directory::stray_name)?;
+        self.file_system().rename(from, &path).during("rename", from)?;
+        Ok(SetAsideLog { path, size_bytes, note })
+    }
+
+    fn write_unsynced(&self, path: &Path, text: &str) -> io::Result<()> {
+        let file = self.file_system().open(path, OpenMode::CREATE)?;
+        file.set_len(0)?;
+        file.write_all_at(text.as_bytes(), 0)
+    }
+
+    /// The logs that are set aside in this directory, including those that Apache Kafka has set aside.
+    ///
+    /// # Errors
+    /// `Storage` if a directory or a note can't be read.
+    pub fn set_aside_logs(&self) -> Result<Vec<SetAsideLog>, DirectoryError> {
+        let (files, mut logs) = (self.file_system(), Vec::new());
+        for name in files.read_dir(self.path()).during("list", self.path())? {
+            let Some(named) = partition_directory::parse_stray(&name) else {
+                continue;
+            };
+            let path = self.path().join(name);
+            if !files.is_dir(&path).during("stat", &path)? {
+                continue;
+            }
+            let text = read_text_leniently(files, &path.join(NOTE)).during("read", &path)?;
+            let note = match text.and_then(|text| SetAsideNote::decode(&text, &named)) {
+                Some(note) => note,
+                None => {
+                    let topic_id = read_topic_id(files, &path).during("read", &path)?;
+                    SetAsideNote::new(named, topic_id, "the reason is unknown")
+                }
+            };
+            let size_bytes = self.segment_bytes(&path)?;
+            logs.push(SetAsideLog { path, size_bytes, note });
+        }
+        Ok(logs)
+    }
+
+    /// The total size of the segments in a log's directory. A log of 0 bytes has no records.
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be listed.
+    pub fn segment_bytes(&self, log: &Path) -> Result<u64, DirectoryError> {
+        let (files, mut bytes) = (self.file_system(), 0);
+        for name in files.read_dir(log).during("list", log)? {
+            if parse_segment_file(name.strip_suffix(".swap").unwrap_or(&name), LOG).is_some() {
+                let path = log.join(name);
+                bytes += files.file_len(&path).during("stat", &path)?;
+            }
+        }
+        Ok(bytes)
+    }
+}
