@@ -7,8 +7,8 @@ use admin::program::{is_broken_pipe, runtime};
 use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
-    AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, ProduceArgs,
-    TopicCommand, UserCommand,
+    AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, LogCommand,
+    ProduceArgs, TopicCommand, UserCommand,
 };
 use verify::VerifyArgs;
 
@@ -34,6 +34,9 @@ pub(crate) enum Command {
     /// Describe the metadata quorum, change its voters, recover it.
     #[command(subcommand)]
     Quorum(QuorumCommand),
+    /// List, rescue and discard the logs that brokers have set aside.
+    #[command(subcommand)]
+    Log(LogCommand),
     /// List, add and remove ACLs, and check what they allow.
     #[command(subcommand)]
     Acl(AclCommand),
@@ -85,6 +88,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Config(command) => command.run(&runtime()?),
         Command::Cluster(command) => command.run(&runtime()?),
         Command::Quorum(command) => command.run(&runtime()?),
+        Command::Log(command) => command.run(&runtime()?),
         Command::Acl(command) => command.run(&runtime()?),
         Command::User(command) => command.run(&runtime()?),
         Command::Produce(args) => args.run(&runtime()?),

@@ -7,7 +7,7 @@ use wire::messages::DescribeLogDirsResponse;
 use super::care::{Care, CareKind};
 
 /// The findings in a broker's response. Apache Kafka and releases before 0.3 send none.
-pub(super) fn findings_in(response: &DescribeLogDirsResponse) -> Vec<Finding> {
+pub(crate) fn findings_in(response: &DescribeLogDirsResponse) -> Vec<Finding> {
     let bytes = response.unknown_tagged_fields.get(&FINDINGS_TAG);
     let decoded = bytes.and_then(|bytes| Findings::decode(bytes.clone()).ok());
     decoded.unwrap_or_default().findings

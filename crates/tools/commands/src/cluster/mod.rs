@@ -14,3 +14,4 @@ mod versions;
 
 pub use cluster_command::ClusterCommand;
 pub(crate) use description::is_leaderless;
+pub(crate) use findings::findings_in;
