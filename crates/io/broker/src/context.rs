@@ -113,8 +113,8 @@ pub struct ClientConnection {
     pub software: OnceLock<ClientSoftware>,
     /// The end of the client's throttle time. Until then, the broker reads nothing from the connection (KIP-219).
     pub muted_until: Mutex<Option<Instant>>,
-    /// Locked by a Produce request while it waits for the transaction coordinator before appending. The connection
-    /// reads no further request meanwhile, so appends stay in order (CONN-7).
+    /// Locked by a Produce request while it waits for a check or for the transaction coordinator before appending. The
+    /// connection reads no further request meanwhile, so appends stay in order (CONN-7).
     pub(crate) pending_append: tokio::sync::Mutex<()>,
 }
 

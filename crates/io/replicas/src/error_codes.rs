@@ -71,12 +71,21 @@ impl KafkaError for BatchError {
             | Self::InconsistentRecordCount { .. }
             | Self::ControlBatchFromClient
             | Self::InvalidSequence(_)
-            | Self::MissingKey { .. }
+            | Self::RefusedRecords {
+                has_invalid_timestamp: false,
+                ..
+            }
             | Self::InvalidRecord { .. }
             | Self::Decompression { .. } => ErrorCode::InvalidRecord,
-            Self::UnsupportedCompression(_) => ErrorCode::UnsupportedCompressionType,
-            Self::MessageTooLarge { .. } | Self::DecompressedTooLarge { .. } => ErrorCode::MessageTooLarge,
-            Self::TimestampOutOfRange { .. } | Self::LogAppendTimeFromClient => ErrorCode::InvalidTimestamp,
+            Self::UnsupportedCompression(_) | Self::ZstdInOldRequest => ErrorCode::UnsupportedCompressionType,
+            Self::MessageTooLarge { .. }
+            | Self::RequestDecompressedTooLarge { .. }
+            | Self::RecompressedTooLarge { .. }
+            | Self::DecompressedTooLarge { .. } => ErrorCode::MessageTooLarge,
+            Self::RefusedRecords {
+                has_invalid_timestamp: true,
+                ..
+            } => ErrorCode::InvalidTimestamp,
             Self::LargerThanSegment { .. } | Self::Unbuildable(_) => ErrorCode::RecordListTooLarge,
         }
     }

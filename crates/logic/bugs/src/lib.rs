@@ -52,6 +52,8 @@ pub enum Bug {
     AbortedKeysCompact,
     /// Compaction removes a marker while records of its transaction remain.
     MarkerBeforeItsData,
+    /// The leader checks only the header and the CRC of a produced batch, and not its records.
+    RecordsNotChecked,
     /// A log loads a producer snapshot from above its high watermark.
     SnapshotAboveHighWatermark,
     /// A broker deletes a log that the metadata doesn't know, instead of setting it aside.

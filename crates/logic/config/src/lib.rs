@@ -61,6 +61,6 @@ pub use sources::gathered::GatheredProperties;
 pub use sources::properties::Properties;
 pub use sources::providers::{ProviderSources, resolve_providers};
 pub use throttled_replicas::ThrottledReplicas;
-pub use topic::{CleanupPolicy, TimestampType, TopicSettings};
+pub use topic::{CleanupPolicy, CompressionType, TimestampType, TopicSettings};
 pub use validator::Validator;
 pub use without_effect::{stored_without_effect, without_effect};

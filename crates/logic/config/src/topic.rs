@@ -77,6 +77,23 @@ pub enum TimestampType {
     LogAppendTime,
 }
 
+/// The value of `compression.type`: the codec in which a topic stores its batches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CompressionType {
+    /// Each batch keeps the codec of its producer.
+    Producer,
+    /// No codec.
+    Uncompressed,
+    /// Gzip.
+    Gzip,
+    /// Snappy.
+    Snappy,
+    /// LZ4.
+    Lz4,
+    /// Zstandard.
+    Zstd,
+}
+
 /// A topic's settings with all defaults filled in. The units are those of Kafka's keys: milliseconds and bytes.
 #[derive(Debug, Clone, PartialEq)]
 pub struct TopicSettings {
@@ -98,6 +115,16 @@ pub struct TopicSettings {
     pub cleanup_policy: CleanupPolicy,
     /// The size of the largest record batch that the broker accepts for this topic.
     pub max_message_bytes: u32,
+    /// The size of the largest record that a compressed batch may contain.
+    pub max_decompressed_message_bytes: u64,
+    /// The codec of stored batches.
+    pub compression_type: CompressionType,
+    /// The level at which the leader compresses with gzip.
+    pub gzip_level: i32,
+    /// The level at which the leader compresses with LZ4.
+    pub lz4_level: i32,
+    /// The level at which the leader compresses with zstd.
+    pub zstd_level: i32,
     /// The minimum number of in-sync replicas for a write with acks=all. At least 1.
     pub min_insync_replicas: u32,
     /// The clock that sets the timestamps of records.
@@ -178,6 +205,11 @@ impl Resolver<'_> {
             retention_bytes: u64::try_from(self.long("retention.bytes")).ok(),
             cleanup_policy: self.cleanup_policy(),
             max_message_bytes: u32::try_from(self.unsigned("max.message.bytes")).unwrap_or(u32::MAX),
+            max_decompressed_message_bytes: self.unsigned("max.decompressed.message.bytes"),
+            compression_type: self.compression_type(),
+            gzip_level: self.int("compression.gzip.level"),
+            lz4_level: self.int("compression.lz4.level"),
+            zstd_level: self.int("compression.zstd.level"),
             min_insync_replicas: u32::try_from(self.long("min.insync.replicas")).unwrap_or(1).max(1),
             timestamp_type: self.timestamp_type(),
             timestamp_before_max_ms: self.long("message.timestamp.before.max.ms"),
@@ -209,6 +241,10 @@ impl Resolver<'_> {
         self.typed(key, value::long).unwrap_or_default()
     }
 
+    fn int(&self, key: &str) -> i32 {
+        i32::try_from(self.long(key)).unwrap_or_default()
+    }
+
     fn unsigned(&self, key: &str) -> u64 {
         u64::try_from(self.long(key)).unwrap_or_default()
     }
@@ -232,6 +268,17 @@ impl Resolver<'_> {
 
     fn throttled_replicas(&self, key: &str) -> ThrottledReplicas {
         self.typed(key, ThrottledReplicas::parse).unwrap_or_default()
+    }
+
+    fn compression_type(&self) -> CompressionType {
+        match self.text("compression.type").as_str() {
+            "uncompressed" => CompressionType::Uncompressed,
+            "gzip" => CompressionType::Gzip,
+            "snappy" => CompressionType::Snappy,
+            "lz4" => CompressionType::Lz4,
+            "zstd" => CompressionType::Zstd,
+            _ => CompressionType::Producer,
+        }
     }
 
     fn timestamp_type(&self) -> TimestampType {
@@ -291,6 +338,19 @@ mod tests {
         );
         assert_eq!(settings.flush_messages, Some(1));
         assert_eq!(resolved(&[], broker).retention_ms, Some(3_600_000));
+    }
+
+    #[test]
+    fn the_brokers_codec_and_levels_are_the_defaults_of_topics() {
+        let broker = "compression.type=zstd\ncompression.zstd.level=9";
+        let settings = resolved(&[("compression.gzip.level", "1")], broker);
+        assert_eq!(settings.compression_type, CompressionType::Zstd);
+        assert_eq!(
+            (settings.gzip_level, settings.lz4_level, settings.zstd_level),
+            (1, 9, 9)
+        );
+        let own = resolved(&[("compression.type", "producer")], broker);
+        assert_eq!(own.compression_type, CompressionType::Producer);
     }
 
     #[test]

@@ -19,13 +19,13 @@ pub(crate) const TIMESTAMP_TYPES: &[&str] = &["CreateTime", "LogAppendTime"];
 pub const TOPIC_KEYS: &[ConfigKey] = keys! {
     "cleanup.policy": List = "delete", ListOf(CLEANUP_POLICIES); ClusterWide Acts;
         "How old segments are cleaned: delete removes them by age and size, compact keeps the last record of each key. Both can be set. An empty list keeps all records for ever.";
-    "compression.gzip.level": Int = "-1", GzipLevel; ClusterWide Accepts;
+    "compression.gzip.level": Int = "-1", GzipLevel; ClusterWide Acts;
         "Level used when compression.type is gzip; -1 is the codec's own default.";
-    "compression.lz4.level": Int = "9", Between(1, 17); ClusterWide Accepts;
-        "Level used when compression.type is lz4.";
-    "compression.type": String = "producer", OneOf(COMPRESSION_TYPES); ClusterWide Accepts;
+    "compression.lz4.level": Int = "9", Between(1, 17); ClusterWide Acts;
+        "Level used when compression.type is lz4; 9 is the fast compressor, all others search longer with each level.";
+    "compression.type": String = "producer", OneOf(COMPRESSION_TYPES); ClusterWide Acts;
         "Codec of stored batches; producer keeps the codec of each producer.";
-    "compression.zstd.level": Int = "3", Between(-131_072, 22); ClusterWide Accepts;
+    "compression.zstd.level": Int = "3", Between(-131_072, 22); ClusterWide Acts;
         "Level used when compression.type is zstd.";
     "delete.retention.ms": Long = "86400000", AtLeast(0); ClusterWide Acts;
         "How long compaction keeps a tombstone, so that a consumer that reads from the start still sees the deletion.";
@@ -49,7 +49,7 @@ pub const TOPIC_KEYS: &[ConfigKey] = keys! {
         "With tiered storage: how long segments stay on local disk; -2 means as long as retention.ms.";
     "max.compaction.lag.ms": Long = "9223372036854775807", AtLeast(1); ClusterWide Acts;
         "The longest time that a record can stay uncompacted.";
-    "max.decompressed.message.bytes": Int = "2147483639", Between(1, 2_147_483_639); ClusterWide Accepts;
+    "max.decompressed.message.bytes": Int = "2147483639", Between(1, 2_147_483_639); ClusterWide Acts;
         "The largest record that a compressed batch may hold, in bytes after decompression.";
     "max.message.bytes": Int = "1048588", AtLeast(0); ClusterWide Acts;
         "The largest record batch that is accepted, in bytes after compression. A larger one fails with MESSAGE_TOO_LARGE.";

@@ -24,7 +24,6 @@ const STREAMS_GROUPS: &str = "the streams protocol isn't supported yet: run Kafk
 const METRICS: &str =
     "Java classes can't be loaded: set klamm.http.listener, and collect the metrics from its /metrics";
 const POLICY: &str = "Java classes can't be loaded: check changes before they are sent to the cluster";
-const COMPRESSION: &str = "batches are stored as producers send them: set compression.type in the producers";
 
 /// Keys without effect, in groups, each with advice on what to use instead. A name that ends with a dot is a prefix.
 /// The first group that matches a key supplies its advice.
@@ -37,19 +36,6 @@ const INSTEAD: &[(&[&str], &str)] = &[
     (
         &["client.quota.callback.class"],
         "Java classes can't be loaded: set quotas with kafka-configs.sh --entity-type clients",
-    ),
-    (
-        &[
-            "compression.gzip.level",
-            "compression.lz4.level",
-            "compression.type",
-            "compression.zstd.level",
-        ],
-        COMPRESSION,
-    ),
-    (
-        &["max.decompressed.message.bytes"],
-        "batches aren't decompressed: limit them with max.message.bytes (of a topic) or message.max.bytes",
     ),
     (
         &["log.preallocate", "preallocate"],
@@ -278,8 +264,8 @@ mod tests {
 
     #[test]
     fn topic_keys_have_alternatives_too() {
-        assert_eq!(without_effect("compression.type", "zstd"), Some(COMPRESSION));
-        assert_eq!(without_effect("compression.type", "producer"), None);
+        assert_eq!(without_effect("remote.log.copy.disable", "true"), Some(TIERED));
+        assert_eq!(without_effect("remote.log.copy.disable", "false"), None);
         assert_eq!(without_effect("retention.ms", "5"), None);
     }
 }

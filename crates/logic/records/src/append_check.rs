@@ -1,23 +1,37 @@
 //! The checks of a client's batch before the append, as in Kafka's ProduceRequest, UnifiedLog and LogValidator.
 //!
-//! - [`Batch::check_for_append`] reads the header and the CRC, never the payload.
-//! - [`Batch::check_records`] decodes every record, for compacted topics.
-//! - [`Batch::check_timestamps`] decodes every record if the header's timestamps may be too low.
+//! 1. [`Batch::check_for_append`] reads the header and the CRC.
+//! 2. [`Batch::check_records`] walks the records, and decompresses them for that.
+//! 3. [`Batch::into_stored`] corrects the header, and compresses the records again if the topic names another codec.
 //!
-//! The last two functions return the largest timestamp, and [`Batch::with_max_timestamp`] writes it to the header. If a
-//! batch needs neither function, Klamm checks only the base and maximum timestamp in its header. Kafka checks the
-//! timestamp of each record.
+//! The steps are separate, because the caller chooses a thread by the cost of each.
 
 use bytes::Bytes;
 use types::TimestampMs;
 
-use crate::{Batch, BatchError, NO_TIMESTAMP, Tail, TimestampType, batches};
+use crate::cursor::Cursor;
+use crate::header::{ATTRIBUTES_AT, CRC_AT};
+use crate::pack::{Bounded, pack};
+use crate::unpack::Unpacker;
+use crate::walk::walk;
+use crate::{
+    BATCH_HEADER_BYTES, Batch, BatchError, Compression, CompressionLevels, LOG_OVERHEAD_BYTES, MAX_DECOMPRESSED_BYTES,
+    Tail, TimestampType, batches, decompression_limit,
+};
 
 /// The rules of a topic for a client's batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppendRules {
-    /// `max.message.bytes`, the limit for the whole batch.
+    /// `max.message.bytes`, the limit for the whole batch, as it is sent and as it is stored.
     pub max_message_bytes: usize,
+    /// `max.decompressed.message.bytes`, the limit for one record of a compressed batch.
+    pub max_decompressed_record_bytes: usize,
+    /// Whether `cleanup.policy` contains `compact`. Every record needs a key then.
+    pub compacted: bool,
+    /// `compression.type`. `None` keeps the producer's codec.
+    pub compression: Option<Compression>,
+    /// The levels for batches that the leader compresses.
+    pub compression_levels: CompressionLevels,
     /// `message.timestamp.type`. With log append time, the producer's timestamps aren't checked.
     pub timestamp_type: TimestampType,
     /// `message.timestamp.before.max.ms`; `i64::MAX` means no limit.
@@ -28,30 +42,26 @@ pub struct AppendRules {
     pub now: TimestampMs,
 }
 
-/// The topic's rules that can be checked only by decoding the batch's records.
+/// What [`Batch::check_records`] has learned about a valid batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RecordRules {
-    /// Whether `cleanup.policy` contains `compact`.
-    pub compacted: bool,
-    /// The limit for the decompressed batch.
-    pub max_decompressed_bytes: usize,
+pub struct CheckedRecords {
+    /// The largest timestamp, or -1 if no record has one.
+    pub largest_timestamp: TimestampMs,
+    /// The size of the records without compression.
+    pub plain_bytes: usize,
+    /// The codec in which the records must be written again. `None` if the producer's bytes can be stored.
+    pub recompression: Option<Compression>,
 }
 
 impl AppendRules {
-    fn check_timestamp(&self, timestamp: TimestampMs) -> Result<(), BatchError> {
-        if self.timestamp_type == TimestampType::LogAppendTime || timestamp == NO_TIMESTAMP {
-            return Ok(());
-        }
-        let earliest = self.now.0.saturating_sub(self.timestamp_before_max_ms);
-        let latest = self.now.0.saturating_add(self.timestamp_after_max_ms);
-        if (earliest..=latest).contains(&timestamp.0) {
-            Ok(())
+    /// The most bytes to which a batch of this size may decompress. Compacted topics have the lowest limit, because
+    /// compaction holds a whole batch in memory and changes its size.
+    #[must_use]
+    pub fn decompression_limit(&self, batch_bytes: usize) -> usize {
+        if self.compacted {
+            MAX_DECOMPRESSED_BYTES
         } else {
-            Err(BatchError::TimestampOutOfRange {
-                timestamp: timestamp.0,
-                earliest,
-                latest,
-            })
+            decompression_limit(batch_bytes)
         }
     }
 }
@@ -72,7 +82,7 @@ impl Batch {
         }
     }
 
-    /// Checks Kafka's rules for a client's batch, including the CRC. Cheap checks come first.
+    /// Checks Kafka's rules for the header of a client's batch, and the CRC.
     ///
     /// # Errors
     /// The first rule that is broken.
@@ -106,56 +116,95 @@ impl Batch {
         if header.has_producer_id() && header.base_sequence < 0 {
             return Err(BatchError::InvalidSequence(header.base_sequence));
         }
-        if header.timestamp_type() == TimestampType::LogAppendTime {
-            return Err(BatchError::LogAppendTimeFromClient);
-        }
-        rules.check_timestamp(header.base_timestamp)?;
-        if header.understates_timestamps() {
-            // The header's MaxTimestamp may be too low, so the caller must check each record with `check_timestamps`.
-            return Ok(());
-        }
-        rules.check_timestamp(header.max_timestamp)
+        Ok(())
     }
 
-    /// Checks the timestamp of every record. Returns the largest, or [`NO_TIMESTAMP`] if no record has one.
+    /// Checks every record. At most `allowance` bytes are decompressed, and `allowance` falls by that number, also if
+    /// the batch is refused.
     ///
     /// # Errors
-    /// A payload that can't be decoded, or a timestamp out of range.
-    pub fn check_timestamps(
+    /// The first record that can't be decoded, or all records that break a rule of the topic.
+    /// [`BatchError::DecompressedTooLarge`] if the allowance is too small.
+    pub fn check_records(&self, rules: &AppendRules, allowance: &mut usize) -> Result<CheckedRecords, BatchError> {
+        let (sent, payload) = (self.header.compression()?, self.payload_bytes());
+        let (largest_timestamp, plain_bytes, is_unusual) = match Unpacker::new(sent, payload, *allowance)? {
+            None => (
+                walk(&mut Cursor::new(payload), &self.header, rules)?,
+                payload.len(),
+                false,
+            ),
+            Some(unpacker) => {
+                let mut cursor = Cursor::new(unpacker);
+                let walked = walk(&mut cursor, &self.header, rules);
+                *allowance = allowance.saturating_sub(cursor.received_bytes());
+                (walked?, cursor.position(), cursor.pieces.is_unusual())
+            }
+        };
+        let stored = rules.compression.unwrap_or(sent);
+        Ok(CheckedRecords {
+            largest_timestamp,
+            plain_bytes,
+            recompression: (stored != sent || is_unusual).then_some(stored),
+        })
+    }
+
+    /// Returns the batch as the log stores it. Most batches stay as they are. `checked` must come from this batch.
+    ///
+    /// MaxTimestamp is corrected, because retention and lookups by time rely on it. A delete horizon is cleared,
+    /// because compaction would remove the batch's tombstones before consumers have read them.
+    ///
+    /// # Errors
+    /// The batch is too large in the topic's codec.
+    pub fn into_stored(self, checked: &CheckedRecords, rules: &AppendRules) -> Result<Self, BatchError> {
+        let mut header = self.header;
+        header.attributes = header.attributes.with_delete_horizon(false);
+        if rules.timestamp_type == TimestampType::CreateTime {
+            header.max_timestamp = checked.largest_timestamp;
+        }
+        let mut bytes = match checked.recompression {
+            None if header == self.header => return Ok(self),
+            None => self.into_mut(),
+            Some(compression) => {
+                let bytes = self.recompressed(compression, checked.plain_bytes, rules)?;
+                header.attributes = header.attributes.with_compression(compression);
+                header.batch_length = i32::try_from(bytes.len() - LOG_OVERHEAD_BYTES)
+                    .map_err(|_| BatchError::Unbuildable("the batch is too large".to_owned()))?;
+                Bytes::from(bytes.into_boxed_slice()).into()
+            }
+        };
+        bytes[..BATCH_HEADER_BYTES].copy_from_slice(&header.encode());
+        let crc = types::crc32c(&bytes[ATTRIBUTES_AT..]);
+        bytes[CRC_AT..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
+        Self::parse(&bytes.freeze())
+    }
+
+    /// Returns room for a header, followed by the records in `compression`.
+    fn recompressed(
         &self,
+        compression: Compression,
+        plain_bytes: usize,
         rules: &AppendRules,
-        max_decompressed_bytes: usize,
-    ) -> Result<TimestampMs, BatchError> {
-        let mut largest = NO_TIMESTAMP;
-        for record in self.records_within(max_decompressed_bytes)? {
-            let timestamp = record?.timestamp;
-            rules.check_timestamp(timestamp)?;
-            largest = largest.max(timestamp);
+    ) -> Result<Vec<u8>, BatchError> {
+        let (payload, levels) = (self.payload_bytes(), rules.compression_levels);
+        let mut sink = Bounded::new(vec![0; BATCH_HEADER_BYTES], rules.max_message_bytes);
+        let packed = match Unpacker::new(self.header.compression()?, payload, plain_bytes)? {
+            None => pack(compression, levels, plain_bytes, payload, &mut sink),
+            Some(unpacker) => pack(compression, levels, plain_bytes, Cursor::new(unpacker), &mut sink),
+        };
+        let bytes = sink.into_bytes().ok_or(BatchError::RecompressedTooLarge {
+            compression,
+            max_message_bytes: rules.max_message_bytes,
+        })?;
+        packed.map_err(|error| BatchError::Unbuildable(format!("{compression}: {error}")))?;
+        // The limit depends on the batch's size, and holds for every later reader in the broker.
+        let max_bytes = rules.decompression_limit(bytes.len());
+        if compression != Compression::None && plain_bytes > max_bytes {
+            return Err(BatchError::DecompressedTooLarge { max_bytes });
         }
-        Ok(largest)
+        Ok(bytes)
     }
 
-    /// Checks every record: the number of records, consecutive offsets, timestamps in range, and the keys that a
-    /// compacted topic needs. Returns the largest timestamp, like [`Batch::check_timestamps`].
-    ///
-    /// # Errors
-    /// The first record that breaks a rule.
-    pub fn check_records(&self, rules: &AppendRules, record_rules: &RecordRules) -> Result<TimestampMs, BatchError> {
-        let mut largest = NO_TIMESTAMP;
-        for (index, record) in self.records_within(record_rules.max_decompressed_bytes)?.enumerate() {
-            let record = record?;
-            if record.offset != self.header.base_offset.plus(i64::try_from(index).unwrap_or(i64::MAX)) {
-                return Err(BatchError::InvalidRecord {
-                    index,
-                    reason: "offsets aren't consecutive",
-                });
-            }
-            if record_rules.compacted && record.key.is_none() {
-                return Err(BatchError::MissingKey { index });
-            }
-            rules.check_timestamp(record.timestamp)?;
-            largest = largest.max(record.timestamp);
-        }
-        Ok(largest)
+    fn payload_bytes(&self) -> &[u8] {
+        self.bytes.get(BATCH_HEADER_BYTES..).unwrap_or_default()
     }
 }

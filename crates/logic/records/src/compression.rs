@@ -3,24 +3,36 @@
 //! Each decoder writes to a buffer that grows with its output, up to the caller's limit. So a small batch that declares
 //! or contains gigabytes uses no more memory than the limit (RECORD-1).
 
-use std::io::{Read, Write};
+use std::io::Read;
 
 use bytes::Bytes;
 
-use crate::{BatchError, Compression, snappy};
+use crate::pack::pack;
+use crate::{BatchError, Compression, CompressionLevels, snappy};
 
-/// The default limit for a decompressed batch. Kafka needs no limit, because it decompresses piece by piece. The
-/// largest common `max.message.bytes` is 10 MiB and text compresses about tenfold, so ordinary batches stay below the
-/// limit.
+/// The size to which every batch may decompress. Kafka has no limit. By default, producers send batches of at most
+/// 1 MiB, and librdkafka's consumers decompress at most 100 MB of zstd.
 pub const MAX_DECOMPRESSED_BYTES: usize = 128 << 20;
+/// A batch above 1 MiB may decompress to this multiple of its size. Text compresses about tenfold.
+const LARGE_BATCH_RATIO: usize = 128;
+/// No batch may decompress to more than this.
+pub const DECOMPRESSED_BYTES_CEILING: usize = 1 << 30;
 
 /// The decompression buffer starts at this multiple of the compressed size, which is the usual compression ratio of
 /// text. The uncompressed size that a payload declares isn't trusted.
 const EXPECTED_RATIO: usize = 4;
 
 /// The base 2 logarithm of the largest accepted zstd window: 128 MiB, which compression level 22 uses. This limit
-/// bounds the decoder's own memory.
-const ZSTD_MAX_WINDOW_LOG: u32 = 27;
+/// bounds the decoder's own memory, and the Java consumer has the same one.
+pub(crate) const ZSTD_MAX_WINDOW_LOG: u32 = 27;
+
+/// The most bytes to which a batch of this size may decompress.
+#[must_use]
+pub fn decompression_limit(batch_bytes: usize) -> usize {
+    batch_bytes
+        .saturating_mul(LARGE_BATCH_RATIO)
+        .clamp(MAX_DECOMPRESSED_BYTES, DECOMPRESSED_BYTES_CEILING)
+}
 
 /// Decompresses the payload of a batch. An uncompressed payload is returned without a copy.
 ///
@@ -84,23 +96,11 @@ fn read_bounded(
 /// # Errors
 /// [`BatchError::Unbuildable`] if the codec fails. This isn't expected, because the codec only writes to memory.
 pub fn compress(compression: Compression, records: Vec<u8>) -> Result<Vec<u8>, BatchError> {
-    let compressed = match compression {
-        Compression::None => Ok(records),
-        Compression::Gzip => {
-            let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
-            encoder.write_all(&records).and_then(|()| encoder.finish())
-        }
-        Compression::Snappy => snappy::compress(&records),
-        Compression::Lz4 => {
-            let info = lz4_flex::frame::FrameInfo::new()
-                .block_size(lz4_flex::frame::BlockSize::Max64KB)
-                .block_mode(lz4_flex::frame::BlockMode::Independent);
-            let mut encoder = lz4_flex::frame::FrameEncoder::with_frame_info(info, Vec::new());
-            encoder
-                .write_all(&records)
-                .and_then(|()| encoder.finish().map_err(std::io::Error::other))
-        }
-        Compression::Zstd => zstd::stream::encode_all(records.as_slice(), zstd::DEFAULT_COMPRESSION_LEVEL),
-    };
-    compressed.map_err(|error| BatchError::Unbuildable(format!("{compression}: {error}")))
+    if compression == Compression::None {
+        return Ok(records);
+    }
+    let (levels, mut compressed) = (CompressionLevels::default(), Vec::new());
+    pack(compression, levels, records.len(), records.as_slice(), &mut compressed)
+        .map_err(|error| BatchError::Unbuildable(format!("{compression}: {error}")))?;
+    Ok(compressed)
 }

@@ -47,6 +47,9 @@ pub enum BatchError {
     /// A codec that Kafka doesn't have. `UNSUPPORTED_COMPRESSION_TYPE`.
     #[error("unknown compression type {0}")]
     UnsupportedCompression(u8),
+    /// A zstd batch from a client that predates KIP-110, and couldn't read it. `UNSUPPORTED_COMPRESSION_TYPE`.
+    #[error("produce requests before version 7 can't carry zstd")]
+    ZstdInOldRequest,
     /// A partition without a batch in a produce request. `INVALID_RECORD`.
     #[error("a produce request must contain exactly one record batch per partition, this one has none")]
     NoBatch,
@@ -81,26 +84,24 @@ pub enum BatchError {
         /// The topic's `max.message.bytes`.
         max_message_bytes: usize,
     },
-    /// A timestamp is further from the broker's time than `message.timestamp.before.max.ms` or `.after.max.ms` allows.
-    /// `INVALID_TIMESTAMP`.
-    #[error("timestamp {timestamp} is out of range: it should be within [{earliest}, {latest}]")]
-    TimestampOutOfRange {
-        /// The timestamp that is out of range: a record's timestamp, or the base or maximum timestamp in the batch
-        /// header.
-        timestamp: i64,
-        /// The oldest timestamp that the topic accepts.
-        earliest: i64,
-        /// The newest timestamp that the topic accepts.
-        latest: i64,
+    /// The batch is larger than `max.message.bytes` in the topic's codec. `MESSAGE_TOO_LARGE`.
+    #[error(
+        "the batch exceeds the maximum configured size of {max_message_bytes} bytes when stored with compression {compression}"
+    )]
+    RecompressedTooLarge {
+        /// The codec in which the batch would be stored.
+        compression: Compression,
+        /// The topic's `max.message.bytes`.
+        max_message_bytes: usize,
     },
-    /// A client's batch with log append time. Only brokers can set it. `INVALID_TIMESTAMP`.
-    #[error("the producer should not set the timestamp type to LogAppendTime")]
-    LogAppendTimeFromClient,
-    /// A record without a key for a compacted topic. `INVALID_RECORD`.
-    #[error("a compacted topic cannot accept record {index} without a key")]
-    MissingKey {
-        /// The index of the record in its batch.
-        index: usize,
+    /// Records break a rule of their topic. `INVALID_TIMESTAMP` if a timestamp is among the reasons, else
+    /// `INVALID_RECORD`.
+    #[error("the topic refuses records of the batch{}", first_fault(named))]
+    RefusedRecords {
+        /// The first [`RECORDS_NAMED_MAX`](crate::RECORDS_NAMED_MAX) of these records, by their index in the batch.
+        named: Vec<(usize, RecordFault)>,
+        /// Whether any record, named or not, is refused for its timestamp.
+        has_invalid_timestamp: bool,
     },
     /// A record can't be decoded, although the CRC is right. `INVALID_RECORD`.
     #[error("record {index} of the batch is invalid: {reason}")]
@@ -119,9 +120,15 @@ pub enum BatchError {
         reason: String,
     },
     /// The decompressed records exceed the size limit. `MESSAGE_TOO_LARGE`.
-    #[error("the batch exceeds {max_bytes} bytes when decompressed")]
+    #[error("the batch exceeds the limit of {max_bytes} bytes when decompressed")]
     DecompressedTooLarge {
         /// The maximum size of the decompressed records, in bytes.
+        max_bytes: usize,
+    },
+    /// The batches of one request together exceed the limit for their decompressed size. `MESSAGE_TOO_LARGE`.
+    #[error("the batches of the request exceed the limit of {max_bytes} bytes when decompressed")]
+    RequestDecompressedTooLarge {
+        /// The maximum size of all decompressed records, in bytes.
         max_bytes: usize,
     },
     /// Larger than `segment.bytes`, so no segment can hold the batch. `RECORD_LIST_TOO_LARGE`.
@@ -136,4 +143,32 @@ pub enum BatchError {
     /// `RECORD_LIST_TOO_LARGE`.
     #[error("the batch can't be built: {0}")]
     Unbuildable(String),
+}
+
+/// Why a topic refuses a record that consumers could read (KIP-467).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum RecordFault {
+    /// The topic is compacted, and the record has no key.
+    #[error("a compacted topic cannot accept a record without a key")]
+    MissingKey,
+    /// The timestamp is further from the broker's time than `message.timestamp.before.max.ms` or `.after.max.ms` allows.
+    #[error("timestamp {timestamp} is out of range: it should be within [{earliest}, {latest}]")]
+    TimestampOutOfRange {
+        /// The record's timestamp.
+        timestamp: i64,
+        /// The oldest timestamp that the topic accepts.
+        earliest: i64,
+        /// The newest timestamp that the topic accepts.
+        latest: i64,
+    },
+    /// The batch has log append time, which only brokers can set.
+    #[error("the producer should not set the timestamp type to LogAppendTime")]
+    LogAppendTime,
+}
+
+fn first_fault(named: &[(usize, RecordFault)]) -> String {
+    let first = named
+        .first()
+        .map(|(index, fault)| format!(", first record {index}: {fault}"));
+    first.unwrap_or_default()
 }

@@ -1,8 +1,9 @@
 //! Parses, checks, compresses and builds record batches of format v2.
 //!
-//! A batch stays as its producer encoded it, from the socket to the disk and to the consumer. The broker only needs the
-//! first 61 bytes ([`BatchHeader`]). The leader writes the base offset and the leader epoch, which the CRC doesn't
-//! cover ([`stamp()`]). Payloads are only decoded for control records, compaction, some checks, and tools.
+//! A batch stays as its producer encoded it, from the socket to the disk and to the consumer, unless its topic names
+//! another codec. The leader checks each record once ([`Batch::check_records`]), and writes the base offset and the
+//! leader epoch, which the CRC doesn't cover ([`stamp()`]). After that, most work needs only the first 61 bytes
+//! ([`BatchHeader`]). Payloads are decoded again for control records, compaction, lookups by time, and tools.
 //!
 //! Invariants:
 //! - RECORD-1: no input causes a panic, an overflow, or an allocation larger than the input itself or an explicit
@@ -18,23 +19,30 @@ mod batches;
 mod builder;
 mod compression;
 mod control;
+mod cursor;
 mod error;
 mod header;
+mod lz4;
+mod pack;
 mod record;
 mod snappy;
 mod stamp;
 #[cfg(test)]
 mod tests;
+mod unpack;
 mod varint;
+mod walk;
 
-pub use append_check::{AppendRules, RecordRules};
+pub use append_check::{AppendRules, CheckedRecords};
 pub use attributes::{Attributes, Compression, TimestampType};
 pub use batch::Batch;
 pub use batches::{Batches, Tail, batches};
 pub use builder::{BatchBuilder, NewRecord};
-pub use compression::{MAX_DECOMPRESSED_BYTES, compress, decompress};
+pub use compression::{DECOMPRESSED_BYTES_CEILING, MAX_DECOMPRESSED_BYTES, compress, decompress, decompression_limit};
 pub use control::{ControlRecordType, EndTransactionMarker};
-pub use error::BatchError;
+pub use error::{BatchError, RecordFault};
 pub use header::{BATCH_HEADER_BYTES, BatchHeader, LOG_OVERHEAD_BYTES, MAGIC_V2, NO_SEQUENCE, NO_TIMESTAMP};
+pub use pack::CompressionLevels;
 pub use record::{EncodedHeaders, Record, RecordHeader, Records};
 pub use stamp::{stamp, stamp_log_append_time, stamp_max_timestamp};
+pub use walk::RECORDS_NAMED_MAX;

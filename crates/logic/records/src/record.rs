@@ -11,7 +11,7 @@ use bytes::Bytes;
 use types::{Offset, TimestampMs};
 
 use crate::varint::Reader;
-use crate::{Batch, BatchError, BatchHeader, MAX_DECOMPRESSED_BYTES, TimestampType, decompress};
+use crate::{Batch, BatchError, BatchHeader, TimestampType, decompress, decompression_limit};
 
 /// A record with its offset. Key and value share the buffer of the (decompressed) batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,12 +63,12 @@ pub struct Records {
 }
 
 impl Batch {
-    /// The records, decompressed up to [`MAX_DECOMPRESSED_BYTES`]. Check the CRC first.
+    /// The records, decompressed up to [`decompression_limit`]. Check the CRC first.
     ///
     /// # Errors
     /// An unknown codec, an invalid payload, or too many decompressed bytes.
     pub fn records(&self) -> Result<Records, BatchError> {
-        self.records_within(MAX_DECOMPRESSED_BYTES)
+        self.records_within(decompression_limit(self.bytes.len()))
     }
 
     /// The records, decompressed up to `max_bytes`.

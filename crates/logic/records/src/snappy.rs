@@ -6,17 +6,19 @@
 //! ```
 //! The 16-byte header can occur again, if two streams were joined.
 
-use std::io;
+use std::io::{self, Read, Write};
 
+use crate::pack::in_blocks;
+use crate::unpack::{Decoder, Stop};
 use crate::{BatchError, Compression};
 
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 const HEADER_BYTES: usize = 16;
 /// The block size of snappy-java.
-const BLOCK_BYTES: usize = 32 * 1024;
+const BLOCK_BYTES: u64 = 32 * 1024;
 /// An upper bound for snappy's compression ratio: 3 compressed bytes produce at most 64. A block that declares a higher
 /// ratio is rejected, so that a false length can't cause a large allocation.
-const MAX_RATIO: usize = 64;
+const MAX_RATIO: usize = 22;
 
 fn corrupt(reason: impl ToString) -> BatchError {
     BatchError::Decompression {
@@ -66,16 +68,86 @@ fn block(raw: &[u8], records: &mut Vec<u8>, max_bytes: usize) -> Result<(), Batc
     Ok(())
 }
 
-/// Compresses records with snappy, in version 1 of the framing of snappy-java (xerial).
-pub(crate) fn compress(records: &[u8]) -> io::Result<Vec<u8>> {
-    let mut out = MAGIC.to_vec();
-    out.extend(1_i32.to_be_bytes());
-    out.extend(1_i32.to_be_bytes());
-    let mut encoder = snap::raw::Encoder::new();
-    for chunk in records.chunks(BLOCK_BYTES) {
-        let raw = encoder.compress_vec(chunk).map_err(io::Error::other)?;
-        out.extend(i32::try_from(raw.len()).map_err(io::Error::other)?.to_be_bytes());
-        out.extend(raw);
+/// The decoder of a producer's payload, one block at a time.
+pub(crate) struct Blocks<'a> {
+    rest: &'a [u8],
+    is_framed: bool,
+    is_unusual: bool,
+}
+
+impl<'a> Blocks<'a> {
+    pub(crate) fn new(payload: &'a [u8]) -> Result<Self, Stop> {
+        let mut blocks = Self {
+            rest: payload,
+            is_framed: payload.starts_with(&MAGIC),
+            is_unusual: false,
+        };
+        if blocks.is_framed {
+            blocks.skip_header()?;
+        }
+        Ok(blocks)
     }
-    Ok(out)
+
+    fn skip_header(&mut self) -> Result<(), Stop> {
+        let header = self.rest.split_off(..HEADER_BYTES);
+        let version = header.and_then(|header| header.get(MAGIC.len()..)?.first_chunk());
+        // snappy-java refuses versions below 1.
+        match version.map(|version| i32::from_be_bytes(*version)) {
+            Some(1..) => Ok(()),
+            _ => Err(Stop::invalid("the header is short or has an unknown version")),
+        }
+    }
+
+    fn framed_block(&mut self) -> Option<&'a [u8]> {
+        let length = i32::from_be_bytes(*self.rest.split_off(..4)?.first_chunk()?);
+        self.rest.split_off(..usize::try_from(length).ok()?)
+    }
+}
+
+impl Decoder for Blocks<'_> {
+    fn next(&mut self, piece: &mut Vec<u8>, room: usize) -> Result<bool, Stop> {
+        while self.is_framed && self.rest.starts_with(&MAGIC) {
+            // librdkafka takes a second header for the length of a block.
+            self.is_unusual = true;
+            self.skip_header()?;
+        }
+        if self.rest.is_empty() {
+            return Ok(false);
+        }
+        let raw = if self.is_framed {
+            self.framed_block()
+                .ok_or_else(|| Stop::invalid("a block is incomplete"))?
+        } else {
+            std::mem::take(&mut self.rest)
+        };
+        let length = snap::raw::decompress_len(raw).map_err(Stop::invalid)?;
+        if length > raw.len().saturating_mul(MAX_RATIO) {
+            return Err(Stop::invalid("the declared length is too large for the block"));
+        }
+        if length > room {
+            return Err(Stop::NoRoom);
+        }
+        self.is_unusual |= length == 0;
+        piece.resize(length, 0);
+        snap::raw::Decoder::new()
+            .decompress(raw, piece)
+            .map_err(Stop::invalid)?;
+        Ok(true)
+    }
+
+    fn is_unusual(&self) -> bool {
+        self.is_unusual
+    }
+}
+
+/// Compresses `source` with snappy, in version 1 of the framing of snappy-java (xerial).
+pub(crate) fn compress(source: impl Read, sink: &mut impl Write) -> io::Result<()> {
+    sink.write_all(&MAGIC)?;
+    sink.write_all(&[0, 0, 0, 1, 0, 0, 0, 1])?;
+    let mut encoder = snap::raw::Encoder::new();
+    in_blocks(source, BLOCK_BYTES, |plain| {
+        let raw = encoder.compress_vec(plain).map_err(io::Error::other)?;
+        sink.write_all(&i32::try_from(raw.len()).map_err(io::Error::other)?.to_be_bytes())?;
+        sink.write_all(&raw)
+    })
 }

@@ -3,6 +3,7 @@
 use config::NetworkConfig;
 
 use crate::apis::audit_log::AuditLog;
+use crate::apis::records::check_threads::CheckThreads;
 use crate::apis::records::fetch_session_cache::FetchSessionCache;
 use crate::apis::records::producer_ids::ProducerIdAllocator;
 use crate::apis::topics::creation_warnings::CreationWarnings;
@@ -12,6 +13,7 @@ use crate::apis::topics::creation_warnings::CreationWarnings;
 pub struct ApiState {
     pub(super) fetch_sessions: FetchSessionCache,
     pub(super) producer_ids: ProducerIdAllocator,
+    pub(super) check_threads: CheckThreads,
     pub(super) creation_warnings: CreationWarnings,
     pub(super) audit_log: AuditLog,
 }
@@ -23,6 +25,7 @@ impl ApiState {
         Self {
             fetch_sessions: FetchSessionCache::new(network.fetch_session_slots),
             producer_ids: ProducerIdAllocator::default(),
+            check_threads: CheckThreads::default(),
             creation_warnings: CreationWarnings::default(),
             audit_log: AuditLog::default(),
         }

@@ -11,8 +11,8 @@
 //!   dead follower leaves the ISR. A Metadata response computed before that wait would list outdated leaders by the
 //!   time it is sent.
 //! - CONN-6: after a client exceeded its quota, nothing is read from its connection until the throttle time is over.
-//! - CONN-7: nothing is read while a transaction's first batch waits for its coordinator. Otherwise later batches would
-//!   be appended before it (KAFKA-14920).
+//! - CONN-7: nothing is read while a batch waits for its check, or a transaction's first batch for its coordinator.
+//!   Otherwise later batches would be appended before it (KAFKA-14920).
 //! - CONN-8: a client authenticates again only after all earlier requests were answered.
 
 use std::future::poll_fn;

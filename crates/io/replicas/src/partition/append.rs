@@ -93,7 +93,7 @@ enum Decision {
 }
 
 impl Partition {
-    /// Appends a producer's batch whose header and CRC were checked. The batch is copied only if its buffer is shared.
+    /// Appends a producer's batch that has passed the checks. The batch is copied only if its buffer is shared.
     ///
     /// # Errors
     /// The batch was refused, or the write failed. Nothing was appended.

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use config::ThrottledReplicas;
+use config::{CompressionType, ThrottledReplicas};
+use records::{Compression, CompressionLevels};
 use storage::{CompactionConfig, LogConfig};
 
 /// One partition's settings.
@@ -16,6 +17,12 @@ pub struct PartitionSettings {
     pub log_append_time: bool,
     /// `max.message.bytes`.
     pub max_message_bytes: usize,
+    /// `max.decompressed.message.bytes`.
+    pub max_decompressed_record_bytes: usize,
+    /// `compression.type`. `None` keeps the producer's codec.
+    pub compression: Option<Compression>,
+    /// `compression.gzip.level`, `compression.lz4.level` and `compression.zstd.level`.
+    pub compression_levels: CompressionLevels,
     /// `message.timestamp.before.max.ms`.
     pub timestamp_before_max_ms: i64,
     /// `message.timestamp.after.max.ms`.
@@ -62,6 +69,20 @@ pub(crate) fn resolve(overrides: &metadata::ConfigMap, defaults: &config::Broker
         min_insync_replicas: usize::try_from(topic.min_insync_replicas).unwrap_or(usize::MAX),
         log_append_time: topic.timestamp_type == config::TimestampType::LogAppendTime,
         max_message_bytes: usize::try_from(topic.max_message_bytes).unwrap_or(usize::MAX),
+        max_decompressed_record_bytes: usize::try_from(topic.max_decompressed_message_bytes).unwrap_or(usize::MAX),
+        compression: match topic.compression_type {
+            CompressionType::Producer => None,
+            CompressionType::Uncompressed => Some(Compression::None),
+            CompressionType::Gzip => Some(Compression::Gzip),
+            CompressionType::Snappy => Some(Compression::Snappy),
+            CompressionType::Lz4 => Some(Compression::Lz4),
+            CompressionType::Zstd => Some(Compression::Zstd),
+        },
+        compression_levels: CompressionLevels {
+            gzip: topic.gzip_level,
+            lz4: topic.lz4_level,
+            zstd: topic.zstd_level,
+        },
         timestamp_before_max_ms: topic.timestamp_before_max_ms,
         timestamp_after_max_ms: topic.timestamp_after_max_ms,
         compacted: policy.compact,

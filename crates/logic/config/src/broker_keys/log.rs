@@ -7,13 +7,13 @@ use crate::validator::Validator::{Any, AtLeast, Between, BetweenReal, GzipLevel,
 
 /// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
-    "compression.gzip.level": Int = "-1", GzipLevel; ClusterWide Accepts;
+    "compression.gzip.level": Int = "-1", GzipLevel; ClusterWide Acts;
         "Level used when compression.type is gzip; -1 is the codec's own default.";
-    "compression.lz4.level": Int = "9", Between(1, 17); ClusterWide Accepts;
-        "Level used when compression.type is lz4.";
-    "compression.type": String = "producer", OneOf(COMPRESSION_TYPES); ClusterWide Accepts;
+    "compression.lz4.level": Int = "9", Between(1, 17); ClusterWide Acts;
+        "Level used when compression.type is lz4; 9 is the fast compressor, all others search longer with each level.";
+    "compression.type": String = "producer", OneOf(COMPRESSION_TYPES); ClusterWide Acts;
         "Codec of stored batches; producer keeps the codec of each producer.";
-    "compression.zstd.level": Int = "3", Between(-131_072, 22); ClusterWide Accepts;
+    "compression.zstd.level": Int = "3", Between(-131_072, 22); ClusterWide Acts;
         "Level used when compression.type is zstd.";
     "log.cleaner.backoff.ms": Long = "15000", AtLeast(0); ClusterWide Acts;
         "The pause of a cleaner thread when no log needs compaction.";
@@ -97,7 +97,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The size at which a segment is closed and a new one is started.";
     "log.segment.delete.delay.ms": Long = "60000", AtLeast(0); ClusterWide Acts;
         "How long the files of a deleted segment stay on disk.";
-    "max.decompressed.message.bytes": Int = "2147483639", Between(1, 2_147_483_639); ClusterWide Accepts;
+    "max.decompressed.message.bytes": Int = "2147483639", Between(1, 2_147_483_639); ClusterWide Acts;
         "The default of a topic's max.decompressed.message.bytes.";
     "message.max.bytes": Int = "1048588", AtLeast(0); ClusterWide Acts;
         "The largest record batch that is accepted, in bytes after compression.";

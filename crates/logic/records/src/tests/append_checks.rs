@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
-use super::fixture::{CODECS, around, built, parse, read, rules, simple};
+use super::fixture::{CODECS, built, checked, parse, read, rules, simple, stored};
 use crate::*;
 
 #[test]
@@ -27,10 +27,6 @@ fn a_producers_batch_is_checked_as_kafka_does() {
     );
     let no_sequence = simple(1).producer(ProducerId(1), ProducerEpoch(0), -1);
     assert_eq!(check(no_sequence), Err(BatchError::InvalidSequence(-1)));
-    assert_eq!(
-        check(simple(1).log_append_time(TimestampMs(1))),
-        Err(BatchError::LogAppendTimeFromClient)
-    );
     let mut gap = BatchBuilder::retaining(&built(simple(3)).header).unwrap();
     gap.retain(&read(&good)[0]);
     assert!(matches!(
@@ -42,29 +38,45 @@ fn a_producers_batch_is_checked_as_kafka_does() {
     ));
 }
 
+fn timestamp_fault(batch: &Batch, rules: &AppendRules) -> Option<(usize, RecordFault)> {
+    match checked(batch, rules) {
+        Ok(_) => None,
+        Err(BatchError::RefusedRecords {
+            named,
+            has_invalid_timestamp: true,
+        }) => Some(named[0]),
+        Err(other) => panic!("{other}"),
+    }
+}
+
 #[test]
 fn timestamps_out_of_range_are_refused_unless_the_topic_has_log_append_time() {
-    let late = built(BatchBuilder::new().with(NewRecord::new(TimestampMs(2000 + 3_600_001), "k", "v")));
-    assert!(matches!(
-        late.check_for_append(&rules()),
-        Err(BatchError::TimestampOutOfRange { .. })
-    ));
+    let narrow = AppendRules {
+        timestamp_before_max_ms: 1000,
+        timestamp_after_max_ms: 100,
+        ..rules()
+    };
     let stamped = AppendRules {
         timestamp_type: TimestampType::LogAppendTime,
-        ..rules()
+        ..narrow
     };
-    assert_eq!(late.check_for_append(&stamped), Ok(()));
-    let old = built(BatchBuilder::new().with(NewRecord::new(TimestampMs(10), "k", "v")));
-    let young_only = AppendRules {
-        timestamp_before_max_ms: 100,
-        ..rules()
-    };
-    assert!(matches!(
-        old.check_for_append(&young_only),
-        Err(BatchError::TimestampOutOfRange { earliest: 1900, .. })
-    ));
-    let none = built(BatchBuilder::new().with(NewRecord::new(NO_TIMESTAMP, "k", "v")));
-    assert_eq!(none.check_for_append(&young_only), Ok(()));
+    for (timestamp, is_accepted) in [(999, false), (1000, true), (2100, true), (2101, false), (-1, true)] {
+        let batch = built(simple(2).with(NewRecord::new(TimestampMs(timestamp), "k", "v")));
+        let fault = RecordFault::TimestampOutOfRange {
+            timestamp,
+            earliest: 1000,
+            latest: 2100,
+        };
+        // The header doesn't show the record.
+        let batch = with_header_maximum(&batch, 1001);
+        assert_eq!(timestamp_fault(&batch, &narrow), (!is_accepted).then_some((2, fault)));
+        assert_eq!(timestamp_fault(&batch, &stamped), None);
+    }
+    let sets_log_append_time = built(simple(1).log_append_time(TimestampMs(2000)));
+    for rules in [narrow, stamped] {
+        let fault = timestamp_fault(&sets_log_append_time, &rules);
+        assert_eq!(fault, Some((0, RecordFault::LogAppendTime)));
+    }
 }
 
 /// Copies `batch` with `max_timestamp` in its header, to imitate a client that sets MaxTimestamp wrongly or not at all.
@@ -77,18 +89,16 @@ fn with_header_maximum(batch: &Batch, max_timestamp: i64) -> Batch {
 }
 
 #[test]
-fn a_max_timestamp_that_is_too_low_is_corrected() {
+fn a_wrong_max_timestamp_is_corrected() {
     for codec in CODECS {
         let good = built(simple(3).compression(codec));
         assert!(!good.header.understates_timestamps());
-        for wrong in [-1, 0, 999] {
+        for wrong in [-1, 0, 999, 1001, 1003, i64::MAX] {
             let sent = with_header_maximum(&good, wrong);
-            assert!(sent.header.understates_timestamps(), "{wrong}");
-            assert_eq!(sent.header.largest_timestamp(), TimestampMs(1000), "the first record's");
+            assert_eq!(sent.header.understates_timestamps(), wrong < 1000);
+            assert_eq!(sent.header.largest_timestamp(), TimestampMs(wrong.max(1000)));
             sent.check_for_append(&rules()).unwrap();
-            let largest = sent.check_timestamps(&rules(), 1 << 20).unwrap();
-            assert_eq!(largest, TimestampMs(1002));
-            assert_eq!(sent.with_max_timestamp(largest).unwrap(), good, "{codec:?}");
+            assert_eq!(stored(sent, &rules()).unwrap(), good, "{codec:?}");
         }
     }
 }
@@ -97,19 +107,16 @@ fn a_max_timestamp_that_is_too_low_is_corrected() {
 fn records_without_timestamps_stay_without() {
     let record = || NewRecord::new(NO_TIMESTAMP, "k", "v");
     let none = built(BatchBuilder::new().with(record()).with(record()));
-    assert_eq!(none.check_timestamps(&rules(), 1 << 20), Ok(NO_TIMESTAMP));
+    assert_eq!(stored(none.clone(), &rules()).as_ref(), Ok(&none));
     assert_eq!(none.header.largest_timestamp(), NO_TIMESTAMP);
 }
 
 #[test]
-fn a_wrong_max_timestamp_does_not_hide_a_record_out_of_range() {
-    let late = built(simple(1).with(NewRecord::new(TimestampMs(2000 + 3_600_001), "k", "v")));
-    let sent = with_header_maximum(&late, -1);
-    sent.check_for_append(&rules()).unwrap();
-    assert!(matches!(
-        sent.check_timestamps(&rules(), 1 << 20),
-        Err(BatchError::TimestampOutOfRange { .. })
-    ));
+fn a_producers_delete_horizon_is_cleared_and_its_timestamps_stay() {
+    let record = NewRecord::new(TimestampMs(1500), "k", "v");
+    let sent = built(BatchBuilder::new().delete_horizon(TimestampMs(1)).with(record));
+    let found = parse(&stored(sent.clone(), &rules()).unwrap().bytes);
+    assert_eq!((found.header.delete_horizon(), read(&found)), (None, read(&sent)));
 }
 
 #[test]
@@ -137,37 +144,4 @@ fn a_produce_request_holds_one_batch_per_partition() {
         Batch::from_produce(&Bytes::from([one.as_ref(), &[0]].concat())),
         Err(BatchError::MoreThanOneBatch)
     );
-}
-
-#[test]
-fn record_checks_find_missing_keys_and_wrong_counts() {
-    let record_rules = RecordRules {
-        compacted: true,
-        max_decompressed_bytes: 1 << 20,
-    };
-    let keyless = NewRecord {
-        value: Some(Bytes::from_static(b"v")),
-        ..NewRecord::default()
-    };
-    let batch = built(simple(2).with(keyless));
-    assert_eq!(
-        batch.check_records(&rules(), &record_rules),
-        Err(BatchError::MissingKey { index: 2 })
-    );
-    assert_eq!(
-        batch.check_records(
-            &rules(),
-            &RecordRules {
-                compacted: false,
-                ..record_rules
-            }
-        ),
-        Ok(TimestampMs(1001))
-    );
-    let payload = built(simple(2)).payload();
-    for count in [1, 3] {
-        let lying = around(&payload, Compression::None, count);
-        let found = lying.check_records(&rules(), &record_rules);
-        assert!(matches!(found, Err(BatchError::InvalidRecord { .. })), "{found:?}");
-    }
 }

@@ -51,9 +51,40 @@ pub(super) fn around(payload: &[u8], compression: Compression, count: i32) -> Ba
 pub(super) fn rules() -> AppendRules {
     AppendRules {
         max_message_bytes: 1 << 20,
+        max_decompressed_record_bytes: usize::MAX,
+        compacted: false,
+        compression: None,
+        compression_levels: CompressionLevels::default(),
         timestamp_type: TimestampType::CreateTime,
         timestamp_before_max_ms: i64::MAX,
         timestamp_after_max_ms: 3_600_000,
         now: TimestampMs(2000),
     }
+}
+
+/// Records of about 100 bytes with a header each, whose timestamps go from 1000 to at most 1999.
+pub(super) fn text(count: usize) -> BatchBuilder {
+    let mut builder = BatchBuilder::new();
+    for at in 0..count {
+        let (user, page) = (at * 7919 % 1013, at * at % 97);
+        let value = format!(r#"{{"user":{user},"event":"view","path":"/products/{page}","agent":"browser {at}"}}"#);
+        let header = RecordHeader {
+            key: "trace".into(),
+            value: Some(at.to_string().into()),
+        };
+        builder.append(NewRecord {
+            headers: vec![header],
+            ..NewRecord::new(TimestampMs(1000 + at as i64 % 1000), format!("k{at}"), value)
+        });
+    }
+    builder
+}
+
+pub(super) fn checked(batch: &Batch, rules: &AppendRules) -> Result<CheckedRecords, BatchError> {
+    batch.check_records(rules, &mut { MAX_DECOMPRESSED_BYTES })
+}
+
+pub(super) fn stored(batch: Batch, rules: &AppendRules) -> Result<Batch, BatchError> {
+    let found = checked(&batch, rules)?;
+    batch.into_stored(&found, rules)
 }

@@ -97,6 +97,7 @@ proptest! {
         for codec in CODECS {
             let batch = around(&payload, codec, 3);
             let _ = batch.check_for_append(&rules());
+            let _ = batch.check_records(&rules(), &mut (1 << 20));
             let _ = batch.end_transaction_marker();
             let _ = batch.records_within(1 << 20).map(Iterator::count);
         }

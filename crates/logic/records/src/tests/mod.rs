@@ -4,5 +4,8 @@ mod append_checks;
 mod building;
 mod codecs;
 mod fixture;
+mod frames;
 mod golden_bytes;
 mod invalid_bytes;
+mod recompression;
+mod walking;

@@ -3,6 +3,7 @@
 //! `fetch_session_cache` holds the clients' fetch sessions (KIP-227). `producer_ids` holds this broker's block of
 //! producer ids.
 
+pub(super) mod check_threads;
 mod current_leader;
 pub(super) mod delete_records;
 pub(super) mod describe_producers;
@@ -16,6 +17,7 @@ pub(super) mod produce;
 mod produce_checks;
 mod produce_failure;
 mod produce_in_transaction;
+mod produce_outcome;
 pub(super) mod producer_ids;
 #[cfg(test)]
 mod read_committed_tests;

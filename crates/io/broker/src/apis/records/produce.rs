@@ -1,17 +1,14 @@
 //! Produce (0): appends one batch per partition, and responds when the producer's `acks` setting is satisfied.
 //!
-//! PRODUCE-1: every append of a request happens before the handler's first await. So appends keep the order of a
-//! connection's requests. The exception is a transaction's first batch, which waits for the transaction coordinator.
-//! The connection reads no further request meanwhile (CONN-7).
+//! PRODUCE-1: appends keep the order of a connection's requests. Usually every append of a request happens before the
+//! handler's first await. The exceptions are a batch whose check runs on another thread, and a transaction's first
+//! batch, which waits for the transaction coordinator. The connection reads no further request meanwhile (CONN-7).
 //! PRODUCE-2: a request with acks=0 gets no response. If it fails, the connection is closed, as in Kafka.
-//! PRODUCE-3: a batch's records are decoded only in these three cases:
-//! - The topic is compacted, so the keys must be checked.
-//! - The maximum timestamp in the batch header may be too low.
-//! - The batch is refused, and the response must list the invalid records.
-//!
+//! PRODUCE-3: every record is checked before its batch is appended (VALID). Only short checks run on the async worker.
 //! PRODUCE-4: a large batch that fills more than half of its request's frame is appended without a copy. It keeps the
 //! frame in memory. Smaller batches are copied, so that the frame is freed before the request waits for replication.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,20 +17,20 @@ use bytes::Bytes;
 use futures::future::join_all;
 use metadata::{MetadataImage, TopicImage};
 use partition::{Acks, VerificationGuard};
-use records::{Batch, Compression};
-use replicas::{Appended, Partition};
-use tokio::time::{Instant, timeout_at};
-use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs, TopicIdPartition, TopicPartition};
+use records::{Batch, BatchError, Compression};
+use replicas::Partition;
+use tokio::time::Instant;
+use types::{ErrorCode, PartitionIndex, TopicIdPartition, TopicPartition};
 use wire::messages::produce_request::TopicProduceData;
-use wire::messages::produce_response::{
-    BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse,
-};
+use wire::messages::produce_response::{NodeEndpoint, TopicProduceResponse};
 use wire::messages::{ProduceRequest, ProduceResponse, TopicName};
 
+use super::check_threads::{CheckQueue, making_way};
 use super::current_leader::NamedLeaders;
-use super::produce_checks::check_batch;
+use super::produce_checks::{BatchCheck, Budget, Progress, REQUEST_DECOMPRESSED_BYTES_MAX};
 use super::produce_failure::Failure;
 use super::produce_in_transaction::{FirstBatch, enlist, has_several_producers, producer_of, protocol_of};
+use super::produce_outcome::{ProducedPartition, Taken, Target};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, timeout, topic_id};
 use crate::apis::internal_topics::is_internal;
@@ -42,8 +39,6 @@ use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, requests identify topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;
-/// From this version on, the response lists the invalid records and their errors (KIP-467).
-const RECORD_ERRORS_SINCE: i16 = 8;
 /// From this version on, producers may use zstd (KIP-110).
 const ZSTD_SINCE: i16 = 7;
 /// From this version on, the response can include a partition's current leader (KIP-951).
@@ -67,7 +62,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let deadline = Instant::now() + timeout(timeout_ms).min(WAIT_MAX);
     let acks = Acks::from_wire(acks);
     let transactional_id = transactional_id.map(|id| id.to_string());
-    let appender = BatchAppender {
+    let mut appender = BatchAppender {
         has_several_producers: transactional_id.is_some() && has_several_producers(&topic_data),
         broker: &broker,
         version,
@@ -77,18 +72,25 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .map(|id| access.check(Operation::Write, Resource::transactional_id(id))),
         access,
         frame_bytes: bytes,
+        budget: Budget::new(REQUEST_DECOMPRESSED_BYTES_MAX),
+        has_unchecked: false,
     };
     for topic in &mut topic_data {
         // Copies the topic's name. As a slice of the request's frame, it would keep the frame in memory (PRODUCE-4).
         topic.name = TopicName(text(&topic.name.0));
     }
     let mut topics: Vec<Topic> = topic_data.into_iter().map(|topic| appender.topic(topic)).collect();
-    if let Some(id) = &transactional_id {
+    if appender.has_unchecked || transactional_id.is_some() {
         // Holding this lock stops the connection from reading further requests (CONN-7). So no other handler competes
         // for the lock, and `try_lock` always succeeds.
         let _pending = request.client.pending_append.try_lock();
-        // Boxed, so that requests without a transaction keep a small future.
-        Box::pin(appender.append_first_batches(id, &mut topics, deadline)).await;
+        // Boxed, so that other requests keep a small future.
+        if appender.has_unchecked {
+            Box::pin(appender.append_unchecked(&mut topics)).await;
+        }
+        if let Some(id) = &transactional_id {
+            Box::pin(appender.append_first_batches(id, &mut topics, deadline)).await;
+        }
     }
     // The quota is charged just before responding, so that the throttle time starts with the response.
     let throttle = || {
@@ -161,30 +163,6 @@ struct Topic {
     partitions: Vec<ProducedPartition>,
 }
 
-/// One partition of the request, with the results so far.
-struct ProducedPartition {
-    index: PartitionIndex,
-    /// `None` if the topic is unknown.
-    id: Option<TopicIdPartition>,
-    outcome: Result<BatchPosition, Failure>,
-    /// The accepted batch, while it waits for the transaction coordinator or for replication.
-    taken: Option<Taken>,
-}
-
-/// An accepted batch: it is appended already, or waits for the transaction coordinator.
-enum Taken {
-    Appended(Appended),
-    Waiting(Box<FirstBatch>),
-}
-
-/// The position of the appended batch, as the response reports it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct BatchPosition {
-    base_offset: i64,
-    log_append_time: Option<TimestampMs>,
-    log_start_offset: i64,
-}
-
 /// Checks and appends the batches of a request.
 struct BatchAppender<'a> {
     broker: &'a BrokerContext,
@@ -195,10 +173,13 @@ struct BatchAppender<'a> {
     transactional: Option<Result<(), ErrorCode>>,
     has_several_producers: bool,
     frame_bytes: usize,
+    budget: Budget,
+    /// Whether a batch waits for a thread. All later ones wait, too, because a request may repeat a partition.
+    has_unchecked: bool,
 }
 
 impl BatchAppender<'_> {
-    fn topic(&self, data: TopicProduceData) -> Topic {
+    fn topic(&mut self, data: TopicProduceData) -> Topic {
         let image = self.broker.shared.image.load();
         let found = self.find(&image, &data);
         let partitions = data.partition_data.into_iter().map(|part| {
@@ -264,7 +245,7 @@ impl BatchAppender<'_> {
         Ok(topic)
     }
 
-    fn append(&self, topic: &TopicImage, index: PartitionIndex, records: Option<Bytes>) -> Result<Taken, Failure> {
+    fn append(&mut self, topic: &TopicImage, index: PartitionIndex, records: Option<Bytes>) -> Result<Taken, Failure> {
         if topic.partition(index).is_none() {
             return Err(Failure::new(ErrorCode::UnknownTopicOrPartition, "no such partition"));
         }
@@ -280,23 +261,71 @@ impl BatchAppender<'_> {
                 refusal => Failure::new(refusal, "this broker does not lead the partition"),
             });
         };
-        let taken = self
-            .checked(&partition, records)
-            .and_then(|batch| match self.guard(&partition, &batch)? {
+        let name = TopicPartition {
+            topic: topic.name.clone(),
+            partition: index,
+        };
+        let check = match self.parse(records) {
+            Ok(batch) => BatchCheck::new(batch, &partition.settings(), self.broker.shared.clock.now()),
+            Err(error) => return counted(&partition, Err(Failure::of_batch(error, &partition))),
+        };
+        let target = Target { name, partition };
+        let unfinished = if self.has_unchecked {
+            check
+        } else {
+            match check.advance(&mut self.budget) {
+                Progress::Done(checked) => return self.append_checked(target, checked),
+                Progress::Unfinished(check) => *check,
+            }
+        };
+        self.has_unchecked = true;
+        Ok(Taken::Unchecked(Box::new((target, unfinished))))
+    }
+
+    /// Checks the batches that wait for a thread, and appends each as soon as it is checked.
+    async fn append_unchecked(&self, topics: &mut [Topic]) {
+        let (mut waiting, mut parts) = (VecDeque::new(), VecDeque::new());
+        for part in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            if let Some(Taken::Unchecked(unchecked)) = part.taken.take_if(|taken| matches!(taken, Taken::Unchecked(_)))
+            {
+                let (target, check) = *unchecked;
+                waiting.push_back(check);
+                parts.push_back((part, target));
+            }
+        }
+        let mut queue = CheckQueue {
+            waiting,
+            done: Vec::new(),
+            budget: self.budget,
+        };
+        let (threads, pool) = (&self.broker.apis.check_threads, self.broker.replicas.pool());
+        while !queue.waiting.is_empty() {
+            let Some(advanced) = threads.advance(pool, queue).await else {
+                return;
+            };
+            queue = advanced;
+            let finished = parts.drain(..queue.done.len());
+            for (checked, (part, target)) in queue.done.drain(..).zip(finished) {
+                *part = ProducedPartition::new(part.index, part.id, self.append_checked(target, checked));
+            }
+        }
+    }
+
+    fn append_checked(&self, target: Target, checked: Result<Batch, BatchError>) -> Result<Taken, Failure> {
+        let Target { name, partition } = target;
+        let checked = checked.map_err(|error| Failure::of_batch(error, &partition));
+        let taken = checked.and_then(|batch| {
+            let batch = self.without_its_frame(batch);
+            match self.guard(&partition, &batch)? {
                 None => self.write(&partition, batch, None),
-                Some(guard) => {
-                    let name = TopicPartition {
-                        topic: topic.name.clone(),
-                        partition: index,
-                    };
-                    Ok(Taken::Waiting(Box::new(FirstBatch {
-                        name,
-                        partition: Arc::clone(&partition),
-                        batch,
-                        guard,
-                    })))
-                }
-            });
+                Some(guard) => Ok(Taken::Waiting(Box::new(FirstBatch {
+                    name,
+                    partition: Arc::clone(&partition),
+                    batch,
+                    guard,
+                }))),
+            }
+        });
         counted(&partition, taken)
     }
 
@@ -344,33 +373,24 @@ impl BatchAppender<'_> {
         }
     }
 
-    fn checked(&self, partition: &Partition, records: Option<Bytes>) -> Result<Batch, Failure> {
-        let checked = check_batch(&partition.settings(), records.as_ref(), self.broker.shared.clock.now());
-        let batch = checked.map_err(|failure| match failure.error {
-            ErrorCode::InvalidTimestamp | ErrorCode::InvalidRecord if !failure.records.is_empty() => Failure {
-                log_start_offset: partition.status().log_start_offset.0,
-                ..failure
-            },
-            _ => failure,
-        })?;
+    fn parse(&self, records: Option<Bytes>) -> Result<Batch, BatchError> {
+        let batch = Batch::from_produce(&records.ok_or(BatchError::NoBatch)?)?;
         if self.version < ZSTD_SINCE && batch.header.compression() == Ok(Compression::Zstd) {
-            // Clients that predate KIP-110 don't support zstd, and couldn't read the batch.
-            return Err(Failure::new(
-                ErrorCode::UnsupportedCompressionType,
-                "produce requests before version 7 can't carry zstd",
-            ));
+            return Err(BatchError::ZstdInOldRequest);
         }
-        Ok(self.without_its_frame(batch))
+        Ok(batch)
     }
 
     fn write(&self, partition: &Partition, batch: Batch, guard: Option<VerificationGuard>) -> Result<Taken, Failure> {
         let (size_bytes, record_count) = (batch.bytes.len(), batch.header.record_count.unsigned_abs());
         let acks = self.acks.unwrap_or(Acks::All);
-        let appended = if batch.header.is_transactional() {
-            partition.append_in_transaction(batch, acks, None, guard)?
-        } else {
-            partition.append(batch, acks, None)?
-        };
+        let appended = making_way(size_bytes, || {
+            if batch.header.is_transactional() {
+                partition.append_in_transaction(batch, acks, None, guard)
+            } else {
+                partition.append(batch, acks, None)
+            }
+        })?;
         let metrics = &self.broker.metrics;
         metrics.produced_bytes.inc_by(size_bytes as u64);
         metrics.produced_records.inc_by(u64::from(record_count));
@@ -396,87 +416,10 @@ impl BatchAppender<'_> {
 fn counted(partition: &Partition, taken: Result<Taken, Failure>) -> Result<Taken, Failure> {
     match &taken {
         Ok(Taken::Appended(_)) => partition.traffic().on_produce(ErrorCode::None),
-        Ok(Taken::Waiting(_)) => {}
+        Ok(Taken::Unchecked(_) | Taken::Waiting(_)) => {}
         Err(failure) => partition.traffic().on_produce(failure.error),
     }
     taken
-}
-
-impl ProducedPartition {
-    fn new(index: PartitionIndex, id: Option<TopicIdPartition>, taken: Result<Taken, Failure>) -> Self {
-        let outcome = match &taken {
-            Ok(Taken::Appended(done)) => Ok(BatchPosition {
-                base_offset: done.base_offset.0,
-                log_append_time: done.log_append_time,
-                log_start_offset: done.log_start_offset.0,
-            }),
-            Ok(Taken::Waiting(_)) => Err(Failure::new(
-                ErrorCode::RequestTimedOut,
-                "the coordinator hasn't answered",
-            )),
-            Err(failure) => Err(failure.clone()),
-        };
-        Self {
-            index,
-            id,
-            outcome,
-            taken: taken.ok(),
-        }
-    }
-
-    /// Waits until the batch is committed, if the request has acks=all.
-    async fn commit(&mut self, deadline: Instant) {
-        let Some(Taken::Appended(appended)) = self.taken.take() else {
-            return;
-        };
-        let failure = match timeout_at(deadline, appended.committed()).await {
-            Ok(Ok(())) => return,
-            Ok(Err(error)) => Failure::new(error, "the leadership ended before the batch was committed"),
-            Err(_) => Failure::new(ErrorCode::RequestTimedOut, "the batch was not replicated in time"),
-        };
-        self.outcome = Err(failure);
-    }
-
-    fn answer(self, version: i16, leader: Option<(BrokerId, LeaderEpoch)>) -> PartitionProduceResponse {
-        let answer = PartitionProduceResponse::default().with_index(self.index.0);
-        let failure = match self.outcome {
-            Ok(place) => {
-                let answer = answer
-                    .with_base_offset(place.base_offset)
-                    .with_log_append_time_ms(place.log_append_time.map_or(-1, |time| time.0));
-                return if version >= 5 {
-                    answer.with_log_start_offset(place.log_start_offset)
-                } else {
-                    answer
-                };
-            }
-            Err(failure) => failure,
-        };
-        let mut answer = answer
-            .with_error_code(failure.error.code())
-            .with_base_offset(-1)
-            .with_log_append_time_ms(-1);
-        if version >= 5 {
-            answer = answer.with_log_start_offset(failure.log_start_offset);
-        }
-        if version >= RECORD_ERRORS_SINCE {
-            let at_fault = failure.records.iter().map(|(record, message)| {
-                BatchIndexAndErrorMessage::default()
-                    .with_batch_index(i32::try_from(*record).unwrap_or(i32::MAX))
-                    .with_batch_index_error_message(Some(text(message)))
-            });
-            answer = answer
-                .with_record_errors(at_fault.collect())
-                .with_error_message(Some(text(&failure.message)));
-        }
-        if let Some((leader, epoch)) = leader {
-            let current = LeaderIdAndEpoch::default()
-                .with_leader_id(leader.0.into())
-                .with_leader_epoch(epoch.0);
-            answer = answer.with_current_leader(current);
-        }
-        answer
-    }
 }
 
 #[cfg(test)]

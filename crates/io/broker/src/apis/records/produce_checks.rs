@@ -1,104 +1,188 @@
-//! Checks a produced batch by the rules of its topic.
+//! Checks a produced batch by the rules of its topic (VALID), as far as the work that a thread may do allows.
+//!
+//! The size of a compressed batch doesn't tell how long its check takes. So a check starts with little work, and is
+//! repeated with more in another [`Place`] if that wasn't enough. Work is counted in decompressed bytes, each of which
+//! takes about a nanosecond.
 
-use std::ops::RangeInclusive;
-
-use bytes::Bytes;
-use records::{AppendRules, Batch, BatchError, MAX_DECOMPRESSED_BYTES, RecordRules, TimestampType};
+use records::{AppendRules, Batch, BatchError, CheckedRecords, Compression, DECOMPRESSED_BYTES_CEILING, TimestampType};
 use replicas::PartitionSettings;
 use types::TimestampMs;
 
-use super::produce_failure::Failure;
+/// The most bytes to which all batches of one request may decompress. A small request can have thousands of batches.
+pub(super) const REQUEST_DECOMPRESSED_BYTES_MAX: usize = DECOMPRESSED_BYTES_CEILING;
+/// The work on the async worker for one request. Less work is done sooner than another thread is woken.
+const WORKER_WORK: usize = 512 << 10;
+/// The work in one turn on a light thread. It is enough for a request of the producers' default size, 1 MiB.
+const LIGHT_WORK: usize = 16 << 20;
+/// The async worker decompresses at most this multiple of a batch's size. Otherwise a stream of tiny requests could
+/// occupy it.
+const WORKER_RATIO: usize = 32;
+/// The compression ratio that is assumed before the check.
+const ASSUMED_RATIO: usize = 8;
+/// Checking this many uncompressed bytes is one unit of work.
+const PLAIN_BYTES_PER_WORK: usize = 4;
+/// Setting up a compressor costs as much as compressing this many bytes.
+const COMPRESSOR_SETUP_BYTES: usize = 2048;
 
-/// Maximum number of invalid records that a response lists. Even a small compressed batch may contain many invalid
-/// records.
-pub(super) const RECORDS_NAMED_MAX: usize = 1000;
-/// Maximum bytes to decompress when a refused batch's invalid records are listed for the response.
-const NAMED_RECORDS_BYTES_MAX: usize = 8 << 20;
+/// Where a check runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place {
+    /// On the async worker, which serves other connections, too.
+    Worker,
+    /// On a thread for checks of some milliseconds.
+    Light,
+    /// On a thread for all longer checks.
+    Heavy,
+}
 
-/// Decodes a partition's single batch in a Produce request, and checks the batch against the topic's configuration.
-pub(super) fn check_batch(
-    settings: &PartitionSettings,
-    records: Option<&Bytes>,
-    now: TimestampMs,
-) -> Result<Batch, Failure> {
-    let batch = Batch::from_produce(records.ok_or(BatchError::NoBatch)?)?;
-    let rules = AppendRules {
-        max_message_bytes: settings.max_message_bytes,
-        timestamp_type: if settings.log_append_time {
-            TimestampType::LogAppendTime
-        } else {
-            TimestampType::CreateTime
-        },
-        timestamp_before_max_ms: settings.timestamp_before_max_ms,
-        timestamp_after_max_ms: settings.timestamp_after_max_ms,
-        now,
-    };
-    let name_timestamps = |error| match error {
-        BatchError::TimestampOutOfRange { earliest, latest, .. } => Failure {
-            records: records_out_of_range(&batch, earliest..=latest).unwrap_or_default(),
-            ..error.into()
-        },
-        error => error.into(),
-    };
-    batch.check_for_append(&rules).map_err(name_timestamps)?;
-    let creates_timestamps = rules.timestamp_type == TimestampType::CreateTime;
-    let largest = if settings.compacted {
-        let record_rules = RecordRules {
-            compacted: true,
-            max_decompressed_bytes: MAX_DECOMPRESSED_BYTES,
+/// What the checks of one request may still do.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Budget {
+    place: Place,
+    /// The work that is left in this turn.
+    work: usize,
+    /// The bytes that the request may still decompress.
+    decompressed_bytes: usize,
+}
+
+impl Budget {
+    /// The budget of a new request, which starts on the async worker.
+    pub(super) fn new(decompressed_bytes: usize) -> Self {
+        Self {
+            place: Place::Worker,
+            work: WORKER_WORK,
+            decompressed_bytes,
+        }
+    }
+
+    pub(super) fn begin_turn(&mut self, place: Place) {
+        self.place = place;
+        self.work = match place {
+            Place::Worker => WORKER_WORK,
+            Place::Light => LIGHT_WORK,
+            Place::Heavy => usize::MAX,
         };
-        match batch.check_records(&rules, &record_rules) {
-            Err(error @ BatchError::MissingKey { .. }) => {
-                return Err(Failure {
-                    records: keyless_records(&batch)?,
-                    ..error.into()
-                });
+    }
+}
+
+/// A batch whose check isn't finished.
+#[derive(Debug)]
+pub(super) struct BatchCheck {
+    batch: Batch,
+    rules: AppendRules,
+    segment_bytes: u32,
+    /// Set once the records have passed.
+    records: Option<CheckedRecords>,
+}
+
+/// The result of [`BatchCheck::advance`].
+#[derive(Debug)]
+pub(super) enum Progress {
+    /// The batch as the log stores it, or why it is refused.
+    Done(Result<Batch, BatchError>),
+    /// The work of this turn wasn't enough. That never happens in [`Place::Heavy`].
+    Unfinished(Box<BatchCheck>),
+}
+
+impl BatchCheck {
+    pub(super) fn new(batch: Batch, settings: &PartitionSettings, now: TimestampMs) -> Self {
+        let rules = AppendRules {
+            max_message_bytes: settings.max_message_bytes,
+            max_decompressed_record_bytes: settings.max_decompressed_record_bytes,
+            compacted: settings.compacted,
+            compression: settings.compression,
+            compression_levels: settings.compression_levels,
+            timestamp_type: if settings.log_append_time {
+                TimestampType::LogAppendTime
+            } else {
+                TimestampType::CreateTime
+            },
+            timestamp_before_max_ms: settings.timestamp_before_max_ms,
+            timestamp_after_max_ms: settings.timestamp_after_max_ms,
+            now,
+        };
+        Self {
+            batch,
+            rules,
+            segment_bytes: settings.log.segment_bytes,
+            records: None,
+        }
+    }
+
+    /// Continues the check, and charges `budget` for it.
+    pub(super) fn advance(mut self, budget: &mut Budget) -> Progress {
+        if self.records.is_none() {
+            match self.check(budget) {
+                Ok(records) => self.records = records,
+                Err(error) => return Progress::Done(Err(error)),
             }
-            checked => checked.map_err(name_timestamps)?,
         }
-    } else if creates_timestamps && batch.header.understates_timestamps() {
-        batch
-            .check_timestamps(&rules, MAX_DECOMPRESSED_BYTES)
-            .map_err(name_timestamps)?
-    } else {
-        batch.header.max_timestamp
-    };
-    let (size_bytes, segment_bytes) = (batch.bytes.len(), settings.log.segment_bytes);
-    if u64::try_from(size_bytes).unwrap_or(u64::MAX) > u64::from(segment_bytes) {
-        return Err(BatchError::LargerThanSegment {
-            size_bytes,
-            segment_bytes,
-        }
-        .into());
-    }
-    if creates_timestamps && largest != batch.header.max_timestamp {
-        // Corrects the header's maximum timestamp, because retention, compaction and lookups by timestamp rely on it.
-        return Ok(batch.with_max_timestamp(largest)?);
-    }
-    Ok(batch)
-}
-
-/// Lists the records without a key, at most [`RECORDS_NAMED_MAX`]. With this list, the producer can retry the valid
-/// records of the batch.
-fn keyless_records(batch: &Batch) -> Result<Vec<(usize, String)>, BatchError> {
-    let records = batch.records_within(MAX_DECOMPRESSED_BYTES)?.enumerate();
-    let keyless = records.filter(|(_, record)| record.as_ref().is_ok_and(|record| record.key.is_none()));
-    let named = keyless.map(|(index, _)| (index, BatchError::MissingKey { index }.to_string()));
-    Ok(named.take(RECORDS_NAMED_MAX).collect())
-}
-
-/// The records whose timestamps the topic refuses. At most [`RECORDS_NAMED_MAX`].
-fn records_out_of_range(batch: &Batch, taken: RangeInclusive<i64>) -> Result<Vec<(usize, String)>, BatchError> {
-    let (earliest, latest) = (*taken.start(), *taken.end());
-    let records = batch.records_within(NAMED_RECORDS_BYTES_MAX)?.enumerate();
-    let named = records.filter_map(|(index, record)| {
-        let timestamp = record.ok()?.timestamp.0;
-        let error = BatchError::TimestampOutOfRange {
-            timestamp,
-            earliest,
-            latest,
+        let Some(records) = self.records else {
+            return Progress::Unfinished(Box::new(self));
         };
-        (!taken.contains(&timestamp)).then(|| (index, error.to_string()))
-    });
-    Ok(named.take(RECORDS_NAMED_MAX).collect())
+        let effort = records
+            .recompression
+            .map_or(0, |codec| self.rules.compression_levels.effort(codec));
+        let work = (records.plain_bytes + COMPRESSOR_SETUP_BYTES).saturating_mul(effort);
+        let Some(left) = budget.work.checked_sub(work) else {
+            return Progress::Unfinished(Box::new(self));
+        };
+        budget.work = left;
+        Progress::Done(self.into_stored(&records))
+    }
+
+    /// Checks header and records. Returns `None` if the work of this turn isn't enough.
+    fn check(&self, budget: &mut Budget) -> Result<Option<CheckedRecords>, BatchError> {
+        let size_bytes = self.batch.bytes.len();
+        let least_work = match self.batch.header.compression() {
+            Ok(Compression::None) | Err(_) => size_bytes / PLAIN_BYTES_PER_WORK,
+            Ok(_) => size_bytes.saturating_mul(ASSUMED_RATIO),
+        };
+        if least_work > budget.work {
+            return Ok(None);
+        }
+        let in_turn = match budget.place {
+            Place::Worker => budget.work.min(size_bytes * WORKER_RATIO),
+            Place::Light | Place::Heavy => budget.work,
+        };
+        budget.work -= least_work;
+        self.batch.check_for_append(&self.rules)?;
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::RecordsNotChecked) {
+            return Ok(Some(CheckedRecords {
+                largest_timestamp: self.batch.header.max_timestamp,
+                plain_bytes: 0,
+                recompression: None,
+            }));
+        }
+        let of_batch = self.rules.decompression_limit(size_bytes);
+        let limit = of_batch.min(budget.decompressed_bytes);
+        let granted = limit.min(in_turn);
+        let mut unused = granted;
+        let checked = self.batch.check_records(&self.rules, &mut unused);
+        let used = granted - unused;
+        budget.work = budget.work.saturating_sub(used.saturating_sub(least_work));
+        let is_too_large = matches!(checked, Err(BatchError::DecompressedTooLarge { .. }));
+        if is_too_large && granted < limit {
+            return Ok(None);
+        }
+        budget.decompressed_bytes -= used;
+        if is_too_large && limit < of_batch {
+            let max_bytes = REQUEST_DECOMPRESSED_BYTES_MAX;
+            return Err(BatchError::RequestDecompressedTooLarge { max_bytes });
+        }
+        checked.map(Some)
+    }
+
+    fn into_stored(self, records: &CheckedRecords) -> Result<Batch, BatchError> {
+        let batch = self.batch.into_stored(records, &self.rules)?;
+        let (size_bytes, segment_bytes) = (batch.bytes.len(), self.segment_bytes);
+        if u64::try_from(size_bytes).unwrap_or(u64::MAX) > u64::from(segment_bytes) {
+            return Err(BatchError::LargerThanSegment {
+                size_bytes,
+                segment_bytes,
+            });
+        }
+        Ok(batch)
+    }
 }

@@ -1,7 +1,7 @@
 //! The error of one partition in a Produce response.
 
 use records::BatchError;
-use replicas::{AppendError, KafkaError};
+use replicas::{AppendError, KafkaError, Partition};
 use types::ErrorCode;
 
 /// Why a batch wasn't appended, or why it is uncertain whether the appended batch will be committed.
@@ -24,14 +24,31 @@ impl Failure {
             log_start_offset: -1,
         }
     }
+
+    /// The failure of a batch that the checks have refused. As in Kafka, it has the log start offset if the field holds
+    /// one batch whose content is invalid.
+    pub(super) fn of_batch(error: BatchError, partition: &Partition) -> Self {
+        let is_one_batch = !matches!(
+            error,
+            BatchError::NoBatch
+                | BatchError::MoreThanOneBatch
+                | BatchError::Truncated { .. }
+                | BatchError::UnsupportedMagic(_)
+        );
+        let mut failure = Self::from(error);
+        if is_one_batch && matches!(failure.error, ErrorCode::InvalidRecord | ErrorCode::InvalidTimestamp) {
+            failure.log_start_offset = partition.status().log_start_offset.0;
+        }
+        failure
+    }
 }
 
 impl From<BatchError> for Failure {
     fn from(error: BatchError) -> Self {
         let message = error.to_string();
         let records = match &error {
-            BatchError::MissingKey { index } | BatchError::InvalidRecord { index, .. } => {
-                vec![(*index, message.clone())]
+            BatchError::RefusedRecords { named, .. } => {
+                named.iter().map(|(index, fault)| (*index, fault.to_string())).collect()
             }
             _ => Vec::new(),
         };

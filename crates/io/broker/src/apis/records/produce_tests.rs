@@ -1,9 +1,11 @@
-use records::{BatchBuilder, NewRecord};
+use records::{BatchBuilder, CompressionLevels, NewRecord, RECORDS_NAMED_MAX};
 use replicas::PartitionSettings;
+use types::{BrokerId, LeaderEpoch, TimestampMs};
 
 use super::*;
 use crate::apis::fixture::received;
-use crate::apis::records::produce_checks::RECORDS_NAMED_MAX;
+use crate::apis::records::produce_checks::Place;
+use crate::apis::records::produce_outcome::RECORD_ERRORS_SINCE;
 
 fn settings() -> PartitionSettings {
     PartitionSettings {
@@ -11,6 +13,9 @@ fn settings() -> PartitionSettings {
         min_insync_replicas: 1,
         log_append_time: false,
         max_message_bytes: 10_000,
+        max_decompressed_record_bytes: usize::MAX,
+        compression: None,
+        compression_levels: CompressionLevels::default(),
         timestamp_before_max_ms: i64::MAX,
         timestamp_after_max_ms: 3_600_000,
         compacted: false,
@@ -36,6 +41,83 @@ fn batch(keys: &[Option<&'static str>]) -> Bytes {
         builder.append(record(*key));
     }
     builder.finish().unwrap()
+}
+
+/// Checks a batch in the first place whose work is enough for it.
+fn check_within(mut check: BatchCheck, budget: &mut Budget) -> (Place, Result<Batch, BatchError>) {
+    for place in [Place::Worker, Place::Light, Place::Heavy] {
+        budget.begin_turn(place);
+        match check.advance(budget) {
+            Progress::Done(checked) => return (place, checked),
+            Progress::Unfinished(unfinished) => check = *unfinished,
+        }
+    }
+    panic!("a heavy thread finishes every check");
+}
+
+fn check_batch(settings: &PartitionSettings, records: Option<&Bytes>, now: TimestampMs) -> Result<Batch, Failure> {
+    let check = BatchCheck::new(Batch::from_produce(records.ok_or(BatchError::NoBatch)?)?, settings, now);
+    Ok(check_within(check, &mut Budget::new(REQUEST_DECOMPRESSED_BYTES_MAX)).1?)
+}
+
+fn zeros(value_bytes: usize, codec: Compression) -> Batch {
+    let builder = BatchBuilder::new().with(NewRecord::new(NOW, "k", vec![0; value_bytes]));
+    Batch::parse(&builder.compression(codec).finish().unwrap()).unwrap()
+}
+
+#[test]
+fn only_short_checks_run_on_the_async_worker() {
+    let (plain, zstd) = (Compression::None, Compression::Zstd);
+    for (value_bytes, sent, stored, expected) in [
+        (1 << 20, plain, None, Place::Worker),
+        (3 << 20, plain, None, Place::Light),
+        (1000, zstd, None, Place::Worker),
+        (100_000, zstd, None, Place::Light),
+        (17 << 20, zstd, None, Place::Heavy),
+        (1000, plain, Some(zstd), Place::Worker),
+        (1 << 20, plain, Some(zstd), Place::Light),
+        (5 << 20, plain, Some(zstd), Place::Heavy),
+    ] {
+        let settings = PartitionSettings {
+            max_message_bytes: 10 << 20,
+            compression: stored,
+            ..settings()
+        };
+        let check = BatchCheck::new(zeros(value_bytes, sent), &settings, NOW);
+        let (place, checked) = check_within(check, &mut Budget::new(REQUEST_DECOMPRESSED_BYTES_MAX));
+        let codec = checked.unwrap().header.compression().unwrap();
+        assert_eq!((place, codec), (expected, stored.unwrap_or(sent)), "{value_bytes}");
+    }
+}
+
+#[test]
+fn the_batches_of_a_request_share_a_limit() {
+    let mut budget = Budget::new(250_000);
+    let mut refusal = |batch| {
+        check_within(BatchCheck::new(batch, &settings(), NOW), &mut budget)
+            .1
+            .err()
+    };
+    let compressed = zeros(100_000, Compression::Zstd);
+    assert_eq!((refusal(compressed.clone()), refusal(compressed.clone())), (None, None));
+    let too_large = Failure::from(refusal(compressed).unwrap());
+    assert_eq!(too_large.error, ErrorCode::MessageTooLarge);
+    assert!(too_large.message.contains("the batches of the request"));
+    assert_eq!(refusal(zeros(1000, Compression::None)), None);
+}
+
+#[cfg(feature = "bugs")]
+#[test]
+fn only_the_walk_finds_bytes_that_are_no_records() {
+    let mut bytes = batch(&[Some("a")]).to_vec();
+    bytes[records::BATCH_HEADER_BYTES..].fill(0xff);
+    records::stamp_max_timestamp(&mut bytes, NOW).unwrap();
+    let bytes = Bytes::from(bytes);
+    assert_eq!(refusal(&settings(), Some(&bytes)), ErrorCode::InvalidRecord);
+    bugs::plant(Some(bugs::Bug::RecordsNotChecked));
+    let checked = check_batch(&settings(), Some(&bytes), NOW);
+    bugs::plant(None);
+    assert!(checked.is_ok());
 }
 
 fn refusal(settings: &PartitionSettings, records: Option<&Bytes>) -> ErrorCode {
@@ -129,12 +211,10 @@ fn the_largest_timestamp_of_the_records_stands_in_the_header() {
         ..settings()
     };
     let kept = |settings: &PartitionSettings, sent| check_batch(settings, Some(sent), NOW).unwrap().bytes;
-    for sent in [&good, &unset, &below_base] {
+    for sent in [&good, &unset, &below_base, &above] {
         assert_eq!(kept(&settings(), sent), good);
         assert_eq!(kept(&compacted, sent), good);
     }
-    assert_eq!(kept(&compacted, &above), good);
-    assert_eq!(kept(&settings(), &above), above, "not decoded");
     let stamped = PartitionSettings {
         log_append_time: true,
         ..settings()

@@ -1,0 +1,124 @@
+//! Runs the checks of produced batches that take too long for the async worker.
+//!
+//! Requests take turns on a bounded number of threads, in the order of their arrival. Long checks have threads of
+//! their own, so that an ordinary request never waits for one. The bounds also limit the memory of the decoders.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::thread::available_parallelism;
+
+use records::{Batch, BatchError};
+use replicas::BlockingPool;
+use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::sync::{Semaphore, oneshot};
+
+use super::produce_checks::{BatchCheck, Budget, Place, Progress};
+
+const LIGHT_THREADS_MAX: usize = 32;
+/// Each may need zstd's largest window, 128 MiB.
+const HEAVY_THREADS_MAX: usize = 8;
+/// Writing a batch of this size takes some milliseconds.
+const LARGE_APPEND_BYTES: usize = 4 << 20;
+
+/// The unfinished checks of one request, in its order.
+#[derive(Debug)]
+pub(super) struct CheckQueue {
+    pub(super) waiting: VecDeque<BatchCheck>,
+    /// The results of the checks that have left `waiting`.
+    pub(super) done: Vec<Result<Batch, BatchError>>,
+    pub(super) budget: Budget,
+}
+
+impl CheckQueue {
+    fn take_turn(mut self, place: Place) -> Self {
+        self.budget.begin_turn(place);
+        while let Some(check) = self.waiting.pop_front() {
+            match check.advance(&mut self.budget) {
+                Progress::Done(result) => self.done.push(result),
+                Progress::Unfinished(check) => {
+                    self.waiting.push_front(*check);
+                    break;
+                }
+            }
+            if place == Place::Heavy {
+                break;
+            }
+        }
+        self
+    }
+}
+
+/// A broker's threads for checks.
+#[derive(Debug)]
+pub(crate) struct CheckThreads {
+    light: Arc<Semaphore>,
+    /// These threads use at most half of the cores.
+    pub(super) heavy: Arc<Semaphore>,
+}
+
+impl Default for CheckThreads {
+    fn default() -> Self {
+        let cores = available_parallelism().map_or(1, usize::from);
+        Self {
+            light: Arc::new(Semaphore::new(cores.clamp(2, LIGHT_THREADS_MAX))),
+            heavy: Arc::new(Semaphore::new((cores / 2).clamp(1, HEAVY_THREADS_MAX))),
+        }
+    }
+}
+
+impl CheckThreads {
+    /// Finishes at least the first check of `queue`. Without threads in `pool`, as in the simulation, the checks run on
+    /// the calling task. Returns `None` if a check panicked or the runtime is shutting down.
+    pub(super) async fn advance(&self, pool: &BlockingPool, queue: CheckQueue) -> Option<CheckQueue> {
+        let queue = turn(pool, &self.light, Place::Light, queue).await?;
+        if queue.done.is_empty() {
+            return turn(pool, &self.heavy, Place::Heavy, queue).await;
+        }
+        Some(queue)
+    }
+}
+
+async fn turn(pool: &BlockingPool, threads: &Arc<Semaphore>, place: Place, queue: CheckQueue) -> Option<CheckQueue> {
+    if !matches!(pool, BlockingPool::Threads(_)) {
+        tokio::task::yield_now().await;
+        return Some(queue.take_turn(place));
+    }
+    let (mut reply, replied) = oneshot::channel();
+    let run = move |reply: oneshot::Sender<CheckQueue>, permit| {
+        tokio::task::spawn_blocking(move || {
+            let _ = reply.send(queue.take_turn(place));
+            drop(permit);
+        })
+    };
+    match Arc::clone(threads).try_acquire_owned() {
+        Ok(permit) => drop(run(reply, permit)),
+        // A task of its own waits for the thread. A connection doesn't poll its requests while it writes, so a client
+        // that doesn't read its responses would otherwise keep the thread's permit unused.
+        Err(_) => {
+            let free = Arc::clone(threads).acquire_owned();
+            tokio::spawn(async move {
+                let permit = tokio::select! {
+                    permit = free => permit.ok(),
+                    () = reply.closed() => None,
+                };
+                if let Some(permit) = permit {
+                    drop(run(reply, permit));
+                }
+            });
+        }
+    }
+    replied.await.ok()
+}
+
+/// Runs the append of a batch of `size_bytes`. For a large batch, another thread first takes over the async worker's
+/// other tasks.
+pub(super) fn making_way<T>(size_bytes: usize, append: impl FnOnce() -> T) -> T {
+    if size_bytes >= LARGE_APPEND_BYTES && Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread {
+        return tokio::task::block_in_place(append);
+    }
+    append()
+}
+
+#[cfg(test)]
+#[path = "check_threads_tests.rs"]
+mod tests;

@@ -1,0 +1,127 @@
+//! The state of one partition's batch in a Produce request, and the partition's part of the response.
+
+use std::sync::Arc;
+
+use replicas::{Appended, Partition};
+use tokio::time::{Instant, timeout_at};
+use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs, TopicIdPartition, TopicPartition};
+use wire::messages::produce_response::{BatchIndexAndErrorMessage, LeaderIdAndEpoch, PartitionProduceResponse};
+
+use super::produce_checks::BatchCheck;
+use super::produce_failure::Failure;
+use super::produce_in_transaction::FirstBatch;
+use crate::apis::exchange::text;
+
+/// From this version on, the response lists the invalid records and their errors (KIP-467).
+pub(super) const RECORD_ERRORS_SINCE: i16 = 8;
+
+/// One partition of the request, with the results so far.
+pub(super) struct ProducedPartition {
+    pub(super) index: PartitionIndex,
+    /// `None` if the topic is unknown.
+    pub(super) id: Option<TopicIdPartition>,
+    pub(super) outcome: Result<BatchPosition, Failure>,
+    /// The batch, while it waits for its check, for the transaction coordinator or for replication.
+    pub(super) taken: Option<Taken>,
+}
+
+/// A batch that isn't refused so far.
+pub(super) enum Taken {
+    Appended(Appended),
+    /// It waits for a thread that checks it.
+    Unchecked(Box<(Target, BatchCheck)>),
+    /// It waits for the transaction coordinator.
+    Waiting(Box<FirstBatch>),
+}
+
+/// The position of the appended batch, as the response reports it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct BatchPosition {
+    base_offset: i64,
+    log_append_time: Option<TimestampMs>,
+    log_start_offset: i64,
+}
+
+/// The partition for which a batch is meant.
+pub(super) struct Target {
+    pub(super) name: TopicPartition,
+    pub(super) partition: Arc<Partition>,
+}
+
+impl ProducedPartition {
+    pub(super) fn new(index: PartitionIndex, id: Option<TopicIdPartition>, taken: Result<Taken, Failure>) -> Self {
+        let outcome = match &taken {
+            Ok(Taken::Appended(done)) => Ok(BatchPosition {
+                base_offset: done.base_offset.0,
+                log_append_time: done.log_append_time,
+                log_start_offset: done.log_start_offset.0,
+            }),
+            Ok(Taken::Unchecked(_)) => Err(Failure::new(ErrorCode::RequestTimedOut, "the batch wasn't checked")),
+            Ok(Taken::Waiting(_)) => Err(Failure::new(
+                ErrorCode::RequestTimedOut,
+                "the coordinator hasn't answered",
+            )),
+            Err(failure) => Err(failure.clone()),
+        };
+        Self {
+            index,
+            id,
+            outcome,
+            taken: taken.ok(),
+        }
+    }
+
+    /// Waits until the batch is committed, if the request has acks=all.
+    pub(super) async fn commit(&mut self, deadline: Instant) {
+        let Some(Taken::Appended(appended)) = self.taken.take() else {
+            return;
+        };
+        let failure = match timeout_at(deadline, appended.committed()).await {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) => Failure::new(error, "the leadership ended before the batch was committed"),
+            Err(_) => Failure::new(ErrorCode::RequestTimedOut, "the batch was not replicated in time"),
+        };
+        self.outcome = Err(failure);
+    }
+
+    pub(super) fn answer(self, version: i16, leader: Option<(BrokerId, LeaderEpoch)>) -> PartitionProduceResponse {
+        let answer = PartitionProduceResponse::default().with_index(self.index.0);
+        let failure = match self.outcome {
+            Ok(place) => {
+                let answer = answer
+                    .with_base_offset(place.base_offset)
+                    .with_log_append_time_ms(place.log_append_time.map_or(-1, |time| time.0));
+                return if version >= 5 {
+                    answer.with_log_start_offset(place.log_start_offset)
+                } else {
+                    answer
+                };
+            }
+            Err(failure) => failure,
+        };
+        let mut answer = answer
+            .with_error_code(failure.error.code())
+            .with_base_offset(-1)
+            .with_log_append_time_ms(-1);
+        if version >= 5 {
+            answer = answer.with_log_start_offset(failure.log_start_offset);
+        }
+        if version >= RECORD_ERRORS_SINCE {
+            let at_fault = failure.records.iter().map(|(record, message)| {
+                BatchIndexAndErrorMessage::default()
+                    .with_batch_index(i32::try_from(*record).unwrap_or(i32::MAX))
+                    .with_batch_index_error_message(Some(text(message)))
+            });
+            answer = answer
+                .with_record_errors(at_fault.collect())
+                .with_error_message(Some(text(&failure.message)));
+        }
+        if let Some((leader, epoch)) = leader {
+            let current = LeaderIdAndEpoch::default()
+                .with_leader_id(leader.0.into())
+                .with_leader_epoch(epoch.0);
+            answer = answer.with_current_leader(current);
+        }
+        answer
+    }
+}
