@@ -5,8 +5,9 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use crate::file_system::{FileSystem, OpenMode};
+use crate::file_system::{File, FileSystem, OpenMode};
 
 /// Size limit for a file that is read whole. Klamm's checkpoints and other small files are never larger.
 const MAX_WHOLE_FILE_BYTES: u64 = 64 << 20;
@@ -31,7 +32,19 @@ pub(crate) fn temporary(path: &Path) -> PathBuf {
     PathBuf::from(name)
 }
 
-fn write_beside(file_system: &dyn FileSystem, path: &Path, content: &[u8]) -> io::Result<PathBuf> {
+/// Replaces the content of `path` without a sync, and returns the open file. A crash may leave any mix of old and new
+/// bytes, so use it only for content that a checksum covers.
+pub(crate) fn write_in_place(file_system: &dyn FileSystem, path: &Path, content: &[u8]) -> io::Result<Arc<dyn File>> {
+    let file = file_system.open(path, OpenMode::CREATE)?;
+    file.write_all_at(content, 0)?;
+    if file.len()? > content.len() as u64 {
+        file.set_len(content.len() as u64)?;
+    }
+    Ok(file)
+}
+
+/// Writes and syncs the temporary file of `path`, and returns that file's path.
+pub(crate) fn write_beside(file_system: &dyn FileSystem, path: &Path, content: &[u8]) -> io::Result<PathBuf> {
     let temporary = temporary(path);
     let file = file_system.open(&temporary, OpenMode::CREATE)?;
     file.set_len(0)?;

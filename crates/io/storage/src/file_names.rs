@@ -8,6 +8,14 @@ pub(crate) const LOG: &str = "log";
 pub(crate) const INDEX: &str = "index";
 pub(crate) const TIME_INDEX: &str = "timeindex";
 pub(crate) const TXN_INDEX: &str = "txnindex";
+/// The suffix of the evidence that a closed segment's indexes are right. Kafka has no such file.
+pub(crate) const CHECKSUMS: &str = "checksums";
+/// The name of the same evidence for the active segment.
+pub(crate) const ACTIVE_CHECKSUMS: &str = "active.checksums";
+/// The suffixes of the files that are derived from a segment's `.log`.
+pub(crate) const DERIVED: [&str; 4] = [INDEX, TIME_INDEX, TXN_INDEX, CHECKSUMS];
+/// The suffixes of all files of a segment, with the `.log` first.
+pub(crate) const SEGMENT_FILES: [&str; 5] = [LOG, INDEX, TIME_INDEX, TXN_INDEX, CHECKSUMS];
 pub(crate) const SNAPSHOT: &str = "snapshot";
 /// The suffix that a deleted segment's files have until they are removed from disk. Startup doesn't load files with
 /// this suffix, so it never loads a segment that was only partly removed.

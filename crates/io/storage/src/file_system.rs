@@ -116,6 +116,12 @@ pub trait File: Debug + Send + Sync {
     /// The disk's error.
     fn len(&self) -> io::Result<u64>;
 
+    /// Whether the caller may keep the file open after its current operation. If so, the file counts against the budget
+    /// of open files until it is closed. This makes no system call.
+    fn may_stay_open(&self) -> bool {
+        true
+    }
+
     /// Whether the file has no bytes.
     ///
     /// # Errors

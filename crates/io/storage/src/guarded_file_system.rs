@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use types::TimestampMs;
 
+use crate::descriptors::lacks_descriptors;
 use crate::directory_health::DirectoryHealth;
 use crate::file_names::{CLEANED, LOG};
 use crate::file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
@@ -127,10 +128,7 @@ fn is_disk_fault(error: &io::Error) -> bool {
 
 /// Whether the process or the system has run out of file handles or memory. That isn't a fault of the disk.
 pub(crate) fn is_process_limit(error: &io::Error) -> bool {
-    /// The `errno` values for too many open files: `ENFILE` for the whole system, and `EMFILE` for this process.
-    const ENFILE: i32 = 23;
-    const EMFILE: i32 = 24;
-    error.kind() == ErrorKind::OutOfMemory || matches!(error.raw_os_error(), Some(ENFILE | EMFILE))
+    error.kind() == ErrorKind::OutOfMemory || lacks_descriptors(error)
 }
 
 impl GuardedFile {
@@ -182,6 +180,10 @@ impl File for GuardedFile {
 
     fn len(&self) -> io::Result<u64> {
         self.health.read("stat in", None, || self.inner.len())
+    }
+
+    fn may_stay_open(&self) -> bool {
+        self.inner.may_stay_open()
     }
 }
 

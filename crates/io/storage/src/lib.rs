@@ -9,7 +9,9 @@
 //! a power cut.
 
 mod atomic_file;
+mod checked_copy;
 mod checkpoint_file;
+mod descriptors;
 mod directory;
 mod directory_health;
 mod file_names;
@@ -22,9 +24,11 @@ mod log_files;
 mod real_file_system;
 mod room;
 mod segment;
+mod suspect_segments;
 pub mod testing;
 
 pub use atomic_file::{create_dir_durably, read_file, read_text, write_file_atomically};
+pub use descriptors::{waiting_for_descriptors, with_file_budget};
 pub use directory::{
     Checkpoint, CheckpointEntry, CheckpointedOffsets, DirectoryError, DirectoryRemoval, Incarnation, LogDirectory,
     MetaProperties, PartitionDirectory, RetiredPartition, SetAsideLog, SetAsideNote,
@@ -33,8 +37,9 @@ pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall};
 pub use file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
 pub use log::{
     AgeCheck, BegunAppend, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, DeletionTask, EpochEntry,
-    FileRead, FlushTask, Flushed, FlushesEnd, Log, LogContent, LogCopy, OpenInput, PendingAppend, PreparedRead,
-    ReadOutcome, ReadRequest, Retired, SegmentInfo, TailBudget, TimeLookup, TruncateOutcome,
+    FileRead, FlushTask, Flushed, FlushesEnd, IndexCheck, Log, LogContent, LogCopy, OpenInput, PendingAppend,
+    PreparedRead, ReadOutcome, ReadRequest, RebuiltIndexes, Retired, SegmentInfo, TailBudget, TimeLookup,
+    TruncateOutcome,
 };
 pub use log_config::{CompactionConfig, LogConfig};
 pub use log_error::LogError;

@@ -137,6 +137,11 @@ impl LogError {
         matches!(self, Self::Storage { source, .. } if room::is_full(source))
     }
 
+    /// Whether a segment holds bytes that are no valid batch.
+    pub(crate) fn is_damage(&self) -> bool {
+        matches!(self, Self::Corrupt { .. })
+    }
+
     /// Whether a file or directory is missing. Retention or compaction can remove a segment while a task reads it.
     pub(crate) fn is_not_found(&self) -> bool {
         matches!(self, Self::Storage { source, .. } if source.kind() == io::ErrorKind::NotFound)

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use types::Offset;
 
 use crate::atomic_file::ignore_not_found;
-use crate::file_names::{CLEANED, INDEX, LOG, TIME_INDEX, TXN_INDEX, segment_file};
+use crate::file_names::{CLEANED, LOG, SEGMENT_FILES, segment_file};
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext};
+use crate::suspect_segments::SuspectSegments;
 
 /// A log's directory and file system. Clones are cheap, so each read or flush keeps its own for work outside the log's
 /// lock.
@@ -16,6 +17,7 @@ use crate::log_error::{LogError, StorageContext};
 pub(crate) struct LogFiles {
     file_system: Arc<dyn FileSystem>,
     directory: Arc<Path>,
+    suspects: Arc<SuspectSegments>,
 }
 
 impl LogFiles {
@@ -23,6 +25,15 @@ impl LogFiles {
         Self {
             file_system,
             directory: directory.into(),
+            suspects: Arc::default(),
+        }
+    }
+
+    /// The same files, reached through another file system.
+    pub(crate) fn on(&self, file_system: Arc<dyn FileSystem>) -> Self {
+        Self {
+            file_system,
+            ..self.clone()
         }
     }
 
@@ -36,6 +47,11 @@ impl LogFiles {
 
     pub(crate) fn directory(&self) -> &Path {
         &self.directory
+    }
+
+    /// The segments whose indexes await a check.
+    pub(crate) fn suspects(&self) -> &SuspectSegments {
+        &self.suspects
     }
 
     /// The path of a segment's file.
@@ -76,7 +92,7 @@ impl LogFiles {
     /// Removes the files of a segment. The `.log` is removed first. If a crash then leaves the indexes behind, startup
     /// removes them.
     pub(crate) fn remove_segment(&self, base_offset: Offset) -> Result<(), LogError> {
-        for suffix in [LOG, INDEX, TIME_INDEX, TXN_INDEX] {
+        for suffix in SEGMENT_FILES {
             self.remove(&self.path(base_offset, suffix))?;
         }
         Ok(())

@@ -54,6 +54,8 @@ pub enum Bug {
     MarkerBeforeItsData,
     /// The leader checks only the header and the CRC of a produced batch, and not its records.
     RecordsNotChecked,
+    /// A missing `.txnindex` counts as empty, so `read_committed` consumers get aborted records.
+    TrustMissingIndexes,
     /// A log loads a producer snapshot from above its high watermark.
     SnapshotAboveHighWatermark,
     /// A broker deletes a log that the metadata doesn't know, instead of setting it aside.

@@ -61,6 +61,12 @@ pub(crate) fn start(
         blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
             replicas.logs().forget_vanished(at)
         });
+        // A rebuild may take long, so it doesn't share a task with the syncs.
+        blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
+            for partition in replicas.partitions_in(at) {
+                partition.check_suspect_indexes();
+            }
+        });
         let checkpoints = [
             (Checkpoint::RecoveryPoint, log.recovery_point_checkpoint_interval),
             (Checkpoint::Cleaner, log.recovery_point_checkpoint_interval),

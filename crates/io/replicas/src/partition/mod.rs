@@ -14,6 +14,7 @@ mod flush;
 mod follower_side;
 mod gauges;
 mod held_locks;
+mod indexes;
 mod leader_side;
 mod list_offsets;
 #[expect(clippy::module_inception, reason = "the folder's main type")]

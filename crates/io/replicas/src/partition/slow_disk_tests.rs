@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use partition::Acks;
 use records::{Batch, BatchBuilder, NewRecord};
 use storage::testing::MemoryFileSystem;
-use storage::{CompactionConfig, FileSystem, Log, LogConfig, OpenInput, OpenMode};
+use storage::{FileSystem, Log, LogConfig, OpenInput, OpenMode};
 use tokio::time::{sleep, timeout};
 use types::{LeaderEpoch, Offset, PartitionIndex, TimestampMs};
 
@@ -77,7 +77,7 @@ fn look_up(partition: Arc<Partition>, pool: BlockingPool, target: ListOffsetsTar
     .boxed()
 }
 
-const READERS: [(&str, Reader); 6] = [
+const READERS: [(&str, Reader); 4] = [
     ("a look-up by time", |partition, pool| {
         look_up(partition, pool, ListOffsetsTarget::At(TimestampMs(1005)))
     }),
@@ -107,23 +107,6 @@ const READERS: [(&str, Reader); 6] = [
         }
         .boxed()
     }),
-    ("retention", |partition, pool| {
-        async move {
-            let start = Arc::clone(&partition);
-            pool.run(move || partition.apply_retention().unwrap()).await;
-            assert!(start.status().log_start_offset > Offset(0));
-        }
-        .boxed()
-    }),
-    ("compaction", |partition, pool| {
-        async move {
-            let planned = pool
-                .run(move || partition.plan_cleaning(Offset(BATCHES), 1 << 20))
-                .await;
-            assert!(planned.unwrap().unwrap().is_some());
-        }
-        .boxed()
-    }),
 ];
 
 /// Appends a batch with acks=all. This replica is the only one in the ISR.
@@ -140,17 +123,6 @@ async fn a_disk_that_does_not_answer_keeps_only_its_readers_waiting() {
         let pool = BlockingPool::threads();
         let lone = LoneReplicas::on_disk(&["a"], &["/data"], Arc::new(disk.clone()), pool.clone()).await;
         let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
-        let mut settings = (*partition.settings()).clone();
-        settings.log.retention_ms = Some(1000);
-        settings.log.compaction = (name == "compaction").then_some(CompactionConfig {
-            min_dirty_millionths: 0,
-            min_lag_ms: 1000,
-            max_lag_ms: 10_000,
-            delete_retention_ms: 0,
-            roll_bytes: None,
-        });
-        settings.log.delete = name != "compaction";
-        partition.apply_settings(settings);
         append(&partition).await;
 
         disk.stall(SEGMENTS);

@@ -11,15 +11,20 @@ use crate::directory::{DirectoryError, LogDirectory};
 const FILE_NAME: &str = ".kafka_cleanshutdown";
 
 impl LogDirectory {
-    /// Reads the broker epoch from the clean-shutdown marker. Returns `None` if the file is missing, and
-    /// `BrokerEpoch::NONE` if it holds no valid epoch.
+    /// Reads the broker epoch from the clean-shutdown marker. Returns `None` if the file is missing. A
+    /// damaged marker counts as missing, with a warning.
     ///
     /// # Errors
     /// `Storage` if the marker can't be read.
     pub fn clean_shutdown(&self) -> Result<Option<BrokerEpoch>, DirectoryError> {
         let path = self.path().join(FILE_NAME);
         let text = read_text_leniently(self.file_system(), &path).during("read", &path)?;
-        Ok(text.map(|text| parse(&text)))
+        let epoch = text.as_deref().map(parse);
+        if epoch == Some(None) {
+            let effect = "the logs are recovered as after a crash";
+            tracing::warn!(path = %path.display(), effect, "the clean-shutdown marker is damaged");
+        }
+        Ok(epoch.flatten())
     }
 
     /// Durably removes the clean-shutdown marker. Call this only after all logs are loaded. Then a crash during loading
@@ -46,14 +51,11 @@ impl LogDirectory {
     }
 }
 
-/// Parses the number after `"brokerEpoch":`. A clean-shutdown marker without that number is still valid, and gives
-/// `BrokerEpoch::NONE`.
-fn parse(text: &str) -> BrokerEpoch {
-    text.split_once("\"brokerEpoch\"")
-        .and_then(|(_, rest)| rest.trim_start().strip_prefix(':'))
-        .map(|rest| rest.trim_start().trim_end_matches(|c: char| !c.is_ascii_digit()))
-        .and_then(|number| number.parse().ok())
-        .map_or(BrokerEpoch::NONE, BrokerEpoch)
+/// Parses the number after `"brokerEpoch":`. `None` if there is no such number.
+fn parse(text: &str) -> Option<BrokerEpoch> {
+    let (_, rest) = text.split_once("\"brokerEpoch\"")?;
+    let number = rest.trim().strip_prefix(':')?.strip_suffix('}')?;
+    number.trim().parse().ok().map(BrokerEpoch)
 }
 
 #[cfg(test)]
@@ -62,8 +64,8 @@ mod tests {
 
     #[test]
     fn the_marker_is_kafkas() {
-        assert_eq!(parse("{\"version\":0,\"brokerEpoch\":42}"), BrokerEpoch(42));
-        assert_eq!(parse("{ \"brokerEpoch\" : 7 }\n"), BrokerEpoch(7));
-        assert_eq!(parse(""), BrokerEpoch::NONE);
+        assert_eq!(parse("{\"version\":0,\"brokerEpoch\":42}"), Some(BrokerEpoch(42)));
+        assert_eq!(parse("{ \"brokerEpoch\" : 7 }\n"), Some(BrokerEpoch(7)));
+        assert_eq!(parse(""), None);
     }
 }

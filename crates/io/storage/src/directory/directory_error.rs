@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
+use crate::guarded_file_system::is_process_limit;
+
 /// Why an operation on a log directory failed. Each error names the affected path.
 #[derive(Debug, Error)]
 pub enum DirectoryError {
@@ -42,6 +44,12 @@ impl DirectoryError {
     #[must_use]
     pub fn is_full(&self) -> bool {
         matches!(self, Self::Storage { source, .. } if crate::room::is_full(source))
+    }
+
+    /// Whether the error is temporary: the disk is full, or the process is out of file handles or memory.
+    #[must_use]
+    pub fn is_passing(&self) -> bool {
+        self.is_full() || matches!(self, Self::Storage { source, .. } if is_process_limit(source))
     }
 }
 

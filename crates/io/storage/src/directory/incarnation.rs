@@ -6,17 +6,20 @@
 //! - The file's boot id differs from the current boot id. The machine has restarted, so unsynced writes may be lost.
 //!   The file keeps the old boot id until the controller has committed the broker's new registration. So the loss is
 //!   still detected if the broker crashes again before that.
-//! - The file is missing or invalid. The broker removes it when a write or sync fails, because the page cache may then
+//! - The file is missing or damaged. The broker removes it when a write or sync fails, because the page cache may then
 //!   hold bytes that aren't on disk. The broker also removes the file when it finds that a log has lost records.
 //! - The file's actual creation time differs from the creation time stored in it. The directory is a copy, and may lack
 //!   later writes. A copy isn't recognised if an earlier release wrote the file, or if the file system records no
 //!   creation time.
+//!
+//! The last line is a CRC of the others. Earlier releases ignore it, and write the file without it.
 
 use std::path::Path;
 
 use types::{BootId, BrokerEpoch};
 
 use crate::atomic_file::{ignore_not_found, read_text, read_text_leniently, temporary, write_file_atomically};
+use crate::checked_copy::with_crc;
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, LogDirectory};
 use crate::file_system::{FileSystem, OpenMode};
@@ -34,6 +37,15 @@ pub struct Incarnation {
     pub broker_epoch: BrokerEpoch,
 }
 
+/// The release whose broker has registered last with a directory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum LastRelease {
+    /// A release that keeps checked copies of the checkpoints.
+    This,
+    Earlier,
+    Unknown,
+}
+
 fn value<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     text.lines()
         .find_map(|line| line.strip_prefix(key)?.strip_prefix('='))
@@ -49,16 +61,17 @@ impl Incarnation {
         )
     }
 
-    fn decode(text: &str) -> Option<Self> {
-        if value(text, "version")? != "0" {
-            return None;
-        }
+    fn decode(text: &str) -> Option<(Self, LastRelease)> {
         let boot_id = value(text, "boot.id").filter(|id| !id.is_empty())?;
-        let broker_epoch = value(text, "broker.epoch")?.parse().ok()?;
-        Some(Self {
+        let found = Self {
             boot_id: BootId(boot_id.to_owned()),
-            broker_epoch: BrokerEpoch(broker_epoch),
-        })
+            broker_epoch: BrokerEpoch(value(text, "broker.epoch")?.parse().ok()?),
+        };
+        let expected = found.encode(value(text, CREATED).and_then(|created| created.parse().ok()));
+        if text == expected {
+            return Some((found, LastRelease::Earlier));
+        }
+        (text == with_crc(&expected)).then_some((found, LastRelease::This))
     }
 
     /// Removes `klamm.incarnation`, so that the next startup assumes an unclean shutdown. The caller syncs the
@@ -74,7 +87,7 @@ impl Incarnation {
     pub fn read(file_system: &dyn FileSystem, directory: &Path) -> Result<Option<Self>, DirectoryError> {
         let path = directory.join(FILE_NAME);
         let text = read_text_leniently(file_system, &path).during("read", &path)?;
-        Ok(text.as_deref().and_then(Self::decode))
+        Ok(text.as_deref().and_then(Self::decode).map(|(found, _)| found))
     }
 }
 
@@ -85,7 +98,22 @@ impl LogDirectory {
     /// # Errors
     /// `Storage` if the file can't be read.
     pub fn read_incarnation(&self) -> Result<Option<Incarnation>, DirectoryError> {
-        Incarnation::read(self.file_system(), self.path())
+        let (found, path) = (
+            Incarnation::read(self.file_system(), self.path())?,
+            self.path().join(FILE_NAME),
+        );
+        if found.is_none() && self.file_system().exists(&path).during("stat", &path)? {
+            let effect = "the broker assumes an unclean shutdown";
+            tracing::warn!(path = %path.display(), effect, "the record of the last registration is damaged");
+        }
+        Ok(found)
+    }
+
+    pub(super) fn last_release(&self) -> Result<LastRelease, DirectoryError> {
+        let path = self.path().join(FILE_NAME);
+        let text = read_text_leniently(self.file_system(), &path).during("read", &path)?;
+        let found = text.as_deref().and_then(Incarnation::decode);
+        Ok(found.map_or(LastRelease::Unknown, |(_, release)| release))
     }
 
     /// Whether this directory is a copy of another one, such as a restored backup.
@@ -97,6 +125,9 @@ impl LogDirectory {
         let Ok(Some(text)) = read_text(self.file_system(), &path) else {
             return Ok(false);
         };
+        if Incarnation::decode(&text).is_none() {
+            return Ok(false);
+        }
         let found = self.file_system().file_stat(&path).during("stat", &path)?.created_ns;
         let written = value(&text, CREATED).and_then(|created| created.parse().ok());
         Ok(found.is_some() && written.is_some() && found != written)
@@ -123,6 +154,6 @@ impl LogDirectory {
         let temporary = temporary(&path);
         drop(files.open(&temporary, OpenMode::CREATE).during("create", &temporary)?);
         let created = files.file_stat(&temporary).during("stat", &temporary)?.created_ns;
-        write_file_atomically(files, &path, incarnation.encode(created).as_bytes()).during("write", &path)
+        write_file_atomically(files, &path, with_crc(&incarnation.encode(created)).as_bytes()).during("write", &path)
     }
 }

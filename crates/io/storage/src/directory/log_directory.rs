@@ -8,6 +8,7 @@ use std::sync::Arc;
 use types::{TopicPartition, Uuid};
 
 use crate::atomic_file::{create_dir_durably, ignore_not_found};
+use crate::descriptors::waiting_for_descriptors;
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, PartitionDirectory, partition_directory};
 use crate::directory_health::DirectoryHealth;
@@ -22,6 +23,10 @@ const LOCK_FILE_NAME: &str = ".lock";
 #[derive(Debug)]
 pub struct LogDirectory {
     file_system: Arc<dyn FileSystem>,
+    /// For the directory's own files. The broker can't continue without their changes (FILES-2).
+    waiting: Arc<dyn FileSystem>,
+    /// For files whose loss is no reason to take the directory offline.
+    pub(super) unguarded: Arc<dyn FileSystem>,
     path: PathBuf,
     health: Arc<DirectoryHealth>,
     _lock: Box<dyn FileLock>,
@@ -67,8 +72,12 @@ impl LogDirectory {
         };
         let health = DirectoryHealth::new(Arc::clone(&file_system), path);
         health.hold_reserve();
+        let guarded: Arc<dyn FileSystem> =
+            Arc::new(GuardedFileSystem::new(Arc::clone(&file_system), Arc::clone(&health)));
         Ok(Self {
-            file_system: Arc::new(GuardedFileSystem::new(file_system, Arc::clone(&health))),
+            waiting: waiting_for_descriptors(Arc::clone(&guarded)),
+            unguarded: waiting_for_descriptors(file_system),
+            file_system: guarded,
             path: path.to_owned(),
             health,
             _lock: lock,
@@ -94,7 +103,7 @@ impl LogDirectory {
     }
 
     pub(crate) fn file_system(&self) -> &dyn FileSystem {
-        &*self.file_system
+        &*self.waiting
     }
 
     /// The directory of a partition's log.
@@ -127,7 +136,7 @@ impl LogDirectory {
     /// # Errors
     /// `Storage` if the sync fails.
     pub fn sync_names(&self) -> Result<(), DirectoryError> {
-        self.file_system.sync_dir(&self.path).during("sync", &self.path)
+        self.waiting.sync_dir(&self.path).during("sync", &self.path)
     }
 
     /// Whether the partition's directory contains the marker file `klamm.left`, which means that its log has moved to

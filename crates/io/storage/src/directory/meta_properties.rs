@@ -1,11 +1,15 @@
 //! `meta.properties`: the cluster and the node that a directory belongs to, in version 1 of Kafka's format.
+//!
+//! One wrong byte can turn an id into another valid one, so the file has a checked copy. A file that differs from its
+//! copy in exactly one byte is refused as damaged. Larger differences come from an operator or from another release.
 
 use std::path::Path;
 
 use types::{BrokerId, ClusterId, DirectoryId};
 
 use crate::FileSystem;
-use crate::atomic_file::{read_text, write_file_atomically};
+use crate::atomic_file::{read_file, read_text};
+use crate::checked_copy::{StoredCopy, copy_path, write_copy, write_with_copy};
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, LogDirectory};
 
@@ -70,12 +74,29 @@ impl MetaProperties {
     /// file can't be read.
     pub fn read(file_system: &dyn FileSystem, directory: &Path) -> Result<Option<Self>, DirectoryError> {
         let path = directory.join(FILE_NAME);
-        let Some(text) = read_text(file_system, &path).during("read", &path)? else {
+        let Some(content) = read_file(file_system, &path).during("read", &path)? else {
             return Ok(None);
         };
-        Self::decode(&text)
-            .map(Some)
-            .map_err(|reason| DirectoryError::Invalid { path, reason })
+        let copy = StoredCopy::read(file_system, &path).during("read", &copy_path(&path))?;
+        let is_damaged = copy.text().is_some_and(|text| {
+            let differences = text.bytes().zip(&content).filter(|(right, found)| right != *found);
+            text.len() == content.len() && differences.count() == 1
+        });
+        let decoded = match std::str::from_utf8(&content) {
+            _ if is_damaged => Err("one byte differs from what this node wrote".to_owned()),
+            Ok(text) => Self::decode(text),
+            Err(_) => Err("it isn't text".to_owned()),
+        };
+        decoded.map(Some).map_err(|mut reason| {
+            if copy.text().is_some() {
+                let copy = copy_path(&path);
+                reason = format!(
+                    "{reason}. Restore it from {}, or delete that copy to keep an edit",
+                    copy.display()
+                );
+            }
+            DirectoryError::Invalid { path, reason }
+        })
     }
 
     /// Whether `meta.properties` was written by something other than a Klamm node, such as `kafka-storage.sh format` or
@@ -83,6 +104,8 @@ impl MetaProperties {
     #[must_use]
     pub fn is_foreign(file_system: &dyn FileSystem, directory: &Path) -> bool {
         let text = read_text(file_system, &directory.join(FILE_NAME)).ok().flatten();
+        // The file may have been restored from its copy.
+        let text = text.map(|text| StoredCopy::parse(&text).text().map_or(text.clone(), str::to_owned));
         text.is_some_and(|text| Self::decode(&text).is_ok_and(|found| found.encode() != text))
     }
 
@@ -93,7 +116,7 @@ impl MetaProperties {
     /// `Storage` if the file can't be written or synced.
     pub fn write(&self, file_system: &dyn FileSystem, directory: &Path) -> Result<(), DirectoryError> {
         let path = directory.join(FILE_NAME);
-        write_file_atomically(file_system, &path, self.encode().as_bytes()).during("write", &path)
+        write_with_copy(file_system, &path, &self.encode()).during("write", &path)
     }
 }
 
@@ -104,7 +127,18 @@ impl LogDirectory {
     /// `Invalid` if the file can't be parsed, because the directory's identity must not be guessed. `Storage` if the
     /// file can't be read.
     pub fn meta_properties(&self) -> Result<Option<MetaProperties>, DirectoryError> {
-        MetaProperties::read(self.file_system(), self.path())
+        let (fs, path) = (self.file_system(), self.path().join(FILE_NAME));
+        let found = MetaProperties::read(fs, self.path())?;
+        // Kafka and earlier releases write no copy.
+        if let Some(text) = read_text(fs, &path).during("read", &path)?
+            && StoredCopy::read(fs, &path).during("read", &path)? == StoredCopy::Missing
+        {
+            match write_copy(fs, &path, &text).during("write", &copy_path(&path)) {
+                Err(error) if error.is_passing() => {}
+                written => written?,
+            }
+        }
+        Ok(found)
     }
 
     /// Replaces `meta.properties`, durably.

@@ -2,6 +2,8 @@
 
 mod checkpoints;
 mod clean_shutdown;
+#[cfg(test)]
+mod damage_tests;
 mod directory_error;
 mod incarnation;
 mod log_directory;

@@ -6,16 +6,16 @@ use std::ops::Range;
 
 use types::Offset;
 
-use crate::file_names::{TXN_INDEX, parse_segment_file};
 use crate::log::Log;
-use crate::log_error::LogError;
-use crate::segment::{AbortedTransaction, aborted_transactions};
+use crate::segment::AbortedTransaction;
 
 /// The aborted transactions of a log, in the order of their abort markers.
 #[derive(Debug, Default)]
 pub(crate) struct AbortedIndex {
     entries: Vec<AbortedTransaction>,
     version: u64,
+    /// The first offset whose transaction may have been aborted by a marker that couldn't be read (DERIVED-4).
+    unknown_from: Option<Offset>,
 }
 
 impl AbortedIndex {
@@ -26,10 +26,12 @@ impl AbortedIndex {
     /// Replaces the entries whose abort markers are in the range `markers` with `kept`.
     pub(crate) fn replace(&mut self, markers: Range<Offset>, kept: &[AbortedTransaction]) {
         let range = self.position(markers.start)..self.position(markers.end);
-        if !range.is_empty() {
-            self.entries.splice(range, kept.iter().copied());
-            self.version += 1;
-        }
+        self.version += u64::from(!range.is_empty());
+        self.entries.splice(range, kept.iter().copied());
+    }
+
+    pub(crate) fn set_unknown_from(&mut self, offset: Option<Offset>) {
+        self.unknown_from = offset;
     }
 
     /// The aborted transactions whose abort markers are at `offset` or above.
@@ -67,26 +69,11 @@ impl Log {
         (!self.aborted.since(from).is_empty()).then_some(self.aborted.version)
     }
 
-    /// Reads the `.txnindex` files of all segments.
-    pub(super) fn load_aborted(&mut self) -> Result<(), LogError> {
-        let active = self.segments.active();
-        let mut entries = Vec::new();
-        if !self.segments.closed().is_empty() {
-            for name in self.files.names()? {
-                if let Some(base) = parse_segment_file(&name, TXN_INDEX).filter(|base| *base < active.base_offset) {
-                    entries.extend(aborted_transactions::read(
-                        self.files.fs(),
-                        &self.files.path(base, TXN_INDEX),
-                    )?);
-                }
-            }
+    /// Lowers a last stable offset to the offset up to which all aborted transactions are known (DERIVED-4).
+    pub(super) fn known_stable_offset(&self, last_stable_offset: Offset) -> Offset {
+        match self.aborted.unknown_from {
+            Some(unknown) if !self.segments.are_proven() => last_stable_offset.min(unknown.max(self.log_start_offset)),
+            _ => last_stable_offset,
         }
-        entries.extend(&active.aborted);
-        entries.sort_by_key(|entry| entry.last_offset);
-        // Remove duplicates, because Kafka's log cleaner may list the same transaction in the `.txnindex` of several
-        // segments.
-        entries.dedup();
-        self.aborted.entries = entries;
-        Ok(())
     }
 }

@@ -8,7 +8,8 @@
 //!   change the log in any other way. Reads, syncs and leader epoch updates may continue, because they don't depend on
 //!   the unfinished append.
 //!
-//! An append syncs nothing. It creates a segment only to roll the log, or to replace an empty active segment.
+//! An append syncs nothing, unless its file can't stay open (see `open_files`). It creates a segment only to roll the
+//! log, or to replace an empty active segment.
 
 use std::io::{self, IoSlice};
 use std::path::PathBuf;
@@ -18,6 +19,7 @@ use bytes::Bytes;
 use records::BatchHeader;
 use types::{Offset, TimestampMs};
 
+use crate::file_names::CHECKSUMS;
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log::Log;
 use crate::log_error::{LogError, StorageContext};
@@ -31,6 +33,8 @@ pub struct PendingAppend {
     file_system: Arc<dyn FileSystem>,
     /// The segment's file. If it isn't open yet, [`PendingAppend::write`] opens it, because opening may block as well.
     file: OnceLock<Arc<dyn File>>,
+    /// Set once the file is synced, because it can't stay open.
+    synced: OnceLock<()>,
     path: PathBuf,
     position: u64,
     headers: Vec<BatchHeader>,
@@ -52,7 +56,12 @@ impl PendingAppend {
                 self.file.get_or_init(|| opened)
             }
         };
-        write_batches(&**file, self.position, &self.batches).during("write", &self.path)
+        write_batches(&**file, self.position, &self.batches).during("write", &self.path)?;
+        if !file.may_stay_open() {
+            file.sync_data().during("sync", &self.path)?;
+            let _ = self.synced.set(());
+        }
+        Ok(())
     }
 }
 
@@ -87,6 +96,7 @@ impl Log {
         Ok(BegunAppend::Pending(PendingAppend {
             file_system: self.files.shared_fs(),
             file: active.opened_file().cloned().map_or_else(OnceLock::new, OnceLock::from),
+            synced: OnceLock::new(),
             path: active.path().to_owned(),
             position: active.size_bytes,
             headers,
@@ -102,7 +112,9 @@ impl Log {
     /// (APPEND-3). After any other error, the log accepts no more changes.
     pub fn finish_append(&mut self, pending: PendingAppend, written: Result<(), LogError>) -> Result<(), LogError> {
         self.check_not_poisoned()?;
-        self.segments.active().keep_file(pending.file.get());
+        if pending.synced.get().is_none() {
+            self.segments.active().keep_file(pending.file.get());
+        }
         self.undo_or_poison(written)?;
         let noted = self.note_batches(&pending.headers, &pending.batches, pending.now);
         self.poisoning(noted)
@@ -116,7 +128,8 @@ impl Log {
     pub fn abandon_append(&mut self, pending: PendingAppend) -> Result<(), LogError> {
         self.segments.active().keep_file(pending.file.get());
         drop(pending);
-        self.poisoning(self.undo_torn_write())
+        self.poisoning(self.undo_torn_write())?;
+        self.close_spare_files()
     }
 
     /// Appends whole batches, each with its base offset and leader epoch. The caller has checked their CRC. Offsets
@@ -157,7 +170,8 @@ impl Log {
 
     fn append_checked(&mut self, headers: &[BatchHeader], batches: &[Bytes], now: TimestampMs) -> Result<(), LogError> {
         let appended = self.append_groups(headers, batches, now);
-        self.undo_or_poison(appended)
+        self.undo_or_poison(appended)?;
+        self.close_spare_files()
     }
 
     /// Splits the batches into groups that fit into one segment, and writes each group. Almost every append is a single
@@ -210,10 +224,11 @@ impl Log {
 
     /// Undoes a write that failed with a temporary error, such as a full disk (APPEND-3). Any other failure poisons the
     /// log, so that it accepts no more changes (APPEND-2).
-    fn undo_or_poison(&self, written: Result<(), LogError>) -> Result<(), LogError> {
+    fn undo_or_poison(&mut self, written: Result<(), LogError>) -> Result<(), LogError> {
         match written {
             Err(error) if error.is_passing() => {
                 self.poisoning(self.undo_torn_write())?;
+                self.close_spare_files()?;
                 Err(error)
             }
             written => self.poisoning(written),
@@ -278,12 +293,16 @@ impl Log {
         match self.roll_at(self.log_end_offset, now) {
             // A temporary error has changed nothing, so the log stays writable.
             Err(error) if error.is_passing() => Err(error),
-            rolled => self.poisoning(rolled),
+            rolled => self.poisoning(rolled).and_then(|()| self.close_spare_files()),
         }
     }
 
     fn roll_at(&mut self, base_offset: Offset, now: TimestampMs) -> Result<(), LogError> {
-        self.segments.active_mut().write_indexes(self.files.fs())?;
+        let active = self.segments.active_mut();
+        active.write_indexes(self.files.fs())?;
+        if let Some(checksums) = active.checksums() {
+            checksums.write(self.files.fs(), &self.files.path(active.base_offset, CHECKSUMS))?;
+        }
         self.write_producer_snapshot()?;
         let next = ActiveSegment::create(&self.files, base_offset, now)?;
         self.segments.roll(next);

@@ -10,23 +10,29 @@
 //!   the directory, and no read opens a file in it. A new partition of the same name may own the path by then.
 //!
 //! A flush syncs the segments from the recovery point on, through the file handles that wrote them. It also syncs the
-//! indexes of newly closed segments, new leader epochs, and directories. Of the active segment's indexes it syncs only
-//! `.txnindex`, because recovery rebuilds the others.
+//! indexes of newly closed segments, new leader epochs, and directories. Of the active segment's indexes it always syncs
+//! `.txnindex`. It syncs the other two only when it renews their checksums, because startup rebuilds the later entries.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use types::Offset;
 
-use crate::atomic_file::write_file_atomically;
-use crate::file_names::{INDEX, LEADER_EPOCH_CHECKPOINT, LOG, PARTITION_METADATA, TIME_INDEX, TXN_INDEX};
+use crate::checked_copy::write_with_copy;
+use crate::file_names::{ACTIVE_CHECKSUMS, DERIVED, LEADER_EPOCH_CHECKPOINT, LOG, PARTITION_METADATA, TXN_INDEX};
 use crate::file_system::{File, OpenMode};
 use crate::log::Log;
 use crate::log::durability::{FlushProgress, FlushState, LogVersion};
 use crate::log::producers::{prune_snapshots, write_snapshot};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
+use crate::segment::checksums::SegmentChecksums;
+use crate::segment::sparse_index::IndexWrite;
 use crate::segment::{AbortedTransaction, aborted_transactions};
+
+/// A flush renews `active.checksums` once this many bytes were appended since the last time. That costs two more syncs.
+/// It bounds the synced bytes that startup reads after a crash.
+const CHECKSUMS_INTERVAL_BYTES: u64 = 2 << 20;
 
 /// A task that stops a log's flushes before the log gives up its directory, for example after a topic deletion.
 #[derive(Debug)]
@@ -58,6 +64,8 @@ pub struct FlushTask {
     high_watermark: Offset,
     /// The path of the active segment's `.txnindex`, the number of its synced entries, and the new entries to write.
     aborted: Option<(PathBuf, usize, Vec<AbortedTransaction>)>,
+    /// The active segment's new checksums, and the index entries that have to be durable before them.
+    checksums: Option<Box<(SegmentChecksums, [IndexWrite; 2])>>,
     sync_names: bool,
     sync_directory: bool,
 }
@@ -71,6 +79,8 @@ pub struct Flushed {
     truncations: u64,
     names_version: u64,
     has_snapshot: bool,
+    /// The base offset and the size of the segment that `active.checksums` now covers.
+    checksummed: Option<(Offset, u64)>,
 }
 
 impl FlushTask {
@@ -92,6 +102,10 @@ impl FlushTask {
             truncations: self.version.truncations(),
             names_version: self.names_version,
             has_snapshot: self.snapshot.is_some(),
+            checksummed: self
+                .checksums
+                .as_deref()
+                .map(|(new, _)| (new.base_offset, new.size_bytes)),
         };
         if flushes.is_given_up() || progress.is_past(&self.version) {
             return Ok(flushed);
@@ -118,6 +132,14 @@ impl FlushTask {
             aborted_transactions::write(self.files.fs(), path, *existing, entries)?;
             self.sync_if_present(path)?;
         }
+        if let Some((checksums, writes)) = self.checksums.as_deref()
+            && self.up_to > progress.aborted_written
+        {
+            for write in writes {
+                write.run(self.files.fs())?.sync_data().during("sync", &write.path)?;
+            }
+            checksums.write(self.files.fs(), &self.files.directory().join(ACTIVE_CHECKSUMS))?;
+        }
         for path in &self.indexes {
             self.sync_if_present(path)?;
         }
@@ -127,7 +149,7 @@ impl FlushTask {
             && *version > progress.epochs_written
         {
             let path = directory.join(LEADER_EPOCH_CHECKPOINT);
-            write_file_atomically(self.files.fs(), &path, text.as_bytes()).during("write", &path)?;
+            write_with_copy(self.files.fs(), &path, text).during("write", &path)?;
             progress.epochs_written = *version;
         }
         if let Some(content) = &self.snapshot {
@@ -168,7 +190,14 @@ impl Log {
         let mut indexes = Vec::new();
         for (base_offset, file) in self.segments.unsynced() {
             segments.push((self.files.path(base_offset, LOG), Arc::clone(file)));
-            indexes.extend([INDEX, TIME_INDEX, TXN_INDEX].map(|suffix| self.files.path(base_offset, suffix)));
+        }
+        for segment in self
+            .segments
+            .closed()
+            .iter()
+            .filter(|segment| segment.has_unsynced_indexes)
+        {
+            indexes.extend(DERIVED.map(|suffix| self.files.path(segment.base_offset, suffix)));
         }
         let active = self.segments.active();
         if let Some(file) = active.opened_file() {
@@ -180,6 +209,11 @@ impl Log {
         let unsynced = active.aborted.get(synced..).filter(|entries| !entries.is_empty());
         let aborted =
             unsynced.map(|entries| (self.files.path(active.base_offset, TXN_INDEX), synced, entries.to_vec()));
+        let is_due = active.size_bytes >= active.checksummed_bytes + CHECKSUMS_INTERVAL_BYTES;
+        let checksums = is_due.then(|| active.checksums()).flatten().map(|checksums| {
+            let writes = [active.offset_index.pending_write(), active.time_index.pending_write()];
+            Box::new((checksums, writes))
+        });
         let epochs_version = self.epochs.version();
         let are_epochs_new = epochs_version > durability.flushes().epochs_written();
         Some(FlushTask {
@@ -193,6 +227,7 @@ impl Log {
             snapshot: self.producers.snapshot_for_flush(),
             high_watermark: self.producers.high_watermark(),
             aborted,
+            checksums,
             sync_names,
             sync_directory: sync_names && !durability.is_directory_synced(),
         })
@@ -210,6 +245,10 @@ impl Log {
         }
         self.durability.on_flushed(flushed.synced_end, flushed.names_version);
         self.segments.on_synced(flushed.synced_end);
+        let active = self.segments.active_mut();
+        if let Some((_, size_bytes)) = flushed.checksummed.filter(|(base, _)| *base == active.base_offset) {
+            active.checksummed_bytes = size_bytes;
+        }
         if flushed.has_snapshot {
             self.producers.on_snapshot_flushed();
         }

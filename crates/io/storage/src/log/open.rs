@@ -3,24 +3,20 @@
 //!
 //! After a clean shutdown, only the end of the last segment is read. After an unclean shutdown, everything past the
 //! recovery point is checked (see `recovery`). Indexes, epochs and producer states are loaded from their files if those
-//! are valid. Otherwise they are rebuilt from the batches.
+//! are proven right. Otherwise they are rebuilt from the batches (see `derived`).
 
 use std::path::Path;
 use std::sync::Arc;
 
 use types::{Offset, TimestampMs, TopicId};
 
-use crate::atomic_file::read_text_leniently;
-use crate::file_names::{
-    CLEANED, DELETED, INDEX, LEADER_EPOCH_CHECKPOINT, LOG, PARTITION_METADATA, TIME_INDEX, TXN_INDEX,
-    parse_segment_file,
-};
+use crate::file_names::{CLEANED, DELETED, DERIVED, LOG, PARTITION_METADATA, parse_segment_file};
 use crate::file_system::FileSystem;
 use crate::log::aborted_transactions::AbortedIndex;
 use crate::log::compaction::cleaned_group::finish_swaps;
 use crate::log::compaction::cleaner_progress::CleanerProgress;
+use crate::log::derived::Proofs;
 use crate::log::durability::Durability;
-use crate::log::epoch_cache::EpochCache;
 use crate::log::producers::LogProducers;
 use crate::log::read_cache::ReadCache;
 use crate::log::segments::Segments;
@@ -75,17 +71,20 @@ impl Log {
         if !found {
             fs.create_dir_all(directory).during("create", directory)?;
         }
-        let (bases, epochs) = if found {
+        let (bases, epochs, proofs) = if found {
             check_topic_id(fs, directory, topic_id)?;
             if input.distrusts_cache {
                 partition_metadata::write_again(fs, directory, topic_id)?;
             }
-            (clean_up(&files)?, read_epochs(fs, directory)?)
+            let bases = clean_up(&files)?;
+            let mut proofs = Proofs::gather(&files, &config, &bases, &input)?;
+            let epochs = proofs.read_epochs(&files, input.log_start_offset)?;
+            (bases, epochs, proofs)
         } else {
             // Don't list a new directory, because it is empty. With thousands of new partitions, listing would take as
             // long as creating them.
             partition_metadata::write(fs, directory, topic_id)?;
-            (Vec::new(), None)
+            (Vec::new(), None, Proofs::default())
         };
         let log_start = input.log_start_offset.max(Offset::ZERO);
         let first = match bases.first() {
@@ -114,13 +113,13 @@ impl Log {
         if interrupted || !intact {
             log.make_cut_durable()?;
         }
-        log.restore_offsets(&input)?;
+        log.restore_offsets(proofs, &input)?;
         Ok(log)
     }
 
     /// Restores the recovery point, the log start offset, the leader epochs and the producer states, so that they match
     /// the segments on disk.
-    fn restore_offsets(&mut self, input: &OpenInput) -> Result<(), LogError> {
+    fn restore_offsets(&mut self, proofs: Proofs, input: &OpenInput) -> Result<(), LogError> {
         let trusted = if input.clean_shutdown {
             self.log_end_offset
         } else {
@@ -156,14 +155,10 @@ impl Log {
             active.reopen_aborted(self.files.fs(), Some(self.log_end_offset))?;
         }
         self.on_high_watermark(input.high_watermark);
-        let reindex_from = (!input.clean_shutdown).then_some(recovery_point);
-        self.reload_producers(recovery_point, reindex_from, input.now)?;
-        self.load_aborted()?;
-        if recovery_point >= self.log_end_offset {
-            self.segments.active_mut().release_file();
-        }
+        self.restore_derived(proofs, input)?;
+        self.close_synced_file();
         self.reads.clear();
-        Ok(())
+        self.close_spare_files()
     }
 }
 
@@ -189,7 +184,7 @@ fn clean_up(files: &LogFiles) -> Result<Vec<Offset>, LogError> {
         let interrupted = [DELETED, "tmp", CLEANED, "swap"]
             .iter()
             .any(|suffix| name.strip_suffix(suffix).is_some_and(|rest| rest.ends_with('.')));
-        let orphan = [INDEX, TIME_INDEX, TXN_INDEX]
+        let orphan = DERIVED
             .iter()
             .find_map(|suffix| parse_segment_file(name, suffix))
             .is_some_and(|base_offset| bases.binary_search(&base_offset).is_err());
@@ -198,12 +193,4 @@ fn clean_up(files: &LogFiles) -> Result<Vec<Offset>, LogError> {
         }
     }
     Ok(bases)
-}
-
-/// Reads `leader-epoch-checkpoint`. Returns `None` if the file is missing or invalid. The epochs are then derived from
-/// the whole log.
-fn read_epochs(fs: &dyn FileSystem, directory: &Path) -> Result<Option<EpochCache>, LogError> {
-    let path = directory.join(LEADER_EPOCH_CHECKPOINT);
-    let text = read_text_leniently(fs, &path).during("read", &path)?;
-    Ok(text.as_deref().and_then(EpochCache::decode))
 }

@@ -10,9 +10,8 @@
 //! - LOG-3: after a failed write or sync the log is *poisoned*: it accepts no more changes, so a failed sync is never
 //!   retried (promise DISK in `docs/glossary.md`). A write that failed only because the disk is full is undone, and
 //!   doesn't poison the log.
-//! - LOG-4: indexes, epochs and producer states are derived from the batches. If one of their files is damaged, the log
-//!   only has to read more batches. The exception is `.txnindex`, which is trusted below the recovery point, as in
-//!   Kafka.
+//! - LOG-4: indexes, epochs and producer states are derived from the batches. If one of their files is missing or
+//!   damaged, the log only has to read more batches (see `derived`).
 //!
 //! [`Log`] has no lock: the caller holds a mutex per partition. Slow work is returned as a task, which the caller runs
 //! outside that mutex: [`PreparedRead`](crate::PreparedRead), [`FlushTask`](crate::FlushTask),
@@ -195,10 +194,12 @@ impl Log {
         self.tail.release_below(offset);
     }
 
-    /// Frees what an idle partition doesn't need: cached batches, open files of closed segments, cached read positions.
+    /// Frees what an idle partition doesn't need: cached batches, cached read positions, and open files that are
+    /// synced.
     pub fn release_idle(&mut self) {
         self.tail.clear(self.log_end_offset);
         self.reads.clear();
+        self.close_synced_file();
     }
 
     /// Whether an earlier write or sync failed.

@@ -15,14 +15,14 @@ use records::{Batch, BatchHeader};
 use types::{Offset, ProducerId, TimestampMs};
 
 use crate::atomic_file::read_file;
-use crate::file_names::{SNAPSHOT, TXN_INDEX, parse_segment_file};
+use crate::file_names::{SNAPSHOT, parse_segment_file};
 use crate::file_system::OpenMode;
 use crate::log::Log;
 use crate::log::read_outcome::ReadRequest;
 use crate::log::recovery::skip_corrupt;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
-use crate::segment::{AbortedTransaction, aborted_transactions};
+use crate::segment::AbortedTransaction;
 
 /// The number of newest producer snapshots that are kept. After a truncation below the oldest snapshot, the whole log
 /// must be replayed, so one snapshot isn't enough. A snapshot needs 46 bytes for each of a producer's recent batches.
@@ -172,7 +172,7 @@ impl LogProducers {
 }
 
 /// Offsets of the snapshot files among `names`, ascending.
-fn snapshot_offsets(names: &[String]) -> Vec<Offset> {
+pub(super) fn snapshot_offsets(names: &[String]) -> Vec<Offset> {
     let mut offsets: Vec<Offset> = names
         .iter()
         .filter_map(|name| parse_segment_file(name, SNAPSHOT))
@@ -220,9 +220,9 @@ impl Log {
     /// The last stable offset at this high watermark. `read_committed` consumers read only below it.
     #[must_use]
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
-        self.producers
-            .unreplicated
-            .last_stable_offset(&self.producers.states, self.log_start_offset, high_watermark)
+        let unreplicated = &self.producers.unreplicated;
+        let stable = unreplicated.last_stable_offset(&self.producers.states, self.log_start_offset, high_watermark);
+        self.known_stable_offset(stable)
     }
 
     /// Passes the partition's high watermark to the log, which needs it for the last stable offset and producer
@@ -238,33 +238,23 @@ impl Log {
     }
 
     /// Rebuilds the producer states up to the log end. It loads the newest snapshot at or below `at_most`, and replays
-    /// the batches after it. Transactions that were aborted at `reindex_from` or above are added to the transaction
-    /// indexes.
-    pub(super) fn reload_producers(
-        &mut self,
-        at_most: Offset,
-        reindex_from: Option<Offset>,
-        now: TimestampMs,
-    ) -> Result<(), LogError> {
+    /// the batches after it. Returns whether these batches may include an abort marker.
+    pub(super) fn reload_producers(&mut self, at_most: Offset, now: TimestampMs) -> Result<bool, LogError> {
         self.on_high_watermark(self.producers.high_watermark.min(self.log_end_offset));
         let loaded = self
             .producers
             .load(&self.files, (self.segments.first_base_offset(), at_most), now)?;
         let mut from = loaded.unwrap_or(Offset::ZERO).max(self.segments.first_base_offset());
+        let mut may_abort = false;
         while from < self.log_end_offset {
-            from = self.replay_segment(from, reindex_from, now)?;
+            from = self.replay_segment(from, &mut may_abort, now)?;
         }
-        Ok(())
+        Ok(may_abort)
     }
 
     /// Applies one segment's batches to the producer states, starting at offset `from`. Returns the next segment's base
-    /// offset.
-    fn replay_segment(
-        &mut self,
-        from: Offset,
-        reindex_from: Option<Offset>,
-        now: TimestampMs,
-    ) -> Result<Offset, LogError> {
+    /// offset. Sets `may_abort` at a marker, and at a damaged batch that may hide one.
+    fn replay_segment(&mut self, from: Offset, may_abort: &mut bool, now: TimestampMs) -> Result<Offset, LogError> {
         let request = ReadRequest {
             from,
             max_bytes: 0,
@@ -273,7 +263,9 @@ impl Log {
         };
         let read = self.file_read(request);
         let next = read.next_segment().unwrap_or(self.log_end_offset);
-        let Some(first) = skip_corrupt(read.locate())? else {
+        let first = read.locate();
+        *may_abort |= first.is_err();
+        let Some(first) = skip_corrupt(first)? else {
             return Ok(next);
         };
         let mut scan = read.scan(first.position, read.segment());
@@ -288,26 +280,12 @@ impl Log {
             } else {
                 Bytes::new()
             };
-            let Some(ended) = self.producers.on_batch(header, &bytes, now) else {
-                continue;
-            };
-
-            self.on_high_watermark(self.producers.high_watermark);
-            let reindexed = reindex_from.is_some_and(|reindex_from| ended.last_offset >= reindex_from);
-            if let Some(aborted) = self.producers.index_entry(&ended).filter(|_| reindexed) {
-                self.reindex_aborted(read.segment(), aborted)?;
+            *may_abort |= header.is_control();
+            if self.producers.on_batch(header, &bytes, now).is_some() {
+                self.on_high_watermark(self.producers.high_watermark);
             }
         }
+        *may_abort |= !scan.is_at_end();
         Ok(next)
-    }
-
-    fn reindex_aborted(&mut self, segment: Offset, aborted: AbortedTransaction) -> Result<(), LogError> {
-        let active = self.segments.active_mut();
-        if segment == active.base_offset {
-            active.aborted.push(aborted);
-            return Ok(());
-        }
-        let path = self.files.path(segment, TXN_INDEX);
-        aborted_transactions::append(self.files.fs(), &path, aborted)
     }
 }

@@ -207,14 +207,8 @@ impl FileRead {
                         first_ending_at(&mut scan, from)
                     };
                 }
-                Ok(_) | Err(LogError::Corrupt { .. }) => {
-                    tracing::warn!(
-                        segment = %self.path().display(),
-                        byte_position = entry.position,
-                        effect = "the segment is scanned from its start",
-                        "offset index entry doesn't match the log"
-                    );
-                }
+                // The entry or the batch is damaged. A check of the index finds out which, and rebuilds it.
+                Ok(_) | Err(LogError::Corrupt { .. }) => self.files.suspects().add(self.segment),
                 Err(error) => return Err(error),
             }
         }
@@ -230,7 +224,11 @@ impl FileRead {
             return Err(io::Error::from(io::ErrorKind::WouldBlock)).during("open", &path);
         }
         let key = relative(self.segment, self.request.from);
-        lookup_file(self.files.fs(), &path, self.index_entries, key)
+        let entry = lookup_file(self.files.fs(), &path, self.index_entries, key)?;
+        if entry.is_none() && self.index_entries != Some(0) && !self.files.fs().exists(&path).during("stat", &path)? {
+            self.files.suspects().add(self.segment);
+        }
+        Ok(entry)
     }
 
     fn read_bytes(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {

@@ -59,7 +59,10 @@ impl ReadCache {
     }
 
     pub(crate) fn keep_file(&self, segment: Offset, file: &Arc<dyn File>) {
-        self.0.lock().file = Some((segment, Arc::clone(file)));
+        let mut content = self.0.lock();
+        // The old file gives up its place in the budget of open files first.
+        content.file = None;
+        content.file = file.may_stay_open().then(|| (segment, Arc::clone(file)));
     }
 
     /// Where the batch at `offset` starts, when an earlier read ended just before it.

@@ -130,7 +130,7 @@ impl Log {
         // The placeholder is never used: the caller replaces it by the next segment at once.
         let placeholder = ActiveSegment::bare(&self.files, active.base_offset, active.created);
         self.segments.roll(placeholder);
-        Ok(())
+        self.close_spare_files()
     }
 
     /// Scans the active segment from the last valid index entry on. Returns false if it finds a damaged batch. With

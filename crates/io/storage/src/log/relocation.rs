@@ -23,8 +23,9 @@ use std::sync::Arc;
 use types::{Offset, TopicId};
 
 use crate::atomic_file::{ignore_not_found, write_file_atomically};
+use crate::checked_copy::write_with_copy;
 use crate::file_names::{
-    INDEX, LEADER_EPOCH_CHECKPOINT, LEFT, LOG, PARTITION_METADATA, SNAPSHOT, TIME_INDEX, TXN_INDEX, parse_segment_file,
+    ACTIVE_CHECKSUMS, DERIVED, LEADER_EPOCH_CHECKPOINT, LEFT, LOG, PARTITION_METADATA, SNAPSHOT, parse_segment_file,
 };
 use crate::file_system::{FileSystem, OpenMode};
 use crate::log::partition_log::ContentVersion;
@@ -84,7 +85,14 @@ impl Log {
     /// `Storage` if a write fails, including on a full disk. `Poisoned` if an earlier write or sync failed.
     pub fn write_derived(&mut self) -> Result<(), LogError> {
         self.check_not_poisoned()?;
-        let written = self.segments.active_mut().write_indexes(self.files.fs());
+        // The checksums don't cover the time index's last entry, which the next startup removes again.
+        let is_empty = self.segments.active().size_bytes == 0;
+        let written = if is_empty {
+            Ok(())
+        } else {
+            self.write_active_checksums()
+        };
+        let written = written.and_then(|()| self.segments.active_mut().write_indexes(self.files.fs()));
         let written = written.and_then(|()| self.write_producer_snapshot());
         match written {
             Err(error) if error.is_passing() => Err(error),
@@ -195,7 +203,7 @@ impl LogCopy {
             self.complete_segment(last.base_offset)?;
         }
         for name in self.from.names()? {
-            if parse_segment_file(&name, SNAPSHOT).is_some() {
+            if parse_segment_file(&name, SNAPSHOT).is_some() || name == ACTIVE_CHECKSUMS {
                 self.copy_file(&name)?;
             }
         }
@@ -205,7 +213,7 @@ impl LogCopy {
         let file = fs.open(&metadata, OpenMode::READ_WRITE).during("open", &metadata)?;
         file.sync_data().during("sync", &metadata)?;
         let epochs = directory.join(LEADER_EPOCH_CHECKPOINT);
-        write_file_atomically(fs, &epochs, content.epochs.as_bytes()).during("write", &epochs)?;
+        write_with_copy(fs, &epochs, &content.epochs).during("write", &epochs)?;
         self.to.sync_names()
     }
 
@@ -281,7 +289,7 @@ impl LogCopy {
 
     /// Copies the indexes of a closed segment whose `.log` is copied.
     fn complete_segment(&self, base_offset: Offset) -> Result<(), LogError> {
-        for suffix in [INDEX, TIME_INDEX, TXN_INDEX] {
+        for suffix in DERIVED {
             let path = self.from.path(base_offset, suffix);
             if let Some(name) = path.file_name().and_then(|name| name.to_str()) {
                 self.copy_file(name)?;

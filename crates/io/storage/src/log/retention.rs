@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use types::{Offset, TimestampMs};
 
-use crate::file_names::{DELETED, INDEX, LOG, TIME_INDEX, TXN_INDEX};
+use crate::file_names::{DELETED, LOG, SEGMENT_FILES};
 use crate::log::Log;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
@@ -149,7 +149,7 @@ impl Log {
     pub(super) fn retire_files(&mut self, segments: &[Offset]) -> Result<Option<DeletionTask>, LogError> {
         let mut renamed = Vec::new();
         for base_offset in segments {
-            for suffix in [LOG, INDEX, TIME_INDEX, TXN_INDEX] {
+            for suffix in SEGMENT_FILES {
                 let from = self.files.path(*base_offset, suffix);
                 let to = self.files.path(*base_offset, &format!("{suffix}.{DELETED}"));
                 match self.files.fs().rename(&from, &to) {
@@ -163,6 +163,7 @@ impl Log {
             return Ok(None);
         }
         self.durability.on_names_changed();
+        self.files.suspects().retry_damaged();
         Ok(Some(DeletionTask {
             files: self.files.clone(),
             renamed,

@@ -11,6 +11,7 @@ use types::Offset;
 
 use crate::file_system::File;
 use crate::log_files::LogFiles;
+use crate::segment::checksums::SegmentChecksums;
 use crate::segment::{ActiveSegment, ClosedSegment};
 
 /// The base offset and size of one segment, for metrics and tools.
@@ -153,6 +154,22 @@ impl Segments {
         self.change_closed(|all| drop(all.splice(first..first + count, std::iter::once(segment))));
     }
 
+    /// Sets the evidence for a closed segment's derived files. `None` marks any segment as unproven (DERIVED-4).
+    pub(crate) fn set_checksums(&mut self, base_offset: Offset, checksums: Option<SegmentChecksums>) {
+        let at = self
+            .closed
+            .binary_search_by_key(&base_offset, |segment| segment.base_offset);
+        match at.ok().and_then(|at| self.closed.get_mut(at)) {
+            Some(segment) => segment.set_checksums(checksums),
+            None => self.active.is_proven &= checksums.is_some(),
+        }
+    }
+
+    /// Whether no segment is unproven (DERIVED-4).
+    pub(crate) fn are_proven(&self) -> bool {
+        self.active.is_proven && self.closed.iter().all(|segment| segment.checksums.is_some())
+    }
+
     /// The closed segments that aren't synced yet, with the file handles that wrote them.
     pub(crate) fn unsynced(&self) -> impl Iterator<Item = (Offset, &Arc<dyn File>)> {
         self.closed
@@ -160,12 +177,23 @@ impl Segments {
             .filter_map(|segment| Some((segment.base_offset, segment.unsynced.as_ref()?)))
     }
 
+    /// Closes the write handle of a closed segment whose `.log` is synced.
+    pub(crate) fn release_closed_file(&mut self, base_offset: Offset) {
+        if let Some(segment) = self
+            .closed
+            .iter_mut()
+            .rfind(|segment| segment.base_offset == base_offset)
+        {
+            segment.unsynced = None;
+        }
+    }
+
     /// Closes the write handles of the segments that end at or below `synced_end`, because they are now durable.
     pub(crate) fn on_synced(&mut self, synced_end: Offset) {
         for at in 0..self.closed.len() {
             let is_synced = self.end_of_closed(at) <= synced_end;
             if let Some(segment) = self.closed.get_mut(at).filter(|_| is_synced) {
-                segment.unsynced = None;
+                (segment.unsynced, segment.has_unsynced_indexes) = (None, false);
             }
         }
     }
@@ -174,7 +202,7 @@ impl Segments {
     pub(crate) fn relocate(&mut self, files: &LogFiles) {
         self.active.relocate(files);
         for segment in &mut self.closed {
-            segment.unsynced = None;
+            (segment.unsynced, segment.has_unsynced_indexes) = (None, false);
         }
     }
 }

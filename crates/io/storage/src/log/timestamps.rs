@@ -2,7 +2,7 @@
 //!
 //! A look-up copies the list of segments under the log's lock, and searches them outside the lock. The time index gives
 //! a position before the matching batch. The search scans headers from that position, and decodes the matching batch to
-//! find the record.
+//! find the record. A time index that doesn't match its checksum isn't used: the search then scans the whole segment.
 //!
 //! TIME-1: a stored batch's MaxTimestamp may be too low, because older versions of the client Sarama don't set it. For
 //! a batch with a MaxTimestamp that is too low, the search compares the first record's timestamp instead. The search
@@ -18,8 +18,9 @@ use crate::log::partition_log::ContentVersion;
 use crate::log::read::FileRead;
 use crate::log_error::LogError;
 use crate::log_files::LogFiles;
+use crate::segment::checksums::Checksum;
 use crate::segment::scan::{Located, SegmentScan};
-use crate::segment::sparse_index::{SparseIndex, lookup_file};
+use crate::segment::sparse_index::{SparseIndex, decode_all};
 use crate::segment::{ClosedSegment, MaxTimestamp, OffsetEntry, TimeEntry};
 
 /// A search for an offset by timestamp. It runs outside the log's lock, on a copy of the segment list.
@@ -40,6 +41,7 @@ struct ActiveTimes {
     size_bytes: u64,
     largest: Option<MaxTimestamp>,
     newest: TimestampMs,
+    is_proven: bool,
     offset_index: SparseIndex<OffsetEntry>,
     time_index: SparseIndex<TimeEntry>,
 }
@@ -64,6 +66,7 @@ impl Log {
                 size_bytes: active.size_bytes,
                 largest: active.max_timestamp(),
                 newest: active.newest(),
+                is_proven: active.is_proven,
                 offset_index: active.offset_index.clone(),
                 time_index: active.time_index.clone(),
             },
@@ -120,22 +123,16 @@ impl TimeLookup {
         Ok(Some(largest))
     }
 
-    /// The largest timestamp in any batch header. The newest segment is searched first, so that older ones seldom have
-    /// to be read.
+    /// The largest timestamp in any batch header.
     fn largest(&self) -> Result<Option<TimestampMs>, LogError> {
-        let mut largest = self.active.largest.map(|(timestamp, _)| timestamp);
-        for segment in self.closed.iter().rev() {
-            let larger = largest.map_or(TimestampMs(0), |known| known.plus_ms(1));
-            if unless_gone(segment.learn_age(&self.files, larger))?.unwrap_or(true) {
-                continue;
-            }
-            let indexed = unless_gone(segment.largest_indexed(&self.files))?.flatten();
-            let tail = unless_gone(segment.tail(&self.files))?.and_then(|tail| tail.largest);
-            for (timestamp, _) in indexed.into_iter().chain(tail) {
-                largest = largest.max(Some(timestamp));
-            }
+        if !self.active.is_proven || self.closed.iter().any(|segment| segment.checksums.is_none()) {
+            return self.largest_of_records();
         }
-        Ok(largest)
+        let closed = self
+            .closed
+            .iter()
+            .filter_map(|segment| segment.checksums?.times.largest);
+        Ok(closed.chain(self.active.largest).map(|(timestamp, _)| timestamp).max())
     }
 
     /// Like [`Self::largest`], but ignores batches that have no records. Reads all headers.
@@ -177,11 +174,15 @@ impl TimeLookup {
 
     fn search_active(&self, timestamp: TimestampMs) -> Result<Option<FoundRecord>, LogError> {
         let active = &self.active;
-        if active.size_bytes == 0 || active.newest < timestamp {
+        if active.size_bytes == 0 || (active.is_proven && active.newest < timestamp) {
             return Ok(None);
         }
         // Skip to the last time index entry below the timestamp. All batches up to that entry are too old.
-        let entry = active.time_index.lookup(self.files.fs(), before(timestamp))?;
+        let entry = match active.time_index.lookup_pending(before(timestamp)) {
+            _ if !active.is_proven => None,
+            None => self.lookup(active.base_offset, active.time_index.written_checksum(), timestamp)?,
+            pending => pending,
+        };
         let from = self.start(active.base_offset, entry);
         let relative = from.0.saturating_sub(active.base_offset.0);
         let read = FileRead::in_segment(
@@ -197,24 +198,26 @@ impl TimeLookup {
     }
 
     fn search_closed(&self, segment: &ClosedSegment, timestamp: TimestampMs) -> Result<Option<FoundRecord>, LogError> {
-        if segment.learn_age(&self.files, timestamp)? {
-            return Ok(None);
-        }
-        let index = self.files.path(segment.base_offset, TIME_INDEX);
-        let entry = lookup_file(self.files.fs(), &index, None, before(timestamp))?;
-        let mut from = self.start(segment.base_offset, entry);
-        let indexed = segment.largest_indexed(&self.files)?;
-        if indexed.is_none_or(|(largest, _)| largest < timestamp) {
-            let tail = segment.tail(&self.files)?;
-            if tail.largest.is_some_and(|(largest, _)| largest < timestamp) {
-                // Every MaxTimestamp in the segment is below the target. Only a batch whose MaxTimestamp is too low can
-                // still match (TIME-1), so scan just the batches after the last index entry.
-                from = from.max(tail.from);
-            }
-        }
+        let entry = match segment.checksums {
+            Some(_) if segment.is_older(timestamp) == Some(true) => return Ok(None),
+            Some(checksums) => self.lookup(segment.base_offset, checksums.time_index, timestamp)?,
+            None => None,
+        };
+        let from = self.start(segment.base_offset, entry);
         let place = (segment.base_offset, segment.size_bytes);
         let read = FileRead::in_segment(&self.files, place, from, (None, None))?;
         self.scan(&read, timestamp)
+    }
+
+    /// The last entry below `timestamp` in a segment's time index. `None` also if the file doesn't match `checksum`.
+    fn lookup(&self, base: Offset, checksum: Checksum, timestamp: TimestampMs) -> Result<Option<TimeEntry>, LogError> {
+        let Some(content) = checksum.read(self.files.fs(), &self.files.path(base, TIME_INDEX))? else {
+            self.files.suspects().add(base);
+            return Ok(None);
+        };
+        let entries = decode_all::<TimeEntry>(&content);
+        let above = entries.partition_point(|entry| entry.timestamp < timestamp.0);
+        Ok(above.checked_sub(1).and_then(|at| entries.get(at)).copied())
     }
 
     fn start(&self, base_offset: Offset, entry: Option<TimeEntry>) -> Offset {

@@ -15,19 +15,21 @@
 //!   anything. Truncating at the damaged batch instead would remove acknowledged records from a replica that may still
 //!   be elected as the leader.
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use types::{Offset, TimestampMs};
 
-use crate::atomic_file::write_file_atomically;
-use crate::file_names::{LEADER_EPOCH_CHECKPOINT, LOG};
+use crate::checked_copy::write_with_copy;
+use crate::file_names::{CHECKSUMS, INDEX, LEADER_EPOCH_CHECKPOINT, LOG, TIME_INDEX};
 use crate::file_system::OpenMode;
 use crate::log::Log;
 use crate::log::retention::DeletionTask;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::room::is_full;
 use crate::segment::ActiveSegment;
+use crate::segment::checksums::{Checksum, SegmentChecksums};
 use crate::segment::scan::SegmentScan;
 
 /// A marker file that exists while a truncation runs. See [`Log::note_pending_truncation`].
@@ -75,8 +77,7 @@ impl Log {
             return self.truncate_fully_and_start_at(offset, now);
         }
         let kept = self.find_kept_end(offset)?;
-        let cut = self.cut(offset, kept, now);
-        self.poisoning(cut)
+        self.change_for_good(|log| log.cut(offset, kept, now))
     }
 
     /// Finds the end of the last batch below `offset`, in the segment of `offset`.
@@ -124,6 +125,9 @@ impl Log {
             self.segments.pop_closed()
         };
         let active = self.segments.active();
+        let checksums = reopened
+            .as_ref()
+            .map_or_else(|| active.checksums(), |closed| closed.checksums);
         let (base_offset, created, last_append) = reopened
             .map_or((active.base_offset, active.created, active.last_append), |segment| {
                 (segment.base_offset, segment.created, segment.last_append)
@@ -135,7 +139,7 @@ impl Log {
         }
         self.cut_segment(base_offset, kept.position)?;
         let log_end_offset = kept.log_end_offset;
-        self.rebuild_active(base_offset, log_end_offset, created)?;
+        self.rebuild_active(base_offset..log_end_offset, checksums, created)?;
         self.segments.active_mut().last_append = last_append;
 
         let recovery_point = self.recovery_point();
@@ -146,7 +150,9 @@ impl Log {
         self.tail.clear(log_end_offset);
         self.epochs.truncate_from_end(log_end_offset);
 
-        self.reload_producers(log_end_offset, None, now)?;
+        self.reload_producers(log_end_offset, now)?;
+        self.files.suspects().retry_damaged();
+        ignore_passing(self.write_active_checksums())?;
         self.write_epochs_durably(&mut progress.epochs_written)?;
         self.forget_pending_truncation()?;
         Ok(TruncateOutcome {
@@ -168,28 +174,36 @@ impl Log {
         file.sync_data().during("sync", &path)
     }
 
+    /// Makes the truncated segment, which now holds `offsets`, the active one. `checksums` is from before the truncation.
     fn rebuild_active(
         &mut self,
-        base_offset: Offset,
-        log_end_offset: Offset,
+        offsets: Range<Offset>,
+        checksums: Option<SegmentChecksums>,
         created: TimestampMs,
     ) -> Result<(), LogError> {
+        let (base_offset, log_end_offset) = (offsets.start, offsets.end);
         // Write the in-memory index entries first, because reopening the segment reads its indexes from the files.
         let active = self.segments.active_mut();
         if base_offset == active.base_offset {
-            // Ignore temporary errors such as a full disk. Reads still work without index entries, because they can
-            // scan the segment.
-            ignore_passing(active.write_indexes(self.files.fs()))?;
+            // Ignore temporary errors such as a full disk. The segment is then indexed again from its start.
+            ignore_passing(active.write_entries(self.files.fs()))?;
         }
-        let mut active = ActiveSegment::reopen(&self.files, base_offset, log_end_offset, created)?;
+        self.files.remove(&self.files.path(base_offset, CHECKSUMS))?;
+        let mut trusted_below = base_offset;
+        if let Some(known) = checksums {
+            let read =
+                |checksum: Checksum, suffix| checksum.read(self.files.fs(), &self.files.path(base_offset, suffix));
+            if read(known.index, INDEX)?.is_some() && read(known.time_index, TIME_INDEX)?.is_some() {
+                trusted_below = log_end_offset;
+            }
+        }
+        let mut active = ActiveSegment::reopen(&self.files, base_offset, trusted_below, created)?;
+        active.is_proven = checksums.is_some();
         active.reopen_aborted(self.files.fs(), Some(log_end_offset))?;
         self.aborted.replace(log_end_offset..Offset(i64::MAX), &[]);
-        // Restore the aborted transactions that the `.txnindex` lacks because the disk was full.
-        let unwritten = active
-            .aborted
-            .last()
-            .map_or(base_offset, |last| last.last_offset.next());
-        active.aborted.extend(self.aborted.since(unwritten));
+        // The entries in memory are right, while the file may be damaged or lack some because the disk was full.
+        let aborted = self.aborted.since(base_offset).to_vec();
+        active.set_aborted(&self.files, aborted, self.recovery_point())?;
         let file = active.file(self.files.fs())?;
         let length = file.len().during("stat", active.path())?;
         let mut scan = SegmentScan::new(file, active.path().to_owned(), active.size_bytes, length, base_offset);
@@ -202,7 +216,7 @@ impl Log {
 
     fn write_epochs_durably(&mut self, epochs_written: &mut u64) -> Result<(), LogError> {
         let path = self.directory().join(LEADER_EPOCH_CHECKPOINT);
-        match write_file_atomically(self.files.fs(), &path, self.epochs.encode().as_bytes()) {
+        match write_with_copy(self.files.fs(), &path, &self.epochs.encode()) {
             // A full disk is harmless here. The old `leader-epoch-checkpoint` still lists the removed epochs, but
             // startup drops epochs above the lowered recovery point. The next flush rewrites the checkpoint file before
             // it advances the recovery point.
@@ -225,8 +239,7 @@ impl Log {
         now: TimestampMs,
     ) -> Result<TruncateOutcome, LogError> {
         self.check_not_poisoned()?;
-        let started = self.start_over(offset, now);
-        self.poisoning(started)
+        self.change_for_good(|log| log.start_over(offset, now))
     }
 
     fn start_over(&mut self, offset: Offset, now: TimestampMs) -> Result<TruncateOutcome, LogError> {

@@ -4,13 +4,16 @@
 //! segments have aborted transactions, so the file is created only with its first entry. New entries are written by the
 //! next flush or roll, not by the append. Recovery rebuilds the entries past the recovery point.
 
+use std::ops::Range;
 use std::path::Path;
 
 use types::{Offset, ProducerId};
 
-use crate::atomic_file::read_file;
+use crate::atomic_file::{read_file, write_file_atomically};
+use crate::file_names::TXN_INDEX;
 use crate::file_system::{FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext};
+use crate::log_files::LogFiles;
 
 const ENTRY_BYTES: usize = 34;
 
@@ -64,10 +67,26 @@ impl AbortedTransaction {
 /// The entries of a `.txnindex`, up to the first invalid one. A missing file has none.
 pub(crate) fn read(file_system: &dyn FileSystem, path: &Path) -> Result<Vec<AbortedTransaction>, LogError> {
     let content = read_file(file_system, path).during("read", path)?.unwrap_or_default();
-    Ok(content
-        .chunks_exact(ENTRY_BYTES)
-        .map_while(AbortedTransaction::decode)
-        .collect())
+    Ok(decode(&content))
+}
+
+/// The entries in `content`, up to the first invalid one.
+pub(crate) fn decode(content: &[u8]) -> Vec<AbortedTransaction> {
+    let entries = content.chunks_exact(ENTRY_BYTES);
+    entries.map_while(AbortedTransaction::decode).collect()
+}
+
+/// The content of a `.txnindex` with these entries.
+pub(crate) fn encode(entries: &[AbortedTransaction]) -> Vec<u8> {
+    entries.iter().flat_map(AbortedTransaction::encode).collect()
+}
+
+/// Those of the sorted `entries` whose markers are in the range `markers`.
+pub(crate) fn within(entries: &[AbortedTransaction], markers: Range<Offset>) -> &[AbortedTransaction] {
+    let position = |offset| entries.partition_point(|entry| entry.last_offset < offset);
+    entries
+        .get(position(markers.start)..position(markers.end))
+        .unwrap_or_default()
 }
 
 /// Writes `entries` after the file's first `existing` entries. If the file already contains some of `entries`, those
@@ -78,7 +97,7 @@ pub(crate) fn write(
     existing: usize,
     entries: &[AbortedTransaction],
 ) -> Result<(), LogError> {
-    let bytes: Vec<u8> = entries.iter().flat_map(AbortedTransaction::encode).collect();
+    let bytes = encode(entries);
     let file = file_system.open(path, OpenMode::CREATE).during("open", path)?;
     let start = (existing * ENTRY_BYTES) as u64;
     let present = file.len().during("stat", path)?.saturating_sub(start);
@@ -88,11 +107,30 @@ pub(crate) fn write(
     }
 }
 
-/// Appends an entry to a `.txnindex`. All entries that the file already has must be valid.
-pub(crate) fn append(file_system: &dyn FileSystem, path: &Path, entry: AbortedTransaction) -> Result<(), LogError> {
-    let file = file_system.open(path, OpenMode::CREATE).during("open", path)?;
-    file.write_all_at(&entry.encode(), file.len().during("stat", path)?)
-        .during("write", path)
+/// Durably rewrites a segment's `.txnindex`, unless it holds the first `required` of `entries` and otherwise only the
+/// ones that follow. Returns the number of entries in the file.
+///
+/// A temporary error, such as a full disk, only makes the segment a suspect. Fetches use the entries in memory, and the
+/// next startup notices that the file doesn't match its checksum.
+pub(crate) fn replace(
+    files: &LogFiles,
+    base_offset: Offset,
+    entries: &[AbortedTransaction],
+    required: usize,
+) -> Result<usize, LogError> {
+    let (path, content) = (files.path(base_offset, TXN_INDEX), encode(entries));
+    let found = read_file(files.fs(), &path).during("read", &path)?.unwrap_or_default();
+    let present = found.len() / ENTRY_BYTES;
+    if content.starts_with(&found) && present >= required.min(entries.len()) {
+        return Ok(present);
+    }
+    match write_file_atomically(files.fs(), &path, &content).during("write", &path) {
+        Err(error) if error.is_passing() => {
+            files.suspects().add(base_offset);
+            Ok(0)
+        }
+        written => written.map(|()| entries.len()),
+    }
 }
 
 /// Removes the entries whose marker is at `end` or above. Returns the remaining entries.

@@ -12,15 +12,16 @@ use std::sync::{Arc, OnceLock};
 use records::BatchHeader;
 use types::{Offset, TimestampMs};
 
-use crate::file_names::{INDEX, LOG, TIME_INDEX, TXN_INDEX};
+use crate::file_names::{DERIVED, INDEX, LOG, SEGMENT_FILES, TIME_INDEX, TXN_INDEX};
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_config::LogConfig;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::aborted_transactions::{self, AbortedTransaction};
+use crate::segment::checksums::{Checksum, LastBatch, SegmentChecksums};
 use crate::segment::closed::MaxTimestamp;
 use crate::segment::scan::SegmentScan;
-use crate::segment::segment_times::{SegmentTimes, Tail};
+use crate::segment::segment_times::Times;
 use crate::segment::sparse_index::SparseIndex;
 use crate::segment::{ClosedSegment, IndexEntry, OffsetEntry, TimeEntry};
 
@@ -46,27 +47,32 @@ pub(crate) struct ActiveSegment {
     file: OnceLock<Arc<dyn File>>,
     /// The first batch's largest timestamp, if it has one. The segment's age for `segment.ms` is measured from this
     /// timestamp.
-    rolling_timestamp: Option<TimestampMs>,
-    max_timestamp: Option<MaxTimestamp>,
+    pub(super) rolling_timestamp: Option<TimestampMs>,
+    pub(super) max_timestamp: Option<MaxTimestamp>,
     /// Whether some batch has a record that is newer than its header's MaxTimestamp.
     understates: bool,
     /// Like `max_timestamp`, but ignores the empty batches that compaction leaves. Kafka's tools expect this timestamp
     /// in the time index.
-    max_record_timestamp: Option<MaxTimestamp>,
-    bytes_since_index_entry: u64,
+    pub(super) max_record_timestamp: Option<MaxTimestamp>,
+    pub(super) bytes_since_index_entry: u64,
     pub(crate) offset_index: SparseIndex<OffsetEntry>,
     pub(crate) time_index: SparseIndex<TimeEntry>,
     pub(crate) aborted: Vec<AbortedTransaction>,
     /// At least this many entries of `aborted` are in the `.txnindex` file.
     aborted_written: usize,
     txn_index: PathBuf,
+    pub(super) last_batch: LastBatch,
+    /// False if a damaged batch has kept the indexes from being checked (DERIVED-4).
+    pub(crate) is_proven: bool,
+    /// The number of bytes that `active.checksums` covers.
+    pub(crate) checksummed_bytes: u64,
 }
 
 impl ActiveSegment {
     /// Creates a segment with an empty `.log`. Its index files are created when their first entries are written. Files
     /// that an earlier process has left under these names are removed.
     pub(crate) fn create(files: &LogFiles, base_offset: Offset, now: TimestampMs) -> Result<Self, LogError> {
-        for suffix in [INDEX, TIME_INDEX, TXN_INDEX] {
+        for suffix in DERIVED {
             files.remove(&files.path(base_offset, suffix))?;
         }
         // Create the `.log` last, so that a failure in an earlier step, such as a full disk, leaves no empty segment
@@ -102,7 +108,7 @@ impl ActiveSegment {
         base_offset: Offset,
         created: TimestampMs,
     ) -> Result<Self, LogError> {
-        for suffix in [INDEX, TIME_INDEX, TXN_INDEX, LOG] {
+        for suffix in SEGMENT_FILES {
             files.remove(&files.cleaned_path(base_offset, suffix))?;
         }
         let segment = Self::named(base_offset, created, |suffix| files.cleaned_path(base_offset, suffix));
@@ -130,6 +136,9 @@ impl ActiveSegment {
             aborted: Vec::new(),
             aborted_written: 0,
             txn_index: name(TXN_INDEX),
+            last_batch: LastBatch::none(base_offset),
+            is_proven: true,
+            checksummed_bytes: 0,
         }
     }
 
@@ -281,13 +290,14 @@ impl ActiveSegment {
             self.note_max_timestamp(file_system)?;
             self.bytes_since_index_entry = 0;
         }
+        self.last_batch = LastBatch::new(self.size_bytes, header);
         let bytes = header.size_bytes() as u64;
         self.size_bytes += bytes;
         self.bytes_since_index_entry += bytes;
         Ok(())
     }
 
-    fn note_max_timestamp(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
+    pub(super) fn note_max_timestamp(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
         if let Some((timestamp, offset)) = self.max_record_timestamp {
             let relative_offset = self.relative(offset);
             self.time_index.append(
@@ -313,6 +323,41 @@ impl ActiveSegment {
         };
         self.aborted_written = self.aborted.len();
         Ok(())
+    }
+
+    /// Sets the segment's aborted transactions. Rewrites `.txnindex` if it is wrong, or lacks an entry below
+    /// `recovery_point`. The next flush writes the later entries.
+    pub(crate) fn set_aborted(
+        &mut self,
+        files: &LogFiles,
+        aborted: Vec<AbortedTransaction>,
+        recovery_point: Offset,
+    ) -> Result<(), LogError> {
+        let synced = aborted_transactions::within(&aborted, Offset::ZERO..recovery_point).len();
+        self.aborted_written = aborted_transactions::replace(files, self.base_offset, &aborted, synced)?;
+        self.aborted = aborted;
+        Ok(())
+    }
+
+    /// The evidence for the derived files, once all entries are written. `None` if the segment is unproven.
+    pub(crate) fn checksums(&self) -> Option<SegmentChecksums> {
+        self.is_proven.then(|| self.current_checksums())
+    }
+
+    pub(super) fn current_checksums(&self) -> SegmentChecksums {
+        SegmentChecksums {
+            base_offset: self.base_offset,
+            size_bytes: self.size_bytes,
+            last_batch: self.last_batch,
+            index: self.offset_index.checksum(),
+            time_index: self.time_index.checksum(),
+            txn_index: Checksum::of(&aborted_transactions::encode(&self.aborted)),
+            times: Times {
+                largest: self.max_timestamp,
+                understates: self.understates,
+            },
+            first_timestamp: self.rolling_timestamp,
+        }
     }
 
     /// Whether `offset` is close enough to the base offset for a 32-bit relative offset.
@@ -352,6 +397,11 @@ impl ActiveSegment {
     /// Writes the in-memory index entries to the index files, including a time index entry for the largest timestamp.
     pub(crate) fn write_indexes(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
         self.note_max_timestamp(file_system)?;
+        self.write_entries(file_system)
+    }
+
+    /// Writes the in-memory index entries to the index files.
+    pub(crate) fn write_entries(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
         if let Some(unwritten @ [_, ..]) = self.aborted.get(self.aborted_written..) {
             aborted_transactions::write(file_system, &self.txn_index, self.aborted_written, unwritten)?;
             self.aborted_written = self.aborted.len();
@@ -362,19 +412,11 @@ impl ActiveSegment {
 
     /// Closes the segment, whose indexes must have been written.
     pub(crate) fn into_closed(self) -> ClosedSegment {
-        let tail = Tail {
-            from: self.base_offset,
-            largest: self.max_timestamp,
-            understates: self.understates,
-        };
-        ClosedSegment {
-            base_offset: self.base_offset,
-            size_bytes: self.size_bytes,
-            created: self.created,
-            last_append: self.last_append,
-            times: SegmentTimes::known(tail, self.rolling_timestamp),
-            unsynced: self.file.into_inner(),
-        }
+        let mut closed = ClosedSegment::found(self.base_offset, self.size_bytes, Some(self.last_append), self.created);
+        closed.set_checksums(self.checksums());
+        closed.has_unsynced_indexes = true;
+        closed.unsynced = self.file.into_inner();
+        closed
     }
 }
 

@@ -7,13 +7,13 @@ use types::{Offset, TimestampMs};
 use crate::file_system::File;
 use crate::log_error::LogError;
 use crate::log_files::LogFiles;
-use crate::segment::segment_times::{SegmentTimes, Tail};
+use crate::segment::checksums::SegmentChecksums;
+use crate::segment::segment_times::SegmentTimes;
 
 /// The largest timestamp of a segment and the last offset of the batch that has it.
 pub(crate) type MaxTimestamp = (TimestampMs, Offset);
 
-/// A closed segment. It takes about a hundred bytes of memory. Clones share the timestamps that were read from the
-/// disk.
+/// A closed segment. Clones share the timestamps that were read from the disk.
 #[derive(Debug, Clone)]
 pub(crate) struct ClosedSegment {
     pub(crate) base_offset: Offset,
@@ -26,6 +26,10 @@ pub(crate) struct ClosedSegment {
     /// The file handle that wrote the segment, kept until it is synced. Linux reports a failed write-back only to
     /// handles that were open at that time.
     pub(crate) unsynced: Option<Arc<dyn File>>,
+    /// Whether the next flush has to sync the segment's derived files.
+    pub(crate) has_unsynced_indexes: bool,
+    /// What the derived files hold. `None` while the segment is unproven (DERIVED-4).
+    pub(crate) checksums: Option<SegmentChecksums>,
 }
 
 impl ClosedSegment {
@@ -38,46 +42,36 @@ impl ClosedSegment {
             last_append: changed.unwrap_or(now),
             times: Arc::default(),
             unsynced: None,
+            has_unsynced_indexes: false,
+            checksums: None,
         }
+    }
+
+    /// Sets the evidence for the derived files, and takes the segment's timestamps from it.
+    pub(crate) fn set_checksums(&mut self, checksums: Option<SegmentChecksums>) {
+        self.times = checksums.map_or_else(Arc::default, |known| {
+            SegmentTimes::known(known.times, known.first_timestamp)
+        });
+        self.checksums = checksums;
     }
 
     /// Whether every record is older than `time`. `None` when the answer depends on timestamps that [`Self::learn_age`]
     /// hasn't read from disk yet.
     ///
     /// If no batch has a timestamp, the file's modification time is compared with `time` instead. If a header's
-    /// MaxTimestamp is too low, both the modification time and the largest indexed timestamp must be older than `time`.
+    /// MaxTimestamp is too low, both the modification time and the largest timestamp must be older than `time`.
     pub(crate) fn is_older(&self, time: TimestampMs) -> Option<bool> {
-        match self.times.indexed()? {
-            Some((largest, _)) if largest >= time => Some(false),
-            _ if self.last_append < time => Some(true),
-            None => Some(false),
-            Some(_) => {
-                let tail = self.times.tail()?;
-                Some(!tail.understates && tail.largest.is_none_or(|(largest, _)| largest < time))
-            }
-        }
+        let times = self.times.times()?;
+        Some(match times.largest {
+            Some((largest, _)) => largest < time && (!times.understates || self.last_append < time),
+            None => self.last_append < time,
+        })
     }
 
-    /// Like [`Self::is_older`], but reads missing timestamps from the disk, so call it outside the log's lock. It reads
-    /// the last time index entry, and only rarely the batch headers after it.
+    /// Like [`Self::is_older`], but reads missing timestamps from the disk, so call it outside the log's lock.
     pub(crate) fn learn_age(&self, files: &LogFiles, time: TimestampMs) -> Result<bool, LogError> {
-        self.largest_indexed(files)?;
-        if let Some(known) = self.is_older(time) {
-            return Ok(known);
-        }
-        self.tail(files)?;
+        self.times.read_times(files, self.base_offset, self.size_bytes)?;
         Ok(self.is_older(time).unwrap_or(false))
-    }
-
-    /// The time index's last entry.
-    pub(crate) fn largest_indexed(&self, files: &LogFiles) -> Result<Option<MaxTimestamp>, LogError> {
-        self.times.read_indexed(files, self.base_offset)
-    }
-
-    /// The timestamps of the batches after the last entry of the offset index. Reads those batches' headers from disk,
-    /// unless the timestamps are already in memory.
-    pub(crate) fn tail(&self, files: &LogFiles) -> Result<Tail, LogError> {
-        self.times.read_tail(files, self.base_offset, self.size_bytes)
     }
 
     /// The first batch's timestamp, from which the segment's age for `max.compaction.lag.ms` is measured. `None` until

@@ -4,8 +4,8 @@
 //!   batch.
 //! - Time index, 12 bytes: the largest timestamp so far, and the relative last offset of its batch.
 //!
-//! In both indexes the keys increase strictly, which allows a binary search. An entry is only a hint, so readers verify
-//! it against the batch in the `.log` file.
+//! In both indexes the keys increase strictly, which allows a binary search. Readers verify an offset index entry against
+//! the batch in the `.log` file. A time index entry speaks of all earlier batches, so they verify the file's checksum.
 
 /// An index entry that can be stored in an index file and found by binary search.
 pub(crate) trait IndexEntry: Copy + std::fmt::Debug {

@@ -1,13 +1,15 @@
 //! One segment of a log: a `.log` file and the indexes derived from it.
 //!
 //! The last segment of a log is *active*: appends go there, and the newest entries of its indexes are in memory. The
-//! other segments are *closed* and immutable. Each takes about a hundred bytes of memory, and its files are opened on
+//! other segments are *closed* and immutable. Each takes about 300 bytes of memory, and its files are opened on
 //! demand.
 
 pub(crate) mod aborted_transactions;
 mod active;
+pub(crate) mod checksums;
 mod closed;
 mod index_entry;
+pub(crate) mod rebuild;
 pub(crate) mod scan;
 mod segment_times;
 pub(crate) mod sparse_index;

@@ -5,9 +5,11 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
+use crate::segment::checksums::Checksum;
 use crate::segment::index_entry::IndexEntry;
 
 /// Maximum number of index entries that are held in memory before they are written to the file. 64 offset index entries
@@ -20,7 +22,11 @@ pub(crate) struct SparseIndex<E> {
     path: PathBuf,
     /// Number of entries that are written to the index file.
     written: u64,
+    /// The checksum of the written entries. It is computed from memory, so it reveals later damage to the file.
+    written_checksum: Checksum,
     pending: Vec<E>,
+    /// The number of pending entries at which they are written.
+    max_pending: usize,
     last: Option<E>,
 }
 
@@ -30,8 +36,20 @@ impl<E: IndexEntry> SparseIndex<E> {
         Self {
             path,
             written: 0,
+            written_checksum: Checksum::default(),
             pending: Vec::new(),
+            max_pending: MAX_PENDING,
             last: None,
+        }
+    }
+
+    /// An index that keeps `entries` and all later ones in memory, until [`Self::on_written`].
+    pub(crate) fn in_memory(path: PathBuf, entries: Vec<E>) -> Self {
+        Self {
+            last: entries.last().copied(),
+            pending: entries,
+            max_pending: usize::MAX,
+            ..Self::empty(path)
         }
     }
 
@@ -65,6 +83,7 @@ impl<E: IndexEntry> SparseIndex<E> {
 
     fn cut(&mut self, file_system: &dyn FileSystem, entries: &[E], file_bytes: usize) -> Result<(), LogError> {
         self.written = entries.len() as u64;
+        self.written_checksum = Checksum::of(&encode_all(entries));
         self.last = entries.last().copied();
         self.pending.clear();
         let kept_bytes = entries.len() * E::BYTES;
@@ -94,7 +113,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         }
         self.pending.push(entry);
         self.last = Some(entry);
-        if self.pending.len() >= MAX_PENDING {
+        if self.pending.len() >= self.max_pending {
             // A full disk doesn't fail the append. The index entries stay in memory, and the next write overwrites any
             // partly written entry.
             ignore_passing(self.write_pending(file_system))?;
@@ -107,18 +126,39 @@ impl<E: IndexEntry> SparseIndex<E> {
         if self.pending.is_empty() && self.written > 0 {
             return Ok(());
         }
-        let mut bytes = Vec::with_capacity(self.pending.len() * E::BYTES);
-        for entry in &self.pending {
-            entry.encode(&mut bytes);
+        self.pending_write().run(file_system)?;
+        self.on_written();
+        Ok(())
+    }
+
+    /// The write that appends the pending entries to the file.
+    pub(crate) fn pending_write(&self) -> IndexWrite {
+        IndexWrite {
+            path: self.path.clone(),
+            position: self.written_checksum.bytes,
+            bytes: self.pending_bytes(),
         }
-        let file = file_system
-            .open(&self.path, OpenMode::CREATE)
-            .during("open", &self.path)?;
-        file.write_all_at(&bytes, self.written * E::BYTES as u64)
-            .during("write", &self.path)?;
+    }
+
+    pub(crate) fn pending_bytes(&self) -> Vec<u8> {
+        encode_all(&self.pending)
+    }
+
+    /// Notes that the file holds the pending entries now.
+    pub(crate) fn on_written(&mut self) {
+        self.written_checksum = self.checksum();
         self.written += self.pending.len() as u64;
         self.pending = Vec::new();
-        Ok(())
+        self.max_pending = MAX_PENDING;
+    }
+
+    /// The checksum that the file has once the pending entries are written.
+    pub(crate) fn checksum(&self) -> Checksum {
+        self.written_checksum.extended(&self.pending_bytes())
+    }
+
+    pub(crate) fn written_checksum(&self) -> Checksum {
+        self.written_checksum
     }
 
     /// The last entry in memory with a key of at most `key`. If this returns `None`, search the file's first `written`
@@ -132,14 +172,37 @@ impl<E: IndexEntry> SparseIndex<E> {
     pub(crate) fn written(&self) -> u64 {
         self.written
     }
+}
 
-    /// The last entry with a key of at most `key`.
-    pub(crate) fn lookup(&self, file_system: &dyn FileSystem, key: i64) -> Result<Option<E>, LogError> {
-        match self.lookup_pending(key) {
-            Some(entry) => Ok(Some(entry)),
-            None => lookup_file(file_system, &self.path, Some(self.written), key),
-        }
+/// Entries that are still to be written to an index file. Writing them twice is harmless.
+#[derive(Debug)]
+pub(crate) struct IndexWrite {
+    pub(crate) path: PathBuf,
+    position: u64,
+    bytes: Vec<u8>,
+}
+
+impl IndexWrite {
+    /// Writes the entries, and returns the open file. Creates the file even when there are none.
+    pub(crate) fn run(&self, file_system: &dyn FileSystem) -> Result<Arc<dyn File>, LogError> {
+        let path = &self.path;
+        let file = file_system.open(path, OpenMode::CREATE).during("open", path)?;
+        file.write_all_at(&self.bytes, self.position).during("write", path)?;
+        Ok(file)
     }
+}
+
+fn encode_all<E: IndexEntry>(entries: &[E]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(entries.len() * E::BYTES);
+    for entry in entries {
+        entry.encode(&mut bytes);
+    }
+    bytes
+}
+
+/// The entries in the content of an index file.
+pub(crate) fn decode_all<E: IndexEntry>(content: &[u8]) -> Vec<E> {
+    content.chunks_exact(E::BYTES).filter_map(E::decode).collect()
 }
 
 /// Finds the last entry with a key of at most `key` in an index file. If `entries` is set, only that many leading
@@ -166,11 +229,6 @@ pub(crate) fn lookup_file<E: IndexEntry>(
         key,
     )
     .during("read", path)
-}
-
-/// The last entry of an index file.
-pub(crate) fn last_in_file<E: IndexEntry>(file_system: &dyn FileSystem, path: &Path) -> Result<Option<E>, LogError> {
-    lookup_file(file_system, path, None, i64::MAX)
 }
 
 fn search<E: IndexEntry>(file: &dyn File, entries: u64, key: i64) -> io::Result<Option<E>> {

@@ -10,15 +10,15 @@
 //! SWAP-1: after a crash at any moment, startup finds either all old segments or the new one. If it finds a `.swap`
 //! file, it finishes steps 3 and 4. This relies on the file system's journal, which makes renames durable in order.
 //!
-//! SWAP-2: `.txnindex` can't be rebuilt from one segment. So the new `.txnindex` is synced in step 1, and after a crash
-//! it is installed together with the `.swap` file.
+//! SWAP-2: `.txnindex` can't be rebuilt from one segment. So the new `.txnindex` and the checksums are synced in step 1,
+//! and after a crash they are installed together with the `.swap` file.
 
 use std::path::PathBuf;
 
 use types::{Offset, TimestampMs};
 
 use crate::atomic_file::ignore_not_found;
-use crate::file_names::{INDEX, LOG, LOG_SWAP, TIME_INDEX, TXN_INDEX, parse_segment_file};
+use crate::file_names::{CHECKSUMS, INDEX, LOG, LOG_SWAP, SEGMENT_FILES, TIME_INDEX, TXN_INDEX, parse_segment_file};
 use crate::file_system::OpenMode;
 use crate::log::Log;
 use crate::log::durability::LogVersion;
@@ -69,7 +69,7 @@ impl CleanedGroup {
         if files.fs().exists(&files.path(base_offset, LOG_SWAP)).unwrap_or(true) {
             return;
         }
-        for suffix in [INDEX, TIME_INDEX, TXN_INDEX, LOG] {
+        for suffix in SEGMENT_FILES {
             if let Err(error) = files.remove(&files.cleaned_path(base_offset, suffix)) {
                 tracing::debug!(%error, "can't remove unfinished compaction output, the next start removes it");
             }
@@ -79,7 +79,13 @@ impl CleanedGroup {
     /// Syncs the compacted segment's `.log` and indexes, before the segment is installed.
     pub(crate) fn sync_files(files: &LogFiles, output: &ActiveSegment, with_aborted: bool) -> Result<(), LogError> {
         output.file(files.fs())?.sync_data().during("sync", output.path())?;
-        for suffix in [INDEX, TIME_INDEX].into_iter().chain(with_aborted.then_some(TXN_INDEX)) {
+        if let Some(checksums) = output.checksums() {
+            checksums.write(files.fs(), &files.cleaned_path(output.base_offset, CHECKSUMS))?;
+        }
+        for suffix in [INDEX, TIME_INDEX, CHECKSUMS]
+            .into_iter()
+            .chain(with_aborted.then_some(TXN_INDEX))
+        {
             let path = files.cleaned_path(output.base_offset, suffix);
             let file = files.fs().open(&path, OpenMode::READ_WRITE).during("open", &path)?;
             file.sync_data().during("sync", &path)?;
@@ -163,11 +169,13 @@ impl Log {
     }
 }
 
-/// Installs the compacted `.txnindex` (SWAP-2). Does nothing if compaction wrote no such file, or if the file is
+/// Installs the compacted `.txnindex` and the checksums (SWAP-2). Skips a file that compaction didn't write, or that is
 /// installed already.
 fn install_txn_index(files: &LogFiles, base_offset: Offset) -> Result<(), LogError> {
-    let cleaned = files.cleaned_path(base_offset, TXN_INDEX);
-    ignore_not_found(files.fs().rename(&cleaned, &files.path(base_offset, TXN_INDEX))).during("rename", &cleaned)
+    [TXN_INDEX, CHECKSUMS].into_iter().try_for_each(|suffix| {
+        let cleaned = files.cleaned_path(base_offset, suffix);
+        ignore_not_found(files.fs().rename(&cleaned, &files.path(base_offset, suffix))).during("rename", &cleaned)
+    })
 }
 
 /// Finishes the segment swaps that a crash interrupted (SWAP-1). Returns the file names in the directory afterwards.

@@ -382,9 +382,10 @@ impl Cleaning {
             CleanedGroup::remove_files(&self.files, base_offset);
             return Err(error);
         }
-        let aborted = std::mem::take(&mut writing.output.aborted);
+        let aborted = writing.output.aborted.clone();
         let closed = ClosedSegment {
             unsynced: None,
+            has_unsynced_indexes: false,
             ..writing.output.into_closed()
         };
         Ok(Some(CleanedGroup {

@@ -16,14 +16,18 @@ use Entry::{Abort, Commit, Put};
 
 /// A batch with one record. The `i64` is the batch's producer id. In a list of entries, an entry's index is its offset.
 #[derive(Debug, Clone, Copy)]
-enum Entry {
+pub(super) enum Entry {
     /// A record with this key.
     Put(i64, u8),
     Commit(i64),
     Abort(i64),
 }
 
-fn write(log: &mut Log, entries: &[Entry]) {
+pub(super) fn write(log: &mut Log, entries: &[Entry]) {
+    write_in_epoch(log, entries, 1);
+}
+
+pub(super) fn write_in_epoch(log: &mut Log, entries: &[Entry], epoch: i32) {
     for &entry in entries {
         let at = log.log_end_offset();
         let builder = match entry {
@@ -40,7 +44,11 @@ fn write(log: &mut Log, entries: &[Entry]) {
             }
         };
         log.append(
-            &[builder.base_offset(at).leader_epoch(LeaderEpoch(1)).finish().unwrap()],
+            &[builder
+                .base_offset(at)
+                .leader_epoch(LeaderEpoch(epoch))
+                .finish()
+                .unwrap()],
             NOW,
         )
         .unwrap();
@@ -56,7 +64,7 @@ fn written(entries: &[Entry]) -> (MemoryFileSystem, Log) {
 }
 
 /// Overlapping transactions of three producers.
-fn mixed(mut seed: u64, count: usize) -> Vec<Entry> {
+pub(super) fn mixed(mut seed: u64, count: usize) -> Vec<Entry> {
     let next = |_| {
         seed = seed
             .wrapping_mul(6_364_136_223_846_793_005)
@@ -90,7 +98,7 @@ fn expected(entries: &[Entry]) -> (Offset, Vec<(u8, Offset)>) {
 }
 
 /// Reads like Kafka's consumer.
-fn consume(log: &Log, mut from: Offset) -> Vec<(u8, Offset)> {
+pub(super) fn consume(log: &Log, mut from: Offset) -> Vec<(u8, Offset)> {
     let up_to = log.last_stable_offset(log.log_end_offset());
     let mut found = Vec::new();
     while from < up_to {
@@ -141,7 +149,7 @@ fn assert_holds_compacted(log: &Log, entries: &[Entry]) {
 }
 
 /// Compacts the whole log. `number` sets the current time, which advances by `delete.retention.ms` with each number.
-fn compact(log: &mut Log, number: i64, all_in_sync: bool) -> Result<usize, LogError> {
+pub(super) fn compact(log: &mut Log, number: i64, all_in_sync: bool) -> Result<usize, LogError> {
     log.set_first_dirty_offset(Offset(0));
     let input = CleaningInput {
         now: NOW.plus_ms(number * 1000),

@@ -121,6 +121,8 @@ fn calls_under_the_owners_lock_do_not_wait_for_the_disk() {
     drop(log);
     disk.kill();
     let mut log = open(&disk, &small_segments(), clean());
+    // Only the age of an unproven segment has to be read.
+    log.segments.set_checksums(Offset(0), None);
     disk.stall("topic-0/0000");
     let (done, is_done) = mpsc::channel();
     let work = std::thread::spawn(move || {

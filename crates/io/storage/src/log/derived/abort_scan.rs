@@ -1,0 +1,137 @@
+//! Finds the aborted transactions in the batches, to rebuild `.txnindex` files.
+//!
+//! An entry names the first offset of its transaction, which may be in an earlier segment. So the scan starts at a
+//! producer snapshot, which lists the open transactions, or else at the first segment.
+
+use std::collections::BTreeMap;
+
+use partition::producer_state::decode_snapshot;
+use records::Batch;
+use types::{Offset, ProducerId};
+
+use crate::file_names::SNAPSHOT;
+use crate::log::Log;
+use crate::log::producers::snapshot_offsets;
+use crate::log::read::FileRead;
+use crate::log::segments::SegmentInfo;
+use crate::log_error::LogError;
+use crate::log_files::LogFiles;
+use crate::segment::AbortedTransaction;
+use crate::segment::checksums::read_derived;
+
+/// A search for the transactions that were aborted at `from` or above. It needs no lock.
+#[derive(Debug)]
+pub(super) struct AbortScan {
+    files: LogFiles,
+    /// The segments from the log's first one to the last one that is searched.
+    segments: Vec<SegmentInfo>,
+    from: Offset,
+}
+
+/// The result of an [`AbortScan`].
+#[derive(Debug, Default)]
+pub(super) struct FoundAborts {
+    /// The aborted transactions, in the order of their markers.
+    pub(super) aborted: Vec<AbortedTransaction>,
+    /// The offset after the last batch that was read.
+    pub(super) end: Offset,
+    /// The error of the damaged batch at `end`, if one has stopped the scan.
+    pub(super) damage: Option<LogError>,
+    /// The first offset of each transaction that is open at `end`.
+    open: BTreeMap<ProducerId, Offset>,
+}
+
+impl FoundAborts {
+    /// The offset below which the outcome of every transaction is known.
+    pub(super) fn decided_below(&self) -> Offset {
+        self.open.values().copied().min().unwrap_or(self.end)
+    }
+}
+
+impl Log {
+    /// Prepares a search from offset `from` to the end of the segment with the base offset `last`.
+    pub(super) fn abort_scan(&self, from: Offset, last: Offset) -> AbortScan {
+        AbortScan {
+            files: self.files.clone(),
+            segments: self.segments().filter(|segment| segment.base_offset <= last).collect(),
+            from,
+        }
+    }
+}
+
+impl AbortScan {
+    /// Reads the batches and checks their CRC. Blocks on the disk.
+    pub(super) fn run(&self) -> Result<FoundAborts, LogError> {
+        let mut found = self.start()?;
+        let above = self
+            .segments
+            .partition_point(|segment| segment.base_offset <= found.end);
+        for segment in self.segments.iter().skip(above.saturating_sub(1)) {
+            match self.scan_segment(segment, &mut found) {
+                Err(error) if error.is_damage() => {
+                    found.damage = Some(error);
+                    break;
+                }
+                scanned => scanned?,
+            }
+        }
+        Ok(found)
+    }
+
+    /// The state at the newest valid snapshot at or below `from`, or else at the first segment.
+    fn start(&self) -> Result<FoundAborts, LogError> {
+        let first = self.segments.first().map_or(self.from, |first| first.base_offset);
+        let mut found = FoundAborts {
+            end: first,
+            ..FoundAborts::default()
+        };
+        let snapshots = snapshot_offsets(&self.files.names()?).into_iter().rev();
+        for offset in snapshots.filter(|offset| (first..=self.from).contains(offset)) {
+            let content = read_derived(self.files.fs(), &self.files.path(offset, SNAPSHOT))?;
+            if let Ok(entries) = decode_snapshot(&content.unwrap_or_default()) {
+                let entries = entries.iter();
+                let open = entries.filter_map(|entry| Some((entry.producer_id, entry.current_txn_first_offset?)));
+                (found.end, found.open) = (offset, open.collect());
+                break;
+            }
+        }
+        Ok(found)
+    }
+
+    fn scan_segment(&self, segment: &SegmentInfo, found: &mut FoundAborts) -> Result<(), LogError> {
+        let base_offset = segment.base_offset;
+        found.end = found.end.max(base_offset);
+        let read = FileRead::in_segment(&self.files, (base_offset, segment.size_bytes), found.end, (None, None))?;
+        let Some(first) = read.locate()? else { return Ok(()) };
+        let mut scan = read.scan(first.position, base_offset).sequential();
+        while let Some(located) = scan.next_checked()? {
+            let header = located.header;
+            found.end = header.next_offset();
+            if !header.has_producer_id() {
+                continue;
+            }
+            if !header.is_control() {
+                if header.is_transactional() {
+                    found.open.entry(header.producer_id).or_insert(header.base_offset);
+                }
+                continue;
+            }
+            let bytes = scan.batch_bytes(&located)?;
+            let Ok(Some(marker)) = (Batch { header, bytes }).end_transaction_marker() else {
+                continue;
+            };
+            if let Some(first_offset) = found.open.remove(&header.producer_id)
+                && !marker.committed
+                && header.base_offset >= self.from
+            {
+                found.aborted.push(AbortedTransaction {
+                    producer_id: header.producer_id,
+                    first_offset,
+                    last_offset: header.base_offset,
+                    last_stable_offset: found.decided_below(),
+                });
+            }
+        }
+        Ok(())
+    }
+}

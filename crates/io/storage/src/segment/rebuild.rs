@@ -1,0 +1,122 @@
+//! Builds a segment's offset index and time index from its batches, in memory.
+//!
+//! The scan checks each batch's CRC, and no file changes before it has succeeded. So a damaged batch never yields an
+//! index that lacks entries.
+
+use std::sync::Arc;
+
+use records::BatchHeader;
+use types::{Offset, TimestampMs};
+
+use crate::file_names::{INDEX, LOG, TIME_INDEX};
+use crate::log_config::LogConfig;
+use crate::log_error::LogError;
+use crate::log_files::LogFiles;
+use crate::segment::checksums::SegmentChecksums;
+use crate::segment::scan::SegmentScan;
+use crate::segment::sparse_index::{SparseIndex, decode_all};
+use crate::segment::{ActiveSegment, IndexEntry, OffsetEntry, TimeEntry};
+
+/// The indexes of a segment that are being rebuilt.
+#[derive(Debug)]
+pub(crate) struct IndexBuilder {
+    files: LogFiles,
+    segment: ActiveSegment,
+}
+
+impl IndexBuilder {
+    /// Starts at the segment's first batch.
+    pub(crate) fn new(files: &LogFiles, base_offset: Offset) -> Self {
+        Self::holding(files, base_offset, Vec::new(), Vec::new())
+    }
+
+    /// Continues after the entries `index` and `time_index`, which match `checksums`.
+    pub(crate) fn resume(files: &LogFiles, checksums: &SegmentChecksums, index: &[u8], time_index: &[u8]) -> Self {
+        let (base_offset, offsets) = (checksums.base_offset, decode_all::<OffsetEntry>(index));
+        let Some(last) = offsets.last().copied() else {
+            return Self::new(files, base_offset);
+        };
+        let mut times = decode_all::<TimeEntry>(time_index);
+        times.retain(|entry| entry.relative_offset <= last.relative_offset);
+        let largest = times.last().map(|entry| {
+            let offset = base_offset.plus(i64::from(entry.relative_offset));
+            (TimestampMs(entry.key()), offset)
+        });
+        let mut builder = Self::holding(files, base_offset, offsets, times);
+        let segment = &mut builder.segment;
+        segment.size_bytes = u64::from(last.position);
+        (segment.max_timestamp, segment.max_record_timestamp) = (largest, largest);
+        segment.rolling_timestamp = checksums.first_timestamp;
+        builder
+    }
+
+    fn holding(files: &LogFiles, base_offset: Offset, offsets: Vec<OffsetEntry>, times: Vec<TimeEntry>) -> Self {
+        let mut segment = ActiveSegment::bare(files, base_offset, TimestampMs(0));
+        segment.offset_index = SparseIndex::in_memory(files.path(base_offset, INDEX), offsets);
+        segment.time_index = SparseIndex::in_memory(files.path(base_offset, TIME_INDEX), times);
+        Self {
+            files: files.clone(),
+            segment,
+        }
+    }
+
+    /// Indexes the batches in the segment's first `size_bytes` that end at or below `end`, and passes each to `seen`.
+    ///
+    /// # Errors
+    /// The scan's error for a damaged batch, which names the segment and the position. `Storage` if the disk fails.
+    pub(crate) fn scan(
+        &mut self,
+        config: &LogConfig,
+        (size_bytes, end): (u64, Offset),
+        mut seen: impl FnMut(&BatchHeader),
+    ) -> Result<(), LogError> {
+        let (files, segment) = (&self.files, &mut self.segment);
+        let base_offset = segment.base_offset;
+        let (file, path) = (files.open_log(base_offset)?, files.path(base_offset, LOG));
+        let expected = segment.last_batch.next_offset;
+        let mut scan = SegmentScan::new(Arc::clone(&file), path, segment.size_bytes, size_bytes, expected).sequential();
+        while segment.last_batch.next_offset < end {
+            match scan.next_checked()? {
+                Some(located) if located.header.next_offset() <= end => {
+                    segment.note_batch(files.fs(), config, &located.header)?;
+                    seen(&located.header);
+                }
+                _ => break,
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the time index entry for the largest timestamp, with which a closed segment's index ends.
+    pub(crate) fn close(&mut self) -> Result<(), LogError> {
+        self.segment.note_max_timestamp(self.files.fs())
+    }
+
+    /// The suffix and the content of both index files.
+    pub(crate) fn contents(&self) -> [(&'static str, Vec<u8>); 2] {
+        [
+            (INDEX, self.segment.offset_index.pending_bytes()),
+            (TIME_INDEX, self.segment.time_index.pending_bytes()),
+        ]
+    }
+
+    /// The evidence for [`Self::contents`]. It describes an empty `.txnindex`.
+    pub(crate) fn checksums(&self) -> SegmentChecksums {
+        self.segment.current_checksums()
+    }
+
+    /// Makes the rebuilt indexes those of `active`, whose index files must hold [`Self::contents`] by now. The batches
+    /// that were appended since the scan are indexed, too.
+    pub(crate) fn install(mut self, config: &LogConfig, active: &mut ActiveSegment) -> Result<(), LogError> {
+        self.segment.offset_index.on_written();
+        self.segment.time_index.on_written();
+        active.is_proven = false;
+        self.scan(config, (active.size_bytes, Offset(i64::MAX)), |_| {})?;
+        let rebuilt = self.segment;
+        (active.offset_index, active.time_index) = (rebuilt.offset_index, rebuilt.time_index);
+        (active.max_timestamp, active.max_record_timestamp) = (rebuilt.max_timestamp, rebuilt.max_record_timestamp);
+        active.bytes_since_index_entry = rebuilt.bytes_since_index_entry;
+        active.is_proven = true;
+        Ok(())
+    }
+}
