@@ -18,11 +18,11 @@ use controller::raft::MetadataQuorum;
 use login::LoginMetrics;
 use metadata::{MetadataImage, StopPartition, StopRisks, StopVoter, risks_of_stopping};
 use rpc::proto::QuorumStatusReply;
-use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 use types::BrokerId;
 
+use crate::http_listener::HttpListener;
 use crate::metrics::{MetricsFormat, NodeMetrics, ScrapeOptions};
 
 /// How long `/readyz` waits for the broker to apply new metadata. The wait keeps a brief lag from failing the readiness
@@ -220,7 +220,7 @@ async fn controller_behind(quorum: &MetadataQuorum) -> Option<String> {
 }
 
 /// Serves the endpoints until the runtime ends.
-pub(crate) fn serve(listener: TcpListener, health: Arc<NodeHealth>) {
+pub(crate) fn serve(listener: HttpListener, health: Arc<NodeHealth>) {
     let app = Router::new()
         .route("/metrics", get(metrics))
         .route("/healthz", get(|| async { "ok\n" }))

@@ -10,6 +10,7 @@ mod dev;
 mod error_text;
 mod first_users_file;
 mod http;
+mod http_listener;
 mod listening;
 mod logging;
 #[cfg(test)]
@@ -17,6 +18,7 @@ mod manual;
 mod metrics;
 mod node;
 mod node_tools;
+mod open_files;
 mod quorum_command;
 mod recover;
 mod server;

@@ -7,12 +7,15 @@ use broker::SystemClock;
 use config::ServerConfig;
 use login::NodeSecurity;
 use metadata::levels::Release;
-use storage::RealFileSystem;
+use rpc::SocketBudget;
+use storage::{RealFileSystem, with_file_budget};
 use types::{BootId, Clock, random_uuid};
 
 use crate::error_text::{directory_error, port_error};
 use crate::http::{self, NodeHealth};
+use crate::http_listener::HttpListener;
 use crate::listening::bind;
+use crate::open_files::FileShares;
 use crate::sockets::Sockets;
 
 /// Starts the node's roles (broker, controller or both). The HTTP endpoints start first, so that `/readyz` can report
@@ -22,18 +25,20 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let security = Arc::new(NodeSecurity::start(&config, &clock).await?);
     let health = NodeHealth::new(Arc::clone(&config), security.metrics.clone());
+    let shares = FileShares::of_process();
     if let Some(endpoint) = &config.http_listener {
         let bound = bind(endpoint, &config.listeners, config.network.listen_backlog).await;
-        http::serve(
-            bound.map_err(|error| port_error("klamm.http.listener", &error.into()))?,
-            Arc::clone(&health),
-        );
+        let listener = HttpListener {
+            socket: bound.map_err(|error| port_error("klamm.http.listener", &error.into()))?,
+            budget: SocketBudget::new(shares.http, shares.http),
+        };
+        http::serve(listener, Arc::clone(&health));
     }
     let environment = NodeEnvironment {
         release: Release::current(),
         network: Arc::new(security.network.clone()),
         security: Arc::clone(&security),
-        file_system: Arc::new(RealFileSystem),
+        file_system: with_file_budget(Arc::new(RealFileSystem), shares.logs),
         clock,
         entropy: Entropy::System,
         boot_id: boot_id(),
@@ -44,6 +49,7 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
         config: Arc::clone(&config),
         health,
         security,
+        shares,
     });
     Node::start(config, environment, sockets).await.map_err(advised)
 }

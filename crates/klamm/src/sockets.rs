@@ -8,12 +8,13 @@ use broker::{BrokerContext, BrokerServer, connection_limits};
 use config::{Listener, ServerConfig};
 use controller::Controller;
 use login::{Images, NodeSecurity};
-use rpc::{ConnectionLimits, GrpcServer, Services};
+use rpc::{ConnectionLimits, GrpcServer, Services, SocketBudget};
 use tokio::net::TcpListener;
 
 use crate::controller_listener::ControllerListener;
 use crate::http::NodeHealth;
 use crate::listening::bind;
+use crate::open_files::FileShares;
 
 /// Binds and serves a node's listeners. Also passes the broker and the controller to `NodeHealth` once they are
 /// running.
@@ -22,6 +23,7 @@ pub(crate) struct Sockets {
     pub(crate) config: Arc<ServerConfig>,
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) security: Arc<NodeSecurity>,
+    pub(crate) shares: FileShares,
 }
 
 impl Sockets {
@@ -68,6 +70,7 @@ impl Ports for Sockets {
         // up the connections that the quorum needs.
         let names = bound.iter().map(|(name, _)| name.as_str());
         let connections = ConnectionLimits::new(connection_limits(&self.config.defaults, names));
+        let budget = SocketBudget::new(self.shares.nodes, self.shares.nodes);
         let server = GrpcServer::start(services);
         let applied = controller.quorum().images();
         let images: Images = Arc::new(move || Arc::clone(&applied.borrow().image));
@@ -79,6 +82,7 @@ impl Ports for Sockets {
                 server: server.clone(),
                 security: Arc::clone(&self.security),
                 images: Arc::clone(&images),
+                budget: Arc::clone(&budget),
             };
             tokio::spawn(Arc::new(served).accept(listener, Arc::clone(&connections)));
         }
@@ -93,7 +97,8 @@ impl Ports for Sockets {
     fn serve_broker(&self, bound: Self::Bound, broker: &Arc<BrokerContext>, services: Services) -> Self::Serving {
         let internal = GrpcServer::start(services);
         let inter_broker = &self.config.listeners.inter_broker;
-        let server = BrokerServer::start(Arc::clone(broker), bound, inter_broker, &internal);
+        let budget = SocketBudget::new(self.shares.clients, self.shares.nodes);
+        let server = BrokerServer::start(Arc::clone(broker), bound, inter_broker, &internal, &budget);
         if !self.config.roles.controller {
             self.watch_stores(broker.images());
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rpc::GrpcServer;
+use rpc::{GrpcServer, SocketBudget};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -19,7 +19,7 @@ pub struct BrokerServer {
 
 impl BrokerServer {
     /// Starts serving the bound sockets, each given with its listener's name. `internal` handles the gRPC calls of
-    /// other nodes.
+    /// other nodes. All listeners share `budget`.
     ///
     /// Clients are served once the broker is unfenced (LISTEN-1).
     #[must_use]
@@ -28,6 +28,7 @@ impl BrokerServer {
         listeners: Vec<(String, TcpListener)>,
         inter_broker: &str,
         internal: &GrpcServer,
+        budget: &Arc<SocketBudget>,
     ) -> Self {
         let (shutdown, stopping) = watch::channel(false);
         let server = KafkaServer::start(&context);
@@ -40,6 +41,7 @@ impl BrokerServer {
                     name,
                     socket,
                     grpc: internal.clone(),
+                    budget: Arc::clone(budget),
                 };
                 tokio::spawn(Arc::clone(&server).serve(socket, stopping.clone()))
             })

@@ -7,7 +7,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use config::ServerConfig;
 use metadata::MetadataImage;
-use storage::{DeletionTask, LogError, TailBudget};
+use storage::{DeletionTask, TailBudget};
 use tokio::sync::{Notify, mpsc};
 use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 
@@ -139,7 +139,7 @@ impl BrokerShared {
 
     /// Warns that the process has run out of file descriptors or memory. Clients only get a retriable error, so this
     /// warning is the only place that shows the cause.
-    pub(crate) fn warn_of_limit(&self, error: &LogError) {
+    pub(crate) fn warn_of_limit(&self, error: &dyn std::error::Error) {
         let now = self.clock.now().0;
         let told = self.limit_warned_at.load(Ordering::Relaxed);
         let due = now.abs_diff(told) >= LIMIT_WARNING_MS;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::host_addresses;
+use crate::{SocketPlace, host_addresses};
 
 /// The configured limits.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -49,6 +49,16 @@ pub struct ConnectionSlot {
     limits: Arc<ConnectionLimits>,
     listener: String,
     address: IpAddr,
+    place: Option<SocketPlace>,
+}
+
+impl ConnectionSlot {
+    /// Makes the slot hold the connection's place in a [`SocketBudget`](crate::SocketBudget), too.
+    #[must_use]
+    pub fn with_place(mut self, place: SocketPlace) -> Self {
+        self.place = Some(place);
+        self
+    }
 }
 
 impl ConnectionLimits {
@@ -128,6 +138,7 @@ impl ConnectionLimits {
             limits: Arc::clone(self),
             listener: listener.to_owned(),
             address,
+            place: None,
         })
     }
 }

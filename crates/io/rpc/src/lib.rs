@@ -18,6 +18,7 @@ mod network;
 mod peer;
 mod releases;
 mod services;
+mod socket_budget;
 
 /// The generated messages of `proto/nodes.proto`, `replication.proto` and `peer.proto`.
 #[allow(missing_docs, clippy::all, reason = "generated; the .proto files document it")]
@@ -34,3 +35,4 @@ pub use network::{DialOutcome, Network, NetworkError};
 pub use peer::{PeerIdentity, PeerRefusal};
 pub use releases::controller_releases;
 pub use services::{CallRefused, ControllerService, RaftService, ReplicationService, Services, TransactionService};
+pub use socket_budget::{SocketBudget, SocketPlace};

@@ -31,6 +31,7 @@ pub struct ClusterBuilder {
     properties: Vec<(String, String)>,
     disks: Vec<DiskSpec>,
     binary: Option<PathBuf>,
+    open_files: Option<u64>,
 }
 
 #[derive(Debug, Clone)]
@@ -59,7 +60,15 @@ impl ClusterBuilder {
             properties: Vec::new(),
             disks: Vec::new(),
             binary: None,
+            open_files: None,
         }
+    }
+
+    /// Sets the hard limit of open files for each node.
+    #[must_use]
+    pub fn open_files(mut self, limit: u64) -> Self {
+        self.open_files = Some(limit);
+        self
     }
 
     /// Configures a cluster with separate roles. It has `brokers` broker-only nodes with ids from 1, and `controllers`
@@ -211,6 +220,9 @@ impl ClusterBuilder {
                 own,
                 &last_wins(properties),
             )?);
+        }
+        for node in &mut nodes {
+            node.open_files = self.open_files;
         }
         Ok(nodes)
     }

@@ -34,6 +34,8 @@ pub struct Node {
     binary: PathBuf,
     folder: PathBuf,
     process: ServerProcess,
+    /// The hard limit of open files, if the node doesn't inherit it.
+    pub(crate) open_files: Option<u64>,
 }
 
 impl Node {
@@ -55,6 +57,7 @@ impl Node {
             binary: binary.to_owned(),
             folder,
             process: ServerProcess::new(format!("node {id}")),
+            open_files: None,
         };
         node.write_properties(properties)?;
         Ok(node)
@@ -239,6 +242,14 @@ impl Node {
     /// It is already running, or the binary can't be started.
     pub fn start(&mut self) -> anyhow::Result<()> {
         let mut command = Command::new(&self.binary);
+        if let Some(limit) = self.open_files {
+            // The shell execs the binary, so the process id stays that of the node.
+            command = Command::new("sh");
+            command
+                .arg("-c")
+                .arg(format!("ulimit -n {limit} && exec \"$0\" \"$@\""))
+                .arg(&self.binary);
+        }
         command.arg("server").arg(self.properties_path());
         command.env("RUST_BACKTRACE", "1").current_dir(&self.folder);
         self.process.start(&mut command, &self.log_path())

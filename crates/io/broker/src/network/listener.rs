@@ -20,7 +20,7 @@ use login::{Authenticated, SecuredListener, Session, begins_like_a_node};
 use metadata::MetadataImage;
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
-use rpc::{ConnectionLimits, ConnectionSlot, GrpcServer, Limits};
+use rpc::{ConnectionLimits, ConnectionSlot, GrpcServer, Limits, SocketBudget, SocketPlace};
 use socket2::SockRef;
 use tokio::io::Interest;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -38,8 +38,6 @@ use crate::apis::dispatch;
 use crate::context::{ApiRequest, BrokerContext, ClientConnection};
 use crate::metrics::BrokerMetrics;
 
-/// Pause after a failed accept, usually for lack of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How long a stopping node waits for its connections to write their last responses.
 const CLOSING_WAIT: Duration = Duration::from_secs(2);
 /// While a client waits to be served, the broker checks at this interval whether the client has disconnected.
@@ -57,6 +55,8 @@ pub(crate) struct ListenerSocket {
     /// Whether this is the inter-broker listener and clients have a separate listener. If so, this listener is exempt
     /// from the broker-wide `max.connections`.
     pub(crate) protected: bool,
+    /// The share of the open files that connections may take.
+    pub(crate) budget: Arc<SocketBudget>,
 }
 
 /// Serves Kafka's protocol on all listeners, with common limits.
@@ -120,20 +120,10 @@ impl KafkaServer {
         let turn = Arc::default();
         let mut open = JoinSet::new();
         loop {
-            let accepted = tokio::select! {
-                accepted = listener.socket.accept() => accepted,
+            let (stream, peer, place) = tokio::select! {
+                accepted = listener.budget.accept(&listener.socket, &name) => accepted,
                 Some(_) = open.join_next(), if !open.is_empty() => continue,
                 () = stopped(&mut shutdown) => break,
-            };
-            let (stream, peer) = match accepted {
-                // On `[::]`, an IPv4 client has an IPv4-mapped IPv6 address. The address is converted to IPv4, because
-                // the mapped form would match no configured limit or quota.
-                Ok((stream, peer)) => (stream, SocketAddr::new(peer.ip().to_canonical(), peer.port())),
-                Err(error) => {
-                    tracing::warn!(%error, listener = %name, "a connection could not be accepted");
-                    sleep(ACCEPT_PAUSE).await;
-                    continue;
-                }
             };
             let address = peer.ip();
             let rates = self.renew_limits();
@@ -147,6 +137,7 @@ impl KafkaServer {
                     let accepted = Accepted {
                         peer,
                         slot,
+                        place,
                         name: Arc::clone(&name),
                         protected: listener.protected,
                         rates,
@@ -212,18 +203,29 @@ impl KafkaServer {
         let security = &self.broker.security;
         let secured = security.listener(&accepted.name);
         let mut client = self.new_client(&accepted.name, accepted.peer);
+        let (place, serves_nodes) = (&accepted.place, self.serves_nodes(&accepted.name));
+        if (place.is_spare() && !serves_nodes) || !place.admits(&tcp).await {
+            return None;
+        }
         let mut peer = match secured {
-            Some(secured) => Box::pin(self.log_in(secured, tcp, &accepted, &client, shutdown.clone())).await?,
+            Some(secured) => {
+                let login = Box::pin(self.log_in(secured, tcp, &accepted, &client, shutdown.clone()));
+                place.prove(login).await?
+            }
             None => Authenticated::anonymous(tcp),
         };
         if self.serves_nodes(&accepted.name)
-            && begins_like_a_node(self.first_byte(&mut peer.stream, shutdown.clone()).await?)
+            && begins_like_a_node(place.prove(self.first_byte(&mut peer.stream, shutdown.clone())).await?)
         {
             let images = self.broker.images();
             let (stream, permission) =
                 Box::pin(security.admit_node(peer, &accepted.name, accepted.peer, &images)).await?;
-            grpc.serve(stream, accepted.slot, permission).await;
+            grpc.serve(stream, accepted.slot.with_place(accepted.place), permission)
+                .await;
             return Some(());
+        }
+        if place.is_spare() {
+            return None;
         }
         // Only clients' sockets get the configured buffer sizes, because a fixed size slows replication down.
         set_buffers(peer.stream.tcp(), &self.broker.config.network);
@@ -384,6 +386,7 @@ fn set_buffers(stream: &TcpStream, network: &NetworkConfig) {
 struct Accepted {
     peer: SocketAddr,
     slot: ConnectionSlot,
+    place: SocketPlace,
     /// The listener's name.
     name: Arc<str>,
     /// See [`ListenerSocket::protected`].
@@ -426,6 +429,7 @@ mod tests {
             socket,
             grpc: GrpcServer::start(rpc::Services::default()),
             protected: false,
+            budget: SocketBudget::new(100, 1),
         };
         (listener, address)
     }

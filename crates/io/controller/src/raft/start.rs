@@ -31,6 +31,8 @@ pub(super) async fn start(
     file_system: Arc<dyn FileSystem>,
     transport: Arc<dyn RaftTransport>,
 ) -> Result<Arc<Node>, QuorumError> {
+    // An error on the metadata log ends the process, and a lack of descriptors must not.
+    let file_system = storage::waiting_for_descriptors(file_system);
     let identity = Identity::open(&config, &file_system)?;
     let mut node = open(&config, &file_system, &transport, identity).await?;
     if node.is_to_join_anew().await {

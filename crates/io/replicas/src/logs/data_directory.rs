@@ -288,12 +288,12 @@ fn open_place(
     };
     let remembered = checkpoints.remembered(&place.partition, last_end, now);
     let log = match open_log(directory, place, topic_id, &remembered) {
-        Err(error) if error.is_full() => {
+        Err(error) if error.is_passing() => {
             logging::warn!(
                 path = %place.path.display(),
                 %error,
-                effect = "the log is opened when the disk has space",
-                "the disk is too full to open a log"
+                effect = "the broker retries",
+                "the broker lacks the disk space or the file descriptors to open a log"
             );
             None
         }

@@ -77,6 +77,13 @@ impl LogManagerError {
         }
     }
 
+    /// Whether the error is temporary: the disk is full, or the process is out of file descriptors or memory.
+    #[must_use]
+    pub fn is_passing(&self) -> bool {
+        matches!(self, Self::Directory(error) if error.is_passing())
+            || matches!(self, Self::Log(error) if error.is_passing())
+    }
+
     /// Whether the cause is a full disk.
     #[must_use]
     pub fn is_full(&self) -> bool {

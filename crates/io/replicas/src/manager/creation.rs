@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures::future::join_all;
 use metadata::{MetadataImage, PartitionRegistration};
@@ -213,6 +214,12 @@ impl ReplicaManager {
                 (found.log, found.directory, found.high_watermark)
             }
             (None, Some((directory, Ok(log)))) => (log, directory, Offset::ZERO),
+            (None, Some((_, Err(error)))) if error.is_passing() && !error.is_full() => {
+                self.shared.warn_of_limit(&*error);
+                self.missing.lock().insert(id);
+                self.lacks_descriptors.store(true, Ordering::Release);
+                return None;
+            }
             (None, Some((_, Err(error)))) => {
                 let effect = if error.is_full() {
                     "the broker retries"
@@ -360,6 +367,27 @@ mod tests {
             }
         };
         timeout(Duration::from_secs(30), deleted).await.unwrap();
+    }
+
+    /// The simulated disk has no error numbers. A lack of memory takes the same path as a lack of descriptors.
+    #[tokio::test]
+    async fn a_log_is_created_or_opened_when_a_shortage_has_ended() {
+        for (disk, end) in [(MemoryFileSystem::new(), 0), (with_log_of("a", topic_id_of("a")), 1)] {
+            disk.fail(Operation::Open, "/one/a-0/0000", ErrorKind::OutOfMemory);
+            let lone = LoneReplicas::on_disk(&["a"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+            let id = TopicIdPartition {
+                topic_id: topic_id_of("a"),
+                partition: PartitionIndex(0),
+            };
+            assert!(lone.replicas.lacks_descriptors.load(Ordering::Acquire));
+            assert!(lone.replicas.offline_to_report().is_empty());
+            disk.heal();
+            lone.replicas.make_missing().await;
+            assert_eq!(
+                lone.replicas.partition(id).unwrap().status().log_end_offset,
+                Offset(end)
+            );
+        }
     }
 
     fn has_log(disk: &MemoryFileSystem) -> bool {

@@ -292,7 +292,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Retries creating the replicas whose log couldn't be created because the disk was full.
+    /// Retries creating the replicas whose log couldn't be created for lack of disk space or file descriptors.
     pub async fn make_missing(self: &Arc<Self>) {
         let _one = self.applying.lock().await;
         let missing = std::mem::take(&mut *self.missing.lock());

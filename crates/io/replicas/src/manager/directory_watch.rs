@@ -3,6 +3,7 @@
 //! directory with the metadata log has failed.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
@@ -70,7 +71,7 @@ async fn watch(replicas: Arc<ReplicaManager>, changed: Arc<Notify>) {
                     == Some(true);
             }
         }
-        if resumed {
+        if resumed | replicas.lacks_descriptors.swap(false, Ordering::AcqRel) {
             replicas.make_missing().await;
         }
     }

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use config::BrokerDefaults;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
@@ -61,6 +62,8 @@ pub struct ReplicaManager {
     pub(super) applying: tokio::sync::Mutex<()>,
     /// Replicas whose log couldn't be created because the directory was full.
     pub(super) missing: Mutex<BTreeSet<TopicIdPartition>>,
+    /// Whether some of `missing` lacked file descriptors. No event announces free ones, so a timer retries.
+    pub(super) lacks_descriptors: AtomicBool,
     /// Replicas whose directory is offline.
     pub(super) offline: Mutex<BTreeSet<TopicIdPartition>>,
     pub(super) offline_changed: watch::Sender<u64>,
@@ -100,6 +103,7 @@ impl ReplicaManager {
             removals,
             applying: tokio::sync::Mutex::default(),
             missing: Mutex::default(),
+            lacks_descriptors: AtomicBool::new(false),
             offline: Mutex::default(),
             offline_changed: watch::Sender::new(0),
             moves: Moves::default(),

@@ -4,4 +4,5 @@ mod disk;
 mod groups;
 mod kills;
 mod min_isr;
+mod open_files;
 mod shutdown;

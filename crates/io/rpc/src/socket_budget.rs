@@ -1,0 +1,167 @@
+//! Keeps a node's incoming connections within its limit of open files.
+//!
+//! Clients and other nodes share a port, and a new connection doesn't show which it is. So some *spare* places are left
+//! when the regular ones are taken. A connection in a spare place must speak at once, and its listener closes it unless
+//! it comes from a node. While no place is free, new connections wait in the kernel's backlog.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, sleep, timeout};
+
+/// The pause after a failed accept. The usual cause is the limit of open files, so an immediate retry would also fail.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// How long a connection in a spare place may be silent. A node sends its first bytes as soon as it has connected.
+const SILENCE: Duration = Duration::from_millis(100);
+/// How long a connection in a spare place may take to log in and to show that it comes from a node.
+const PROOF: Duration = Duration::from_secs(5);
+/// Minimum time between two warnings of the same kind.
+const WARNING_PAUSE: Duration = Duration::from_secs(60);
+
+/// The places for the connections of some listeners.
+#[derive(Debug)]
+pub struct SocketBudget {
+    size: usize,
+    regular: Arc<Semaphore>,
+    spare: Arc<Semaphore>,
+    warned_of_limit: Mutex<Option<Instant>>,
+    warned_of_error: Mutex<Option<Instant>>,
+}
+
+/// The place of one connection. It is free again when this is dropped.
+#[derive(Debug)]
+pub struct SocketPlace {
+    _permit: OwnedSemaphorePermit,
+    is_spare: bool,
+}
+
+impl SocketBudget {
+    /// Creates a budget with `regular` places for any connection, and `spare` more for other nodes.
+    #[must_use]
+    pub fn new(regular: usize, spare: usize) -> Arc<Self> {
+        let places = |count: usize| Arc::new(Semaphore::new(count.min(Semaphore::MAX_PERMITS)));
+        Arc::new(Self {
+            size: regular,
+            regular: places(regular),
+            spare: places(spare),
+            warned_of_limit: Mutex::default(),
+            warned_of_error: Mutex::default(),
+        })
+    }
+
+    /// Waits for a free place and a new connection. A failed accept is retried after a pause. Dropping the future loses
+    /// no connection.
+    pub async fn accept(&self, socket: &TcpListener, listener: &str) -> (TcpStream, SocketAddr, SocketPlace) {
+        loop {
+            let place = self.place().await;
+            match socket.accept().await {
+                // On `[::]`, an IPv4 client has an IPv4-mapped IPv6 address. The address is converted to IPv4, because
+                // the mapped form would match no configured limit or quota.
+                Ok((stream, peer)) => {
+                    let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
+                    return (stream, peer, self.regular_if_free(place, listener));
+                }
+                Err(error) => {
+                    if is_due(&self.warned_of_error) {
+                        tracing::warn!(%error, listener, "a connection could not be accepted, retrying");
+                    }
+                    sleep(ACCEPT_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    async fn place(&self) -> SocketPlace {
+        let (_permit, is_spare) = tokio::select! {
+            biased;
+            Ok(permit) = Arc::clone(&self.regular).acquire_owned() => (permit, false),
+            Ok(permit) = Arc::clone(&self.spare).acquire_owned() => (permit, true),
+            // The semaphores are never closed.
+            else => std::future::pending().await,
+        };
+        SocketPlace { _permit, is_spare }
+    }
+
+    /// Swaps a spare place for a regular one that has become free while the listener waited.
+    fn regular_if_free(&self, place: SocketPlace, listener: &str) -> SocketPlace {
+        if !place.is_spare {
+            return place;
+        }
+        if let Ok(_permit) = Arc::clone(&self.regular).try_acquire_owned() {
+            let is_spare = false;
+            return SocketPlace { _permit, is_spare };
+        }
+        if is_due(&self.warned_of_limit) {
+            tracing::warn!(
+                listener,
+                connection_count = self.size,
+                effect = "new connections of clients are closed",
+                hint = "raise the limit of open files (ulimit -n)",
+                "connections have used up their share of the open files"
+            );
+        }
+        place
+    }
+}
+
+impl SocketPlace {
+    /// Whether the place is one of those that are left for other nodes.
+    #[must_use]
+    pub fn is_spare(&self) -> bool {
+        self.is_spare
+    }
+
+    /// Whether the connection may stay for now. In a spare place it may only if it speaks at once.
+    pub async fn admits(&self, stream: &TcpStream) -> bool {
+        !self.is_spare || matches!(timeout(SILENCE, stream.peek(&mut [0])).await, Ok(Ok(1..)))
+    }
+
+    /// Runs the steps that show whether the connection comes from a node. In a spare place they have a deadline.
+    pub async fn prove<T>(&self, steps: impl Future<Output = Option<T>>) -> Option<T> {
+        if self.is_spare {
+            return timeout(PROOF, steps).await.ok()?;
+        }
+        steps.await
+    }
+}
+
+fn is_due(warned: &Mutex<Option<Instant>>) -> bool {
+    let mut warned = warned.lock();
+    let is_due = warned.is_none_or(|at| at.elapsed() >= WARNING_PAUSE);
+    if is_due {
+        *warned = Some(Instant::now());
+    }
+    is_due
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+    use tokio::io::AsyncWriteExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_connection_beyond_the_budget_must_speak_or_wait() {
+        let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let connect = async || TcpStream::connect(socket.local_addr().unwrap()).await.unwrap();
+        let budget = SocketBudget::new(1, 1);
+        let mut clients = [connect().await, connect().await, connect().await, connect().await];
+        clients[2].write_all(b"P").await.unwrap();
+
+        let (stream, _, regular) = budget.accept(&socket, "A").await;
+        assert!(!regular.is_spare() && regular.admits(&stream).await);
+        let (stream, _, silent) = budget.accept(&socket, "A").await;
+        assert!(silent.is_spare() && !silent.admits(&stream).await);
+        assert!(budget.accept(&socket, "A").now_or_never().is_none());
+        drop(silent);
+        let (stream, _, speaking) = budget.accept(&socket, "A").await;
+        assert!(speaking.is_spare() && speaking.admits(&stream).await);
+        drop(regular);
+        assert!(!budget.accept(&socket, "A").await.2.is_spare());
+    }
+}
