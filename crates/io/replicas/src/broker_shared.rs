@@ -13,7 +13,7 @@ use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 
 use crate::findings::Findings;
 use crate::logging;
-use crate::metadata::{Peers, SessionLease};
+use crate::metadata::{MetadataConfirmation, Peers, SessionLease};
 use crate::metrics::ReplicaMetrics;
 
 /// Capacity of the queue of partitions with an ISR change to send to the controller. If it overflows, the ISR reporter
@@ -58,6 +58,10 @@ pub struct BrokerShared {
     pub hurry: Notify,
     /// The time until which this broker can be sure that it isn't fenced, and so still leads its partitions.
     pub lease: SessionLease,
+    /// The latest moment at which this broker's metadata was current.
+    pub confirmation: MetadataConfirmation,
+    /// For each data directory: notified when a log start offset has risen, so that it is checkpointed at once.
+    log_start_moved: Vec<Notify>,
     /// Budget for the recently appended batches that all logs keep in memory.
     pub tails: TailBudget,
     /// The number of threads that are writing batches to a log right now. It is used to limit how many async runtime
@@ -120,6 +124,8 @@ impl BrokerShared {
             deletions,
             hurry: Notify::new(),
             lease: SessionLease::default(),
+            confirmation: MetadataConfirmation::default(),
+            log_start_moved: config.log_dirs.iter().map(|_| Notify::new()).collect(),
             tails: TailBudget::new(TAILS_BYTES),
             writing: AtomicUsize::new(0),
             limit_warned_at: AtomicI64::new(0),
@@ -157,6 +163,21 @@ impl BrokerShared {
     pub(crate) fn delete_later(&self, deletion: Option<DeletionTask>) {
         if let Some(deletion) = deletion {
             let _ = self.deletions.try_send(deletion);
+        }
+    }
+
+    /// Requests a checkpoint of the log start offsets in a data directory.
+    pub(crate) fn checkpoint_log_starts(&self, directory: usize) {
+        if let Some(moved) = self.log_start_moved.get(directory) {
+            moved.notify_one();
+        }
+    }
+
+    /// Waits for a call of [`Self::checkpoint_log_starts`].
+    pub(crate) async fn log_start_moved(&self, directory: usize) {
+        match self.log_start_moved.get(directory) {
+            Some(moved) => moved.notified().await,
+            None => std::future::pending().await,
         }
     }
 

@@ -25,6 +25,7 @@ pub use fault::{Fault, FaultSink};
 pub use findings::Findings;
 pub use logs::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads};
 pub use manager::{FutureReplica, OFFSETS_TOPIC, ReplicaManager};
+pub use metadata::MetadataConfirmation;
 pub use metadata::{
     Asker, BrokerIdentity, BrokerSession, ControllerClient, ControllerError, ImageListener, MetadataPublisher, Peers,
     PublishError, SessionLease, SessionState, SharedAddressWatch, whenever_closed,

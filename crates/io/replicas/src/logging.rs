@@ -4,6 +4,30 @@
 //! targets stay, although `tracing` would take the module path. The module `replicas::x` logs as `broker::x`, and
 //! `replicas::manager` logs as `broker::replicas`.
 
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// The time between two log lines about a failure that repeats.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(300);
+
+/// Lets a failure that repeats be logged the first time, and then rarely.
+#[derive(Debug, Default)]
+pub(crate) struct Reminder(Mutex<Option<Instant>>);
+
+impl Reminder {
+    /// Whether to log the failure now.
+    pub(crate) fn is_due(&self) -> bool {
+        let mut logged = self.0.lock();
+        let is_due = logged.is_none_or(|at| at.elapsed() >= REMINDER_INTERVAL);
+        if is_due {
+            *logged = Some(Instant::now());
+        }
+        is_due
+    }
+}
+
 /// The length of the longest target, with room to spare. A longer one doesn't compile.
 const TARGET_BYTES: usize = 96;
 

@@ -27,6 +27,8 @@ pub(crate) const CLEANED: &str = "cleaned";
 pub(crate) const LOG_SWAP: &str = "log.swap";
 pub(crate) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
+/// The file with the log's removal horizon (HORIZON-1).
+pub(crate) const REMOVAL_HORIZON: &str = "klamm.horizon";
 /// The file that marks a log as moved to another log directory, or about to be moved (MOVE-3).
 pub(crate) const LEFT: &str = "klamm.left";
 

@@ -41,6 +41,7 @@ pub use log::{
     PreparedRead, ReadOutcome, ReadRequest, RebuiltIndexes, Retired, SegmentInfo, TailBudget, TimeLookup,
     TruncateOutcome,
 };
+pub use log::{HorizonWrite, RetentionPoint};
 pub use log_config::{CompactionConfig, LogConfig};
 pub use log_error::LogError;
 pub use real_file_system::RealFileSystem;

@@ -29,6 +29,12 @@ pub enum Bug {
     EqualBootId,
     /// A controller whose disk was wiped counts as two voters: with its old directory id and with its new one.
     TwoVotersOfOneId,
+    /// Retention and compaction use the broker's settings without a confirmation that its metadata is current.
+    RetentionOnStaleMetadata,
+    /// An empty follower refuses the batch that contains the leader's log start offset, and requests it again for ever.
+    RefuseBatchBeforeLogStart,
+    /// Compaction removes tombstones that a replica lacks, and the leader accepts that replica's old log.
+    OldLogMissesTombstones,
     /// The last stable offset ignores open transactions, and always equals the high watermark.
     StableAtHighWatermark,
     /// The leader appends a batch that the coordinator has verified, even if a marker has ended the transaction since

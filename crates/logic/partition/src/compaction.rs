@@ -4,7 +4,8 @@
 //! compacted. It then compacts all batches below its end offset (`CompactionPass::end`).
 //!
 //! - COMPACT-1: each key's last record below the pass's end offset is kept. A tombstone is deleted
-//!   `delete.retention.ms` after the first pass over it.
+//!   `delete.retention.ms` after the first pass over it, while all replicas are in sync. A lagging replica would otherwise
+//!   have to copy the whole log again (OLD-1).
 //! - COMPACT-2: a record that is kept stays at its offset, in its batch and in its leader epoch.
 //! - COMPACT-3: the last batch of a producer or of a segment is kept even if it has no records left, because its header
 //!   is still needed.
@@ -13,7 +14,7 @@ use std::collections::HashMap;
 use std::hash::BuildHasher;
 
 use bytes::Bytes;
-use records::{Batch, BatchBuilder, BatchError, Record};
+use records::{Batch, BatchBuilder, BatchError, BatchHeader, Record};
 use types::{Offset, TimestampMs};
 
 /// Memory for one key: the hash table's entry and control byte, plus 50 % for the old table while the table grows.
@@ -89,6 +90,8 @@ pub struct CompactionPass<S> {
     pub now: TimestampMs,
     /// `delete.retention.ms`: how long a tombstone is kept after the first compaction pass that processes it.
     pub delete_retention_ms: i64,
+    /// Whether all replicas are in the ISR. If not, the pass keeps all tombstones.
+    pub all_in_sync: bool,
 }
 
 /// What compaction does with one batch.
@@ -103,6 +106,15 @@ pub enum Compacted {
 }
 
 impl<S: BuildHasher + Clone> CompactionPass<S> {
+    /// Whether this pass removes the tombstones of the batch, if it has any (COMPACT-1).
+    #[must_use]
+    pub fn removes_tombstones(&self, header: &BatchHeader) -> bool {
+        let all_in_sync = self.all_in_sync;
+        #[cfg(feature = "bugs")]
+        let all_in_sync = all_in_sync || bugs::is_planted(bugs::Bug::OldLogMissesTombstones);
+        all_in_sync && header.delete_horizon().is_some_and(|horizon| self.now >= horizon)
+    }
+
     /// Compacts a batch. The caller has checked its CRC. With `header_needed` the batch is kept even without records
     /// (COMPACT-3).
     ///
@@ -113,7 +125,7 @@ impl<S: BuildHasher + Clone> CompactionPass<S> {
             return Ok(Compacted::Kept);
         }
         let horizon = batch.header.delete_horizon();
-        let tombstones_go = horizon.is_some_and(|horizon| self.now >= horizon);
+        let tombstones_go = self.removes_tombstones(&batch.header);
         let is_kept = |record: &Record| {
             record.offset >= self.end
                 || match &record.key {
@@ -197,6 +209,7 @@ mod tests {
             end: Offset(end),
             now,
             delete_retention_ms: 1000,
+            all_in_sync: true,
         }
     }
 
@@ -291,7 +304,10 @@ mod tests {
         assert_eq!(contents(&bytes), [(0, 500, 1, false), (1, 501, 2, true)]);
         let early = pass(2, TimestampMs(10_999), &[&marked]);
         assert_eq!(early.compact(&marked, false).unwrap(), Compacted::Kept);
-        let late = pass(2, TimestampMs(11_000), &[&marked]);
+        let mut late = pass(2, TimestampMs(11_000), &[&marked]);
+        late.all_in_sync = false;
+        assert_eq!(late.compact(&marked, false).unwrap(), Compacted::Kept);
+        late.all_in_sync = true;
         let Compacted::Rewritten(bytes) = late.compact(&marked, false).unwrap() else {
             panic!("the tombstone stays");
         };
@@ -365,7 +381,7 @@ mod tests {
                         prop_assert!(last.note(&record.key.unwrap(), record.offset));
                     }
                 }
-                let pass = CompactionPass { last, end: Offset(end), now, delete_retention_ms: 1000 };
+                let pass = CompactionPass { last, end: Offset(end), now, delete_retention_ms: 1000, all_in_sync: true };
                 let mut kept = Vec::new();
                 for batch in &batches {
                     match pass.compact(batch, false).unwrap() {

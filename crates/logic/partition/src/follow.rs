@@ -11,6 +11,10 @@
 //!   epoch and offset in its own log. Both logs are then equal below that offset.
 //! - FOL-2: a follower truncates by leader epoch, never to its high watermark. The follower's high watermark lags
 //!   behind the leader's, so truncating to it could lose acknowledged records after two quick leader changes.
+//! - FOL-5: a follower deletes records below its high watermark only if the leader has deleted them on purpose.
+//!   Otherwise the leader has lost them, and the follower keeps a copy.
+
+use std::ops::Range;
 
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, EpochEnd, FollowId, LeaderEpoch, Offset};
@@ -121,6 +125,18 @@ pub fn truncation_target(log: &dyn EpochLookup, leader: EpochEnd) -> Offset {
         None => log.log_start_offset(),
     }
     .min(log.log_end_offset())
+}
+
+/// The committed records that a follower must keep a copy of, before it truncates to `target` (FOL-5). `committed` runs
+/// from its log start offset to its high watermark. The leader has deleted its records below `deleted_below` on purpose.
+#[must_use]
+pub fn committed_without_proof(
+    committed: Range<Offset>,
+    target: Offset,
+    deleted_below: Offset,
+) -> Option<Range<Offset>> {
+    let lost = committed.start.max(target).max(deleted_below)..committed.end;
+    (!lost.is_empty()).then_some(lost)
 }
 
 #[cfg(test)]

@@ -44,6 +44,24 @@ impl LogManager {
         Ok((file_system, directory.future_path(partition, unique)?))
     }
 
+    /// The file system and path for a copy of a log within its own directory. The next startup deletes the copy, as it
+    /// deletes future replicas.
+    ///
+    /// # Errors
+    /// A disk error.
+    pub(crate) fn path_for_copy(
+        &self,
+        at: usize,
+        partition: &TopicPartition,
+        unique: Uuid,
+    ) -> Result<(Arc<dyn FileSystem>, PathBuf), LogManagerError> {
+        let directory = self.open_directory(at)?;
+        Ok((
+            directory.shared_file_system(),
+            directory.future_path(partition, unique)?,
+        ))
+    }
+
     /// Renames the directory of a finished future replica to the partition's regular directory name. Returns the new
     /// path.
     ///

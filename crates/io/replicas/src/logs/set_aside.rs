@@ -47,7 +47,7 @@ impl LogManager {
     }
 
     /// Sets directories aside that the partition count of directory `at` doesn't include.
-    pub(super) fn set_paths_aside(&self, at: usize, logs: Vec<(PathBuf, SetAsideNote)>) -> Result<(), LogManagerError> {
+    pub(crate) fn set_paths_aside(&self, at: usize, logs: Vec<(PathBuf, SetAsideNote)>) -> Result<(), LogManagerError> {
         if logs.is_empty() {
             return Ok(());
         }

@@ -4,6 +4,8 @@
 //!   metric. The other logs are still compacted.
 //! - CLEANER-2: a compaction pass doesn't delay requests. It runs without the partition's lock, and is throttled to
 //!   `log.cleaner.io.max.bytes.per.second`.
+//! - CLEANER-3: a pass begins only after the controller has confirmed the metadata with which it was planned
+//!   (CONFIRM-2). It ends when the topic's rules change, or when the confirmations stop.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use types::Offset;
 
 use super::ReplicaManager;
-use crate::logging;
+use crate::logging::{self, Reminder};
 use crate::partition::Partition;
 use crate::replication::Throttle;
 
@@ -38,6 +40,8 @@ pub(crate) struct CleanerSettings {
     /// Bytes of memory for the key map of one compaction pass.
     key_bytes: AtomicU64,
     throttle: Throttle,
+    /// Limits the warnings about disk errors, which repeat in every round.
+    failures: Reminder,
 }
 
 impl Default for CleanerSettings {
@@ -46,6 +50,7 @@ impl Default for CleanerSettings {
             backoff_ms: AtomicU64::new(0),
             key_bytes: AtomicU64::new(0),
             throttle: Throttle::new("log.cleaner.io.max.bytes.per.second"),
+            failures: Reminder::default(),
         }
     }
 }
@@ -119,6 +124,9 @@ impl ReplicaManager {
             if self.logs().health(directory).is_full() {
                 return;
             }
+            if !self.shared.confirmation.is_recent() && !self.confirm_metadata().await {
+                return;
+            }
             self.clean_log(directory, &partition, checkpointed).await;
         }
     }
@@ -136,21 +144,25 @@ impl ReplicaManager {
         let mut due = Vec::new();
         for partition in candidates {
             if let Err(error) = partition.roll_for_cleaning() {
-                logging::warn!(partition = %partition.name(), %error, "failed to roll the segment for compaction");
+                if self.cleaner.failures.is_due() {
+                    logging::warn!(partition = %partition.name(), %error, "failed to roll the segment for compaction");
+                }
                 continue;
             }
             let synced = partition.recovery_point();
             match partition.plan_cleaning(synced, 0) {
                 Ok(Some(_)) => due.push((partition, synced)),
                 Ok(None) => {}
-                Err(error) => partition.on_cleaning_failed(&error),
+                Err(error) => partition.on_cleaning_failed(&error, &self.cleaner.failures),
             }
         }
         if !due.is_empty()
             && let Err(error) = self.write_checkpoints(directory)
         {
             let path = self.logs.path(directory).display();
-            logging::warn!(%path, %error, effect = "compaction is postponed", "failed to write the checkpoint files");
+            if self.cleaner.failures.is_due() {
+                logging::warn!(%path, %error, effect = "compaction is postponed", "failed to write the checkpoint files");
+            }
             due.clear();
         }
         due
@@ -163,6 +175,9 @@ impl ReplicaManager {
         let Some(Ok(Some(mut cleaning))) = self.pool_of(directory).run(plan).await else {
             return;
         };
+        if !self.confirm_metadata().await || !partition.has_rules_of(&cleaning) {
+            return;
+        }
         loop {
             let worker = Arc::clone(partition);
             let work = move || {
@@ -180,16 +195,17 @@ impl ReplicaManager {
                     while let Some(wait) = throttle.wait() {
                         sleep(wait).await;
                     }
-                    // Stop if the topic is no longer compacted, or if the replica is moving to another log directory.
-                    // Compaction would force the move to restart its copy.
-                    if self.may_clean(partition) {
+                    let is_current = self.shared.confirmation.is_recent() || self.confirm_metadata().await;
+                    // Also stop if the replica is moving to another log directory. Compaction would force the move to
+                    // restart its copy.
+                    if is_current && partition.has_rules_of(&cleaning) && self.may_clean(partition) {
                         continue;
                     }
                 }
                 Ok(Passed::Over) => {}
                 // Ignores the error, because the log was truncated or replaced during the compaction pass.
                 Err(_) if !partition.is_cleaned_by(&cleaning) => {}
-                Err(error) => partition.on_cleaning_failed(&error),
+                Err(error) => partition.on_cleaning_failed(&error, &self.cleaner.failures),
             }
             // Errors are ignored, because leftover files are deleted at the next startup.
             let _ = self.pool_of(directory).run(move || cleaning.abandon()).await;
@@ -230,7 +246,7 @@ impl Partition {
         }
     }
 
-    fn on_cleaning_failed(&self, error: &LogError) {
+    fn on_cleaning_failed(&self, error: &LogError, failures: &Reminder) {
         if error.is_full() {
             if !self.wants_room_to_clean(true) {
                 logging::warn!(
@@ -240,7 +256,9 @@ impl Partition {
                 );
             }
         } else if matches!(error, LogError::Storage { .. } | LogError::Poisoned { .. }) {
-            logging::warn!(partition = %self.name(), %error, "compaction failed with a storage error");
+            if failures.is_due() {
+                logging::warn!(partition = %self.name(), %error, "compaction failed with a storage error");
+            }
         } else {
             logging::error!(
                 partition = %self.name(),

@@ -111,8 +111,12 @@ impl ReplicaManager {
         }
         let partitions = self.partitions_in(directory);
         drop(handover);
+        let mut log_starts = Vec::new();
         for partition in partitions {
             let status = partition.status();
+            if which.contains(&Checkpoint::LogStartOffset) {
+                log_starts.push((Arc::clone(&partition), status.log_start_offset));
+            }
             let entry = |offset| checkpoint_entry(partition.id(), partition.topic(), offset);
             recovery.push(entry(partition.recovery_point()));
             high.push(entry(status.high_watermark));
@@ -137,6 +141,9 @@ impl ReplicaManager {
             if which.contains(&checkpoint) {
                 self.logs.write_checkpoint(directory, checkpoint, entries)?;
             }
+        }
+        for (partition, log_start) in log_starts {
+            partition.on_log_start_checkpointed(log_start);
         }
         // The cleaner checkpoint rarely changes, so it is written only after a change.
         if let Some(last) = &mut last_cleaned
@@ -270,6 +277,7 @@ impl ReplicaManager {
             if let Err(error) = partition.apply_retention() {
                 logging::debug!(partition = %partition.id(), %error, "retention failed");
             }
+            partition.renew_retention_point();
         }
         self.shared.hurry.notify_waiters();
         if !health.has_room() {

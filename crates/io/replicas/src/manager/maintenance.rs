@@ -13,6 +13,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 use types::TopicIdPartition;
 
 use super::ReplicaManager;
+use super::retention::check_retention;
 use crate::broker_shared::FlushRequest;
 use crate::logging;
 use crate::partition::Partition;
@@ -56,6 +57,7 @@ pub(crate) fn start(
                     let _ = partition.flush();
                 }
                 partition.release_old();
+                partition.renew_retention_point();
             }
         });
         blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
@@ -85,13 +87,8 @@ pub(crate) fn start(
                 }
             },
         );
-        blocking_every(at, log.retention_check_interval, replicas, move |replicas| {
-            for partition in replicas.partitions_in(at) {
-                if let Err(error) = partition.apply_retention() {
-                    logging::warn!(partition = %partition.name(), %error, "failed to delete expired segments");
-                }
-            }
-        });
+        tokio::spawn(check_retention(Arc::clone(replicas), at, log.retention_check_interval));
+        tokio::spawn(checkpoint_log_starts(Arc::clone(replicas), at));
     }
 }
 
@@ -104,6 +101,7 @@ async fn check_lag(replicas: Arc<ReplicaManager>, period: Duration) {
         ticks.tick().await;
         for partition in replicas.partitions() {
             partition.tick();
+            partition.check_progress();
         }
     }
 }
@@ -144,6 +142,18 @@ async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kind
         // Errors need no handling here, because a failed write takes the directory offline. If the disk is full, the
         // write is retried after the next interval.
         let written = move || drop(job.write_checkpoints_with(directory, None, &which));
+        replicas.pool_of(directory).run(written).await;
+    }
+}
+
+/// Checkpoints a directory's log start offsets as soon as one has risen, because DeleteRecords waits for that. Offsets
+/// that rise during a write share the next one.
+async fn checkpoint_log_starts(replicas: Arc<ReplicaManager>, directory: usize) {
+    loop {
+        replicas.shared().log_start_moved(directory).await;
+        let job = Arc::clone(&replicas);
+        // After an error, the periodic checkpoint retries.
+        let written = move || drop(job.write_checkpoints_with(directory, None, &[Checkpoint::LogStartOffset]));
         replicas.pool_of(directory).run(written).await;
     }
 }

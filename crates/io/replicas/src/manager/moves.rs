@@ -26,6 +26,8 @@ use crate::partition::{Adoption, NewDirectory, Partition, RelocationError};
 const CHUNK_BYTES: u64 = 4 << 20;
 /// The future replica may replace the current log when no more than this many bytes are left to copy.
 const NEAR_BYTES: u64 = 1 << 20;
+/// A move fails after this many rounds in a row that leave the copy as large as before. Retention can cause a few.
+const IDLE_ROUNDS_MAX: u32 = 100;
 /// Maximum number of stored AlterReplicaLogDirs requests for replicas that this broker doesn't have yet.
 const PREFERENCES_MAX: usize = 100_000;
 /// How long a shutdown waits for a future replica that is replacing the current log.
@@ -219,6 +221,7 @@ impl ReplicaManager {
         let Some(mut copy) = self.begin(moving, from, &name).await else {
             return;
         };
+        let mut idle_rounds = 0;
         loop {
             if !self.still_moves(moving) {
                 return self.abandon(moving, copy).await;
@@ -245,7 +248,17 @@ impl ReplicaManager {
                     return self.abandon(moving, copy).await;
                 }
             };
-            moving.copied.store(copy.copied_bytes(), Ordering::Release);
+            let before = moving.copied.swap(copy.copied_bytes(), Ordering::AcqRel);
+            let is_idle = before == copy.copied_bytes() && left > NEAR_BYTES;
+            idle_rounds = if is_idle { idle_rounds + 1 } else { 0 };
+            if idle_rounds > IDLE_ROUNDS_MAX {
+                self.warn_of_failure(
+                    moving,
+                    from,
+                    &"the copy makes no progress, because segment files are missing",
+                );
+                return self.abandon(moving, copy).await;
+            }
             let end = partition.status().log_end_offset;
             let there = copy.copied_up_to(&content).unwrap_or(end);
             let lag = end.0.saturating_sub(there.0);

@@ -5,6 +5,7 @@
 //! reachable.
 
 mod applier;
+pub(crate) mod confirmation;
 mod controller_client;
 mod controller_search;
 mod lease;
@@ -14,6 +15,7 @@ mod session;
 mod shared_addresses;
 pub(crate) mod stored_configs;
 
+pub use confirmation::MetadataConfirmation;
 pub use controller_client::{ControllerClient, ControllerError};
 pub use lease::SessionLease;
 pub use peers::{Asker, Peers};

@@ -332,7 +332,7 @@ impl BrokerSession {
     ) -> Ended {
         // The send times of the unanswered heartbeats. Each heartbeat gets one reply, in order.
         let mut unanswered: VecDeque<Instant> = VecDeque::new();
-        let mut renewals = Renewals::default();
+        let (mut renewals, mut confirmations) = (Renewals::default(), Renewals::default());
         let mut beats = interval(every);
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut silent_beats = 0;
@@ -371,7 +371,12 @@ impl BrokerSession {
                         }
                         Some(FromController::Heartbeat(reply)) => {
                             self.warn_of_refused(&reply.refused_addresses);
-                            if let Some(sent) = unanswered.pop_front().filter(|_| !reply.fenced) {
+                            let sent = unanswered.pop_front();
+                            // A controller that may be deposed grants no lease, and confirms nothing (CONFIRM-1).
+                            if let Some(sent) = sent.filter(|_| reply.lease_ms > 0) {
+                                confirmations.answered(sent, MetadataOffset(reply.metadata_offset));
+                            }
+                            if let Some(sent) = sent.filter(|_| !reply.fenced) {
                                 let until = sent + Duration::from_millis(u64::from(reply.lease_ms));
                                 renewals.answered(until, MetadataOffset(reply.metadata_offset));
                             }
@@ -399,6 +404,9 @@ impl BrokerSession {
             };
             if let Some(until) = renewals.take_applied(self.publisher.applied()) {
                 self.publisher.shared().lease.renew(until);
+            }
+            if let Some(sent) = confirmations.take_applied(self.publisher.applied()) {
+                self.publisher.shared().confirmation.confirm(sent);
             }
             if !room {
                 // While the queue of metadata to apply is full, this task doesn't read the controller's replies. The

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use storage::{CleanedGroup, Cleaning, CleaningInput, LogError};
 use types::Offset;
 
+use super::gauges::StateGuard;
 use super::partition::Partition;
 
 impl Partition {
@@ -83,14 +84,8 @@ impl Partition {
         if state.retired {
             return Ok(None);
         }
-        let image = self.shared.image.load();
-        let is_isr_full = image
-            .partition(self.id)
-            .is_some_and(|partition| partition.replicas.iter().all(|id| partition.isr.contains(id)));
         let input = CleaningInput {
-            // If the `SessionLease` has expired, this broker may have been fenced, and its view of the ISR may be
-            // outdated.
-            all_in_sync: is_isr_full && !self.shared.lease.is_over(),
+            all_in_sync: self.is_isr_full(),
             now,
             high_watermark: state.high_watermark(),
             checkpointed,
@@ -99,7 +94,29 @@ impl Partition {
         Ok(state.log.plan_cleaning(input))
     }
 
-    /// Replaces a group of segments with their compacted version. Returns false if the log was changed meanwhile.
+    fn is_isr_full(&self) -> bool {
+        let image = self.shared.image.load();
+        let registration = image.partition(self.id);
+        registration.is_some_and(|partition| partition.replicas.iter().all(|id| partition.isr.contains(id)))
+    }
+
+    /// Whether the topic still has the rules with which the compaction pass was planned.
+    pub(crate) fn has_rules_of(&self, cleaning: &Cleaning) -> bool {
+        self.settings.load().log.compaction.as_ref() == cleaning.rules()
+    }
+
+    /// Sets the log's removal horizon, and writes it without the partition's lock. The caller holds the writer lock.
+    pub(super) fn store_removal_horizon(&self, state: &mut StateGuard<'_>, horizon: Offset) -> Result<(), LogError> {
+        if let Some(write) = state.log.set_removal_horizon(horizon) {
+            let written = state.unlocked(|| write.run());
+            let written = written.inspect_err(|error| self.report_fault(error))?;
+            state.log.on_horizon_written(written);
+        }
+        Ok(())
+    }
+
+    /// Replaces a group of segments with their compacted version. Returns false if the log was changed meanwhile, or if
+    /// a replica may still need a tombstone or marker of the old segments.
     ///
     /// # Errors
     /// A disk error.
@@ -108,6 +125,18 @@ impl Partition {
         let mut state = self.lock();
         if state.retired {
             // The replica was deleted or reassigned. Its file paths may now belong to a new topic of the same name.
+            return Ok(false);
+        }
+        // A replica may have left the ISR, or been added to the partition, since the pass was planned.
+        let is_awaited = group.removal_horizon() > Offset::ZERO && !self.is_isr_full();
+        #[cfg(feature = "bugs")]
+        let is_awaited = is_awaited && !bugs::is_planted(bugs::Bug::OldLogMissesTombstones);
+        if is_awaited {
+            return Ok(false);
+        }
+        let horizon = state.log.removal_horizon().max(group.removal_horizon());
+        self.store_removal_horizon(&mut state, horizon)?;
+        if state.retired {
             return Ok(false);
         }
         let (installed, deletion) = state

@@ -1,15 +1,39 @@
 //! Deletion from the start of the log: retention and DeleteRecords.
+//!
+//! - DEL-1: retention deletes only what was due at a moment for which the metadata is confirmed (CONFIRM-2). The
+//!   confirmations must also be recent, unless the disk is full. A full disk may be what keeps the controller silent.
+//! - DEL-2: a replica reports a log start offset only after it is checkpointed. So DeleteRecords is answered only when
+//!   no kill and no power cut can bring the records back.
 
 use std::pin::pin;
 use std::sync::atomic::Ordering;
 
-use storage::LogError;
+use storage::{LogError, RetentionPoint};
 use thiserror::Error;
 use tokio::time::{Instant, timeout_at};
 use types::Offset;
 
-use super::partition::{Partition, Role};
+use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
+use crate::metadata::MetadataConfirmation;
+
+/// The moments at which retention may be applied (DEL-1).
+#[derive(Debug, Default)]
+pub(super) struct RetentionPoints {
+    /// The latest moment, while it waits for the confirmation of the metadata.
+    noted: Option<(Instant, RetentionPoint)>,
+    confirmed: Option<RetentionPoint>,
+}
+
+impl RetentionPoints {
+    /// The latest moment for which the metadata is confirmed.
+    fn confirmed(&mut self, confirmation: &MetadataConfirmation) -> Option<RetentionPoint> {
+        if let Some((_, point)) = self.noted.take_if(|(moment, _)| confirmation.covers(*moment)) {
+            self.confirmed = Some(point);
+        }
+        self.confirmed
+    }
+}
 
 /// Why DeleteRecords failed.
 #[derive(Debug, Error)]
@@ -61,6 +85,7 @@ impl Partition {
                     .inspect_err(|error| self.report_fault(error))?;
                 self.shared.delete_later(retired.deletion);
             }
+            self.checkpoint_log_start(state);
             let wakes = Wakes {
                 marks: state.followers(),
                 ..Wakes::default()
@@ -100,7 +125,7 @@ impl Partition {
         let Role::Leader(_) = &state.role else {
             return Err(DeleteRecordsError::NotLeader);
         };
-        let own = state.log.log_start_offset();
+        let own = state.durable_log_start();
         let Some(registration) = image.partition(self.id) else {
             return Err(DeleteRecordsError::NotLeader);
         };
@@ -121,14 +146,59 @@ impl Partition {
         }
     }
 
-    /// Deletes segments by `retention.ms` and `retention.bytes`. Their files are removed later, outside the lock.
-    /// Blocks on the disk.
+    /// Notes that `log_start` is in the checkpoint file, and reports it to the leader or to DeleteRecords (DEL-2).
+    pub(crate) fn on_log_start_checkpointed(&self, log_start: Offset) {
+        let mut state = self.lock();
+        if std::mem::replace(&mut state.checkpointed_log_start, log_start) == log_start {
+            return;
+        }
+        if let Role::Follower(follower) = &state.role
+            && let (Some(acks), Some(follow_id)) = (&state.acks, follower.follow)
+        {
+            acks.mark(follow_id);
+        }
+        self.log_starts.notify_waiters();
+    }
+
+    /// Requests a checkpoint if the log start offset has risen since the last one.
+    pub(super) fn checkpoint_log_start(&self, state: &State) {
+        if state.log.log_start_offset() > state.checkpointed_log_start {
+            self.shared.checkpoint_log_starts(self.directory());
+        }
+    }
+
+    /// Notes the present moment for [`Partition::apply_retention`], which uses it once the metadata is confirmed.
+    pub fn note_retention_point(&self) {
+        let now = self.shared.clock.now();
+        let mut state = self.lock();
+        let point = state.log.retention_point(now, state.high_watermark());
+        state.retention.confirmed(&self.shared.confirmation);
+        state.retention.noted = Some((Instant::now(), point));
+    }
+
+    /// Notes the present moment, unless an earlier one still waits for its confirmation. This keeps a recent moment
+    /// ready for a full disk.
+    pub(crate) fn renew_retention_point(&self) {
+        let mut state = self.lock();
+        state.retention.confirmed(&self.shared.confirmation);
+        let waits = state.retention.noted.is_some();
+        drop(state);
+        if !waits {
+            self.note_retention_point();
+        }
+    }
+
+    /// Deletes the segments that exceeded `retention.ms` or `retention.bytes` at the latest confirmed moment (DEL-1).
+    /// Their files are removed later, outside the lock. Blocks on the disk.
     ///
     /// # Errors
     /// A disk error.
     pub fn apply_retention(&self) -> Result<(), LogError> {
-        let now = self.shared.clock.now();
-        let ages = self.lock().log.ages_for_retention(now);
+        let confirmation = &self.shared.confirmation;
+        let Some(point) = self.lock().retention.confirmed(confirmation) else {
+            return Ok(());
+        };
+        let ages = self.lock().log.ages_for_retention(point.now);
         if let Some(ages) = ages {
             ages.run().inspect_err(|error| self.report_fault(error))?;
         }
@@ -140,22 +210,17 @@ impl Partition {
                 // The replica was deleted or reassigned. Its file paths may now belong to a new topic of the same name.
                 return Ok(());
             }
-            let high_watermark = state.high_watermark();
+            if !confirmation.is_recent() && !state.health.is_full() {
+                return Ok(());
+            }
             let before = state.log.log_start_offset();
             let retired = state
                 .log
-                .delete_retired_segments(now, high_watermark)
+                .delete_retired_at(point, self.shared.clock.now())
                 .inspect_err(|error| self.report_fault(error))?;
             let moved = state.log.log_start_offset() > before;
             let marks = if moved { state.followers() } else { Vec::new() };
-            if moved
-                && let Role::Follower(follower) = &state.role
-                && let (Some(acks), Some(follow_id)) = (&state.acks, follower.follow)
-            {
-                // A DeleteRecords request on the leader may wait for this follower's new log start offset. The follower
-                // acknowledges it now, because the leader may send no further message that triggers an acknowledgement.
-                acks.mark(follow_id);
-            }
+            self.checkpoint_log_start(state);
             self.shared.delete_later(retired.deletion);
             Wakes {
                 marks,
@@ -167,73 +232,13 @@ impl Partition {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-    use std::time::Duration;
-
-    use metadata::PartitionRegistration;
-    use partition::Acks;
-    use records::{Batch, BatchBuilder, NewRecord};
-    use types::{BrokerId, FollowId, LeaderEpoch, PartitionEpoch, PartitionIndex, TimestampMs};
-
-    use super::*;
-    use crate::partition::{AckQueue, FollowTurn};
-    use crate::testing::LoneReplicas;
-
-    /// A partition that this broker leads, with one record, ten seconds old.
-    fn led(lone: &LoneReplicas) -> Arc<Partition> {
-        let replicas = &lone.replicas;
-        let partition = replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
-        let mut batch = BatchBuilder::new();
-        let written = TimestampMs(lone.shared.clock.now().0 - 10_000);
-        batch.append(NewRecord::new(written, "k", "v"));
-        let batch = Batch::parse(&batch.finish().unwrap()).unwrap();
-        partition.append(batch, Acks::All, None).unwrap();
-        partition
-    }
-
-    #[tokio::test]
-    async fn a_follower_acknowledges_the_log_start_after_its_own_retention() {
-        let lone = LoneReplicas::with_topics(&["a"]).await;
-        let partition = led(&lone);
-        let image = lone.shared.image.load();
-        let leader_epoch = LeaderEpoch(7);
-        partition.apply_registration(&PartitionRegistration {
-            leader: Some(BrokerId(2)),
-            leader_epoch,
-            partition_epoch: PartitionEpoch(7),
-            ..(**image.partition(partition.id()).unwrap()).clone()
-        });
-        let acks = Arc::new(AckQueue::default());
-        let turn = FollowTurn {
-            partition: Arc::clone(&partition),
-            leader_epoch,
-            number: 1,
-        };
-        partition.begin_turn(&turn);
-        assert!(partition.begin_follow(&turn, FollowId(10), &acks).is_some());
-        partition.apply_retention().unwrap();
-        assert!(acks.drain().is_empty(), "nothing was deleted");
-
-        let mut settings = (*partition.settings()).clone();
-        settings.log.retention_ms = Some(1_000);
-        partition.apply_settings(settings);
-        partition.apply_retention().unwrap();
-        assert_eq!(partition.status().log_start_offset, Offset(1));
-        assert_eq!(acks.drain().into_iter().collect::<Vec<_>>(), [FollowId(10)]);
-    }
-
-    #[tokio::test]
-    async fn delete_records_stops_waiting_when_the_partition_is_retired_or_fails() {
-        let ends: [fn(&Partition); 2] = [Partition::retire, Partition::give_up];
-        for end in ends {
-            let lone = LoneReplicas::with_topics(&["a"]).await;
-            let partition = led(&lone);
-            let never = Instant::now() + Duration::from_secs(u64::from(u32::MAX));
-            let waits = partition.deleted_everywhere(Offset(1), never);
-            let (told, ()) = tokio::join!(waits, async { end(&partition) });
-            assert!(matches!(told, Err(DeleteRecordsError::NotLeader)), "{told:?}");
-        }
+impl State {
+    /// The log start offset that survives a kill and a power cut (DEL-2).
+    pub(super) fn durable_log_start(&self) -> Offset {
+        self.checkpointed_log_start.min(self.log.log_start_offset())
     }
 }
+
+#[cfg(test)]
+#[path = "deletion_tests.rs"]
+mod tests;

@@ -8,7 +8,7 @@ use metadata::PartitionRegistration;
 use partition::Acks;
 use records::{Batch, BatchBuilder, NewRecord};
 use tokio::time::{Instant, sleep};
-use types::{BrokerId, EpochEnd, FollowId, LeaderEpoch, PartitionEpoch, PartitionIndex};
+use types::{BrokerId, FollowId, LeaderEpoch, PartitionEpoch, PartitionIndex};
 
 use super::super::Appended;
 use super::*;
@@ -163,11 +163,13 @@ async fn a_follower_syncs_the_rest_of_its_log_after_a_truncation() {
     let mut settings = (*partition.settings()).clone();
     settings.log.flush_messages = Some(1);
     partition.lock().settings = Arc::new(settings);
-    let end = EpochEnd {
-        epoch: LeaderEpoch(0),
-        end_offset: kept.end_offset,
+    let answer = rpc::proto::FollowTruncate {
+        follow_id: 1,
+        end_offset: kept.end_offset.0,
+        deleted_below: i64::MAX,
+        ..Default::default()
     };
-    partition.on_truncate(FollowId(1), end).unwrap();
+    partition.on_truncate(&answer).unwrap();
     assert!(synced(&partition).await < Duration::from_secs(1));
 }
 

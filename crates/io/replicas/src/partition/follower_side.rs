@@ -1,23 +1,24 @@
-//! The follower's side of one partition's replication: it requests records from the leader, writes the batches that the
-//! leader pushes, and truncates the log.
+//! The follower's side of one partition's replication: it requests records from the leader, and writes the batches that
+//! the leader pushes. `truncation` removes records.
 //!
 //! `replication/follower_side` runs the stream to the leader and calls this module. A *follow* is the follower's
 //! request for all records from an offset on. The leader then sends (*pushes*) them without further requests.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use partition::{FollowRequest, PushRefusal, truncation_target};
-use records::{BatchError, Tail, batches};
-use rpc::proto::Push;
+use partition::{FollowRequest, PushRefusal, inherited_horizon};
+use records::{BatchError, BatchHeader, Tail, batches};
+use rpc::proto::{FollowAppends, Push};
 use storage::{DeletionTask, LogError};
 use thiserror::Error;
-use types::{EpochEnd, FollowId, LeaderEpoch, Offset, TimestampMs};
+use types::{FollowId, LeaderEpoch, Offset, TimestampMs};
 
 use super::ack_queue::AckQueue;
-use super::partition::{LogEpochs, Partition, Role, State};
+use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 use super::writer::{NotWritten, Written};
 use crate::logging;
@@ -29,7 +30,7 @@ pub struct PushOutcome {
     pub acknowledgeable_end: Offset,
     /// Log end offset.
     pub log_end: Offset,
-    /// Log start offset.
+    /// The log start offset, as far as it is checkpointed.
     pub log_start: Offset,
 }
 
@@ -52,6 +53,7 @@ struct Taken {
     wakes: Wakes,
     flush: Option<Duration>,
     deletion: Option<DeletionTask>,
+    log_start_moved: bool,
 }
 
 /// Why a follower didn't write the batches that the leader sent (a push).
@@ -60,6 +62,13 @@ pub enum PushError {
     /// The batches belong to an outdated replication request, or don't start at the log end offset.
     #[error(transparent)]
     Refused(#[from] PushRefusal),
+    /// The first batch contains the log end offset, and the log has no records that are still needed. DeleteRecords can
+    /// leave the log start offset inside a batch (KAFKA-6975). The log must restart at this base offset.
+    #[error("the log ends inside the leader's batch at offset {0}")]
+    InsideBatch(Offset),
+    /// The leader asks to remove these committed records, and no copy of them is set aside yet (LOST-1).
+    #[error("the leader lacks the committed offsets {} to {}", .0.start, .0.end.0 - 1)]
+    LeaderLacks(Range<Offset>),
     /// This replica isn't a follower.
     #[error("this replica is not a follower")]
     NotFollower,
@@ -165,74 +174,35 @@ impl Partition {
         }
         let taken = written?;
         self.shared.delete_later(taken.deletion);
+        if taken.log_start_moved {
+            self.shared.checkpoint_log_starts(self.directory());
+        }
         self.shared.metrics.replicated_bytes.inc_by(push.records.len() as u64);
         self.run(taken.wakes);
         self.request_flush(taken.flush);
         Ok(taken.outcome)
     }
 
-    /// Truncates this log toward the point where it diverges from the leader's log. That may take several rounds
-    /// (KIP-279). `end` is the leader's answer: a leader epoch and its end offset.
-    ///
-    /// Returns whether the recovery point moved back. If so, the caller must checkpoint it before the next append.
+    /// Handles the leader's acceptance of this follower's log. The log takes over the leader's removal horizon before
+    /// it gets any batch (OLD-2).
     ///
     /// # Errors
-    /// As [`Partition::on_push`].
-    pub(crate) fn on_truncate(&self, follow_id: FollowId, end: EpochEnd) -> Result<bool, PushError> {
+    /// As [`Partition::on_push`]. The caller must then end the replication session.
+    pub(crate) fn on_accepted(&self, answer: &FollowAppends) -> Result<(), PushError> {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();
-        let state = &mut *state;
-        let Role::Follower(follower) = &mut state.role else {
-            return Err(PushError::NotFollower);
-        };
-        follower.check_follow(follow_id)?;
-        let target = truncation_target(&LogEpochs(&state.log), end);
-        if target < state.log.log_end_offset() {
-            logging::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
-                target_offset = %target, "truncating to the offset where this log diverges from the leader's");
-        }
-        let now = self.shared.clock.now();
-        let truncated = state
-            .log
-            .truncate_to(target, now)
-            .inspect_err(|error| self.report_fault(error))?;
-        self.shared.delete_later(truncated.deletion);
-        follower.on_truncated(state.log.log_end_offset());
-        follower.follow = None;
-        // A truncation cancels a running sync, so a new one is requested. Otherwise the follower's acknowledgements
-        // would lag.
-        self.request_flush(state.sync_due());
-        Ok(truncated.recovery_point_lowered)
+        state.check_follow(FollowId(answer.follow_id))?;
+        let log_end = state.log.log_end_offset();
+        let horizon = inherited_horizon(state.log.removal_horizon(), log_end, Offset(answer.removal_horizon));
+        self.store_removal_horizon(&mut state, horizon)?;
+        state.progress.on_accepted(log_end, Offset(answer.leader_log_end));
+        Ok(())
     }
 
-    /// Deletes all records of this follower, and restarts its log at the leader's log start offset. Returns whether the
-    /// recovery point moved back.
-    ///
-    /// # Errors
-    /// As [`Partition::on_push`].
-    pub(crate) fn on_restart(&self, follow_id: FollowId, log_start: Offset) -> Result<bool, PushError> {
-        let _writer = self.writer_or_offline()?;
-        let mut state = self.lock();
-        let state = &mut *state;
-        let Role::Follower(follower) = &mut state.role else {
-            return Err(PushError::NotFollower);
-        };
-        follower.check_follow(follow_id)?;
-        logging::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
-            new_log_start_offset = %log_start, "truncating the whole log, continuing at the leader's log start offset");
-        let now = self.shared.clock.now();
-        let truncated = state
-            .log
-            .truncate_fully_and_start_at(log_start, now)
-            .inspect_err(|error| self.report_fault(error))?;
-        if log_start > Offset::ZERO {
-            let next = self.shared.image.load().next_producer_id();
-            state.log.may_have_forgotten_producers_below(next);
-        }
-        self.shared.delete_later(truncated.deletion);
-        follower.high_watermark = log_start;
-        follower.follow = None;
-        Ok(truncated.recovery_point_lowered)
+    /// The log start offset and the removal horizon, which a follower names in its request to replicate.
+    pub(crate) fn log_start_and_horizon(&self) -> (Offset, Offset) {
+        let state = self.lock();
+        (state.durable_log_start(), state.log.removal_horizon())
     }
 
     /// The offsets to acknowledge to the leader, or `None` if the replication session `follow_id` has ended.
@@ -257,6 +227,9 @@ impl Partition {
         }
         follower.check_push(follow_id, Offset(push.base_offset), log_end)?;
         let batches = state.checked_batches(&push.records, follower.leader_epoch)?;
+        if let Some(base_offset) = state.batch_around_log_end(push) {
+            return Err(PushError::InsideBatch(base_offset));
+        }
         let is_following =
             |state: &State| matches!(&state.role, Role::Follower(follower) if follower.check_follow(follow_id).is_ok());
         match self.write_batches(&batches, now, state, is_following)? {
@@ -267,11 +240,33 @@ impl Partition {
 }
 
 impl State {
+    /// Checks that this replica is a follower, and that `follow_id` is its current replication session.
+    pub(super) fn check_follow(&self, follow_id: FollowId) -> Result<(), PushError> {
+        match &self.role {
+            Role::Follower(follower) => Ok(follower.check_follow(follow_id)?),
+            Role::Leader(_) => Err(PushError::NotFollower),
+        }
+    }
+
+    /// The base offset for [`PushError::InsideBatch`], if that error applies.
+    fn batch_around_log_end(&self, push: &Push) -> Option<Offset> {
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::RefuseBatchBeforeLogStart) {
+            return None;
+        }
+        let log_end = self.log.log_end_offset();
+        if log_end > self.log.log_start_offset().max(Offset(push.log_start_offset)) {
+            return None;
+        }
+        let first = BatchHeader::parse(&push.records).ok()?;
+        (first.base_offset < log_end && log_end < first.next_offset()).then_some(first.base_offset)
+    }
+
     fn outcome(&self) -> PushOutcome {
         PushOutcome {
             acknowledgeable_end: self.acknowledgeable_end(),
             log_end: self.log.log_end_offset(),
-            log_start: self.log.log_start_offset(),
+            log_start: self.durable_log_start(),
         }
     }
 
@@ -280,14 +275,13 @@ impl State {
         let log_end = self.log.log_end_offset();
         let mut deletion = None;
         let log_start = Offset(push.log_start_offset);
-        if log_start > self.log.log_start_offset() && log_start <= log_end {
+        let log_start_moved = log_start > self.log.log_start_offset() && log_start <= log_end;
+        if log_start_moved {
             deletion = self.log.advance_log_start(log_start, now)?.deletion;
-            // Acknowledges the new log start offset, because a DeleteRecords request on the leader may be waiting for
-            // it.
-            if let Some(acks) = &self.acks {
-                acks.mark(FollowId(push.follow_id));
-            }
         }
+        let leader_log_end = Offset(push.leader_log_end);
+        self.progress
+            .on_leader_message(!push.records.is_empty(), log_end, leader_log_end);
         let Role::Follower(follower) = &mut self.role else {
             return Err(PushError::NotFollower);
         };
@@ -302,6 +296,7 @@ impl State {
             wakes,
             flush,
             deletion,
+            log_start_moved,
         })
     }
 

@@ -7,13 +7,14 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use partition::{FollowAnswer, FollowRefusal, FollowRequest, FollowerAck};
-use rpc::proto::{Ack, Push};
-use storage::{CachedRead, FileRead, Log, LogError, ReadOutcome, ReadRequest};
+use partition::{FollowAnswer, FollowRefusal, FollowRequest, FollowerAck, LeaderOffsets, is_too_old};
+use rpc::proto::{Ack, FollowRestart, FollowTruncate, Push};
+use storage::{CachedRead, FileRead, Log, LogError, PreparedRead, ReadOutcome, ReadRequest};
 use types::{BrokerId, FollowId, Offset};
 
 use super::partition::{LogEpochs, Partition, Role, State};
 use super::push_stream::PushStream;
+use super::writer::handed_over;
 use crate::logging;
 
 /// Each log directory of a follower has two replication streams (lanes) to the leader's broker. A replica at most this
@@ -32,6 +33,8 @@ pub(super) struct FollowSlot {
     sent_log_start: Offset,
     /// The follower's log start offset, as last acknowledged.
     log_start: Offset,
+    /// The leader's removal horizon when it accepted the follower.
+    removal_horizon: Offset,
     /// The end offset and the size in bytes of each message that the follower hasn't acknowledged yet.
     in_flight: VecDeque<(Offset, usize)>,
 }
@@ -64,12 +67,16 @@ pub(crate) enum FollowReply {
     Appends {
         /// The leader's log end offset.
         log_end: Offset,
+        /// The leader's removal horizon.
+        removal_horizon: Offset,
     },
     /// The follower is too far behind for the stream of caught-up replicas. It must use the stream for lagging replicas
     /// (the catch-up lane).
     Behind,
-    /// The follower must truncate its log, or restart it at the leader's log start offset.
-    Answer(FollowAnswer),
+    /// The follower must truncate its log.
+    Truncate(FollowTruncate),
+    /// The follower must restart its log at the leader's log start offset.
+    Restart(FollowRestart),
     /// This broker doesn't lead the partition.
     NotLeader,
     /// The follower's leader epoch is fenced or unknown, or its broker has no replica of the partition.
@@ -83,8 +90,8 @@ pub(crate) enum NextPush {
     Push(Push),
     /// There is nothing to send, or the follower no longer replicates the partition.
     Nothing,
-    /// The next record can't be read, so the follower must request replication again.
-    Lost,
+    /// The next record can't be sent for this reason, so the follower must request replication again.
+    Lost(String),
     /// The records must be read from the disk. The caller runs this read outside the partition's lock, then calls
     /// `next_push` again with the result.
     Cold(Offset, FileRead),
@@ -98,19 +105,20 @@ pub(crate) struct ColdRead {
 }
 
 impl Partition {
-    /// Handles a follower's request to replicate, which came over `stream`. `log_start` is the follower's log start
-    /// offset.
+    /// Handles a follower's request to replicate, which came over `stream`. `log_start` and `horizon` are the
+    /// follower's log start offset and removal horizon.
     pub(crate) fn on_follow(
         &self,
         request: &FollowRequest,
-        log_start: Offset,
+        (log_start, horizon): (Offset, Option<Offset>),
         stream: Arc<dyn PushStream>,
         tail_lane: bool,
     ) -> FollowReply {
         let now = self.shared.clock.now();
-        let (reply, wakes) = {
+        let (mut reply, wakes) = {
             let mut state = self.lock();
             let state = &mut *state;
+            let unclean_election = state.follows_unclean_election(request.last_epoch);
             let Role::Leader(leader) = &mut state.role else {
                 return FollowReply::NotLeader;
             };
@@ -131,7 +139,24 @@ impl Partition {
                 Err(refusal) => return FollowReply::Refused(refusal),
             };
             state.slots.retain(|slot| slot.replica != request.replica);
+            let own = LeaderOffsets {
+                log_start: state.log.log_start_offset(),
+                removal_horizon: state.log.removal_horizon(),
+                high_watermark: leader.high_watermark(),
+            };
+            let restart = |outdated| FollowRestart {
+                follow_id: request.follow_id.0,
+                log_start_offset: own.log_start.0,
+                outdated,
+                unclean_election,
+            };
             let reply = match answer {
+                FollowAnswer::Append(_)
+                    if is_too_old(request, horizon, own) && !leader.isr().counts(request.replica) =>
+                {
+                    leader.on_unfollow(request.replica, request.follow_id);
+                    FollowReply::Restart(restart(true))
+                }
                 FollowAnswer::Append(offset) => {
                     state.slots.push(FollowSlot {
                         replica: request.replica,
@@ -141,19 +166,54 @@ impl Partition {
                         sent_high_watermark: Offset(-1),
                         sent_log_start: Offset(-1),
                         log_start,
+                        removal_horizon: own.removal_horizon,
                         in_flight: VecDeque::new(),
                     });
                     self.log_starts.notify_waiters();
-                    let log_end = state.log.log_end_offset();
-                    FollowReply::Appends { log_end }
+                    FollowReply::Appends {
+                        log_end: state.log.log_end_offset(),
+                        removal_horizon: own.removal_horizon,
+                    }
                 }
-                answer => FollowReply::Answer(answer),
+                FollowAnswer::Truncate(end) => FollowReply::Truncate(FollowTruncate {
+                    follow_id: request.follow_id.0,
+                    epoch: end.epoch.0,
+                    end_offset: end.end_offset.0,
+                    deleted_below: own.log_start.0,
+                    unclean_election,
+                }),
+                FollowAnswer::RestartAtLogStart(_) => FollowReply::Restart(restart(false)),
             };
             (reply, state.settle(effects))
         };
         self.run(wakes);
         self.leave_full_behind();
+        if let FollowReply::Truncate(truncate) = &mut reply
+            && let Some(end) = self.end_of_gap_at(Offset(truncate.end_offset))
+        {
+            truncate.deleted_below = end.0;
+        }
         reply
+    }
+
+    /// The end of the gap that compaction has left at `offset`, if there is one. A leader epoch starts where such a gap
+    /// starts (EPOCH-2), so a follower truncates committed records in it although none is lost. May read one batch from
+    /// the disk, which is rare, because only a diverged follower causes it.
+    fn end_of_gap_at(&self, offset: Offset) -> Option<Offset> {
+        let mut wanted = ReadRequest {
+            from: offset,
+            max_bytes: 0,
+            up_to: Offset(i64::MAX),
+            min_one_batch: true,
+        };
+        loop {
+            let prepared = self.lock().log.prepare_read(wanted);
+            let read = handed_over(|| prepared.and_then(PreparedRead::run)).ok()?;
+            match wanted.continuation(&read) {
+                Some(next) => wanted = next,
+                None => return Some(read.base_offset).filter(|end| *end > offset),
+            }
+        }
     }
 
     /// Whether `replica` is in the maximal ISR, so that the high watermark waits for it (rule ISR-1).
@@ -187,6 +247,11 @@ impl Partition {
         let Some(slot) = state.slots.iter_mut().find(|slot| slot.is_of(stream, follow_id)) else {
             return NextPush::Nothing;
         };
+        if slot.next_offset.max(slot.removal_horizon) < state.log.removal_horizon() {
+            // The follower's next request gets the answer of OLD-1.
+            state.unfollow(stream, follow_id);
+            return NextPush::Lost("compaction has removed tombstones or markers that the follower lacks".to_owned());
+        }
         let mut push = Push {
             follow_id: follow_id.0,
             base_offset: slot.next_offset.0,
@@ -216,10 +281,12 @@ impl Partition {
                 Err(error) => {
                     // The follower's next offset is now below the log start offset, or the log is unreadable at that
                     // offset.
-                    logging::warn!(partition = %self.name(), %error, "reading records for a follower failed");
+                    if !matches!(error, LogError::OffsetOutOfRange { .. }) && self.failures.is_due() {
+                        logging::warn!(partition = %self.name(), %error, "reading records for a follower failed");
+                    }
                     self.report_fault(&error);
                     state.unfollow(stream, follow_id);
-                    return NextPush::Lost;
+                    return NextPush::Lost(format!("the next record can't be read: {error}"));
                 }
             }
         } else if slot.sent_high_watermark == high_watermark && slot.sent_log_start == log_start {

@@ -17,9 +17,11 @@ mod held_locks;
 mod indexes;
 mod leader_side;
 mod list_offsets;
+mod lost_records;
 #[expect(clippy::module_inception, reason = "the folder's main type")]
 mod partition;
 mod partition_settings;
+mod progress;
 mod push_stream;
 mod read;
 mod relocation;
@@ -31,6 +33,7 @@ mod slow_disk_tests;
 mod transactions;
 #[cfg(test)]
 mod transactions_tests;
+mod truncation;
 mod wakes;
 mod writer;
 
@@ -43,11 +46,14 @@ pub use gauges::ReplicaGauges;
 pub use held_locks::hold_locks;
 pub(crate) use leader_side::{ColdRead, FollowReply, NextPush};
 pub use list_offsets::{ListOffsetsTarget, ListedOffset};
+pub(crate) use lost_records::EndCopy;
 pub use partition::{Partition, PartitionStatus, ReplicaDisk};
 pub use partition_settings::PartitionSettings;
 pub(crate) use partition_settings::resolve;
+pub(crate) use progress::Setback;
 pub(crate) use push_stream::PushStream;
 pub use read::{ReadError, ReadRequest, ReadResult, ReadWaiter};
 pub(crate) use relocation::{Adoption, NewDirectory, RelocationError};
 pub use role::RoleChange;
+pub(crate) use truncation::Cut;
 pub use writer::REACTOR_WRITES;

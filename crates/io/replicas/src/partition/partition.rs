@@ -19,11 +19,14 @@ use tokio::sync::Notify;
 use types::{BrokerId, EpochEnd, LeaderEpoch, Offset, PartitionEpoch, TimestampMs, TopicIdPartition, TopicName};
 
 use super::ack_queue::AckQueue;
+use super::deletion::RetentionPoints;
 use super::gauges::{ReplicaGauges, SharedGauges, StateGuard};
 use super::leader_side::FollowSlot;
 use super::partition_settings::PartitionSettings;
+use super::progress::FollowProgress;
 use super::wakes::{Waiter, Wakes};
 use crate::broker_shared::BrokerShared;
+use crate::logging::Reminder;
 use crate::metrics::{ReplicaMetrics, TopicTraffic};
 
 /// The replica's current role.
@@ -87,6 +90,8 @@ pub struct Partition {
     pub(super) cleaning_wants_room: AtomicBool,
     /// Notified on the leader when a follower's log start offset or the set of replicas changes.
     pub(super) log_starts: Notify,
+    /// Limits the warnings about replication that fails again and again.
+    pub(crate) failures: Reminder,
     traffic: Arc<TopicTraffic>,
     gauges: SharedGauges,
     state: Mutex<State>,
@@ -116,6 +121,15 @@ pub(super) struct State {
     pub(super) refused_at: Option<TimestampMs>,
     /// The log end offset at the previous call of `release_old`, which runs after each periodic sync.
     pub(super) end_at_round: Offset,
+    pub(super) retention: RetentionPoints,
+    /// The log start offset in the checkpoint file.
+    pub(super) checkpointed_log_start: Offset,
+    /// On a follower: whether replication advances.
+    pub(super) progress: FollowProgress,
+    /// On a follower: whether a task is setting records aside that the leader lacks (LOST-1).
+    pub(super) is_keeping: bool,
+    /// The leader epoch of the latest unclean election that this process has seen.
+    pub(super) unclean_epoch: LeaderEpoch,
     /// Whether the replica is out of service and serves no more requests. It is set when the topic is deleted, the
     /// replica is reassigned, its disk fails, or the broker stops.
     pub(super) retired: bool,
@@ -190,6 +204,11 @@ impl Partition {
         let settings = Arc::new(settings);
         let state = State {
             role: Role::Follower(FollowerState::new(LeaderEpoch::NONE, None, high_watermark)),
+            retention: RetentionPoints::default(),
+            checkpointed_log_start: log.log_start_offset(),
+            progress: FollowProgress::default(),
+            is_keeping: false,
+            unclean_epoch: LeaderEpoch::NONE,
             log,
             health: Arc::clone(&health),
             settings: Arc::clone(&settings),
@@ -221,6 +240,7 @@ impl Partition {
             uncleanable: AtomicBool::new(false),
             cleaning_wants_room: AtomicBool::new(false),
             log_starts: Notify::new(),
+            failures: Reminder::default(),
             gauges: SharedGauges::of(&state),
             state: Mutex::new(state),
         })

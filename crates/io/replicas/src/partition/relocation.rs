@@ -125,6 +125,7 @@ impl Partition {
             state.health = Arc::clone(&place.health);
             self.health.store(place.health);
             self.directory.store(place.directory, Ordering::Release);
+            self.checkpoint_log_start(&state);
             flushes
         };
         // The copy is fully synced, so requests that waited for a sync can complete now.

@@ -7,10 +7,11 @@ use std::time::Duration;
 use partition::{FollowerState, IsrChange, LeaderState, LeadershipStart};
 use types::{BrokerId, LeaderEpoch, Offset};
 
-use metadata::PartitionRegistration;
+use metadata::{LeaderRecovery, PartitionRegistration};
 
 use super::PartitionSettings;
 use super::partition::{Partition, Role, State};
+use super::progress::FollowProgress;
 use super::wakes::Wakes;
 use crate::logging;
 
@@ -52,6 +53,9 @@ impl Partition {
                 return state.current_role(local, registration);
             }
             state.partition_epoch = registration.partition_epoch;
+            if registration.recovery == LeaderRecovery::Recovering {
+                state.unclean_epoch = registration.leader_epoch;
+            }
             let (wakes, change) = if registration.leader == Some(local) {
                 self.count_isr_change(&state.role, &registration.isr);
                 self.lead(&mut state, registration, now)
@@ -114,6 +118,7 @@ impl Partition {
             return (state.settle(effects), RoleChange::Leads { newly: false });
         }
         let mut wakes = state.leave_role();
+        state.log.cap_removal_horizon();
         state
             .log
             .assign_epoch_start(registration.leader_epoch, state.log.log_end_offset());
@@ -272,6 +277,7 @@ impl State {
         self.slots.clear();
         self.guards.clear();
         self.acks = None;
+        self.progress = FollowProgress::default();
         self.proposal = None;
         Wakes {
             ended: self.waiters.take_all(),

@@ -51,7 +51,7 @@ pub(super) enum Written<T> {
 }
 
 /// Runs work that may block, after moving this thread's other async tasks to another thread.
-fn handed_over<T>(work: impl FnOnce() -> T) -> T {
+pub(super) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
     let threads = Handle::try_current().is_ok_and(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread);
     if threads {
         tokio::task::block_in_place(work)

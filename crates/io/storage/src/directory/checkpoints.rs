@@ -1,8 +1,8 @@
 //! The checkpoints of a log directory, in Kafka's format: a line `topic partition offset` for each partition.
 //!
 //! Each file is periodically replaced as a whole, so its offsets can be outdated after a crash. An outdated recovery
-//! point only makes the next startup slower. An outdated log start offset can make deleted records readable again, as
-//! in Kafka.
+//! point only makes the next startup slower. An outdated log start offset can make deleted records readable again, so
+//! DeleteRecords waits for the checkpoint.
 //!
 //! A lower offset is always safe, but a higher one skips recovery, shows uncommitted records or hides records. So each
 //! file has a checked copy. If the two differ, `klamm.incarnation` shows which release has used the directory last:

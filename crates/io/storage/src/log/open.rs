@@ -114,6 +114,9 @@ impl Log {
             log.make_cut_durable()?;
         }
         log.restore_offsets(proofs, &input)?;
+        if found {
+            log.load_removal_horizon(input.high_watermark)?;
+        }
         Ok(log)
     }
 

@@ -25,7 +25,8 @@ use types::{Offset, TopicId};
 use crate::atomic_file::{ignore_not_found, write_file_atomically};
 use crate::checked_copy::write_with_copy;
 use crate::file_names::{
-    ACTIVE_CHECKSUMS, DERIVED, LEADER_EPOCH_CHECKPOINT, LEFT, LOG, PARTITION_METADATA, SNAPSHOT, parse_segment_file,
+    ACTIVE_CHECKSUMS, DERIVED, LEADER_EPOCH_CHECKPOINT, LEFT, LOG, PARTITION_METADATA, REMOVAL_HORIZON, SNAPSHOT,
+    parse_segment_file,
 };
 use crate::file_system::{FileSystem, OpenMode};
 use crate::log::partition_log::ContentVersion;
@@ -46,6 +47,21 @@ pub struct LogContent {
 }
 
 impl LogContent {
+    /// Leaves out the segments before the one with `offset`. Also returns the base offset of that segment.
+    #[must_use]
+    pub fn starting_with(mut self, offset: Offset) -> (Self, Offset) {
+        let above = self.segments.partition_point(|segment| segment.base_offset <= offset);
+        self.segments.drain(..above.saturating_sub(1));
+        let first = self.segments.first().map_or(offset, |segment| segment.base_offset);
+        (self, first)
+    }
+
+    /// The total size of the segments.
+    #[must_use]
+    pub fn size_bytes(&self) -> u64 {
+        self.segments.iter().map(|segment| segment.size_bytes).sum()
+    }
+
     /// Whether the log was neither truncated nor compacted between the two `Log::content` calls that returned `self`
     /// and `other`.
     #[must_use]
@@ -203,7 +219,7 @@ impl LogCopy {
             self.complete_segment(last.base_offset)?;
         }
         for name in self.from.names()? {
-            if parse_segment_file(&name, SNAPSHOT).is_some() || name == ACTIVE_CHECKSUMS {
+            if parse_segment_file(&name, SNAPSHOT).is_some() || name == ACTIVE_CHECKSUMS || name == REMOVAL_HORIZON {
                 self.copy_file(&name)?;
             }
         }

@@ -5,6 +5,7 @@
 //! - RET-2: a segment's files are renamed to `.deleted` under the log's lock. Renaming is fast, and keeps the next
 //!   startup from loading the segment. A `DeletionTask` then removes the files outside the lock.
 
+use std::cmp::Ordering;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use std::time::Duration;
 use types::{Offset, TimestampMs};
 
 use crate::file_names::{DELETED, LOG, SEGMENT_FILES};
-use crate::log::Log;
+use crate::log::{Log, SegmentInfo};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 
@@ -65,7 +66,46 @@ pub struct Retired {
     pub deletion: Option<DeletionTask>,
 }
 
+/// The time and the extent of a log at one moment. Retention at this point deletes only what was due then, however late
+/// it runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RetentionPoint {
+    /// The time of that moment.
+    pub now: TimestampMs,
+    high_watermark: Offset,
+    active_base_offset: Offset,
+    active_bytes: u64,
+    truncations: u64,
+}
+
 impl Log {
+    /// The present moment, for [`Log::delete_retired_at`].
+    #[must_use]
+    pub fn retention_point(&self, now: TimestampMs, high_watermark: Offset) -> RetentionPoint {
+        let active = self.segments.active();
+        RetentionPoint {
+            now,
+            high_watermark,
+            active_base_offset: active.base_offset,
+            active_bytes: active.size_bytes,
+            truncations: self.durability.truncations(),
+        }
+    }
+
+    /// Like [`Log::delete_retired_segments`], but ignores the time and the appends since `point`. Deletes nothing if
+    /// the log was truncated since then.
+    ///
+    /// # Errors
+    /// As [`Log::delete_retired_segments`].
+    pub fn delete_retired_at(&mut self, point: RetentionPoint, now: TimestampMs) -> Result<Retired, LogError> {
+        self.check_not_poisoned()?;
+        if point.truncations != self.durability.truncations() {
+            return Ok(Retired::default());
+        }
+        let count = self.retired_count(point);
+        self.delete_oldest(count, now)
+    }
+
     /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, or are below the log start. This method
     /// reads no file. `retention.ms` doesn't delete a segment whose age hasn't been read from disk yet, so run
     /// [`Log::ages_for_retention`] first.
@@ -73,9 +113,7 @@ impl Log {
     /// # Errors
     /// `Storage` if rolling the active segment or renaming a file fails. `Poisoned` if an earlier write or sync failed.
     pub fn delete_retired_segments(&mut self, now: TimestampMs, high_watermark: Offset) -> Result<Retired, LogError> {
-        self.check_not_poisoned()?;
-        let count = self.retired_count(now, high_watermark);
-        self.delete_oldest(count, now)
+        self.delete_retired_at(self.retention_point(now, high_watermark), now)
     }
 
     /// Advances the log start offset (DeleteRecords), and deletes the segments below it. The caller must ensure that
@@ -99,9 +137,17 @@ impl Log {
     }
 
     /// How many of the oldest segments have to be deleted. The count may include the active segment.
-    fn retired_count(&self, now: TimestampMs, high_watermark: Offset) -> usize {
+    fn retired_count(&self, point: RetentionPoint) -> usize {
+        let RetentionPoint {
+            now, high_watermark, ..
+        } = point;
+        let size_then = |segment: SegmentInfo| match segment.base_offset.cmp(&point.active_base_offset) {
+            Ordering::Less => segment.size_bytes,
+            Ordering::Equal => segment.size_bytes.min(point.active_bytes),
+            Ordering::Greater => 0,
+        };
         let mut excess = match self.config.retention_bytes {
-            Some(limit) if self.config.delete => self.size_bytes().saturating_sub(limit),
+            Some(limit) if self.config.delete => self.segments().map(size_then).sum::<u64>().saturating_sub(limit),
             _ => 0,
         };
         let retired_before = self.retired_before(now);

@@ -147,6 +147,7 @@ impl Log {
         self.log_end_offset = log_end_offset;
         self.log_start_offset = self.log_start_offset.min(log_end_offset);
         self.cleaner.on_truncated(log_end_offset);
+        self.cap_removal_horizon();
         self.tail.clear(log_end_offset);
         self.epochs.truncate_from_end(log_end_offset);
 

@@ -1,8 +1,7 @@
 //! DeleteRecords (21): raises log start offsets. As in Kafka, the response waits until the leader and every replica on
 //! a live broker have raised theirs. So a new leader never serves the deleted records again.
 //!
-//! If all replicas are killed at once, they restart with the log start offsets of the last checkpoint, as in Kafka
-//! (`log.flush.start.offset.checkpoint.interval.ms`).
+//! Unlike in Kafka, these replicas have also checkpointed the offset, so it survives a kill of all of them.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -11,19 +11,25 @@ use std::time::Duration;
 
 use rpc::proto::follower_to_leader::Message as ToLeader;
 use rpc::proto::leader_to_follower::Message as FromLeader;
-use rpc::proto::{
-    Ack, AckBatch, FollowPartition, FollowRefused, FollowerToLeader, Lane, LeaderToFollower, Probe, Push,
-    ReplicationHello,
-};
+use rpc::proto::{Ack, AckBatch, FollowPartition, FollowerToLeader, Lane, LeaderToFollower, Probe, ReplicationHello};
 use rpc::{Link, PUSHES_BYTES, PeerAddress};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until, timeout};
-use types::{BrokerId, EpochEnd, ErrorCode, FollowId, LeaderEpoch, Offset, TopicIdPartition};
+use types::{BrokerId, FollowId, TopicIdPartition};
 
 use super::replica_fetchers::FetcherShared;
 use super::to_leader::{Closed, ToLeaderTx, send, unfollow};
 use crate::logging;
-use crate::partition::{AckQueue, FollowTurn, Partition, PushError};
+use crate::partition::{AckQueue, FollowTurn, Partition, Setback};
+
+#[path = "leader_messages.rs"]
+mod leader_messages;
+#[cfg(test)]
+#[path = "pair.rs"]
+mod pair;
+#[cfg(test)]
+#[path = "lane_tests.rs"]
+mod tests;
 
 /// Timeout for opening a stream.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -31,8 +37,6 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 const REOPEN_PAUSE: Duration = Duration::from_millis(50);
 /// The pause before reopening a stream doubles up to this value while the leader is unreachable.
 const REOPEN_PAUSE_MAX: Duration = Duration::from_millis(500);
-/// Pause before repeating a replication request that the leader refused. The leader's metadata may lag slightly.
-const REFUSED_PAUSE: Duration = Duration::from_millis(20);
 /// Interval at which a replica in a full directory checks for free space.
 const FULL_PAUSE: Duration = Duration::from_millis(500);
 /// Maximum number of the leader's messages that the follower handles before it sends its acknowledgements.
@@ -98,19 +102,23 @@ impl LaneTask {
             }
             match self.open().await {
                 Some(link) => {
-                    pause = REOPEN_PAUSE;
+                    let opened = Instant::now();
                     self.fetcher.shared.peers.on_reached(self.leader);
                     let goes_on = matches!(self.serve(link, &mut commands).await, Err(Closed));
                     self.questions.clear();
                     if goes_on && !self.followed.is_empty() {
-                        self.fetcher.shared.peers.on_lost(self.leader);
+                        self.on_lost("closes the replication stream");
+                    }
+                    // The pause keeps growing if each new stream breaks at once.
+                    if self.followed.is_empty() || opened.elapsed() >= REOPEN_PAUSE_MAX {
+                        pause = REOPEN_PAUSE;
                     }
                     self.fetcher.shared.peers.on_closed(self.leader);
                     if !goes_on {
                         return;
                     }
                 }
-                None => self.fetcher.shared.peers.on_lost(self.leader),
+                None => self.on_lost("accepts no replication stream"),
             }
             self.by_follow.clear();
             for followed in self.followed.values_mut() {
@@ -128,6 +136,15 @@ impl LaneTask {
                     },
                 }
             }
+        }
+    }
+
+    /// Notes that there is no stream to the leader. `what` completes a sentence about the leader.
+    fn on_lost(&self, what: &str) {
+        self.fetcher.shared.peers.on_lost(self.leader);
+        let setback = Setback::Shared(format!("the leader, broker {}, {what}", self.leader).into());
+        for Followed { turn, .. } in self.followed.values() {
+            turn.partition.on_setback(turn, setback.clone());
         }
     }
 
@@ -281,6 +298,7 @@ impl LaneTask {
         };
         followed.follow_id = Some(follow_id);
         self.by_follow.insert(follow_id, id);
+        let (log_start, removal_horizon) = partition.log_start_and_horizon();
         let message = FollowPartition {
             topic_id: id.topic_id.0.as_bytes().to_vec().into(),
             partition: id.partition.0,
@@ -289,150 +307,15 @@ impl LaneTask {
             offset: request.offset.0,
             acknowledgeable_end: request.acknowledgeable_end.0,
             last_epoch: request.last_epoch.0,
-            log_start_offset: partition.status().log_start_offset.0,
+            log_start_offset: log_start.0,
+            removal_horizon: Some(removal_horizon.0),
         };
         send(tx, ToLeader::Follow(message)).await
-    }
-
-    async fn handle(&mut self, message: LeaderToFollower, tx: &ToLeaderTx) -> Result<(), Closed> {
-        match message.message {
-            Some(FromLeader::Pushes(batch)) => {
-                for push in batch.pushes {
-                    self.on_push(&push, tx).await?;
-                }
-                Ok(())
-            }
-            Some(FromLeader::Truncate(truncate)) => {
-                let end = EpochEnd {
-                    epoch: LeaderEpoch(truncate.epoch),
-                    end_offset: Offset(truncate.end_offset),
-                };
-                let follow_id = FollowId(truncate.follow_id);
-                let Some(partition) = self.partition_of(follow_id) else {
-                    return Ok(());
-                };
-                let done = partition.on_truncate(follow_id, end);
-                self.follow_again(partition.id(), done, tx).await
-            }
-            Some(FromLeader::Restart(restart)) => {
-                let follow_id = FollowId(restart.follow_id);
-                let Some(partition) = self.partition_of(follow_id) else {
-                    return Ok(());
-                };
-                let done = partition.on_restart(follow_id, Offset(restart.log_start_offset));
-                self.follow_again(partition.id(), done, tx).await
-            }
-            Some(FromLeader::Refused(refused)) => {
-                self.on_refused(&refused);
-                Ok(())
-            }
-            Some(FromLeader::Behind(behind)) => self.move_to(Lane::CatchUp, FollowId(behind.follow_id), tx).await,
-            Some(FromLeader::Probed(_)) => {
-                if let Some(question) = self.questions.pop_front() {
-                    self.fetcher.shared.peers.on_answered(self.leader, question);
-                }
-                Ok(())
-            }
-            Some(FromLeader::Appends(_) | FromLeader::Accepted(_)) | None => Ok(()),
-        }
     }
 
     fn partition_of(&self, follow_id: FollowId) -> Option<Arc<Partition>> {
         let followed = self.followed.get(self.by_follow.get(&follow_id)?)?;
         Some(Arc::clone(&followed.turn.partition))
-    }
-
-    /// Asks the leader for the partition's records again after a truncation. `done` is the truncation's result.
-    async fn follow_again(
-        &mut self,
-        id: TopicIdPartition,
-        done: Result<bool, PushError>,
-        tx: &ToLeaderTx,
-    ) -> Result<(), Closed> {
-        match done {
-            Ok(recovery_point_lowered) => {
-                // Checkpoint the lowered recovery point before the next append. Otherwise a recovery after a crash
-                // would treat the new, unsynced records as synced.
-                if recovery_point_lowered && let Some(followed) = self.followed.get(&id) {
-                    let directory = followed.turn.partition.directory();
-                    self.fetcher.write_checkpoints(directory).await;
-                }
-                self.follow(id, tx).await
-            }
-            Err(error) => {
-                let partition = self.followed.get(&id).map(|followed| followed.turn.partition.name());
-                logging::warn!(partition, %error, "could not truncate the log to match the leader's log");
-                // If the log is damaged, don't retry until the leader changes or the stream is reopened. Each retry
-                // would scan the damaged segment again.
-                if !error.is_damaged_log() {
-                    self.retry(id);
-                }
-                Ok(())
-            }
-        }
-    }
-
-    async fn on_push(&mut self, push: &Push, tx: &ToLeaderTx) -> Result<(), Closed> {
-        let follow_id = FollowId(push.follow_id);
-        let Some(partition) = self.partition_of(follow_id) else {
-            return Ok(());
-        };
-        match partition.on_push(follow_id, push) {
-            Ok(written) => {
-                if !push.records.is_empty() {
-                    self.acks.mark(follow_id);
-                    if let Some(wait) = self.fetcher.taken(&partition, push, written.log_end) {
-                        return self.pause(partition.id(), wait, tx).await;
-                    }
-                    if push.near && self.lane == Lane::CatchUp {
-                        return self.move_to(Lane::Tail, follow_id, tx).await;
-                    }
-                }
-                Ok(())
-            }
-            Err(PushError::NotFollower) => {
-                self.forget(partition.id());
-                self.followed.remove(&partition.id());
-                Ok(())
-            }
-            Err(PushError::Refused(refusal)) => {
-                logging::debug!(id = %partition.id(), %refusal,
-                    "restarting replication after refusing the leader's batches");
-                self.follow(partition.id(), tx).await
-            }
-            Err(PushError::DiskFull) => {
-                // The disk is full, so the replica pauses replication. The leader then removes it from the ISR.
-                logging::debug!(
-                    id = %partition.id(),
-                    effect = "replication pauses until there is space",
-                    "the log directory is full"
-                );
-                if let Some(followed) = self.followed.get_mut(&partition.id()) {
-                    followed.lacks_room = true;
-                }
-                self.pause(partition.id(), FULL_PAUSE, tx).await
-            }
-            Err(error) => {
-                // A failed partition doesn't stop the others on this stream (REPL-2).
-                logging::warn!(partition = %partition.name(), %error, "could not append the records from the leader");
-                self.retry(partition.id());
-                Ok(())
-            }
-        }
-    }
-
-    fn on_refused(&mut self, refused: &FollowRefused) {
-        let Some(id) = self.by_follow.get(&FollowId(refused.follow_id)).copied() else {
-            return;
-        };
-        let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
-        logging::debug!(%id, %code, message = refused.message, "the leader refused the replication request");
-        self.retry(id);
-    }
-
-    fn retry(&mut self, id: TopicIdPartition) {
-        self.forget(id);
-        self.retry_after(id, REFUSED_PAUSE);
     }
 
     /// Stops replicating the partition until `pause` has elapsed.

@@ -62,6 +62,13 @@ impl FetcherShared {
         self.replicas.get()?.upgrade()?.taken(partition, push, log_end)
     }
 
+    /// See [`ReplicaManager::keep_lost_records`].
+    pub(crate) fn keep_lost_records(&self, partition: &Arc<Partition>, from: Offset, reason: String) {
+        if let Some(replicas) = self.replicas.get().and_then(Weak::upgrade) {
+            replicas.keep_lost_records(partition, from, reason);
+        }
+    }
+
     pub(crate) fn next_follow_id(&self) -> FollowId {
         FollowId(self.follow_ids.fetch_add(1, Ordering::Relaxed))
     }
@@ -89,7 +96,7 @@ impl FetcherShared {
 /// Starts and stops the replication of partitions from their leaders.
 #[derive(Debug)]
 pub struct ReplicaFetchers {
-    fetcher: Arc<FetcherShared>,
+    pub(super) fetcher: Arc<FetcherShared>,
     /// The leader of each followed partition, and the index of its data directory.
     following: Mutex<HashMap<TopicIdPartition, (BrokerId, usize)>>,
 }

@@ -14,12 +14,12 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use partition::{EpochMismatch, FollowAnswer, FollowRefusal, FollowRequest};
+use partition::{EpochMismatch, FollowRefusal, FollowRequest};
 use rpc::proto::follower_to_leader::Message as FromFollower;
 use rpc::proto::leader_to_follower::Message as ToFollower;
 use rpc::proto::{
-    AckBatch, FollowAppends, FollowBehind, FollowPartition, FollowRefused, FollowRestart, FollowTruncate,
-    FollowerToLeader, Lane, LeaderToFollower, ProbeReply, PushBatch, ReplicationAccepted,
+    AckBatch, FollowAppends, FollowBehind, FollowPartition, FollowRefused, FollowerToLeader, Lane, LeaderToFollower,
+    ProbeReply, PushBatch, ReplicationAccepted,
 };
 use rpc::{Link, PeerIdentity, ReplicationService};
 use tokio::sync::Notify;
@@ -32,7 +32,7 @@ use crate::partition::{ColdRead, FollowReply, NextPush, PushStream};
 use super::cold_reads::{ColdFollow, ColdReads};
 use super::follows::Follows;
 use super::ready_queue::ReadyQueue;
-use crate::logging;
+use crate::logging::{self, Reminder};
 use crate::replication::throttle::Sending;
 
 /// A follower must send its first message within this time.
@@ -217,13 +217,9 @@ impl FollowerStream {
                     continue;
                 }
                 NextPush::Nothing => continue,
-                NextPush::Lost => {
+                NextPush::Lost(reason) => {
                     self.follows.lock().remove(follow);
-                    self.reply(refused(
-                        follow.0,
-                        ErrorCode::OffsetOutOfRange,
-                        "the next record can't be read",
-                    ));
+                    self.reply(refused(follow.0, ErrorCode::OffsetOutOfRange, &reason));
                     continue;
                 }
             };
@@ -280,13 +276,18 @@ impl PushStream for FollowerStream {
 pub struct ReplicationServer {
     replicas: Arc<ReplicaManager>,
     identity: PeerIdentity,
+    refusals: Reminder,
 }
 
 impl ReplicationServer {
     /// Creates a server that replicates this broker's partitions to their followers.
     #[must_use]
     pub fn new(replicas: Arc<ReplicaManager>, identity: PeerIdentity) -> Self {
-        Self { replicas, identity }
+        Self {
+            replicas,
+            identity,
+            refusals: Reminder::default(),
+        }
     }
 }
 
@@ -303,7 +304,9 @@ impl ReplicationService for ReplicationServer {
         let header = match self.identity.check(hello.header.as_ref()) {
             Ok(header) => header,
             Err(refusal) => {
-                logging::warn!(reason = %refusal, "refused a follower's replication stream");
+                if self.refusals.is_due() {
+                    logging::warn!(reason = %refusal, "refused a follower's replication stream");
+                }
                 return;
             }
         };
@@ -420,28 +423,23 @@ impl ReplicationServer {
             .follows
             .lock()
             .insert(FollowId(follow_id), Arc::clone(&partition));
-        let log_start = Offset(follow.log_start_offset);
-        let reply = match partition.on_follow(&request, log_start, Arc::clone(stream) as _, peer.tail_lane) {
-            FollowReply::Appends { log_end } => {
+        let offsets = (Offset(follow.log_start_offset), follow.removal_horizon.map(Offset));
+        let reply = match partition.on_follow(&request, offsets, Arc::clone(stream) as _, peer.tail_lane) {
+            FollowReply::Appends {
+                log_end,
+                removal_horizon,
+            } => {
                 stream.reply(ToFollower::Appends(FollowAppends {
                     follow_id,
                     leader_log_end: log_end.0,
+                    removal_horizon: removal_horizon.0,
                 }));
                 stream.mark_ready(FollowId(follow_id));
                 return;
             }
             FollowReply::Behind => ToFollower::Behind(FollowBehind { follow_id }),
-            FollowReply::Answer(FollowAnswer::Truncate(end)) => ToFollower::Truncate(FollowTruncate {
-                follow_id,
-                epoch: end.epoch.0,
-                end_offset: end.end_offset.0,
-            }),
-            FollowReply::Answer(FollowAnswer::RestartAtLogStart(at) | FollowAnswer::Append(at)) => {
-                ToFollower::Restart(FollowRestart {
-                    follow_id,
-                    log_start_offset: at.0,
-                })
-            }
+            FollowReply::Truncate(truncate) => ToFollower::Truncate(truncate),
+            FollowReply::Restart(restart) => ToFollower::Restart(restart),
             FollowReply::NotLeader => refused(
                 follow_id,
                 ErrorCode::NotLeaderOrFollower,

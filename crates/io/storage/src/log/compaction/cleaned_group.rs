@@ -49,9 +49,16 @@ pub struct CleanedGroup {
     /// The entries of the compacted segment's `.txnindex`.
     pub(crate) aborted: Vec<AbortedTransaction>,
     pub(crate) removes_markers: bool,
+    pub(crate) removal_horizon: Offset,
 }
 
 impl CleanedGroup {
+    /// The offset after the highest tombstone or marker that the compacted segment lacks. Zero if it lacks none.
+    #[must_use]
+    pub fn removal_horizon(&self) -> Offset {
+        self.removal_horizon
+    }
+
     /// Returns the total size of the old segments and the size of the compacted segment, in bytes.
     #[must_use]
     pub fn size_bytes(&self) -> (u64, u64) {
@@ -95,8 +102,9 @@ impl CleanedGroup {
 }
 
 impl Log {
-    /// Replaces the old segments of `group` with its compacted segment. This method only renames the segments' files.
-    /// The returned `DeletionTask` removes the old ones.
+    /// Replaces the old segments of `group` with its compacted segment. This method only renames the segments' files,
+    /// unless the caller has left it to raise the removal horizon (HORIZON-1). The returned `DeletionTask` removes the
+    /// old files.
     ///
     /// The returned flag is false if the old segments have changed since compaction read them. The caller must then
     /// call `abandon` on `group`.
@@ -110,6 +118,9 @@ impl Log {
         };
         let base_offset = group.closed.base_offset;
         let end = self.segments.end_of_closed(first + group.replaced.len() - 1);
+        if let Some(write) = self.set_removal_horizon(self.removal_horizon().max(group.removal_horizon)) {
+            self.on_horizon_written(write.run()?);
+        }
         if group.removes_markers {
             // Remove the older producer snapshots. A replay from one of them would miss the transaction markers that
             // compaction has removed, and so leave those transactions open.

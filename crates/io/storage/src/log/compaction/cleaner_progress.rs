@@ -7,6 +7,8 @@
 
 use types::Offset;
 
+use super::removal_horizon::RemovalHorizon;
+
 /// How far a log is compacted, and whether that progress may be checkpointed.
 #[derive(Debug)]
 pub(crate) struct CleanerProgress {
@@ -17,6 +19,7 @@ pub(crate) struct CleanerProgress {
     /// The number of compacted segments installed so far. Tasks that run outside the log's lock, such as a timestamp
     /// look-up, use it to detect a compaction.
     installed: u64,
+    pub(super) horizon: RemovalHorizon,
 }
 
 impl CleanerProgress {
@@ -25,6 +28,7 @@ impl CleanerProgress {
             first_dirty: log_start_offset,
             names_version: 0,
             installed: 0,
+            horizon: RemovalHorizon::none(),
         }
     }
 

@@ -28,7 +28,7 @@ use crate::directory_health::RESUME_BYTES;
 use crate::file_names::TXN_INDEX;
 use crate::log::compaction::cleaned_group::{CleanedGroup, Replaced};
 use crate::log::durability::LogVersion;
-use crate::log_config::LogConfig;
+use crate::log_config::{CompactionConfig, LogConfig};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::scan::SegmentScan;
@@ -95,6 +95,7 @@ pub(crate) struct Writing {
     /// Whether the old segments have abort markers.
     had_aborted: bool,
     removes_markers: bool,
+    removal_horizon: Offset,
 }
 
 /// The result of one step of a compaction pass.
@@ -113,6 +114,12 @@ pub enum CleaningStep {
 }
 
 impl Cleaning {
+    /// The rules with which the pass was planned.
+    #[must_use]
+    pub fn rules(&self) -> Option<&CompactionConfig> {
+        self.config.compaction.as_ref()
+    }
+
     /// Runs one step of the pass, which reads and writes about `bytes` bytes. Blocks on the disk.
     ///
     /// # Errors
@@ -229,6 +236,7 @@ impl Cleaning {
             changed: false,
             had_aborted: false,
             removes_markers: false,
+            removal_horizon: Offset::ZERO,
         }))
     }
 
@@ -303,10 +311,18 @@ impl Cleaning {
         }
         let ends_group = writing.at + 1 == writing.count && writing.scan.is_at_end();
         let ends_sequence = self.last_of_producers.get(&header.producer_id) == Some(&header.last_offset());
-        let kept = match self
+        let compacted = self
             .transactions
-            .compact(&self.pass, batch, ends_group || ends_sequence)?
-        {
+            .compact(&self.pass, batch, ends_group || ends_sequence)?;
+        let removes = match compacted {
+            Compacted::Kept => false,
+            Compacted::Gone if header.is_control() => true,
+            Compacted::Gone | Compacted::Rewritten(_) => self.pass.removes_tombstones(header),
+        };
+        if removes {
+            writing.removal_horizon = header.next_offset();
+        }
+        let kept = match compacted {
             Compacted::Kept => batch.clone(),
             Compacted::Gone => {
                 writing.changed = true;
@@ -395,6 +411,7 @@ impl Cleaning {
             closed,
             aborted,
             removes_markers: writing.removes_markers,
+            removal_horizon: writing.removal_horizon,
         }))
     }
 }

@@ -21,7 +21,7 @@ pub struct CleaningInput {
     pub now: TimestampMs,
     /// The partition's high watermark. Compaction stays below it.
     pub high_watermark: Offset,
-    /// Whether all replicas of the partition are in the ISR. If not, compaction keeps all transaction markers.
+    /// Whether all replicas of the partition are in the ISR. If not, compaction keeps all tombstones and markers.
     pub all_in_sync: bool,
     /// The recovery point in the directory's checkpoint file. Recovery at startup scans the log from this offset.
     pub checkpointed: Offset,
@@ -104,6 +104,7 @@ impl Log {
                 end,
                 now: input.now,
                 delete_retention_ms: rules.delete_retention_ms,
+                all_in_sync: input.all_in_sync,
             },
             last_of_producers: last_of_producers.collect(),
             // Skip the already compacted segments, because keys are collected only from the dirty ones.

@@ -4,3 +4,4 @@ pub(crate) mod cleaned_group;
 pub(crate) mod cleaner_progress;
 pub(crate) mod cleaning;
 pub(crate) mod cleaning_plan;
+pub(crate) mod removal_horizon;

@@ -334,3 +334,20 @@ fn deletion_passes_an_open_transaction_and_a_deleted_marker_still_ends_its_own()
     assert_eq!(log.last_stable_offset(Offset(5)), Offset(5));
     assert_eq!(consume(&log, Offset(3)), []);
 }
+
+#[test]
+fn a_removed_marker_raises_the_removal_horizon_durably() {
+    let mut entries = vec![Put(1, 1), Abort(1), Put(1, 2), Commit(1)];
+    entries.extend([Put(2, 3); 40]);
+    entries.push(Commit(2));
+    let (disk, mut log) = written(&entries);
+    log.flush_now().unwrap();
+    for number in 0..3 {
+        compact(&mut log, number, false).unwrap();
+    }
+    assert_eq!(log.removal_horizon(), Offset(0));
+    compact(&mut log, 3, true).unwrap();
+    assert_eq!(log.removal_horizon(), Offset(2));
+    disk.power_cut(1);
+    assert_eq!(open(&disk, &config(), unclean(Offset(0))).removal_horizon(), Offset(2));
+}

@@ -1,0 +1,47 @@
+//! The periodic check of retention. It waits until the controller has confirmed this broker's metadata (CONFIRM-2).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::ReplicaManager;
+use crate::logging::{self, Reminder};
+
+/// Applies retention to the replicas of one data directory, once in each `period`.
+pub(super) async fn check_retention(replicas: Arc<ReplicaManager>, directory: usize, period: Duration) {
+    let pool = replicas.pool_of(directory);
+    let failures = Arc::new(Reminder::default());
+    loop {
+        sleep(period).await;
+        loop {
+            let partitions = replicas.partitions_in(directory);
+            let note = move || partitions.iter().for_each(|partition| partition.note_retention_point());
+            pool.run(note).await;
+            if replicas.confirm_metadata().await {
+                break;
+            }
+        }
+        let (partitions, failures) = (replicas.partitions_in(directory), Arc::clone(&failures));
+        let apply = move || {
+            for partition in partitions {
+                if let Err(error) = partition.apply_retention()
+                    && failures.is_due()
+                {
+                    logging::warn!(partition = %partition.name(), %error, "failed to delete expired segments");
+                }
+            }
+        };
+        pool.run(apply).await;
+    }
+}
+
+impl ReplicaManager {
+    /// Sends a heartbeat, and waits until this broker has applied every change that was committed before this call.
+    /// Returns false after a few seconds without that confirmation.
+    pub(super) async fn confirm_metadata(&self) -> bool {
+        let moment = Instant::now();
+        self.offline_changed.send_modify(|changes| *changes += 1);
+        self.shared.confirmation.wait_for(moment).await
+    }
+}

@@ -1,0 +1,200 @@
+use std::io::ErrorKind;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::PartitionRegistration;
+use partition::Acks;
+use records::{Batch, BatchBuilder, NewRecord};
+use storage::testing::{MemoryFileSystem, Operation};
+use storage::{CompactionConfig, LogConfig, read_text};
+use tokio::time::{advance, sleep};
+use types::{BrokerId, FollowId, LeaderEpoch, PartitionEpoch, PartitionIndex, TimestampMs};
+
+use super::*;
+use crate::BlockingPool;
+use crate::partition::{AckQueue, FollowTurn};
+use crate::testing::LoneReplicas;
+
+const SECOND: Duration = Duration::from_secs(1);
+const CHECKPOINT: &str = "/one/log-start-offset-checkpoint";
+
+/// A broker that leads a partition with one record.
+async fn leader() -> (MemoryFileSystem, LoneReplicas, Arc<Partition>) {
+    let disk = MemoryFileSystem::new();
+    let lone = LoneReplicas::on_disk(&["a"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+    let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+    append(&partition);
+    (disk, lone, partition)
+}
+
+/// Appends a record that is ten seconds old.
+fn append(partition: &Arc<Partition>) {
+    let written = TimestampMs(partition.shared.clock.now().0 - 10_000);
+    let batch = BatchBuilder::new().with(NewRecord::new(written, "k", "v"));
+    let batch = Batch::parse(&batch.finish().unwrap()).unwrap();
+    partition.append(batch, Acks::All, None).unwrap();
+}
+
+fn configure(partition: &Partition, change: impl FnOnce(&mut LogConfig)) {
+    let mut settings = (*partition.settings()).clone();
+    change(&mut settings.log);
+    partition.apply_settings(settings);
+}
+
+/// Lets time pass while a controller answers the heartbeats.
+async fn with_controller(lone: &LoneReplicas, seconds: u32) {
+    for _ in 0..seconds {
+        sleep(SECOND).await;
+        lone.shared.confirmation.confirm(Instant::now());
+    }
+}
+
+fn log_start(partition: &Partition) -> i64 {
+    partition.status().log_start_offset.0
+}
+
+/// Runs the broker's own tasks over several retention checks without a controller. Then the broker learns of a newer
+/// setting. Returns whether the log kept its size.
+async fn keeps_records_without_controller(old: fn(&mut LogConfig)) -> bool {
+    let (_disk, lone, partition) = leader().await;
+    configure(&partition, |log| log.segment_bytes = 1);
+    (0..5).for_each(|_| append(&partition));
+    with_controller(&lone, 1).await;
+    let (new, size) = (partition.settings().log.clone(), partition.status().size_bytes);
+    configure(&partition, old);
+    sleep(SECOND * 1_000).await;
+    configure(&partition, |log| *log = new);
+    with_controller(&lone, 400).await;
+    let kept = partition.status().size_bytes == size;
+    configure(&partition, old);
+    with_controller(&lone, 400).await;
+    assert!(partition.status().size_bytes < size, "a confirmed setting applies");
+    kept
+}
+
+const OLD_SETTINGS: [fn(&mut LogConfig); 3] = [
+    |log| log.retention_ms = Some(1_000),
+    |log| log.retention_bytes = Some(1),
+    |log| {
+        log.compaction = Some(CompactionConfig {
+            min_dirty_millionths: 0,
+            min_lag_ms: 0,
+            max_lag_ms: i64::MAX,
+            delete_retention_ms: 0,
+            roll_bytes: None,
+        });
+    },
+];
+
+#[tokio::test(start_paused = true)]
+async fn an_isolated_broker_applies_no_old_setting() {
+    for (at, old) in OLD_SETTINGS.into_iter().enumerate() {
+        assert!(keeps_records_without_controller(old).await, "setting {at}");
+        #[cfg(feature = "bugs")]
+        {
+            bugs::plant(Some(bugs::Bug::RetentionOnStaleMetadata));
+            assert!(!keeps_records_without_controller(old).await, "setting {at}");
+            bugs::plant(None);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn retention_ignores_what_happened_after_the_confirmed_moment() {
+    let limits: [fn(&mut LogConfig); 2] = [
+        |log| log.retention_ms = Some(1_000),
+        |log| log.retention_bytes = Some(0),
+    ];
+    for limit in limits {
+        let (_disk, lone, partition) = leader().await;
+        configure(&partition, |log| log.segment_bytes = 1);
+        configure(&partition, limit);
+        partition.note_retention_point();
+        lone.shared.confirmation.confirm(Instant::now());
+        append(&partition);
+        append(&partition);
+        partition.apply_retention().unwrap();
+        assert_eq!(log_start(&partition), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_pause_only_a_full_disk_gets_what_was_due_before() {
+    let (_disk, lone, partition) = leader().await;
+    configure(&partition, |log| log.retention_ms = Some(1_000));
+    partition.note_retention_point();
+    lone.shared.confirmation.confirm(Instant::now());
+    advance(SECOND * 4).await;
+    partition.apply_retention().unwrap();
+    assert_eq!(log_start(&partition), 0);
+    partition.health().note_full();
+    let _ = lone.replicas.make_room(0);
+    assert_eq!(log_start(&partition), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_acknowledges_a_log_start_once_it_is_checkpointed() {
+    let (_disk, lone, partition) = leader().await;
+    let image = lone.shared.image.load();
+    let leader_epoch = LeaderEpoch(7);
+    partition.apply_registration(&PartitionRegistration {
+        leader: Some(BrokerId(2)),
+        leader_epoch,
+        partition_epoch: PartitionEpoch(7),
+        ..(**image.partition(partition.id()).unwrap()).clone()
+    });
+    let acks = Arc::new(AckQueue::default());
+    let turn = FollowTurn {
+        partition: Arc::clone(&partition),
+        leader_epoch,
+        number: 1,
+    };
+    partition.begin_turn(&turn);
+    assert!(partition.begin_follow(&turn, FollowId(10), &acks).is_some());
+    configure(&partition, |log| log.retention_ms = Some(1_000));
+    partition.note_retention_point();
+    lone.shared.confirmation.confirm(Instant::now());
+    partition.apply_retention().unwrap();
+    assert_eq!(log_start(&partition), 1);
+    assert_eq!(partition.current_ack(FollowId(10)).unwrap().log_start, Offset(0));
+    acks.drain();
+    sleep(Duration::from_millis(1)).await;
+    assert_eq!(acks.drain().into_iter().collect::<Vec<_>>(), [FollowId(10)]);
+    assert_eq!(partition.current_ack(FollowId(10)).unwrap().log_start, Offset(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn delete_records_is_answered_when_it_survives_a_power_cut() {
+    let (disk, _lone, partition) = leader().await;
+    let before = partition.delete_records(Offset(1)).unwrap();
+    let answer = partition.deleted_everywhere(before, Instant::now() + SECOND).await;
+    assert_eq!(answer.unwrap(), Offset(1));
+    let disk = disk.copy();
+    disk.power_cut(1);
+    assert_eq!(
+        read_text(&disk, Path::new(CHECKPOINT)).unwrap().unwrap(),
+        "0\n1\na 0 1\n"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn delete_records_does_not_succeed_without_its_checkpoint() {
+    let (disk, _lone, partition) = leader().await;
+    disk.fail(Operation::Write, CHECKPOINT, ErrorKind::StorageFull);
+    let before = partition.delete_records(Offset(1)).unwrap();
+    let answer = partition.deleted_everywhere(before, Instant::now() + SECOND).await;
+    assert!(matches!(answer, Err(DeleteRecordsError::Pending(_))), "{answer:?}");
+}
+
+#[tokio::test]
+async fn delete_records_stops_waiting_when_the_partition_is_retired_or_fails() {
+    let ends: [fn(&Partition); 2] = [Partition::retire, Partition::give_up];
+    for end in ends {
+        let (_disk, _lone, partition) = leader().await;
+        let never = Instant::now() + Duration::from_secs(u64::from(u32::MAX));
+        let waits = partition.deleted_everywhere(Offset(1), never);
+        let (told, ()) = tokio::join!(waits, async { end(&partition) });
+        assert!(matches!(told, Err(DeleteRecordsError::NotLeader)), "{told:?}");
+    }
+}

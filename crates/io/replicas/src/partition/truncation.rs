@@ -1,0 +1,127 @@
+//! Removes records from a follower's log at the leader's request: its end, or all of it. `lost_records` keeps
+//! committed records that the leader lacks.
+
+use partition::truncation_target;
+use rpc::proto::{FollowRestart, FollowTruncate};
+use storage::TruncateOutcome;
+use types::{EpochEnd, FollowId, LeaderEpoch, Offset};
+
+use super::follower_side::PushError;
+use super::partition::{LogEpochs, Partition, Role, State};
+use crate::logging;
+
+/// What the replication stream must do after a truncation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Cut {
+    /// The recovery point or the log start offset moved back. They must be checkpointed before the next append.
+    pub(crate) must_checkpoint: bool,
+    /// The leader has asked for so many truncations in a row that the follower must pause (PROGRESS-1).
+    pub(crate) repeats: bool,
+}
+
+impl Partition {
+    /// Truncates this log toward the point where it diverges from the leader's log. That may take several rounds
+    /// (KIP-279).
+    ///
+    /// # Errors
+    /// As [`Partition::on_push`].
+    pub(crate) fn on_truncate(&self, answer: &FollowTruncate) -> Result<Cut, PushError> {
+        let _writer = self.writer_or_offline()?;
+        let mut state = self.lock();
+        state.check_follow(FollowId(answer.follow_id))?;
+        let end = EpochEnd {
+            epoch: LeaderEpoch(answer.epoch),
+            end_offset: Offset(answer.end_offset),
+        };
+        let target = truncation_target(&LogEpochs(&state.log), end);
+        self.check_kept(
+            &mut state,
+            target,
+            Offset(answer.deleted_below),
+            answer.unclean_election,
+        )?;
+        if target < state.log.log_end_offset() {
+            logging::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
+                target_offset = %target, "truncating to the offset where this log diverges from the leader's");
+        }
+        let truncated = state.log.truncate_to(target, self.shared.clock.now());
+        let truncated = truncated.inspect_err(|error| self.report_fault(error))?;
+        state.end_follow();
+        Ok(self.after_cut(&mut state, truncated))
+    }
+
+    /// Deletes all records of this follower, and restarts its log at the leader's log start offset.
+    ///
+    /// # Errors
+    /// As [`Partition::on_push`].
+    pub(crate) fn on_restart(&self, answer: &FollowRestart) -> Result<Cut, PushError> {
+        let _writer = self.writer_or_offline()?;
+        let mut state = self.lock();
+        state.check_follow(FollowId(answer.follow_id))?;
+        let log_start = Offset(answer.log_start_offset);
+        if !answer.outdated {
+            self.check_kept(&mut state, Offset::ZERO, log_start, answer.unclean_election)?;
+        }
+        let reason = answer.outdated.then_some("the log is too old to be completed");
+        logging::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
+            new_log_start_offset = %log_start, reason,
+            "truncating the whole log, continuing at the leader's log start offset");
+        let cut = self.start_anew(&mut state, log_start)?;
+        state.end_follow();
+        Ok(cut)
+    }
+
+    /// Restarts the log at `base_offset` after [`PushError::InsideBatch`], so that it can take that batch whole. The
+    /// replication session continues.
+    ///
+    /// # Errors
+    /// As [`Partition::on_push`].
+    pub(crate) fn start_at_batch(&self, follow_id: FollowId, base_offset: Offset) -> Result<Cut, PushError> {
+        let _writer = self.writer_or_offline()?;
+        let mut state = self.lock();
+        state.check_follow(follow_id)?;
+        self.start_anew(&mut state, base_offset)
+    }
+
+    fn start_anew(&self, state: &mut State, offset: Offset) -> Result<Cut, PushError> {
+        let truncated = state.log.truncate_fully_and_start_at(offset, self.shared.clock.now());
+        let truncated = truncated.inspect_err(|error| self.report_fault(error))?;
+        let next = self.shared.image.load().next_producer_id();
+        state.log.may_have_forgotten_producers_below(next);
+        if let Role::Follower(follower) = &mut state.role {
+            follower.high_watermark = offset;
+        }
+        Ok(self.after_cut(state, truncated))
+    }
+
+    fn after_cut(&self, state: &mut State, truncated: TruncateOutcome) -> Cut {
+        self.shared.delete_later(truncated.deletion);
+        if let Role::Follower(follower) = &mut state.role {
+            follower.on_truncated(truncated.log_end_offset);
+        }
+        // A truncation cancels a running sync, so a new one is requested. Otherwise the follower's acknowledgements
+        // would lag.
+        self.request_flush(state.sync_due());
+        self.checkpoint_log_start(state);
+        // After a kill, a higher log start offset in the checkpoint would delete the records that are appended next.
+        let start_lowered = state.log.log_start_offset() < state.checkpointed_log_start;
+        state.checkpointed_log_start = state.durable_log_start();
+        Cut {
+            must_checkpoint: truncated.recovery_point_lowered || start_lowered,
+            repeats: !state.progress.on_truncation(),
+        }
+    }
+}
+
+impl State {
+    /// Whether this process has seen an unclean election after the leader epoch `last_epoch`.
+    pub(super) fn follows_unclean_election(&self, last_epoch: LeaderEpoch) -> bool {
+        self.unclean_epoch > last_epoch
+    }
+
+    fn end_follow(&mut self) {
+        if let Role::Follower(follower) = &mut self.role {
+            follower.follow = None;
+        }
+    }
+}

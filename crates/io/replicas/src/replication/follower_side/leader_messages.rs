@@ -1,0 +1,195 @@
+//! What a follower's replication stream does with each message of the leader.
+//!
+//! A partition that fails pauses, and the others on the stream continue (REPL-2, PROGRESS-1).
+
+use std::sync::Arc;
+
+use partition::PushRefusal;
+use rpc::proto::leader_to_follower::Message as FromLeader;
+use rpc::proto::{Lane, LeaderToFollower, Push};
+use types::{ErrorCode, FollowId, TopicIdPartition};
+
+use super::super::to_leader::{Closed, ToLeaderTx, unfollow};
+use super::{FULL_PAUSE, LaneTask};
+use crate::logging;
+use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback};
+
+impl LaneTask {
+    pub(super) async fn handle(&mut self, message: LeaderToFollower, tx: &ToLeaderTx) -> Result<(), Closed> {
+        match message.message {
+            Some(FromLeader::Pushes(batch)) => {
+                for push in batch.pushes {
+                    self.on_push(&push, tx).await?;
+                }
+                Ok(())
+            }
+            Some(FromLeader::Appends(answer)) => {
+                let Some(partition) = self.partition_of(FollowId(answer.follow_id)) else {
+                    return Ok(());
+                };
+                match partition.on_accepted(&answer) {
+                    Ok(()) => Ok(()),
+                    Err(error) => self.on_failure(partition.id(), "can't be written", &error, tx).await,
+                }
+            }
+            Some(FromLeader::Truncate(answer)) => {
+                let Some(partition) = self.partition_of(FollowId(answer.follow_id)) else {
+                    return Ok(());
+                };
+                self.follow_again(&partition, partition.on_truncate(&answer), tx).await
+            }
+            Some(FromLeader::Restart(answer)) => {
+                let Some(partition) = self.partition_of(FollowId(answer.follow_id)) else {
+                    return Ok(());
+                };
+                self.follow_again(&partition, partition.on_restart(&answer), tx).await
+            }
+            Some(FromLeader::Refused(refused)) => {
+                let Some(id) = self.by_follow.get(&FollowId(refused.follow_id)).copied() else {
+                    return Ok(());
+                };
+                let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
+                let reason = format!(
+                    "the leader, broker {}, answers {code}: {}",
+                    self.leader, refused.message
+                );
+                self.back_off(id, reason, tx).await
+            }
+            Some(FromLeader::Behind(behind)) => self.move_to(Lane::CatchUp, FollowId(behind.follow_id), tx).await,
+            Some(FromLeader::Probed(_)) => {
+                if let Some(question) = self.questions.pop_front() {
+                    self.fetcher.shared.peers.on_answered(self.leader, question);
+                }
+                Ok(())
+            }
+            Some(FromLeader::Accepted(_)) | None => Ok(()),
+        }
+    }
+
+    /// Asks the leader for the partition's records again after a truncation. `done` is the truncation's result.
+    async fn follow_again(
+        &mut self,
+        partition: &Arc<Partition>,
+        done: Result<Cut, PushError>,
+        tx: &ToLeaderTx,
+    ) -> Result<(), Closed> {
+        let id = partition.id();
+        match done {
+            Ok(cut) => {
+                self.checkpoint_after(partition, cut).await;
+                if cut.repeats {
+                    let reason = format!(
+                        "the leader, broker {}, asks for one truncation after another",
+                        self.leader
+                    );
+                    return self.back_off(id, reason, tx).await;
+                }
+                self.follow(id, tx).await
+            }
+            Err(PushError::LeaderLacks(lost)) => {
+                let (leader, first, last) = (self.leader, lost.start, lost.end.0 - 1);
+                let reason = format!("the leader, broker {leader}, lacked the committed offsets {first} to {last}");
+                let waits = format!("{reason}, and setting them aside takes time or lacks disk space");
+                self.fetcher.keep_lost_records(partition, lost.start, reason);
+                self.back_off(id, waits, tx).await
+            }
+            Err(error) if error.is_damaged_log() => {
+                // Don't retry until the leader changes or the stream is reopened. Each retry would scan the damaged
+                // segment again.
+                logging::warn!(partition = %partition.name(), %error, "could not truncate the log to match the leader's log");
+                if let Some(followed) = self.followed.get(&id) {
+                    let reason = format!("the log can't be truncated: {error}");
+                    partition.on_setback(&followed.turn, Setback::Own(reason));
+                }
+                Ok(())
+            }
+            Err(error) => self.on_failure(id, "can't be truncated", &error, tx).await,
+        }
+    }
+
+    /// Checkpoints a lowered recovery point before the next append. Otherwise a recovery after a crash would treat the
+    /// new, unsynced records as synced.
+    async fn checkpoint_after(&self, partition: &Partition, cut: Cut) {
+        if cut.must_checkpoint {
+            self.fetcher.write_checkpoints(partition.directory()).await;
+        }
+    }
+
+    async fn on_push(&mut self, push: &Push, tx: &ToLeaderTx) -> Result<(), Closed> {
+        let follow_id = FollowId(push.follow_id);
+        let Some(partition) = self.partition_of(follow_id) else {
+            return Ok(());
+        };
+        let written = match self.write(&partition, push).await {
+            Ok(written) => written,
+            Err(error) => return self.on_failure(partition.id(), "takes no records", &error, tx).await,
+        };
+        if !push.records.is_empty() {
+            self.acks.mark(follow_id);
+            if let Some(wait) = self.fetcher.taken(&partition, push, written.log_end) {
+                return self.pause(partition.id(), wait, tx).await;
+            }
+            if push.near && self.lane == Lane::CatchUp {
+                return self.move_to(Lane::Tail, follow_id, tx).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn write(&self, partition: &Partition, push: &Push) -> Result<PushOutcome, PushError> {
+        let follow_id = FollowId(push.follow_id);
+        let base_offset = match partition.on_push(follow_id, push) {
+            Err(PushError::InsideBatch(base_offset)) => base_offset,
+            written => return written,
+        };
+        let cut = partition.start_at_batch(follow_id, base_offset)?;
+        self.checkpoint_after(partition, cut).await;
+        // The records below the old log end offset stay deleted.
+        let whole = Push {
+            base_offset: base_offset.0,
+            log_start_offset: push.base_offset.max(push.log_start_offset),
+            ..push.clone()
+        };
+        partition.on_push(follow_id, &whole)
+    }
+
+    /// Ends the partition's replication session after an error. `what` completes a sentence about the log.
+    async fn on_failure(
+        &mut self,
+        id: TopicIdPartition,
+        what: &str,
+        error: &PushError,
+        tx: &ToLeaderTx,
+    ) -> Result<(), Closed> {
+        match error {
+            PushError::NotFollower => {
+                let before = self.forget(id);
+                self.followed.remove(&id);
+                unfollow(tx, before).await
+            }
+            // The replica's role has changed, or another stream has taken it over. `follow` finds out which.
+            PushError::Refused(PushRefusal::OtherFollow) => self.follow(id, tx).await,
+            PushError::DiskFull => {
+                // The leader removes the paused replica from the ISR.
+                logging::debug!(%id, effect = "replication pauses until there is space", "the log directory is full");
+                if let Some(followed) = self.followed.get_mut(&id) {
+                    followed.lacks_room = true;
+                    let setback = Setback::Shared(error.to_string().into());
+                    followed.turn.partition.on_setback(&followed.turn, setback);
+                }
+                self.pause(id, FULL_PAUSE, tx).await
+            }
+            _ => self.back_off(id, format!("the log {what}: {error}"), tx).await,
+        }
+    }
+
+    /// Pauses the partition after a failure. The partition logs the reason if the failures last.
+    async fn back_off(&mut self, id: TopicIdPartition, reason: String, tx: &ToLeaderTx) -> Result<(), Closed> {
+        let Some(followed) = self.followed.get(&id) else {
+            return Ok(());
+        };
+        logging::debug!(%id, reason, "replication pauses after a failure");
+        let pause = followed.turn.partition.on_setback(&followed.turn, Setback::Own(reason));
+        self.pause(id, pause, tx).await
+    }
+}
