@@ -95,7 +95,7 @@ operations! {
     }
     /// OffsetFetch for one group.
     OffsetFetch(request: OffsetFetchRequest) -> OffsetFetchResponse {
-        shard.offset_fetch(token, request)
+        shard.offset_fetch(token, request, cluster)
     }
     /// OffsetDelete.
     OffsetDelete(request: OffsetDeleteRequest) -> OffsetDeleteResponse {

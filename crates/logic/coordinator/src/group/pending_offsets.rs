@@ -127,6 +127,17 @@ impl PendingOffsets {
         self.list(group_id, topic, partition).is_some()
     }
 
+    /// The pending offsets of a partition that no later record has replaced.
+    pub(super) fn offsets_in<'a>(
+        &'a self,
+        group_id: &str,
+        topic: &TopicName,
+        partition: PartitionIndex,
+    ) -> impl Iterator<Item = &'a CommittedOffset> + use<'a> {
+        let list = self.list(group_id, topic, partition).into_iter().flatten();
+        list.filter_map(|pending| pending.offset.as_ref())
+    }
+
     /// The last pending offset of a partition, unless a later record has replaced it.
     #[cfg(feature = "bugs")]
     pub(super) fn latest(

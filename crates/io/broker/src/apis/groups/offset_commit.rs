@@ -23,7 +23,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let mut body: messages::OffsetCommitRequest = decode(&header, request.body)?;
-    let mut topics = {
+    let (mut topics, offsets) = {
         let image = broker.shared.image.load();
         // The decoder stores a topic id as a specially marked topic name, which a client of an older version could
         // imitate. Resolving that id would reveal the topic's name in the response, so only versions with topic ids
@@ -31,9 +31,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {
             name_topics(&image, &mut body);
         }
-        skeleton(&image, &access, &body, header.api_version)
+        let topics = skeleton(&image, &access, &body, header.api_version);
+        let offsets = offsets(&image, &mut body, &topics);
+        (topics, offsets)
     };
-    let offsets = offsets(&mut body, &topics);
     if !offsets.is_empty() {
         let group_id = body.group_id.0.to_string();
         let asked = OffsetCommitRequest {
@@ -114,14 +115,20 @@ fn skeleton(
 }
 
 /// Collects the offsets to commit. Partitions that already have an error in `topics` are skipped.
-fn offsets(body: &mut messages::OffsetCommitRequest, topics: &[OffsetCommitResponseTopic]) -> Vec<OffsetToCommit> {
+fn offsets(
+    image: &MetadataImage,
+    body: &mut messages::OffsetCommitRequest,
+    topics: &[OffsetCommitResponseTopic],
+) -> Vec<OffsetToCommit> {
     let mut offsets = Vec::new();
     for (asked, answer) in body.topics.iter_mut().zip(topics) {
         let topic = topic_name(&asked.name);
+        let topic_id = image.topic(topic.as_str()).map(|found| found.id);
         for (partition, answer) in asked.partitions.iter_mut().zip(&answer.partitions) {
             if answer.error_code == ErrorCode::None.code() {
                 offsets.push(OffsetToCommit {
                     topic: topic.clone(),
+                    topic_id,
                     partition: PartitionIndex(partition.partition_index),
                     offset: Offset(partition.committed_offset),
                     leader_epoch: LeaderEpoch(partition.committed_leader_epoch),

@@ -73,6 +73,7 @@ fn check(
                 Ok(found) => {
                     offsets.push(OffsetToCommit {
                         topic: found.name.clone(),
+                        topic_id: Some(found.id),
                         partition,
                         offset: Offset(asked.committed_offset),
                         leader_epoch: LeaderEpoch(asked.committed_leader_epoch),
@@ -200,6 +201,7 @@ mod tests {
             retention_time_ms: -1,
             offsets: vec![OffsetToCommit {
                 topic: TopicName::new("a"),
+                topic_id: None,
                 partition: PartitionIndex(0),
                 offset: Offset(1),
                 leader_epoch: LeaderEpoch::NONE,

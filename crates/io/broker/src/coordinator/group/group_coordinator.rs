@@ -4,16 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{
-    AssignorKind, ClusterView, GroupConfig, GroupProgress, GroupRequest, GroupResponse, GroupShard, ListGroupsRequest,
-    OffsetCommitRequest, OffsetCommitResponse,
+    AssignorKind, ClusterView, CommittedTopic, GroupConfig, GroupProgress, GroupRequest, GroupResponse, GroupShard,
+    ListGroupsRequest, OffsetCommitRequest, OffsetCommitResponse,
 };
 use metadata::{ImageDelta, MetadataImage};
 use partition::VerificationGuard;
 use records::NO_SEQUENCE;
 use replicas::{ImageListener, KafkaError, OFFSETS_TOPIC, ReplicaManager};
-use types::{
-    ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicName, TransactionMarker, TransactionVersion,
-};
+use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
 
 use crate::coordinator::coordinator_kind::CoordinatorKind;
 use crate::coordinator::coordinator_runtime::CoordinatorRuntime;
@@ -206,9 +204,10 @@ impl ImageListener for GroupCoordinator {
     fn on_image(&self, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         self.runtime.on_image(image, delta);
         if !delta.topics_deleted.is_empty() {
-            // Remove the committed offsets of a deleted topic, even if a new topic already has its name. Offsets are
-            // stored by topic name, so the new topic would otherwise inherit them.
-            let deleted: Vec<TopicName> = delta.topics_deleted.values().cloned().collect();
+            // Offsets without a topic id are removed by name, even if a new topic already has this name.
+            let deleted = delta.topics_deleted.iter();
+            let deleted = deleted.flat_map(|(id, name)| [CommittedTopic::Id(*id), CommittedTopic::Name(name.clone())]);
+            let deleted: Vec<CommittedTopic> = deleted.collect();
             self.runtime.on_topics_deleted(&deleted);
         }
     }

@@ -2,8 +2,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{
-    GroupConfig, GroupRequest, GroupResponse, HeartbeatRequest, OffsetCommitRequest, OffsetFetchRequest,
-    OffsetToCommit, Stability, TopicPartitions,
+    CommittedTopic, GroupConfig, GroupRequest, GroupResponse, HeartbeatRequest, OffsetCommitRequest,
+    OffsetFetchRequest, OffsetToCommit, Stability, TopicPartitions,
 };
 use tokio::sync::oneshot;
 use types::{
@@ -60,6 +60,7 @@ fn commit(offset: i64) -> GroupRequest {
         retention_time_ms: -1,
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
+            topic_id: None,
             partition: PartitionIndex(0),
             offset: Offset(offset),
             leader_epoch: LeaderEpoch::NONE,
@@ -215,7 +216,9 @@ async fn offsets_of_deleted_topics_are_forgotten() {
     shard.log.commit_all();
     assert_eq!(error_of(answered.await.unwrap()), ErrorCode::None);
     let before = shard.log.end();
-    shard.handle.on_topics_deleted(&[TopicName::new("t")]);
+    shard
+        .handle
+        .on_topics_deleted(&[CommittedTopic::Name(TopicName::new("t"))]);
     while shard.log.end() == before {
         tokio::task::yield_now().await;
     }
@@ -231,7 +234,9 @@ async fn offsets_of_deleted_topics_are_forgotten_when_the_log_takes_records_agai
         let _answered = shard.commit(7).await;
         shard.log.commit_all();
         shard.log.refuse(ErrorCode::NotEnoughReplicas);
-        shard.handle.on_topics_deleted(&[TopicName::new("t")]);
+        shard
+            .handle
+            .on_topics_deleted(&[CommittedTopic::Name(TopicName::new("t"))]);
         // The log refuses appends for longer than `REMOVAL_PAUSE`, so the shard's retries fail too.
         tokio::time::sleep(Duration::from_secs(5)).await;
         assert_eq!(shard.committed_offset().await, Offset(7));

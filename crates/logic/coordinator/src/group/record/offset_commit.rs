@@ -5,7 +5,8 @@ use types::{LeaderEpoch, Offset, TimestampMs, TopicId, Uuid};
 
 use crate::encoding::{Reader, RecordError, Writer};
 
-/// A committed offset. As in Kafka, it is written as v3, or as v1 if it has an expiry time. v1 has no leader epoch.
+/// A committed offset. As in Kafka, it is written as v4 with the topic's id, which every release of Klamm reads. An
+/// offset with an expiry time is written as v1, which has neither a leader epoch nor an id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommittedOffset {
     /// The next offset to read.
@@ -18,7 +19,7 @@ pub struct CommittedOffset {
     pub commit_timestamp: TimestampMs,
     /// When the offset expires, if an old client set a retention time (OffsetCommit v2 to v4).
     pub expire_timestamp: Option<TimestampMs>,
-    /// The topic's id, if a newer Kafka wrote it (v4, tag 0). Klamm doesn't write it.
+    /// The topic's id (v4, tag 0). Releases before 0.3 didn't write it.
     pub topic_id: Option<TopicId>,
 }
 
@@ -66,14 +67,21 @@ impl CommittedOffset {
     /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        match self.expire_timestamp {
-            Some(expires) => Writer::new(1)
+        match (self.expire_timestamp, self.topic_id) {
+            (Some(expires), _) => Writer::new(1)
                 .i64(self.offset.0)
                 .string(&self.metadata)
                 .i64(self.commit_timestamp.0)
                 .i64(expires.0)
                 .finish(),
-            None => Writer::new(3)
+            (None, Some(id)) => Writer::flexible(4)
+                .i64(self.offset.0)
+                .i32(self.leader_epoch.0)
+                .string(&self.metadata)
+                .i64(self.commit_timestamp.0)
+                .tags(&[(0, Writer::structure().uuid(id.0.as_bytes()).finish())])
+                .finish(),
+            (None, None) => Writer::new(3)
                 .i64(self.offset.0)
                 .i32(self.leader_epoch.0)
                 .string(&self.metadata)

@@ -108,6 +108,7 @@ fn an_offset_commit_of_every_version_is_read() {
             ..commit()
         })
     );
+    assert_eq!(CommittedOffset::decode(&tagged).unwrap().encode(), tagged);
     assert_eq!(CommittedOffset::decode(b"\0\x05"), Err(RecordError::UnknownVersion(5)));
 }
 

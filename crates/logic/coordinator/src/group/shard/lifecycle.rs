@@ -1,15 +1,12 @@
 //! The calls from the broker to a group shard (the groups of one partition of `__consumer_offsets`). They handle
 //! loading, requests, commits, refused appends, unloading and deleted topics.
 
-use std::collections::{BTreeMap, BTreeSet};
+use types::{ErrorCode, Offset, ProducerId, TimestampMs};
 
-use types::{ErrorCode, Offset, ProducerId, TimestampMs, TopicName};
-
-use super::GroupShard;
+use super::{CommittedTopic, GroupShard};
 use crate::effects::{append_error_for_clients, refused_replies};
 use crate::encoding::RecordError;
 use crate::group::classic::ClassicGroup;
-use crate::group::record::RecordKey;
 use crate::{
     ClusterView, CoordinatorRecord, CoordinatorShard, GroupEffects, GroupRequest, GroupResponse, GroupState,
     GroupUndo as Undo, Reply, ReplyToken,
@@ -23,7 +20,7 @@ impl CoordinatorShard for GroupShard {
     type Response = GroupResponse;
     type Undo = Undo;
     type Cluster = dyn ClusterView;
-    type Topic = TopicName;
+    type Topic = CommittedTopic;
 
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>, offset: Offset) -> Result<(), RecordError> {
         self.last_offset = self.last_offset.max(Some(offset));
@@ -197,34 +194,12 @@ impl CoordinatorShard for GroupShard {
         effects.replies
     }
 
-    /// The deleted topics for which this shard still has offsets. A new topic with the same name must not inherit the
-    /// offsets.
-    fn missing_topics(&self, cluster: &dyn ClusterView) -> Vec<TopicName> {
-        let pending = self
-            .pending_offsets
-            .group_ids()
-            .flat_map(|id| self.pending_offsets.partitions_of(id));
-        let topics = self
-            .offsets
-            .values()
-            .flat_map(BTreeMap::keys)
-            .chain(pending.map(|(topic, _)| topic));
-        let missing: BTreeSet<&TopicName> = topics.filter(|topic| cluster.topic(topic).is_none()).collect();
-        missing.into_iter().cloned().collect()
+    fn missing_topics(&self, cluster: &dyn ClusterView) -> Vec<CommittedTopic> {
+        self.deleted_topics(cluster)
     }
 
-    fn on_topics_deleted(&self, topics: &[TopicName]) -> Vec<CoordinatorRecord> {
-        let mut records = Vec::new();
-        let deleted: BTreeSet<&TopicName> = topics.iter().collect();
-        for group_id in self.groups_with_offsets() {
-            for (topic, partition) in self.partitions_with_offsets(group_id) {
-                if deleted.contains(topic) {
-                    let key = RecordKey::encode_offset_commit(group_id, topic, partition);
-                    records.push(CoordinatorRecord::tombstone(key));
-                }
-            }
-        }
-        records
+    fn on_topics_deleted(&self, topics: &[CommittedTopic]) -> Vec<CoordinatorRecord> {
+        self.tombstones_of(topics)
     }
 
     fn entry_count(&self) -> usize {

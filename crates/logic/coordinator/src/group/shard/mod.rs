@@ -32,7 +32,7 @@ pub use group_shard::GroupShard;
 pub use invariants::BrokenInvariant;
 pub use list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 pub use offsets::{
-    CompleteTransactionResponse, FetchedOffset, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
-    OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit, PartitionResult, Stability,
-    TopicPartitions, TxnOffsetCommitResponse,
+    CommittedTopic, CompleteTransactionResponse, FetchedOffset, OffsetCommitRequest, OffsetCommitResponse,
+    OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit,
+    PartitionResult, Stability, TopicPartitions, TxnOffsetCommitResponse,
 };

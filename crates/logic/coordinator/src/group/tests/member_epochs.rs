@@ -21,6 +21,7 @@ fn commit(group: &mut Group, member_id: &str, epoch: i32, partitions: &[Partitio
             .iter()
             .map(|partition| OffsetToCommit {
                 topic: TopicName::new("t"),
+                topic_id: None,
                 partition: *partition,
                 offset: Offset(7),
                 leader_epoch: LeaderEpoch(0),
@@ -48,7 +49,7 @@ fn fetch(group: &mut Group, member_id: &str, epoch: i32) -> ErrorCode {
         member: Some((member_id.into(), epoch)),
     };
     let token = group.shell.token();
-    let effects = group.shell.shard.offset_fetch(token, request);
+    let effects = group.shell.shard.offset_fetch(token, request, &group.cluster);
     group.shell.run(effects);
     match group.shell.answer(token) {
         Some(GroupResponse::OffsetFetch(response)) => response.error,

@@ -16,6 +16,7 @@ fn commit_as(shell: &mut Shell, change: impl FnOnce(&mut OffsetCommitRequest)) -
         retention_time_ms: -1,
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
+            topic_id: None,
             partition: PartitionIndex(0),
             offset: Offset(5),
             leader_epoch: LeaderEpoch(2),
@@ -45,6 +46,7 @@ fn fetch(shell: &mut Shell, topics: Option<Vec<TopicPartitions>>) -> Vec<Fetched
             topics,
             member: None,
         },
+        &shell.cluster,
     );
     shell.run(effects);
     match shell.answer(token) {
@@ -94,6 +96,7 @@ fn a_commit_is_acknowledged_and_read_only_once_it_is_committed() {
             topics: None,
             member: None,
         },
+        &shell.cluster,
     );
     shell.run(effects);
     assert!(shell.answer(commit).is_none() && shell.answer(read).is_none());
@@ -247,7 +250,9 @@ fn offsets_are_deleted_where_nobody_is_subscribed() {
         [ErrorCode::GroupSubscribedToTopic, ErrorCode::None, ErrorCode::None]
     );
     assert_eq!(fetch(&mut shell, None).len(), 1);
-    let records = shell.shard.on_topics_deleted(&[TopicName::new("t")]);
+    let records = shell
+        .shard
+        .on_topics_deleted(&[CommittedTopic::Name(TopicName::new("t"))]);
     shell.run(GroupEffects {
         records,
         ..GroupEffects::default()

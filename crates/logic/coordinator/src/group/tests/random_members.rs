@@ -200,6 +200,7 @@ impl World {
             retention_time_ms: -1,
             offsets: vec![OffsetToCommit {
                 topic: TopicName::new("t"),
+                topic_id: None,
                 partition: PartitionIndex(i32::try_from(at).unwrap()),
                 offset: Offset(self.committed),
                 leader_epoch: LeaderEpoch(1),
@@ -338,6 +339,7 @@ impl World {
                 topics: None,
                 member: None,
             },
+            &self.shell.cluster,
         );
         self.shell.run(effects);
         let Some(GroupResponse::OffsetFetch(fetched)) = self.shell.answer(token).cloned() else {

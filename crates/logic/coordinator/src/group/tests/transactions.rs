@@ -78,7 +78,7 @@ impl Logged {
             member: None,
             stability,
         };
-        match &self.shard.offset_fetch(TOKEN, request).replies[0].response {
+        match &self.shard.offset_fetch(TOKEN, request, &TestCluster::default()).replies[0].response {
             GroupResponse::OffsetFetch(response) => (response.offsets[0].offset.0, response.offsets[0].error),
             other => panic!("{other:?}"),
         }
@@ -141,6 +141,7 @@ fn request(offset: i64) -> OffsetCommitRequest {
         retention_time_ms: -1,
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
+            topic_id: None,
             partition: PartitionIndex(0),
             offset: Offset(offset),
             leader_epoch: LeaderEpoch::NONE,
@@ -159,7 +160,7 @@ proptest! {
         for (offset, (step, producer)) in (0..).zip(steps) {
             match step {
                 0 => live.commit(None, offset),
-                1 => live.append(None, live.shard.on_topics_deleted(&[TopicName::new("t")])),
+                1 => live.append(None, live.shard.on_topics_deleted(&[CommittedTopic::Name(TopicName::new("t"))])),
                 2..5 => live.commit(Some(ProducerId(producer)), offset),
                 _ => live.push(Entry::Marker(ProducerId(producer), step > 5)),
             }
@@ -175,6 +176,70 @@ proptest! {
                 prop_assert_eq!(each.shard.entry_count(), usize::from(is_pending || expected >= 0));
             }
         }
+    }
+}
+
+/// Commits `offset` for the topic `t` as `cluster` has it.
+fn commit_with_id(live: &mut Logged, producer: Option<ProducerId>, offset: i64, cluster: &TestCluster) {
+    let mut request = request(offset);
+    request.offsets[0].topic_id = cluster.view("t").map(|topic| topic.id);
+    let records = live.shard.offset_commit(NOW, TOKEN, request, cluster).records;
+    live.append(producer, records);
+}
+
+fn fetch_in(live: &Logged, cluster: &TestCluster) -> Vec<i64> {
+    let request = OffsetFetchRequest {
+        group_id: "g".into(),
+        topics: None,
+        member: None,
+        stability: Stability::NotRequired,
+    };
+    match &live.shard.offset_fetch(TOKEN, request, cluster).replies[0].response {
+        GroupResponse::OffsetFetch(response) => response.offsets.iter().map(|found| found.offset.0).collect(),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// A cluster with the topic `t`, and the same cluster after `t` was deleted and created again.
+fn recreated() -> (TestCluster, TestCluster) {
+    let before = TestCluster::with(&[("t", 1)]);
+    let mut after = before.clone();
+    after.delete("t");
+    after.set("t", 1);
+    (before, after)
+}
+
+#[test]
+fn a_topic_that_was_created_again_while_no_coordinator_ran_inherits_no_offset() {
+    let (before, after) = recreated();
+    for producer in [None, Some(PRODUCER)] {
+        let mut first = Logged::load(Vec::new());
+        commit_with_id(&mut first, producer, 5, &before);
+        let mut next = Logged::load(first.log.clone());
+        assert_eq!(next.shard.missing_topics(&before), []);
+        assert_eq!(fetch_in(&next, &after), [0; 0]);
+        next.append(None, next.shard.on_topics_deleted(&next.shard.missing_topics(&after)));
+        next.push(Entry::Marker(PRODUCER, true));
+        assert_eq!(next.shard.entry_count(), 0);
+    }
+}
+
+#[test]
+fn the_removal_of_a_deleted_topics_offsets_spares_those_of_its_successor() {
+    let (before, after) = recreated();
+    let id = before.view("t").unwrap().id;
+    for producer in [None, Some(PRODUCER)] {
+        let mut live = Logged::load(Vec::new());
+        commit_with_id(&mut live, None, 5, &before);
+        commit_with_id(&mut live, producer, 2, &after);
+        let deleted = [CommittedTopic::Id(id), CommittedTopic::Name(TopicName::new("t"))];
+        live.append(None, live.shard.on_topics_deleted(&deleted));
+        live.push(Entry::Marker(PRODUCER, true));
+        assert_eq!(fetch_in(&live, &after), [2]);
+
+        let mut late = request(6);
+        late.offsets[0].topic_id = Some(id);
+        assert!(live.shard.offset_commit(NOW, TOKEN, late, &after).records.is_empty());
     }
 }
 

@@ -1,6 +1,7 @@
 //! The operations that commit, fetch, delete and expire the offsets of groups. They include commits in transactions.
 
 mod complete_transaction;
+mod deleted_topics;
 mod offset_commit;
 mod offset_delete;
 mod offset_expiry;
@@ -8,6 +9,7 @@ mod offset_fetch;
 mod txn_offset_commit;
 
 pub use complete_transaction::CompleteTransactionResponse;
+pub use deleted_topics::CommittedTopic;
 pub use offset_commit::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit, PartitionResult};
 pub use offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 pub use offset_fetch::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};

@@ -2,8 +2,9 @@
 //! only commit while the group is empty. Members of a consumer group may commit with an older member epoch, for
 //! partitions that they have held since that epoch (KIP-1251).
 
-use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName};
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicName};
 
+use super::deleted_topics::is_of_deleted_topic;
 use crate::encoding::MAX_STRING_BYTES;
 use crate::group::consumer::{ClusterView, ConsumerGroup, ConsumerMember};
 use crate::group::record::{CommittedOffset, HeldPartitions, RecordKey};
@@ -15,6 +16,8 @@ use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, Re
 pub struct OffsetToCommit {
     /// The topic.
     pub topic: TopicName,
+    /// The id that the topic had when the request arrived. Without an id, the offset is stored by name alone.
+    pub topic_id: Option<TopicId>,
     /// The partition.
     pub partition: PartitionIndex,
     /// The next offset to read.
@@ -102,7 +105,7 @@ impl GroupShard {
         if verdict.is_ok() {
             self.restart_session_of_committer(now, &request);
         }
-        let (mut effects, response) = self.write_offsets(now, request, verdict);
+        let (mut effects, response) = self.write_offsets(now, request, verdict, cluster);
         effects.reply_committed(token, response);
         effects
     }
@@ -114,12 +117,14 @@ impl GroupShard {
         now: TimestampMs,
         request: OffsetCommitRequest,
         verdict: Result<(), ErrorCode>,
+        cluster: &dyn ClusterView,
     ) -> (GroupEffects, OffsetCommitResponse) {
         let mut effects = GroupEffects::default();
         let expire_timestamp = (request.retention_time_ms != -1).then(|| now.plus_ms(request.retention_time_ms));
         let mut partitions = Vec::with_capacity(request.offsets.len());
         for OffsetToCommit {
             topic,
+            topic_id,
             partition,
             offset,
             leader_epoch,
@@ -131,6 +136,8 @@ impl GroupShard {
                 Err(error) => error,
                 Ok(()) if self.is_too_large(&metadata) => ErrorCode::OffsetMetadataTooLarge,
                 Ok(()) if topic.as_str().len() > MAX_STRING_BYTES => ErrorCode::InvalidTopicException,
+                // The topic was deleted while the request waited, and its offsets may already have been removed.
+                Ok(()) if is_of_deleted_topic(&topic, topic_id, cluster) => ErrorCode::UnknownTopicOrPartition,
                 Ok(()) => ErrorCode::None,
             };
             if error.is_none() {
@@ -144,7 +151,7 @@ impl GroupShard {
                     metadata,
                     commit_timestamp: now,
                     expire_timestamp,
-                    topic_id: None,
+                    topic_id,
                 };
                 let key = RecordKey::encode_offset_commit(&request.group_id, &topic, partition);
                 effects.records.push(CoordinatorRecord {

@@ -3,9 +3,10 @@
 
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 
+use super::deleted_topics::is_of_deleted_topic;
 use crate::group::record::{CommittedOffset, RecordKey};
 use crate::group::shard::GroupShard;
-use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, ReplyToken};
+use crate::{ClusterView, CoordinatorRecord, CoordinatorResponse, GroupEffects, ReplyToken};
 
 /// Some partitions of a topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,8 +83,14 @@ impl CoordinatorResponse for OffsetFetchResponse {
 }
 
 impl GroupShard {
-    /// Reads committed offsets. A requested partition without an offset is answered with -1.
-    pub fn offset_fetch(&self, token: ReplyToken, request: OffsetFetchRequest) -> GroupEffects {
+    /// Reads committed offsets. A requested partition without an offset is answered with -1. The offset of a deleted
+    /// topic counts as absent, even before its tombstone is written.
+    pub fn offset_fetch(
+        &self,
+        token: ReplyToken,
+        request: OffsetFetchRequest,
+        cluster: &dyn ClusterView,
+    ) -> GroupEffects {
         if let Err(error) = self.validate_offset_fetch(&request) {
             let response = OffsetFetchResponse {
                 group_id: request.group_id,
@@ -93,6 +100,8 @@ impl GroupShard {
             return GroupEffects::read(token, response);
         }
         let held = self.offsets.get(request.group_id.as_str());
+        let is_current =
+            |topic: &TopicName, committed: &CommittedOffset| !is_of_deleted_topic(topic, committed.topic_id, cluster);
         let read = |topic: &TopicName, partition, committed| {
             #[cfg(feature = "bugs")]
             if bugs::is_planted(bugs::Bug::PendingOffsetsShown) {
@@ -116,6 +125,7 @@ impl GroupShard {
                     let partitions = held.and_then(|topics| topics.get(&topic.topic));
                     for partition in topic.partitions {
                         let committed = partitions.and_then(|partitions| partitions.get(&partition));
+                        let committed = committed.filter(|committed| is_current(&topic.topic, committed));
                         offsets.push(read(&topic.topic, partition, committed));
                     }
                 }
@@ -123,7 +133,9 @@ impl GroupShard {
             None => {
                 for (topic, partitions) in held.into_iter().flatten() {
                     for (partition, committed) in partitions {
-                        offsets.push(read(topic, *partition, Some(committed)));
+                        if is_current(topic, committed) {
+                            offsets.push(read(topic, *partition, Some(committed)));
+                        }
                     }
                 }
             }

@@ -39,7 +39,7 @@ impl GroupShard {
             }
             verdict => verdict,
         };
-        let (mut effects, response) = self.write_offsets(now, request, verdict);
+        let (mut effects, response) = self.write_offsets(now, request, verdict, cluster);
         effects.reply_committed(token, TxnOffsetCommitResponse(response));
         effects
     }
