@@ -65,7 +65,7 @@ impl CreatePartitionsError {
     pub fn code(&self) -> ErrorCode {
         match self {
             Self::UnknownTopic => ErrorCode::UnknownTopicOrPartition,
-            Self::Duplicate => ErrorCode::InvalidRequest,
+            Self::Duplicate | Self::CoordinatorTopic(_) => ErrorCode::InvalidRequest,
             Self::Assignment(_) | Self::NoAssignments | Self::WrongAssignments { .. } => {
                 ErrorCode::InvalidReplicaAssignment
             }

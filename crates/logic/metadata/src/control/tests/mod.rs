@@ -4,6 +4,7 @@ mod big;
 mod brokers;
 mod cluster;
 mod configs;
+mod coordinator_topics;
 mod directories;
 mod elections;
 mod every_setting;

@@ -7,6 +7,7 @@ use types::{BrokerId, PartitionIndex};
 
 use crate::control::partitions::partition_change::difference;
 use crate::control::topics::assignment::{AssignmentError, check_replicas, partition_records};
+use crate::control::topics::coordinator_topics::is_coordinator_topic;
 use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
@@ -24,6 +25,12 @@ pub enum CreatePartitionsError {
     /// The topic is named twice.
     #[error("Duplicate topic name.")]
     Duplicate,
+    /// The topic is `__consumer_offsets` or `__transaction_state`.
+    #[error(
+        "the partition count of {0} can't change: it decides which partition holds each group or transactional id, so \
+         their offsets and transactions would no longer be found"
+    )]
+    CoordinatorTopic(String),
     /// The request has an assignment list, but the list is empty.
     #[error("Attempted to add partitions, but only 0 assignment(s) were specified.")]
     NoAssignments,
@@ -128,6 +135,9 @@ fn grow(
         .checked_sub(present)
         .and_then(|added| usize::try_from(added).ok());
     let added = added.filter(|added| *added > 0).ok_or(no_increase)?;
+    if is_coordinator_topic(&item.name) {
+        return Err(CreatePartitionsError::CoordinatorTopic(item.name.clone()));
+    }
     budget.check_partitions(added)?;
     let first = topic.partition(PartitionIndex(0));
     let factor = first.map_or(1, |partition| {

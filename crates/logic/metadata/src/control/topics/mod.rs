@@ -1,6 +1,7 @@
 //! The controller's decisions that create and delete topics and partitions, and the placement of new replicas.
 
 pub(crate) mod assignment;
+pub(crate) mod coordinator_topics;
 pub(crate) mod create_partitions;
 pub(crate) mod create_topics;
 pub(crate) mod delete_topics;
