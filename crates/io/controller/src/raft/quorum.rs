@@ -54,14 +54,23 @@ pub struct MetadataQuorum {
 struct Inner {
     node: Arc<Node>,
     handle: Handle,
-    /// Raft's own runtime. It is shut down in the background, because the last clone may be dropped in an async task.
-    runtime: Option<tokio::runtime::Runtime>,
+    _runtime: OwnRuntime,
 }
 
 impl Drop for Inner {
     fn drop(&mut self) {
         self.node.stopping.send_replace(true);
-        if let Some(runtime) = self.runtime.take() {
+    }
+}
+
+/// Raft's own runtime, if it has one. It is shut down in the background, because it may be dropped in an async task:
+/// with the last clone of the quorum, or with a start that a stop signal has cancelled.
+#[derive(Debug)]
+struct OwnRuntime(Option<tokio::runtime::Runtime>);
+
+impl Drop for OwnRuntime {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
         }
     }
@@ -103,18 +112,16 @@ impl MetadataQuorum {
         let handle = runtime
             .as_ref()
             .map_or_else(Handle::current, |runtime| runtime.handle().clone());
+        let runtime = OwnRuntime(runtime);
         let started = handle.spawn(start::start(config, file_system, transport)).await;
-        match started.unwrap_or_else(|_| Err(QuorumError::Raft("Raft panicked during its start".to_owned()))) {
-            Ok(node) => Ok(Self {
-                inner: Arc::new(Inner { node, handle, runtime }),
+        let node = started.unwrap_or_else(|_| Err(QuorumError::Raft("Raft panicked during its start".to_owned())))?;
+        Ok(Self {
+            inner: Arc::new(Inner {
+                node,
+                handle,
+                _runtime: runtime,
             }),
-            Err(error) => {
-                if let Some(runtime) = runtime {
-                    runtime.shutdown_background();
-                }
-                Err(error)
-            }
-        }
+        })
     }
 
     /// A receiver of the newest applied metadata image.

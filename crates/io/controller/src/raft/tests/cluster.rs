@@ -299,3 +299,11 @@ async fn nonsense_from_the_network_is_refused() {
     }
     cluster.write("b").await;
 }
+
+#[tokio::test]
+async fn a_start_can_be_cancelled_in_an_async_task() {
+    let mut cluster = super::Cluster::new(3);
+    cluster.change = |config| config.threads = super::RaftThreads::Own;
+    // The first poll creates Raft's runtime. Then the start is dropped, as after a stop signal.
+    drop(futures::FutureExt::now_or_never(cluster.start(1)));
+}
