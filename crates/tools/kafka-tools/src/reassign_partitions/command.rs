@@ -15,7 +15,7 @@ use crate::toolkit::kafka_words::{exception, exception_of};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 use admin::brokers::Brokers;
 use admin::groups::TopicPartition;
-use admin::output::write_line;
+use admin::output::{note, write_line};
 use admin::partitions::{ANY_LOG_DIR, PlannedReplicas, describe_log_dirs, read_plan_file};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
@@ -84,7 +84,11 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
 async fn execute(options: &Options) -> Result<()> {
     let connection = connection(options)?;
     let (brokers, metadata) = Brokers::of(&connection).await?;
-    let mut state = ClusterState { brokers, metadata };
+    let mut state = ClusterState {
+        brokers,
+        metadata,
+        unreachable: BTreeSet::new(),
+    };
     let plan = match options.value("reassignment-json-file")? {
         Some(path) => read_plan_file(Path::new(path))?,
         None => Vec::new(),
@@ -111,9 +115,25 @@ pub(super) struct Terse(pub(super) String);
 pub(super) struct ClusterState {
     pub(super) brokers: Brokers,
     pub(super) metadata: MetadataResponse,
+    /// The listed brokers to which no connection could be opened.
+    unreachable: BTreeSet<i32>,
 }
 
 impl ClusterState {
+    /// Whether the broker is listed and accepts a connection. A dead broker stays listed for some seconds, and its
+    /// replicas must be movable meanwhile.
+    pub(super) async fn is_alive(&mut self, broker: i32) -> bool {
+        if self.unreachable.contains(&broker) || !self.brokers.ids().contains(&broker) {
+            return false;
+        }
+        if let Err(error) = self.brokers.ranges(broker).await {
+            note(&format!("Warning: broker {broker} is skipped: {error:#}"));
+            self.unreachable.insert(broker);
+            return false;
+        }
+        true
+    }
+
     /// Returns the replicas of each partition of the topic. A missing topic is an error.
     pub(super) fn existing_topic(&self, name: &str) -> Result<BTreeMap<i32, Vec<i32>>> {
         let mut topics = self.metadata.topics.iter();
@@ -157,7 +177,7 @@ impl ClusterState {
     pub(super) async fn directories(&mut self, brokers: &BTreeSet<i32>) -> Result<Directories> {
         let mut found = Directories::new();
         for broker in brokers {
-            if !self.brokers.ids().contains(broker) {
+            if !self.is_alive(*broker).await {
                 continue;
             }
             for directory in describe_log_dirs(&mut self.brokers, *broker).await? {

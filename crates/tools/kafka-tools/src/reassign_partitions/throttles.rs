@@ -20,8 +20,7 @@ const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 
 /// Removes all throttles from every broker and from the topics in the plan.
 pub(super) async fn clear(state: &mut ClusterState, plan: &[PlannedReplicas]) -> Result<()> {
-    let live = state.brokers.ids();
-    let mut brokers: BTreeSet<i32> = live.iter().copied().collect();
+    let mut brokers: BTreeSet<i32> = state.brokers.ids().into_iter().collect();
     brokers.extend(plan.iter().flat_map(|planned| &planned.replicas));
     let brokers: Vec<i32> = brokers.into_iter().collect();
     write_line(&format!(
@@ -30,8 +29,7 @@ pub(super) async fn clear(state: &mut ClusterState, plan: &[PlannedReplicas]) ->
         joined(&brokers)
     ))?;
     let changes = [LEADER_RATE, FOLLOWER_RATE, DIRECTORIES_RATE].map(ConfigChange::delete);
-    // A change of a broker's configuration must go to that broker, so dead brokers are skipped.
-    let brokers = brokers.iter().filter(|broker| live.contains(broker));
+    let brokers = alive(state, brokers).await;
     alter_each(state, ResourceType::Broker, brokers, &changes).await?;
     let topics: BTreeSet<&str> = plan.iter().map(|planned| planned.topic.as_str()).collect();
     let names: Vec<&str> = topics.into_iter().collect();
@@ -42,6 +40,17 @@ pub(super) async fn clear(state: &mut ClusterState, plan: &[PlannedReplicas]) ->
     ))?;
     let changes = [LEADER_REPLICAS, FOLLOWER_REPLICAS].map(ConfigChange::delete);
     alter_each(state, ResourceType::Topic, names, &changes).await
+}
+
+/// Leaves out dead brokers, because a change of a broker's configuration must go to that broker.
+async fn alive(state: &mut ClusterState, brokers: impl IntoIterator<Item = i32>) -> Vec<i32> {
+    let mut alive = Vec::new();
+    for broker in brokers {
+        if state.is_alive(broker).await {
+            alive.push(broker);
+        }
+    }
+    alive
 }
 
 /// Makes the same changes to each of the named topics or brokers.
@@ -91,7 +100,7 @@ pub(super) async fn set(
         ];
         changes.push((ConfigResource::new(ResourceType::Topic, topic), set));
     }
-    for broker in brokers {
+    for broker in alive(state, brokers).await {
         let set = vec![
             ConfigChange::set(LEADER_RATE, rate.to_string()),
             ConfigChange::set(FOLLOWER_RATE, rate.to_string()),

@@ -4,6 +4,7 @@ mod bench;
 mod dev;
 mod idle_memory;
 mod metrics;
+mod reassign_tool;
 mod stopped_consumers;
 mod transaction_tools;
 mod verify;
