@@ -4,11 +4,18 @@
 //! and requests it again. Each time, the kernel has to clear every page. glibc also creates eight heaps (arenas) per
 //! core, each with unused memory. This module limits the number of heaps and lets them keep their free memory. At full
 //! load, this saves a sixth of the CPU time and a third of the memory.
+//!
+//! The free memory between used blocks would then never return to the kernel after a peak. So a thread returns it
+//! whenever the node is idle.
 
 #[cfg(target_env = "gnu")]
 use std::env::var_os;
+use std::io;
 #[cfg(target_env = "gnu")]
 use std::thread::available_parallelism;
+use std::time::Duration;
+
+use rustix::time::{ClockId, clock_gettime};
 
 /// The free memory that each heap keeps instead of returning it to the kernel. It is enough for a few requests.
 const KEPT_BYTES: i32 = 16 << 20;
@@ -19,6 +26,13 @@ const OWN_MAPPING_BYTES: i32 = 32 << 20;
 const CORES_PER_HEAP: usize = 2;
 /// The maximum number of heaps. It is limited because each heap may keep [`KEPT_BYTES`] of free memory.
 const HEAPS_MAX: usize = 8;
+/// The period over which the node's load is measured.
+const PERIOD: Duration = Duration::from_secs(5);
+/// A node is idle if it has used less CPU time in a period: 5 % of a core. Returning memory locks each heap for up to a
+/// few milliseconds, so a busy node doesn't do it.
+const IDLE_BELOW: Duration = Duration::from_millis(250);
+/// A node that stays idle returns memory once in this many periods, because expiry frees memory without much load.
+const REPEAT_PERIODS: u32 = 12;
 
 /// Applies the allocator settings. Call it before any thread starts. It does nothing unless the C library is glibc.
 #[cfg(target_env = "gnu")]
@@ -47,3 +61,60 @@ pub(crate) fn set_up() {
 /// Does nothing, because only glibc's allocator needs settings.
 #[cfg(not(target_env = "gnu"))]
 pub(crate) fn set_up() {}
+
+/// Starts the thread that returns free memory to the kernel while the node is idle.
+pub(crate) fn return_memory_when_idle() -> io::Result<()> {
+    let cpu_time = || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
+    let watch = move || {
+        let mut idleness = Idleness::default();
+        loop {
+            let before = cpu_time();
+            std::thread::park_timeout(PERIOD);
+            if idleness.is_due(cpu_time().saturating_sub(before)) {
+                return_free_memory();
+            }
+        }
+    };
+    std::thread::Builder::new().name("memory".into()).spawn(watch).map(drop)
+}
+
+/// Counts the idle periods in a row.
+#[derive(Debug, Default)]
+struct Idleness(u32);
+
+impl Idleness {
+    /// Whether to return memory after a period in which the node has used this much CPU time.
+    fn is_due(&mut self, used: Duration) -> bool {
+        self.0 = if used < IDLE_BELOW {
+            self.0 % REPEAT_PERIODS + 1
+        } else {
+            0
+        };
+        self.0 == 1
+    }
+}
+
+#[cfg(target_env = "gnu")]
+#[expect(unsafe_code, reason = "only a C function makes glibc return free memory")]
+fn return_free_memory() {
+    // SAFETY: malloc_trim takes an integer, locks each heap, and releases only pages that hold no allocated block.
+    unsafe { libc::malloc_trim(0) };
+}
+
+/// Does nothing, because other allocators return free memory by themselves.
+#[cfg(not(target_env = "gnu"))]
+fn return_free_memory() {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_returns_right_after_a_load_then_once_a_minute_and_never_under_load() {
+        let mut idleness = Idleness::default();
+        let mut due = |used, periods| (0..periods).filter(|_| idleness.is_due(used)).collect::<Vec<u32>>();
+        assert_eq!(due(Duration::ZERO, 30), [0, 12, 24]);
+        assert_eq!(due(IDLE_BELOW, 30), [0_u32; 0]);
+        assert_eq!(due(Duration::ZERO, 2), [0]);
+    }
+}

@@ -128,6 +128,7 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     if config.suspend_idle_threads {
         data_threads::watch(runtime.handle())?;
     }
+    crate::allocator::return_memory_when_idle()?;
     let outcome = runtime.block_on(async {
         let mut stop = StopSignals::new()?;
         let node = tokio::select! {

@@ -29,6 +29,7 @@ impl<K: Eq + Hash, V: Default> ClientMap<K, V> {
         if self.entries.len() >= self.sweep_at && !self.entries.contains_key(&key) {
             self.entries.retain(|_, entry| !is_idle(entry));
             self.sweep_at = SWEEP_AT.max(2 * self.entries.len());
+            self.entries.shrink_to(self.sweep_at);
         }
         self.entries.entry(key).or_default()
     }
