@@ -43,11 +43,12 @@ section_tests() {
   cargo xtask test
 }
 
-# `klamm verify` on secured nodes, with most kinds of faults.
+# `klamm verify` on secured nodes, with most kinds of faults. Then damaged files, with an administrator.
 section_chaos() {
   install_faults
   use_debug_binary
   check 'chaos run: each' cargo xtask chaos --only each
+  check 'chaos run: damage' cargo xtask chaos --only damage
 }
 
 # Kafka's recorded answers and tools. The newest clients in C, Java, Python and Go, also with TLS, SASL and ACLs. Kafka Streams.

@@ -40,7 +40,7 @@ section_logic() {
   check 'all fuzzing' env KLAMM_FUZZ_INPUTS=2000000 cargo test --locked --package wire --test fuzz
 }
 
-# The cluster tests, the memory of an idle node, and all short chaos runs.
+# The cluster tests, the memory of an idle node, all short chaos runs, and the long one with flipped bits.
 section_processes() {
   install_faults
   use_shipped_binary
@@ -49,6 +49,7 @@ section_processes() {
   step '10,000 partitions with 1,024 open files' cargo xtask test cluster open_files:: -- --ignored
   # A static binary can't load libfaketime. The landing check has this fault.
   check 'chaos runs' cargo xtask chaos --short --without clock
+  check 'chaos run: 50 flipped bits' cargo xtask chaos --full --only corrupt
 }
 
 # A running Apache Kafka and its tools beside Klamm. All clients, also old versions, Node, Rust and Kafka Connect.

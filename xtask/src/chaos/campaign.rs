@@ -114,6 +114,9 @@ fn arguments(run: &PlannedRun) -> Vec<String> {
     if run.secure {
         arguments.push("--secure".to_owned());
     }
+    if run.administer {
+        arguments.push("--administer".to_owned());
+    }
     if run.overlap {
         arguments.push("--overlap".to_owned());
     }

@@ -7,9 +7,14 @@ const POWER_ALL: &str = "power-all";
 const EACH: &str = "each";
 /// The name of the long campaign's run whose nodes use TLS, SCRAM and ACLs.
 const SECURED: &str = "secured";
-/// The number of faults of each kind in the long campaign. The kind `kill` gets `FULL_KILLS` faults instead.
+/// The faults that damage files. The short campaign has a run of their own for them.
+const DAMAGE: [&str; 2] = ["corrupt", "remove-files"];
+/// The name of the short campaign's run in which an administrator works while nodes are away.
+const ADMINISTERED: &str = "administered";
+/// The number of faults of each kind in the long campaign, except for the kinds `kill` and `corrupt`.
 const FULL: u32 = 20;
 const FULL_KILLS: u32 = 200;
+const FULL_CORRUPT: u32 = 50;
 /// The seed of the first run. Each later run uses the previous run's seed plus one.
 const FIRST_SEED: u64 = 1;
 
@@ -22,13 +27,17 @@ pub(super) struct PlannedRun {
     pub(super) overlap: bool,
     /// Whether the nodes use TLS, SCRAM and ACLs.
     pub(super) secure: bool,
+    /// Whether the workload has an administrator.
+    pub(super) administer: bool,
     pub(super) seed: u64,
 }
 
-/// The short campaign, of about three minutes. It contains each kind of fault at least once.
+/// The short campaign, of about five minutes. It contains each kind of fault at least once.
 pub(super) fn short(can: &[String]) -> Vec<PlannedRun> {
     let long = ["kill-again", "pause-long"];
-    let apart = |kind: &&String| kind.as_str() != POWER_ALL && !long.contains(&kind.as_str());
+    let apart = |kind: &&String| {
+        kind.as_str() != POWER_ALL && !long.contains(&kind.as_str()) && !DAMAGE.contains(&kind.as_str())
+    };
     let together: Vec<&str> = can.iter().filter(apart).map(String::as_str).collect();
     let once = u32::try_from(together.len()).unwrap_or(u32::MAX);
     let processes: Vec<&str> = ["kill", "pause", "stop", "partition"]
@@ -41,6 +50,8 @@ pub(super) fn short(can: &[String]) -> Vec<PlannedRun> {
         (long[0], vec![long[0]], 1, false),
         (long[1], vec![long[1]], 1, false),
         ("overlapping", processes, 3, true),
+        ("damage", DAMAGE.to_vec(), 6, false),
+        (ADMINISTERED, vec!["kill", "pause", "stop", "wipe", "restore"], 5, false),
     ];
     numbered(runs, can)
 }
@@ -48,7 +59,11 @@ pub(super) fn short(can: &[String]) -> Vec<PlannedRun> {
 /// The long campaign, of several hours. `docs/reliability.md` states its number of faults.
 pub(super) fn full(can: &[String]) -> Vec<PlannedRun> {
     let all: Vec<&str> = can.iter().map(String::as_str).collect();
-    let times = |kind: &str| if kind == "kill" { FULL_KILLS } else { FULL };
+    let times = |kind: &str| match kind {
+        "kill" => FULL_KILLS,
+        "corrupt" => FULL_CORRUPT,
+        _ => FULL,
+    };
     let each = all.iter().map(|kind| (*kind, vec![*kind], times(kind), false));
     let together: Vec<&str> = all.iter().copied().filter(|kind| *kind != POWER_ALL).collect();
     let mixed = [
@@ -65,6 +80,7 @@ fn numbered<'a>(runs: impl IntoIterator<Item = (&'a str, Vec<&'a str>, u32, bool
         .filter(|(_, (_, kinds, _, _))| possible(kinds))
         .map(|(seed, (name, kinds, faults, overlap))| PlannedRun {
             name: name.to_owned(),
+            administer: name == ADMINISTERED || kinds.iter().any(|kind| DAMAGE.contains(kind)),
             kinds: kinds.into_iter().map(str::to_owned).collect(),
             faults,
             overlap,
@@ -95,6 +111,8 @@ mod tests {
             "clock",
             "wipe",
             "restore",
+            "corrupt",
+            "remove-files",
         ];
         kinds.map(str::to_owned).to_vec()
     }
@@ -109,7 +127,11 @@ mod tests {
             .map(|run| (run.kinds, run.faults))
             .collect();
         for kind in kinds() {
-            let promised = if kind == "kill" { 200 } else { 20 };
+            let promised = match kind.as_str() {
+                "kill" => 200,
+                "corrupt" => 50,
+                _ => 20,
+            };
             assert_eq!(alone.get(&vec![kind.clone()]), Some(&promised), "{kind}");
         }
     }

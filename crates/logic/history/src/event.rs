@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::transactions::TransactionEvent;
+use crate::violations::Property;
 
 /// An event with its time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -187,6 +188,13 @@ pub enum Event {
     /// An expected event didn't happen in time.
     Stalled {
         /// A description of the event that didn't happen.
+        what: String,
+    },
+    /// A client with expectations of its own has seen a guarantee broken.
+    Violated {
+        /// The guarantee.
+        property: Property,
+        /// What the client has seen.
         what: String,
     },
     /// A free-form message for people who read the history, such as a client's warning. The checks ignore it.

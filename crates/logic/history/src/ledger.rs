@@ -164,6 +164,10 @@ impl Ledger {
                 let totals = self.totals.transactions.get_or_insert_default();
                 self.transactions.record(event, totals, &mut self.violations)
             }
+            Event::Violated { property, what } => {
+                self.violations.add(*property, || what.clone());
+                Ok(())
+            }
             Event::Stalled { what } => {
                 self.violations.add(Property::Live1, || what.clone());
                 Ok(())

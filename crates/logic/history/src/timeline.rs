@@ -162,6 +162,7 @@ impl Timeline {
             | Event::Committed { .. }
             | Event::End { .. }
             | Event::Stalled { .. }
+            | Event::Violated { .. }
             | Event::Transaction(_)
             | Event::Note { .. } => {}
         }

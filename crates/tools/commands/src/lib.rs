@@ -21,7 +21,7 @@ mod topic;
 mod user;
 
 pub use acl::AclCommand;
-pub use cluster::ClusterCommand;
+pub use cluster::{ClusterCommand, Problem, cluster_problems};
 pub use completion::CompletionArgs;
 pub use config::ConfigCommand;
 pub use consume::ConsumeArgs;

@@ -31,6 +31,8 @@ pub struct NodeOptions {
     pub disks: bool,
     /// Whether nodes with an even id have a second file system for the metadata log.
     pub metadata_disks: bool,
+    /// Whether each node has two log directories, on the same file system.
+    pub two_log_dirs: bool,
     /// Whether each node has its own clock.
     pub clocks: bool,
     /// The binary with which the nodes start. With `None`, they run the current process's executable.
@@ -51,6 +53,7 @@ pub struct NodeProcess {
     log: PathBuf,
     overrides: Vec<String>,
     directories: Directories,
+    log_dirs: Vec<PathBuf>,
     disks: Option<NodeDisks>,
     clock: Option<Clock>,
     process: ServerProcess,
@@ -95,7 +98,12 @@ impl NodeProcess {
         } else {
             "PLAINTEXT"
         };
-        let mut text = properties(id, &place, layout, &directories, listener);
+        let log_dirs = if options.two_log_dirs {
+            vec![directories.data.join("a"), directories.data.join("b")]
+        } else {
+            vec![directories.data.clone()]
+        };
+        let mut text = properties(id, &place, layout, (&directories, &log_dirs), listener);
         let mut open_options = fs::File::options();
         if let Some(file) = &options.security {
             text += &fs::read_to_string(file).with_context(|| format!("can't read {}", file.display()))?;
@@ -111,6 +119,7 @@ impl NodeProcess {
             log: data.join(format!("node{id}.log")),
             overrides: overrides.to_vec(),
             directories,
+            log_dirs,
             disks,
             clock,
             process: ServerProcess::new(format!("node {id}")),
@@ -123,6 +132,11 @@ impl NodeProcess {
     /// `node.id`.
     pub fn id(&self) -> usize {
         self.id
+    }
+
+    /// The directories of `log.dirs`.
+    pub fn log_dirs(&self) -> &[PathBuf] {
+        &self.log_dirs
     }
 
     /// Starts the process and returns at once.
@@ -275,7 +289,14 @@ impl NodeProcess {
     }
 }
 
-fn properties(id: usize, place: &NodePlace, layout: &Layout, directories: &Directories, listener: &str) -> String {
+fn properties(
+    id: usize,
+    place: &NodePlace,
+    layout: &Layout,
+    (directories, log_dirs): (&Directories, &[PathBuf]),
+    listener: &str,
+) -> String {
+    let log_dirs: Vec<String> = log_dirs.iter().map(|path| path.display().to_string()).collect();
     let voters: Vec<String> = layout
         .nodes
         .iter()
@@ -308,6 +329,6 @@ fn properties(id: usize, place: &NodePlace, layout: &Layout, directories: &Direc
          share.coordinator.state.topic.min.isr={min_isr}\ngroup.initial.rebalance.delay.ms=0\n\
          klamm.http.listener={host}:{http}\n{metadata}",
         voters.join(","),
-        directories.data.display(),
+        log_dirs.join(","),
     )
 }

@@ -7,23 +7,30 @@
 //! * `producers`, `consumers`, `group_members`, `final_reader`: client threads. They report each operation to
 //!   `recorder`.
 //! * `transactions`: transactional writers, and jobs that consume and copy their records. They use a second topic.
+//! * `administrator`: changes a third topic during the faults. `probe`: its client, which sends single requests.
+//! * `replica_files`: compares the replicas on disk. `rest`: checks at the end that the cluster needs no care.
 //! * `closing`: closes a consumer, and checks that its last requests are answered.
 //! * `recorder`: a thread that writes the history, checks each event, and collects statistics over time.
 //! * `chaos`: fault injection into a test cluster, into Docker Compose, or by the user's commands.
 //! * `run`: the steps of a run, from creating the topic to the verdict. `summary` and `report` present the results.
 //! * `stored`: checks a stored history again.
 
+mod administrator;
 mod chaos;
+mod chaos_args;
 mod closing;
 mod consumers;
 mod final_reader;
 mod group_members;
 mod history_file;
 mod plan;
+mod probe;
 mod producers;
 mod read_runs;
 mod recorder;
+mod replica_files;
 mod report;
+mod rest;
 mod run;
 mod stored;
 mod summary;

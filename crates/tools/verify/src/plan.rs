@@ -16,6 +16,8 @@ pub(super) const ANSWERS_WITHIN: Duration = DELIVERY_TIMEOUT.saturating_add(Dura
 const REQUEST_TIMEOUT_MS: u32 = 10_000;
 /// The session timeout of group members.
 const SESSION_TIMEOUT_MS: u32 = 10_000;
+/// Kafka's internal topic for consumer groups.
+pub(super) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// Kafka's internal topic for transactions.
 const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
@@ -43,6 +45,8 @@ pub(super) struct Plan {
     pub(super) rate: Option<u64>,
     /// Whether transactional clients run, too.
     pub(super) transactions: bool,
+    /// Whether an administrator works on a topic of its own.
+    pub(super) administrator: bool,
     /// librdkafka properties from the user.
     pub(super) properties: Vec<(String, String)>,
 }
@@ -139,6 +143,23 @@ impl Plan {
     /// The topic of the transactional clients.
     pub(super) fn transactions_topic(&self) -> String {
         format!("klamm-verify-{:x}-transactions", self.run)
+    }
+
+    /// The topic of the administrator.
+    pub(super) fn administered_topic(&self) -> String {
+        format!("klamm-verify-{:x}-administered", self.run)
+    }
+
+    /// The topics that the run uses, except that of the administrator. They keep their replicas and all records.
+    pub(super) fn lasting_topics(&self) -> Vec<String> {
+        let mut topics = vec![self.topic.clone()];
+        if self.groups > 0 || self.transactions || self.administrator {
+            topics.push(OFFSETS_TOPIC.to_owned());
+        }
+        if self.transactions {
+            topics.extend([self.transactions_topic(), TRANSACTION_STATE_TOPIC.to_owned()]);
+        }
+        topics
     }
 
     /// Waits until all replicas are in sync, for the run's topics and for the topics in `more`.

@@ -206,6 +206,7 @@ fn count(event: &Event, counters: &Counters) {
         | Event::FaultEnded { .. }
         | Event::Whole { .. }
         | Event::Stalled { .. }
+        | Event::Violated { .. }
         | Event::Note { .. } => return,
     };
     counter.fetch_add(u64::from(more), Ordering::Relaxed);

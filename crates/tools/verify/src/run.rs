@@ -5,19 +5,23 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use admin::cluster_state::ClusterState;
+use admin::connection::Connection;
 use admin::progress::{Progress, thousands};
 use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail};
 use history::{Event, ReaderKind};
 
+use super::administrator::Administering;
 use super::chaos::{Injecting, Injector};
 use super::consumers::Consumers;
 use super::final_reader::{note_ends, read_back};
 use super::group_members::{GroupMembers, note_committed};
 use super::history_file::HISTORY_FILE;
 use super::plan::Plan;
+use super::probe::failure;
 use super::producers::Producers;
 use super::recorder::{Counters, Recorded, Recorder, Recording};
+use super::rest::Rest;
 use super::transactions::{self, Workload};
 
 /// The time limit for consumers and groups to reach the end of the partitions. It starts when the last record was
@@ -43,6 +47,10 @@ pub(super) struct Run<'a> {
     pub(super) enough: EndConditions,
     pub(super) whole_within: Duration,
     pub(super) state: ClusterState,
+    /// A connection that may administer the cluster.
+    pub(super) admin: Connection,
+    /// The further checks at the end, if the run has them.
+    pub(super) rest: Option<Rest>,
     pub(super) out: &'a Path,
     pub(super) stop: &'a StopSignal,
 }
@@ -82,12 +90,23 @@ impl Run<'_> {
             .transactions
             .then(|| Workload::start(plan, &recorder, self.seed))
             .transpose()?;
+        let administrator = plan.administrator.then(|| self.administer(&recorder)).transpose()?;
         let chaos = injector(&recorder)?.map(Injector::start).transpose()?;
-        self.watch(progress, &recorder.counters, &recording, chaos.as_ref(), &producers);
+        let has_ended = || {
+            chaos.as_ref().is_some_and(Injecting::is_finished)
+                || administrator.as_ref().is_some_and(Administering::is_finished)
+        };
+        self.watch(progress, &recorder.counters, &recording, has_ended, &producers);
 
         progress.say("waiting for the last acknowledgements and until all replicas are in sync …");
         if let Some(chaos) = chaos {
             chaos.finish()?;
+        }
+        if let Some(administrator) = administrator {
+            progress.say(&format!(
+                "the administrator has made {} changes",
+                administrator.finish()?
+            ));
         }
         if let Some(workload) = &workload {
             workload.wind_down();
@@ -106,7 +125,27 @@ impl Run<'_> {
         self.read_back(&recorder, &consumers, &members)?;
         consumers.finish(&recorder)?;
         members.finish(&recorder)?;
+        if let Some(rest) = &self.rest {
+            progress.say("waiting until the replicas are equal and the cluster needs no care …");
+            let mut topics = plan.lasting_topics();
+            topics.extend(plan.administrator.then(|| plan.administered_topic()));
+            if let Err(error) = rest.wait(&topics, self.whole_within) {
+                recorder.record(failure("at the end", &error));
+            }
+        }
         recording.finish()
+    }
+
+    fn administer(&self, recorder: &Recorder) -> Result<Administering> {
+        let replicas = (self.state.brokers()?, self.replication_factor.unwrap_or(1));
+        Administering::start(
+            self.plan,
+            recorder,
+            self.admin.clone(),
+            self.seed,
+            replicas,
+            self.whole_within,
+        )
     }
 
     fn begin(&self) -> Event {
@@ -131,7 +170,7 @@ impl Run<'_> {
         progress: &mut Progress,
         counters: &Counters,
         recording: &Recording,
-        chaos: Option<&Injecting>,
+        has_ended: impl Fn() -> bool,
         producers: &Producers,
     ) {
         let began = Instant::now();
@@ -147,7 +186,7 @@ impl Run<'_> {
                     counters.faults.load(Ordering::Relaxed),
                 )
             });
-            if done >= 1.0 || self.stop.requested() || chaos.is_some_and(Injecting::is_finished) {
+            if done >= 1.0 || self.stop.requested() || has_ended() {
                 return;
             }
             if recording.is_finished() || producers.any_ended() {

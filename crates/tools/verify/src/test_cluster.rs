@@ -11,6 +11,7 @@ use anyhow::Result;
 use processes::{LocalCluster, NodeProcess};
 
 use crate::chaos::Network;
+use crate::replica_files::ReplicaFiles;
 
 /// The name prefix of the groups, transactional ids and topics that a run creates.
 const PREFIX: &str = "klamm-verify-";
@@ -59,6 +60,13 @@ impl TestCluster {
             permission: Permission::Allow,
         });
         runtime()?.block_on(async { create_acls(&mut admin.connect().await?, &acls).await })
+    }
+
+    /// The files of the nodes, if there is a test cluster.
+    pub(super) fn files(&self) -> Option<ReplicaFiles> {
+        let cluster = lock(self.cluster.as_ref()?);
+        let log_dirs = cluster.nodes().iter().map(|node| node.log_dirs().to_vec());
+        Some(ReplicaFiles((1..).zip(log_dirs).collect()))
     }
 
     /// Whether a `swap` fault has switched any node to the binary of another release.

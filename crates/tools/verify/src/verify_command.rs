@@ -16,14 +16,15 @@ use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use history::Timeline;
-use processes::{Layout, LocalCluster, NodeOptions, PortChoice, Trail};
+use processes::{Layout, LocalCluster, PortChoice, Trail};
 
-use super::chaos::{
-    CommandNodes, Commands, ComposeNodes, FaultKind, FaultSupport, Injector, Network, Nodes, OwnNodes, Schedule,
-};
+use super::chaos::{CommandNodes, ComposeNodes, FaultKind, FaultSupport, Injector, Network, Nodes, OwnNodes, Schedule};
+use super::chaos_args::ChaosArgs;
 use super::plan::Plan;
+use super::probe::Probe;
 use super::recorder::Recorder;
 use super::report::{REPORT_FILE, write_report};
+use super::rest::Rest;
 use super::run::{EndConditions, Run, check_plan};
 use super::stored;
 use super::summary::{RunSettings, SUMMARY_FILE, Summary};
@@ -38,6 +39,8 @@ const OWN_NODES: u16 = 3;
 /// `BROKER_FLUSH` is set on the brokers, because only a broker setting can configure `__consumer_offsets`.
 const TOPIC_FLUSH: &str = "flush.messages";
 const BROKER_FLUSH: &str = "log.flush.interval.messages=1";
+/// A run that damages files closes a segment every few seconds, so that there are old segments, indexes and snapshots.
+const SHORT_SEGMENTS: (&str, &str) = ("segment.ms", "3000");
 
 /// `klamm verify`.
 #[derive(Debug, Args)]
@@ -72,6 +75,10 @@ pub struct VerifyArgs {
     /// Don't run the transactional writers and copy jobs, which add a light load on a second topic
     #[arg(long)]
     no_transactions: bool,
+    /// Add an administrator on a topic of its own: DeleteRecords, more partitions, reassignments, moves between log
+    /// directories, changed configurations, and deleting and creating the topic
+    #[arg(long)]
+    administer: bool,
     /// Records per second of all producers together; 0 for no limit
     #[arg(long, default_value_t = 2_000)]
     rate: u64,
@@ -102,67 +109,6 @@ pub struct VerifyArgs {
     output: Output,
 }
 
-/// The options for fault injection.
-#[derive(Debug, Args)]
-struct ChaosArgs {
-    /// Inject faults; without --bootstrap-server, into a test cluster that this command starts
-    #[arg(long, value_enum, value_delimiter = ',', value_name = "KIND,…")]
-    chaos: Vec<FaultKind>,
-    /// Number of nodes of the test cluster [default: 3]
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=9), conflicts_with = "bootstrap_server")]
-    nodes: Option<u16>,
-    /// Start a test cluster with TLS, SCRAM and ACLs on all listeners
-    #[arg(long, conflicts_with = "other_binary")]
-    secure: bool,
-    /// Binary of the previous release, for --chaos swap; all nodes of the test cluster start with it
-    #[arg(long, value_name = "PATH", value_parser = parse_other_binary)]
-    other_binary: Option<PathBuf>,
-    /// Property for every node of the test cluster; can be repeated
-    #[arg(long = "override", value_name = "KEY=VALUE", requires = "nodes")]
-    overrides: Vec<String>,
-    /// Directory for data and logs of the test cluster [default: OUT/cluster, with the data deleted after a
-    /// successful run]
-    #[arg(long, value_name = "DIR")]
-    data: Option<PathBuf>,
-    /// Seed for the choice of faults; it is printed, so that a run can be repeated [default: random]
-    #[arg(long)]
-    seed: Option<u64>,
-    /// Pause between the cluster's recovery (all replicas in sync) and the next fault
-    #[arg(long, value_parser = parse_duration, default_value = "5s")]
-    every: Duration,
-    /// End the run after this number of faults
-    #[arg(long, alias = "repeat")]
-    faults: Option<u32>,
-    /// Allow a second fault to begin during the first
-    #[arg(long)]
-    overlap: bool,
-    /// Time limit for the cluster to recover after a fault, until all replicas are in sync
-    #[arg(long, value_parser = parse_duration, default_value = "90s")]
-    whole_within: Duration,
-    /// Inject faults into the services of a Docker Compose file [default: the file that Compose finds]
-    #[arg(long, value_name = "FILE", num_args = 0..=1)]
-    #[expect(clippy::option_option, reason = "given or not, with a file or not")]
-    compose: Option<Option<PathBuf>>,
-    #[command(flatten)]
-    commands: Commands,
-}
-
-impl ChaosArgs {
-    /// The options for the test cluster's nodes. The chosen faults decide whether each node needs its own disk or a
-    /// fake clock.
-    fn node_options(&self, trail: Trail, security: Option<&LocalSecurity>) -> NodeOptions {
-        let any = |kinds: &[FaultKind]| self.chaos.iter().any(|kind| kinds.contains(kind));
-        NodeOptions {
-            disks: any(&[FaultKind::Power, FaultKind::PowerAll, FaultKind::DiskFull]),
-            metadata_disks: any(&[FaultKind::DiskFull]),
-            clocks: any(&[FaultKind::Clock]),
-            other_binary: self.other_binary.clone(),
-            security: security.map(LocalSecurity::node_properties),
-            trail,
-        }
-    }
-}
-
 impl VerifyArgs {
     /// Runs the command. Returns an error if the cluster violated a guarantee.
     pub fn run(self) -> Result<()> {
@@ -180,6 +126,17 @@ impl VerifyArgs {
             self.chaos.chaos.contains(&FaultKind::Swap) == self.chaos.other_binary.is_some(),
             "--chaos swap and --other-binary PATH must be given together"
         );
+        if self.chaos.damages_files() {
+            let nodes = self.chaos.nodes.unwrap_or(OWN_NODES);
+            ensure!(
+                nodes > 1 && self.replication_factor != Some(1),
+                "corrupt and remove-files need at least two replicas, so that one good copy is left"
+            );
+            ensure!(
+                self.chaos.other_binary.is_none(),
+                "corrupt and remove-files can't be combined with swap, because the repair needs a finished upgrade"
+            );
+        }
         let run: u64 = rand::random::<u64>() >> 16;
         let out = self
             .out
@@ -215,6 +172,9 @@ impl VerifyArgs {
             Some(reason) => progress.say(&format!("running without transactions: {reason}")),
             None => plan.transactions = true,
         }
+        let damages_files = self.chaos.damages_files();
+        let rest =
+            (self.administer || damages_files).then(|| Rest::before_run(admin.clone(), own.files(), damages_files));
         let runner = Run {
             plan: &plan,
             seed,
@@ -222,12 +182,14 @@ impl VerifyArgs {
             enough: self.enough(),
             whole_within: self.chaos.whole_within,
             state: state()?,
+            admin: admin.clone(),
+            rest: rest.transpose()?,
             out: &out,
             stop: &stop,
         };
         let recorded = runner
             .run(&mut progress, |recorder| {
-                self.injector(&own, &plan, seed, state()?, recorder)
+                self.injector(&own, &plan, seed, &admin, recorder)
             })
             .inspect_err(|_| own.keep())?;
         let (mut summary, timeline) = Summary::of(recorded, Some(self.settings(&plan, seed)));
@@ -288,6 +250,10 @@ impl VerifyArgs {
         if self.needs_synced_acknowledgements() {
             topic_configs.push((TOPIC_FLUSH.to_owned(), "1".to_owned()));
         }
+        let (key, value) = SHORT_SEGMENTS;
+        if self.chaos.damages_files() && topic_configs.iter().all(|(name, _)| name != key) {
+            topic_configs.push((key.to_owned(), value.to_owned()));
+        }
         Plan {
             run,
             connection,
@@ -300,6 +266,7 @@ impl VerifyArgs {
             members: self.members,
             churn: self.churn,
             transactions: false,
+            administrator: self.administer,
             rate: Some(self.rate).filter(|rate| *rate > 0),
             properties: self.properties.clone(),
         }
@@ -370,7 +337,7 @@ impl VerifyArgs {
             .secure
             .then(|| LocalSecurity::prepare(&data, &layout.servers()))
             .transpose()?;
-        let mut overrides = chaos.overrides.clone();
+        let mut overrides = chaos.node_overrides(self.administer);
         if self.needs_synced_acknowledgements() {
             overrides.push(BROKER_FLUSH.to_owned());
         }
@@ -379,7 +346,7 @@ impl VerifyArgs {
             chaos.data.is_none(),
             layout,
             &overrides,
-            chaos.node_options(trail, security.as_ref()),
+            chaos.node_options(trail, self.administer, security.as_ref()),
         )?;
         cluster
             .wait_until_ready(|| stop.requested())
@@ -396,13 +363,14 @@ impl VerifyArgs {
         own: &TestCluster,
         plan: &Plan,
         seed: u64,
-        state: ClusterState,
+        admin: &Connection,
         recorder: &Recorder,
     ) -> Result<Option<Injector>> {
         let chaos = &self.chaos;
         if chaos.chaos.is_empty() {
             return Ok(None);
         }
+        let state = ClusterState::new(admin.clone())?;
         let nodes: Box<dyn Nodes> = match (&own.cluster, &chaos.compose) {
             (Some(cluster), _) => Box::new(OwnNodes::new(Arc::clone(cluster), own.network.clone())),
             (None, Some(file)) => Box::new(ComposeNodes::new(file.clone(), &state.brokers()?)?),
@@ -415,6 +383,8 @@ impl VerifyArgs {
             nodes,
             schedule: Schedule::new(seed, &chaos.chaos, chaos.overlap),
             state,
+            probe: Probe::new(admin.clone())?,
+            files: own.files().unwrap_or_default(),
             plan: plan.clone(),
             recorder: recorder.clone(),
             every: chaos.every,
@@ -436,23 +406,14 @@ impl VerifyArgs {
         }
         let first = self.topic.is_none().then(|| runner.plan.topic.clone());
         let second = runner.plan.transactions.then(|| runner.plan.transactions_topic());
-        for topic in first.into_iter().chain(second).filter(|_| summary.passed) {
+        let third = self.administer.then(|| runner.plan.administered_topic());
+        for topic in first.into_iter().chain(second).chain(third).filter(|_| summary.passed) {
             if let Err(error) = runner.state.delete_topic(&topic) {
                 progress.say(&format!("warning: {error:#}"));
             }
         }
         Ok(())
     }
-}
-
-fn parse_other_binary(text: &str) -> Result<PathBuf> {
-    let path = std::fs::canonicalize(text)?;
-    ensure!(path.is_file(), "the path isn't a file");
-    ensure!(
-        path != std::env::current_exe()?,
-        "the path is the running binary: give the binary of another release"
-    );
-    Ok(path)
 }
 
 fn make_folder(path: &Path) -> Result<()> {

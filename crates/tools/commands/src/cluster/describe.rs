@@ -29,6 +29,30 @@ impl DescribeArgs {
     }
 }
 
+/// A problem that `klamm cluster describe` shows.
+#[derive(Debug)]
+pub struct Problem {
+    /// The kind, as in the JSON output.
+    pub kind: String,
+    /// The text for the operator.
+    pub text: String,
+}
+
+/// The problems that `klamm cluster describe` would show.
+///
+/// # Errors
+/// No broker answers.
+pub async fn cluster_problems(connection: &Connection) -> Result<Vec<Problem>> {
+    let needs_care = ClusterDescription::ask(connection).await?.needs_care;
+    let problems = needs_care.into_iter().map(|care| {
+        Ok(Problem {
+            kind: serde_json::from_value(serde_json::to_value(care.kind)?)?,
+            text: care.problem,
+        })
+    });
+    problems.collect()
+}
+
 fn render(cluster: &ClusterDescription) -> String {
     let known = |value: Option<String>| value.unwrap_or_else(|| "unknown".to_owned());
     let partitions = &cluster.partitions;

@@ -13,5 +13,6 @@ mod upgrade;
 mod versions;
 
 pub use cluster_command::ClusterCommand;
+pub use describe::{Problem, cluster_problems};
 pub(crate) use description::is_leaderless;
 pub(crate) use findings::findings_in;

@@ -40,6 +40,11 @@ pub(crate) enum FaultKind {
     /// SIGTERM or SIGKILL of one node and a restart with another release: an upgrade to this binary, or a
     /// downgrade to --other-binary
     Swap,
+    /// One bit flips in a segment, index, snapshot, checkpoint or partition.metadata of one node, while it runs or is
+    /// stopped
+    Corrupt,
+    /// One node loses a replica's indexes, snapshots or checkpoints, one of its segments, or its directory
+    RemoveFiles,
 }
 
 impl FaultKind {
@@ -64,15 +69,22 @@ impl FaultKind {
             | Self::Clock
             | Self::Wipe
             | Self::Restore
-            | Self::Swap => None,
+            | Self::Swap
+            | Self::Corrupt
+            | Self::RemoveFiles => None,
         }
+    }
+
+    /// Whether this fault changes the files of a node.
+    pub(crate) fn damages_files(self) -> bool {
+        matches!(self, Self::Corrupt | Self::RemoveFiles)
     }
 
     /// Whether this fault makes a node lose acknowledged data. Two such faults must not overlap, because Kafka
     /// guarantees nothing if two nodes lose data.
     pub(super) fn loses_data(self) -> bool {
         match self {
-            Self::Power | Self::PowerAll | Self::Wipe | Self::Restore => true,
+            Self::Power | Self::PowerAll | Self::Wipe | Self::Restore | Self::Corrupt | Self::RemoveFiles => true,
             Self::Kill
             | Self::KillAgain
             | Self::Pause
@@ -126,6 +138,72 @@ pub(crate) enum Action {
     Restore,
     /// Switch a stopped node to the binary of the other release.
     SwapBinary,
+    /// Damage files of the node.
+    Damage(Damage),
+}
+
+/// Damage to the files of one replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Damage {
+    pub(super) harm: Harm,
+    /// Selects the replica, the file and the bit.
+    pub(super) seed: u64,
+}
+
+/// What happens to which kind of file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Harm {
+    /// In the fields of a batch that its CRC doesn't cover.
+    FlipInHeader,
+    FlipInRecords,
+    FlipInIndex,
+    FlipInSnapshot,
+    FlipInCheckpoint,
+    FlipInPartitionMetadata,
+    RemoveIndexes,
+    RemoveSnapshots,
+    RemoveCheckpoints,
+    RemoveSegment,
+    RemoveDirectory,
+}
+
+impl Harm {
+    /// The harms of `corrupt`. Half of them are in segments.
+    pub(super) const FLIPS: &[Self] = &[
+        Self::FlipInHeader,
+        Self::FlipInHeader,
+        Self::FlipInRecords,
+        Self::FlipInRecords,
+        Self::FlipInIndex,
+        Self::FlipInSnapshot,
+        Self::FlipInCheckpoint,
+        Self::FlipInPartitionMetadata,
+    ];
+    /// The harms of `remove-files`.
+    pub(super) const REMOVALS: &[Self] = &[
+        Self::RemoveIndexes,
+        Self::RemoveSnapshots,
+        Self::RemoveCheckpoints,
+        Self::RemoveSegment,
+        Self::RemoveDirectory,
+    ];
+
+    /// The words for a fault's name.
+    pub(super) fn words(self) -> &'static str {
+        match self {
+            Self::FlipInHeader => "flip a bit in a batch header",
+            Self::FlipInRecords => "flip a bit in the records",
+            Self::FlipInIndex => "flip a bit in an index",
+            Self::FlipInSnapshot => "flip a bit in a snapshot",
+            Self::FlipInCheckpoint => "flip a bit in a checkpoint",
+            Self::FlipInPartitionMetadata => "flip a bit in a partition.metadata",
+            Self::RemoveIndexes => "remove indexes",
+            Self::RemoveSnapshots => "remove snapshots",
+            Self::RemoveCheckpoints => "remove checkpoints",
+            Self::RemoveSegment => "remove a segment",
+            Self::RemoveDirectory => "remove a replica's directory",
+        }
+    }
 }
 
 impl Action {
@@ -144,7 +222,8 @@ impl Action {
             | Self::Wipe
             | Self::Copy
             | Self::Restore
-            | Self::SwapBinary => false,
+            | Self::SwapBinary
+            | Self::Damage(_) => false,
         }
     }
 }

@@ -41,7 +41,9 @@ impl FaultSupport {
                 | FaultKind::Stop
                 | FaultKind::Wipe
                 | FaultKind::Restore
-                | FaultKind::Swap => None,
+                | FaultKind::Swap
+                | FaultKind::Corrupt
+                | FaultKind::RemoveFiles => None,
                 FaultKind::Partition => network.clone(),
                 FaultKind::Power | FaultKind::PowerAll | FaultKind::DiskFull => disks.clone(),
                 FaultKind::FsyncError => strace.clone(),

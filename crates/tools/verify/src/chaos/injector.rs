@@ -11,24 +11,29 @@ use admin::duration::deadline_in;
 use anyhow::{Result, anyhow};
 use history::Event;
 
-use super::fault::{Action, Fault, FaultKind, Roles};
+use super::damage::{Damaged, inflict};
+use super::fault::{Action, Damage, Fault, FaultKind, Roles};
 use super::nodes::Nodes;
+use super::repair::wait_for_repair;
 use super::schedule::Schedule;
 use crate::group_members::note_committed;
-use crate::plan::Plan;
+use crate::plan::{OFFSETS_TOPIC, Plan};
+use crate::probe::{Probe, Violation, failure};
 use crate::recorder::Recorder;
+use crate::replica_files::ReplicaFiles;
 use crate::transactions::Placement;
 
 /// How often a waiting injector checks the stop flag.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// Kafka's internal topic for consumer groups.
-const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// The settings of the injector.
 pub(crate) struct Injector {
     pub(crate) nodes: Box<dyn Nodes>,
     pub(crate) schedule: Schedule,
     pub(crate) state: ClusterState,
+    pub(crate) probe: Probe,
+    /// The nodes' files. Empty unless the run has started the nodes.
+    pub(crate) files: ReplicaFiles,
     pub(crate) plan: Plan,
     pub(crate) recorder: Recorder,
     /// The pause between the cluster's recovery and the next fault.
@@ -78,23 +83,27 @@ impl Injector {
                 return;
             }
             let placement = Placement::of(&self.plan, &self.state);
-            let Some(fault) = self.draw(placement.coordinator(count)) else {
+            let partition = self.schedule.partition(self.plan.partitions);
+            let Some(fault) = self.draw(partition, placement.coordinator(count)) else {
                 return;
             };
-            if let Err(error) = self.inject(count, &fault, placement, stop) {
-                let what = format!("fault {count} ({}) couldn't be injected: {error:#}", fault.name);
-                self.recorder.record(Event::Stalled { what });
-                return;
-            }
-            if !self.has_recovered(count, &fault, stop) {
+            let damaged = match self.inject(count, &fault, partition, placement, stop) {
+                Ok(damaged) => damaged,
+                Err(error) => {
+                    let what = format!("fault {count} ({}) couldn't be injected: {error:#}", fault.name);
+                    self.recorder.record(Event::Stalled { what });
+                    return;
+                }
+            };
+            let is_repaired = damaged.is_none_or(|damaged| self.is_repaired(count, &damaged, stop));
+            if !is_repaired || !self.has_recovered(count, &fault, stop) {
                 return;
             }
             count += 1;
         }
     }
 
-    fn draw(&mut self, transaction_coordinator: Option<i32>) -> Option<Fault> {
-        let partition = self.schedule.partition(self.plan.partitions);
+    fn draw(&mut self, partition: u32, transaction_coordinator: Option<i32>) -> Option<Fault> {
         let group = self.plan.group(self.schedule.group(self.plan.groups));
         let roles = Roles {
             nodes: self.nodes.ids(),
@@ -107,15 +116,22 @@ impl Injector {
     }
 
     /// Runs the fault's actions at their planned times. Once `stop` is set or an action has failed, only the actions
-    /// that undo the fault are run.
-    fn inject(&mut self, number: u32, fault: &Fault, mut placement: Placement, stop: &AtomicBool) -> Result<()> {
+    /// that undo the fault are run. Returns the damage to files, if any.
+    fn inject(
+        &mut self,
+        number: u32,
+        fault: &Fault,
+        partition: u32,
+        mut placement: Placement,
+        stop: &AtomicBool,
+    ) -> Result<Option<Damaged>> {
         self.recorder.record(Event::FaultBegan {
             fault: number,
             name: fault.name.clone(),
             kinds: fault.kinds.iter().copied().map(FaultKind::name).collect(),
         });
         let mut began = Instant::now();
-        let mut outcome = Ok(());
+        let (mut outcome, mut damaged) = (Ok(()), None);
         for step in &fault.steps {
             let early = wait(step.at.saturating_sub(began.elapsed()), stop);
             let undoes = step.action.undoes();
@@ -130,7 +146,12 @@ impl Injector {
             if self.plan.transactions && matches!(step.action, Action::Kill | Action::PowerOff) {
                 self.recorder.record(placement.kill_of(step.node));
             }
-            match self.nodes.act(step.action, step.node) {
+            let acted = if let Action::Damage(damage) = step.action {
+                self.damage(damage, step.node, partition).map(|done| damaged = done)
+            } else {
+                self.nodes.act(step.action, step.node)
+            };
+            match acted {
                 // Ignore a failed undo step after a stop request, because the step that it undoes may have been
                 // skipped.
                 Err(_) if early && undoes => {}
@@ -144,7 +165,40 @@ impl Injector {
             }
         }
         self.recorder.record(Event::FaultEnded { fault: number });
-        outcome
+        outcome.map(|()| damaged)
+    }
+
+    /// Damages a replica on the node, and notes the file in the history. The node may lead `partition`.
+    fn damage(&self, damage: Damage, node: i32, partition: u32) -> Result<Option<Damaged>> {
+        let aim = (self.plan.topic.clone(), i32::try_from(partition)?);
+        let damaged = inflict(damage, &self.files, node, &aim, &self.plan.lasting_topics())?;
+        let text = damaged.as_ref().map_or_else(
+            || format!("node {node} has no such file yet"),
+            |damaged| damaged.words.clone(),
+        );
+        self.recorder.record(Event::Note { text });
+        Ok(damaged)
+    }
+
+    /// Waits for the repair, so that the next fault can't damage the last good copy.
+    fn is_repaired(&mut self, number: u32, damaged: &Damaged, stop: &AtomicBool) -> bool {
+        let mut ended = None;
+        let give_up = || {
+            ended = self.nodes.ended_by_itself();
+            ended.is_some() || stop.load(Ordering::Relaxed)
+        };
+        let Err(error) = wait_for_repair(&mut self.probe, &self.files, damaged, self.whole_within, give_up) else {
+            return true;
+        };
+        let when = format!("after fault {number} ({})", damaged.words);
+        if let Some(what) = ended {
+            let what = format!("{when}: {what}");
+            self.recorder.record(Event::Stalled { what });
+        } else if error.is::<Violation>() || !stop.load(Ordering::Relaxed) {
+            // After a request to stop, the end of the run waits for the repair.
+            self.recorder.record(failure(&when, &error));
+        }
+        false
     }
 
     fn has_recovered(&mut self, number: u32, fault: &Fault, stop: &AtomicBool) -> bool {
@@ -154,9 +208,11 @@ impl Injector {
         }
         let brokers = self.nodes.ids().len();
         let asked = || stop.load(Ordering::Relaxed);
+        let administered = self.plan.administrator.then(|| self.plan.administered_topic());
+        let more: Vec<&str> = [OFFSETS_TOPIC].into_iter().chain(administered.as_deref()).collect();
         match self
             .plan
-            .wait_until_whole(&self.state, &[OFFSETS_TOPIC], brokers, self.whole_within, asked)
+            .wait_until_whole(&self.state, &more, brokers, self.whole_within, asked)
         {
             Ok(()) => self.recorder.record(Event::Whole { fault: number }),
             // The injector was asked to stop while it waited for the replicas to get in sync. That isn't a failure,

@@ -2,6 +2,7 @@
 //!
 //! * `fault`: kinds of faults and their actions. `schedule`: chooses faults from a seed. Both are pure.
 //! * `injector`: the thread that runs the schedule.
+//! * `damage`: flips bits and removes files. `repair`: checks that the cluster repairs this damage.
 //! * `nodes`: the trait for nodes that faults can affect. It has three implementations: `own_nodes` (processes that
 //!   this command has started), `compose` (services of Docker Compose) and `commands` (commands of the user).
 //! * `network` and `broken_syncs`: network failures and failing syncs for `own_nodes`. `fault_support`: the faults
@@ -10,12 +11,14 @@
 mod broken_syncs;
 mod commands;
 mod compose;
+mod damage;
 mod fault;
 mod fault_support;
 mod injector;
 mod network;
 mod nodes;
 mod own_nodes;
+mod repair;
 mod schedule;
 
 pub(super) use commands::{CommandNodes, Commands};

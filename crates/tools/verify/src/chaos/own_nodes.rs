@@ -123,7 +123,9 @@ impl Nodes for OwnNodes {
             | FaultKind::FsyncError
             | FaultKind::Wipe
             | FaultKind::Restore
-            | FaultKind::Swap => Ok(()),
+            | FaultKind::Swap
+            | FaultKind::Corrupt
+            | FaultKind::RemoveFiles => Ok(()),
         }
     }
 
@@ -147,6 +149,7 @@ impl Nodes for OwnNodes {
             Action::Copy => self.cluster().node(node)?.copy(),
             Action::Restore => self.cluster().node(node)?.restore(),
             Action::SwapBinary => self.cluster().node(node)?.swap_binary(),
+            Action::Damage(_) => bail!("only the injector knows which replicas may be damaged"),
         }
     }
 

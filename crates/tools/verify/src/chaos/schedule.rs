@@ -12,7 +12,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{Rng as _, SeedableRng as _};
 
-use super::fault::{Action, Cut, Fault, FaultKind, Roles, Step};
+use super::fault::{Action, Cut, Damage, Fault, FaultKind, Harm, Roles, Step};
 
 /// The number of kills in `kill-again`.
 const KILLS_AGAIN: u32 = 10;
@@ -176,6 +176,8 @@ impl Schedule {
                 draft(verb, &[Action::Fill(role)], Action::Free(role), duration)
             }
             FaultKind::Swap => self.swap(target, *nodes.first()?, downtime)?,
+            FaultKind::Corrupt => self.damage(Harm::FLIPS, target, *nodes.first()?, downtime)?,
+            FaultKind::RemoveFiles => self.damage(Harm::REMOVALS, target, *nodes.first()?, downtime)?,
             FaultKind::KillAgain => self.again_and_again(target, *nodes.first()?),
             FaultKind::Partition => self.partition_of(target, *nodes.first()?, roles),
         })
@@ -198,6 +200,30 @@ impl Schedule {
             Action::Start,
             downtime,
         ))
+    }
+
+    /// Plans a fault that damages files of a node, while it runs or after it was stopped or killed.
+    fn damage(&mut self, harms: &[Harm], target: &str, node: i32, downtime: Duration) -> Option<Draft> {
+        let (harm, seed) = (*harms.choose(&mut self.random)?, self.random.random());
+        let (damage, words) = (Action::Damage(Damage { harm, seed }), harm.words());
+        let (how, end) = *[("stop", Action::Stop), ("kill", Action::Kill)].choose(&mut self.random)?;
+        let (words, begin) = match (harm, self.random.random_bool(0.5)) {
+            // A running node holds its segments open, so it wouldn't miss them.
+            (Harm::RemoveSegment | Harm::RemoveDirectory, _) | (_, false) => {
+                (format!("{words} after a {how} of {target}"), [end, damage])
+            }
+            (Harm::FlipInHeader | Harm::FlipInRecords | Harm::FlipInIndex | Harm::RemoveIndexes, true) => {
+                let (at, action) = (Duration::ZERO, damage);
+                return Some(Draft {
+                    words: format!("{words} of {target} while it runs"),
+                    steps: vec![Step { at, action, node }],
+                });
+            }
+            // A node reads the other files only at its start. Without a restart, unnoticed damage could add up on all
+            // replicas of a partition.
+            (_, true) => (format!("{words} before a {how} of {target}"), [damage, end]),
+        };
+        Some(temporary(words, &[node], &begin, Action::Start, downtime))
     }
 
     /// Plans a fault that repeatedly kills a node while it is starting up.
@@ -267,7 +293,9 @@ impl Schedule {
             | FaultKind::FsyncError
             | FaultKind::Wipe
             | FaultKind::Restore
-            | FaultKind::Swap => (&ONE, &[]),
+            | FaultKind::Swap
+            | FaultKind::Corrupt
+            | FaultKind::RemoveFiles => (&ONE, &[]),
         };
         let all: Vec<Target> = one.iter().chain(many).copied().collect();
         let chosen = *all.choose(&mut self.random)?;
@@ -366,7 +394,7 @@ mod tests {
 
     fn faults(seed: u64, kinds: &[FaultKind], overlap: bool) -> Vec<Fault> {
         let mut schedule = Schedule::new(seed, kinds, overlap);
-        (0..400).map(|_| schedule.next(&roles()).unwrap()).collect()
+        (0..1_600).map(|_| schedule.next(&roles()).unwrap()).collect()
     }
 
     #[test]
@@ -409,6 +437,9 @@ mod tests {
             "wipe leader 2",
             "restore controller 3 from a copy",
             "s later",
+            "flip a bit in a batch header",
+            "while it runs",
+            "remove a segment after a",
         ] {
             assert!(names.contains(word), "{word} doesn't occur in\n{names}");
         }
@@ -441,7 +472,11 @@ mod tests {
         for fault in faults(3, &all(), true) {
             for node in &fault.nodes {
                 let last = fault.steps.iter().rev().find(|step| step.node == *node).unwrap();
-                assert!(last.action.undoes(), "{fault:?}");
+                let runs_on = fault.steps.iter().filter(|step| step.node == *node).count() == 1;
+                assert!(
+                    last.action.undoes() || (runs_on && matches!(last.action, Action::Damage(_))),
+                    "{fault:?}"
+                );
             }
             assert!(fault.steps.is_sorted_by_key(|step| step.at), "{fault:?}");
         }

@@ -57,6 +57,7 @@ impl MockRun {
             churn: None,
             rate: None,
             transactions: false,
+            administrator: false,
             properties: Vec::new(),
         };
         if swallow == Swallow::Commits {
