@@ -145,11 +145,7 @@ pub fn admit(
     // retry, refusing this batch only costs the producer an extra attempt.
     let unsettled = attempt.refused_at.is_some_and(is_recent) || is_recent(leader.led_since());
     let skips = header.has_producer_id() && header.base_sequence > 0;
-    if skips
-        && unsettled
-        && producers.entry(header.producer_id).is_none()
-        && producers.may_have_forgotten(header.producer_id)
-    {
+    if skips && unsettled && !producers.knows_sequence(header) && producers.may_have_forgotten(header.producer_id) {
         return Err(AdmissionRefusal::MayOvertake(header.producer_id));
     }
     let checked = producers.check(attempt.header);
@@ -210,6 +206,17 @@ mod tests {
         assert_eq!(decide(&producers, 0, since.plus_ms(20)), Ok(Admission::Append));
         assert!(decide(&producers, 3, since.plus_ms(UNSETTLED_MS)).is_err());
         producers.may_have_forgotten_below(ProducerId(8));
+        assert_eq!(decide(&producers, 3, since.plus_ms(10)), overtakes);
+        assert_eq!(
+            decide(&producers, 3, since.plus_ms(UNSETTLED_MS)),
+            Ok(Admission::Append)
+        );
+        // A marker doesn't tell the producer's sequence.
+        let marker = EndTransactionMarker {
+            committed: true,
+            coordinator_epoch: 0,
+        };
+        producers.on_marker(&header(-1), &marker, since);
         assert_eq!(decide(&producers, 3, since.plus_ms(10)), overtakes);
         assert_eq!(
             decide(&producers, 3, since.plus_ms(UNSETTLED_MS)),

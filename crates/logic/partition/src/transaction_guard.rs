@@ -7,7 +7,8 @@
 //!   revoked.
 //! - TXGUARD-2: a guard becomes invalid when the leadership ends.
 //! - TXGUARD-3: an unknown producer's first appended batch must have the lowest sequence of all its batches that waited
-//!   for the coordinator (KAFKA-14920). With transaction version 2, that sequence must be 0.
+//!   for the coordinator (KAFKA-14920). With transaction version 2, that sequence must be 0. This includes a
+//!   producer that is known only from a marker.
 
 use std::collections::BTreeMap;
 
@@ -117,7 +118,7 @@ impl TransactionGuards {
             TransactionVersion::V1 => waiting.lowest_sequence,
             TransactionVersion::V2 => 0,
         };
-        if entry.is_none() && header.base_sequence > first_sequence {
+        if !producers.knows_sequence(header) && header.base_sequence > first_sequence {
             return Err(SequenceError::OutOfOrderSequence {
                 producer_id,
                 sequence: header.base_sequence,

@@ -10,6 +10,9 @@
 //! unknown    any             any, if its state may have been removed (PID-5)     Append
 //! ```
 //!
+//! A producer that is known only from a marker has no sequence. In the marker's epoch it counts as unknown, because
+//! retention or DeleteRecords may have removed its batches before this replica copied the log.
+//!
 //! The batch's epoch is compared with the producer's last known epoch. Any other sequence gets OutOfOrderSequence.
 //! While the producer's transaction is open, a new batch must also be transactional and have the same epoch.
 
@@ -134,7 +137,8 @@ impl ProducerStates {
             });
         }
         check_producer_epoch(entry, header.producer_epoch)?;
-        if header.base_sequence >= 0 {
+        let may_continue = !self.knows_sequence(header) && self.may_have_forgotten(header.producer_id);
+        if header.base_sequence >= 0 && !may_continue {
             check_sequence(entry, header)?;
         }
         if entry.current_txn_first_offset.is_some() && !header.is_transactional() {
@@ -150,6 +154,14 @@ impl ProducerStates {
             });
         }
         Ok(Admission::Append)
+    }
+
+    /// Whether the state tells which sequence the batch must have. It doesn't for an unknown producer, nor in the epoch
+    /// of a marker that no batch of this epoch has preceded or followed. A newer epoch must start at 0.
+    #[must_use]
+    pub fn knows_sequence(&self, header: &BatchHeader) -> bool {
+        self.entry(header.producer_id)
+            .is_some_and(|entry| entry.last_batch().is_some() || entry.producer_epoch != header.producer_epoch)
     }
 
     /// Checks a transaction marker before it is appended. `transaction_version` is the version that the coordinator

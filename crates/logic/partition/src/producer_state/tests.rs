@@ -181,6 +181,53 @@ fn a_transaction_is_open_from_its_first_record_to_its_marker() {
     assert_eq!(states.on_marker(&marker_header(PID, 1, 15), &marker, NOW), None);
 }
 
+/// The state of a replica whose log begins with a marker of epoch 3, and which opened it after the id was allocated.
+fn with_only_a_marker() -> ProducerStates {
+    let marker = EndTransactionMarker {
+        committed: true,
+        coordinator_epoch: 0,
+    };
+    let mut states = ProducerStates::new();
+    states.on_marker(&marker_header(PID, 3, 10), &marker, NOW);
+    assert_eq!(
+        states.check(&transactional(batch(PID, 3, 10, 1, 0))),
+        out_of_order(10, -1)
+    );
+    states.may_have_forgotten_below(ProducerId(PID + 1));
+    states
+}
+
+#[test]
+fn a_producer_continues_after_a_marker_whose_batches_are_deleted() {
+    let states = with_only_a_marker();
+    let mut loaded = states.clone();
+    loaded.clear();
+    loaded.load(decode_snapshot(&encode_snapshot(&states)).unwrap(), NOW);
+    for mut states in [states, loaded] {
+        let next = |epoch, sequence| transactional(batch(PID, epoch, sequence, 1, 11));
+        assert_eq!(states.check(&next(3, 10)), Ok(Admission::Append));
+        assert_eq!(states.check(&next(4, 10)), out_of_order(10, -1));
+        let fenced = states.check(&next(2, 10));
+        assert!(matches!(fenced, Err(SequenceError::InvalidProducerEpoch { .. })));
+        states.on_append(&next(3, 10), NOW);
+        assert_eq!(states.check(&next(3, 12)), out_of_order(12, 10));
+    }
+}
+
+/// TXGUARD-3.
+#[test]
+fn after_a_marker_without_batches_no_batch_overtakes_one_that_waits() {
+    use types::TransactionVersion::{V1, V2};
+    let (states, producer) = (with_only_a_marker(), types::ProducerIdAndEpoch::new(PID, 3));
+    for (version, first) in [(V1, 10), (V2, 0)] {
+        let mut guards = crate::TransactionGuards::default();
+        guards.begin(&states, producer, 10, version, NOW).unwrap();
+        let guard = guards.begin(&states, producer, 11, version, NOW).unwrap();
+        let check = |sequence| guards.check(&states, &transactional(batch(PID, 3, sequence, 1, 0)), guard);
+        assert_eq!((check(first), check(first + 1).is_err()), (Ok(()), true));
+    }
+}
+
 #[test]
 fn markers_are_fenced_by_producer_and_coordinator_epoch() {
     let mut states = with(&[transactional(batch(PID, 5, 0, 1, 0))]);
