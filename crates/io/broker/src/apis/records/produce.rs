@@ -265,11 +265,16 @@ impl BatchAppender<'_> {
             topic: topic.name.clone(),
             partition: index,
         };
+        let sent_bytes = records.as_ref().map_or(0, Bytes::len);
         let check = match self.parse(records) {
             Ok(batch) => BatchCheck::new(batch, &partition.settings(), self.broker.shared.clock.now()),
             Err(error) => return counted(&partition, Err(Failure::of_batch(error, &partition))),
         };
-        let target = Target { name, partition };
+        let target = Target {
+            name,
+            partition,
+            sent_bytes,
+        };
         let unfinished = if self.has_unchecked {
             check
         } else {
@@ -312,21 +317,16 @@ impl BatchAppender<'_> {
     }
 
     fn append_checked(&self, target: Target, checked: Result<Batch, BatchError>) -> Result<Taken, Failure> {
-        let Target { name, partition } = target;
-        let checked = checked.map_err(|error| Failure::of_batch(error, &partition));
-        let taken = checked.and_then(|batch| {
-            let batch = self.without_its_frame(batch);
-            match self.guard(&partition, &batch)? {
-                None => self.write(&partition, batch, None),
-                Some(guard) => Ok(Taken::Waiting(Box::new(FirstBatch {
-                    name,
-                    partition: Arc::clone(&partition),
-                    batch,
-                    guard,
-                }))),
-            }
-        });
-        counted(&partition, taken)
+        let batch = match checked {
+            Ok(batch) => self.without_its_frame(batch),
+            Err(error) => return counted(&target.partition, Err(Failure::of_batch(error, &target.partition))),
+        };
+        let taken = match self.guard(&target.partition, &batch) {
+            Ok(Some(guard)) => return Ok(Taken::Waiting(Box::new(FirstBatch { target, batch, guard }))),
+            Ok(None) => self.write(&target, batch, None),
+            Err(failure) => Err(failure),
+        };
+        counted(&target.partition, taken)
     }
 
     /// If the batch begins a transaction in this partition, creates a verification guard (KIP-890). The guard lets the
@@ -368,8 +368,8 @@ impl BatchAppender<'_> {
         }
         let results = enlist(self.broker, transactional_id, self.version, &batches, deadline).await;
         for ((first, part), enlisted) in batches.into_iter().zip(parts).zip(results) {
-            let taken = enlisted.and_then(|()| self.write(&first.partition, first.batch, Some(first.guard)));
-            *part = ProducedPartition::new(part.index, part.id, counted(&first.partition, taken));
+            let taken = enlisted.and_then(|()| self.write(&first.target, first.batch, Some(first.guard)));
+            *part = ProducedPartition::new(part.index, part.id, counted(&first.target.partition, taken));
         }
     }
 
@@ -381,7 +381,8 @@ impl BatchAppender<'_> {
         Ok(batch)
     }
 
-    fn write(&self, partition: &Partition, batch: Batch, guard: Option<VerificationGuard>) -> Result<Taken, Failure> {
+    fn write(&self, target: &Target, batch: Batch, guard: Option<VerificationGuard>) -> Result<Taken, Failure> {
+        let partition = &target.partition;
         let (size_bytes, record_count) = (batch.bytes.len(), batch.header.record_count.unsigned_abs());
         let acks = self.acks.unwrap_or(Acks::All);
         let appended = making_way(size_bytes, || {
@@ -392,9 +393,9 @@ impl BatchAppender<'_> {
             }
         })?;
         let metrics = &self.broker.metrics;
-        metrics.produced_bytes.inc_by(size_bytes as u64);
+        metrics.produced_bytes.inc_by(target.sent_bytes as u64);
         metrics.produced_records.inc_by(u64::from(record_count));
-        partition.traffic().on_append(size_bytes, record_count);
+        partition.traffic().on_append(target.sent_bytes, record_count);
         Ok(Taken::Appended(appended))
     }
 

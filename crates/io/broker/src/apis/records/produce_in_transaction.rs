@@ -2,17 +2,16 @@
 //! (KIP-890).
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use partition::VerificationGuard;
 use records::Batch;
-use replicas::Partition;
 use tokio::time::{Instant, timeout_at};
-use types::{ErrorCode, ProducerIdAndEpoch, TopicPartition, TransactionVersion};
+use types::{ErrorCode, ProducerIdAndEpoch, TransactionVersion};
 use wire::messages::produce_request::TopicProduceData;
 
 use super::produce_failure::Failure;
+use super::produce_outcome::Target;
 use crate::context::BrokerContext;
 
 /// From this version on, producers understand TRANSACTION_ABORTABLE.
@@ -26,8 +25,7 @@ const COORDINATOR_WAIT_MIN: Duration = Duration::from_secs(5);
 
 /// A transaction's first batch in a partition. It is validated, and waits for the transaction coordinator.
 pub(super) struct FirstBatch {
-    pub(super) name: TopicPartition,
-    pub(super) partition: Arc<Partition>,
+    pub(super) target: Target,
     pub(super) batch: Batch,
     pub(super) guard: VerificationGuard,
 }
@@ -71,7 +69,7 @@ pub(super) async fn enlist(
         return Vec::new();
     };
     // Removes duplicates, because a request may repeat a partition any number of times.
-    let names: BTreeSet<_> = batches.iter().map(|batch| batch.name.clone()).collect();
+    let names: BTreeSet<_> = batches.iter().map(|batch| batch.target.name.clone()).collect();
     let call = broker.transaction_calls.enlist(
         transactional_id,
         producer_of(&first.batch),
@@ -83,7 +81,7 @@ pub(super) async fn enlist(
         .unwrap_or(Err(ErrorCode::RequestTimedOut))
         .map(BTreeSet::from_iter);
     let result = |batch: &FirstBatch| match &missing {
-        Ok(missing) if missing.contains(&batch.name) => Err(failure(ErrorCode::TransactionAbortable, version)),
+        Ok(missing) if missing.contains(&batch.target.name) => Err(failure(ErrorCode::TransactionAbortable, version)),
         Ok(_) => Ok(()),
         Err(error) => Err(failure(*error, version)),
     };

@@ -42,10 +42,12 @@ pub(super) struct BatchPosition {
     log_start_offset: i64,
 }
 
-/// The partition for which a batch is meant.
+/// The partition for which a batch is meant, and the size in which the batch came.
 pub(super) struct Target {
     pub(super) name: TopicPartition,
     pub(super) partition: Arc<Partition>,
+    /// The batch's size in the request. As in Kafka, the metrics count this size and not the stored one.
+    pub(super) sent_bytes: usize,
 }
 
 impl ProducedPartition {
