@@ -10,9 +10,7 @@ import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.zip.CRC32C;
 import org.apache.kafka.common.Uuid;
-import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.protocol.types.BoundField;
 import org.apache.kafka.common.protocol.types.Field;
 import org.apache.kafka.common.protocol.types.RawTaggedField;
@@ -22,8 +20,6 @@ import org.apache.kafka.common.protocol.types.TaggedFields;
 import org.apache.kafka.common.protocol.types.Type;
 import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.record.internal.RecordBatch;
-import org.apache.kafka.common.record.internal.SimpleRecord;
-import org.apache.kafka.common.record.TimestampType;
 
 /**
  * Encodes and decodes trees by the schemas of Kafka's own classes, in a given version. A field that the version lacks is omitted. A
@@ -72,7 +68,7 @@ final class Codec {
         }
         String name = type.toString();
         if (name.endsWith("RECORDS")) {
-            return value == null ? null : records(Tree.map(value));
+            return value == null ? null : Batches.of(Tree.map(value));
         }
         if (value == null && type.isNullable()) {
             return null;
@@ -119,54 +115,6 @@ final class Codec {
                 new org.apache.kafka.clients.consumer.ConsumerPartitionAssignor.Subscription(topics));
         }
         return ByteBuffer.wrap(text.replace("\\0", "\0").replace("\\1", "\1").getBytes(StandardCharsets.UTF_8));
-    }
-
-    /**
-     * `{values:[a, b], times:3, codec:gzip, pid:5, epoch:0, sequence:0, transactional:true, magic:2, break:crc}`: one batch,
-     * with each value repeated.
-     */
-    private static MemoryRecords records(Map<String, Object> tree) {
-        List<SimpleRecord> records = new ArrayList<>();
-        long time = (Long) tree.getOrDefault("time", 1_700_000_000_000L);
-        int times = ((Long) tree.getOrDefault("times", 1L)).intValue();
-        for (Object value : (List<?>) tree.get("values")) {
-            byte[] key = Boolean.FALSE.equals(tree.get("keys")) ? null : ("k" + value).getBytes(StandardCharsets.UTF_8);
-            byte[] bytes = value == null ? null : value.toString().repeat(times).getBytes(StandardCharsets.UTF_8);
-            records.add(new SimpleRecord(time++, key, bytes));
-        }
-        byte magic = ((Long) tree.getOrDefault("magic", 2L)).byteValue();
-        Compression codec = Compression.of(tree.getOrDefault("codec", "none").toString()).build();
-        MemoryRecords batch = tree.containsKey("pid")
-            ? MemoryRecords.withRecords(magic, 0L, codec, TimestampType.CREATE_TIME, Long.parseLong(tree.get("pid").toString()),
-                ((Long) tree.getOrDefault("epoch", 0L)).shortValue(), ((Long) tree.getOrDefault("sequence", 0L)).intValue(), -1,
-                Boolean.TRUE.equals(tree.get("transactional")), records.toArray(new SimpleRecord[0]))
-            : MemoryRecords.withRecords(magic, 0L, codec, TimestampType.CREATE_TIME, records.toArray(new SimpleRecord[0]));
-        ByteBuffer bytes = batch.buffer();
-        switch (tree.getOrDefault("break", "").toString()) {
-            case "crc":
-                bytes.put(bytes.limit() - 1, (byte) (bytes.get(bytes.limit() - 1) ^ 1));
-                break;
-            case "max":
-                // Some clients don't set MaxTimestamp.
-                bytes.putLong(35, -1L);
-                CRC32C crc = new CRC32C();
-                crc.update(bytes.duplicate().position(21));
-                bytes.putInt(17, (int) crc.getValue());
-                break;
-            case "magic":
-                bytes.put(16, (byte) 9);
-                break;
-            case "short":
-                bytes.limit(bytes.limit() - 3);
-                break;
-            case "twice":
-                ByteBuffer two = ByteBuffer.allocate(2 * bytes.limit());
-                two.put(bytes.duplicate()).put(bytes.duplicate()).flip();
-                bytes = two;
-                break;
-            default:
-        }
-        return MemoryRecords.readableRecords(bytes);
     }
 
     static Object tree(Object value) {
@@ -225,6 +173,7 @@ final class Codec {
             shown.put("producer_epoch", (long) batch.producerEpoch());
             shown.put("base_sequence", (long) batch.baseSequence());
             TransactionBytes.of(batch).ifPresent(bytes -> shown.put("bytes", bytes));
+            shown.put("records", Batches.read(batch));
             batches.add(shown);
         }
         return batches;

@@ -11,7 +11,7 @@ import java.util.stream.Collectors;
 /** The hash of the inputs that decide Kafka's recorded answers to a scenario. Comment lines and line numbers aren't part of it. */
 final class Fingerprint {
     /** The classes that turn a step into requests, and a response into a recorded tree. */
-    private static final List<String> SOURCES = List.of("Codec", "Login", "Normalizer", "Settings", "TransactionBytes", "Variants");
+    private static final List<String> SOURCES = List.of("Batches", "Codec", "Login", "Normalizer", "Settings", "TransactionBytes", "Variants");
 
     private final String shared;
 
