@@ -11,7 +11,7 @@ use crate::checked_copy::{StoredCopy, copy_path, write_copy, write_with_copy};
 use crate::file_names::{LEADER_EPOCH_CHECKPOINT, LOG};
 use crate::log::Log;
 use crate::log::derived::Proofs;
-use crate::log::epoch_cache::EpochCache;
+use crate::log::epoch_cache::{EpochCache, EpochEntry};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
 use crate::segment::scan::SegmentScan;
@@ -56,6 +56,13 @@ impl EpochRuns {
         }
     }
 
+    /// The entries of `epochs` that start before the last batch ends.
+    fn cover<'a>(&self, epochs: &'a EpochCache) -> &'a [EpochEntry] {
+        let (entries, end) = (epochs.entries(), self.0.last().map_or(Offset::ZERO, |(_, _, end)| *end));
+        let count = entries.partition_point(|entry| entry.start_offset < end);
+        entries.get(..count).unwrap_or_default()
+    }
+
     /// Whether `epochs` gives each batch from `log_start` on its epoch.
     fn agree_with(&self, epochs: &EpochCache, log_start: Offset) -> bool {
         // A batch's CRC doesn't cover its epoch. If the epochs don't rise, a batch is damaged and proves nothing.
@@ -90,13 +97,19 @@ impl Proofs {
             }
         }
         let right = |text: Option<&str>| EpochCache::decode(text?).filter(|epochs| runs.agree_with(epochs, log_start));
-        let from_copy = right(copy.text());
-        if from_copy.is_none()
-            && let Some(epochs) = right(text.as_deref())
-        {
-            self.findings.lacks_evidence(&copy_path(&path));
-            self.epochs = EpochRepair::Copy(text.unwrap_or_default());
-            return Ok(Some(epochs));
+        let (from_copy, from_file) = (right(copy.text()), right(text.as_deref()));
+        match (&from_copy, from_file) {
+            (None, Some(epochs)) => {
+                self.findings.lacks_evidence(&copy_path(&path));
+                self.epochs = EpochRepair::Copy(text.unwrap_or_default());
+                return Ok(Some(epochs));
+            }
+            // An earlier release has only added an epoch without records, as it does at each start.
+            (Some(copied), Some(found)) if runs.cover(copied) == runs.cover(&found) => {
+                self.epochs = EpochRepair::Both;
+                return Ok(from_copy);
+            }
+            _ => {}
         }
         // The first flush creates the file, so a log without synced batches may lack it.
         if text.is_some() || copy != StoredCopy::Missing || !runs.0.is_empty() {

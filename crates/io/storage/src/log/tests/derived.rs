@@ -250,6 +250,16 @@ fn outdated_evidence_is_not_trusted() {
     assert_eq!(answers(&open(&disk, &config(), input)), expected);
 }
 
+#[cfg(feature = "bugs")]
+#[test]
+fn trusting_a_missing_transaction_index_changes_the_answers() {
+    let (disk, log) = built(0);
+    let (expected, input) = (answers(&log), stop(&disk, log, true));
+    remove(&disk, |name| name.ends_with("index"));
+    bugs::plant(Some(bugs::Bug::TrustMissingIndexes));
+    assert_ne!(answers(&open(&disk, &config(), input)).committed, expected.committed);
+}
+
 #[test]
 fn a_wrong_epoch_file_without_a_copy_is_corrected_by_the_batches() {
     let (disk, log) = built(0);
