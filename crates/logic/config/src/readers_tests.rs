@@ -57,6 +57,7 @@ const SAME_NAME: &[&str] = &["alter.config.policy.class.name", "create.topic.pol
 /// Valid test values for keys that don't accept the usual test value `x`.
 const VALUES: &[(&str, &str)] = &[
     ("advertised.listeners", "PLAINTEXT://127.0.0.1:7"),
+    ("compression.gzip.level", "5"),
     ("controller.listener.names", "CONTROLLER,OTHER"),
     ("controller.quorum.bootstrap.servers", "127.0.0.1:5"),
     ("controller.quorum.voters", "5@127.0.0.1:5,2@127.0.0.1:2"),
