@@ -89,6 +89,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a disk is full"
           action: "Free space or enlarge the volume. The node resumes by itself."
+      - alert: KlammLogSetAside
+        expr: klamm_log_manager_set_aside_logs > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: a broker keeps logs that it doesn't serve"
+          action: "Run `klamm cluster describe`, then rescue or discard the logs."
       - alert: KlammDiskSpaceLow
         expr: klamm_log_directory_usable_bytes / klamm_log_directory_size_bytes < 0.15
         for: 5m

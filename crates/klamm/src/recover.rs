@@ -79,7 +79,8 @@ fn warning(report: &Recovered) -> String {
          The other voters were: {}.\n\
          All metadata that was committed after epoch {}, offset {} of this disk is LOST: created and deleted topics, \
          configurations, leaders and in-sync replicas. \
-         Records are lost if the metadata on this disk doesn't list the replicas that have them.\n\
+         Brokers that have seen this metadata refuse to start, and keep their records: see 'Lost metadata' in \
+         docs/operations.md.\n\
          A former voter with its old disk is refused. But two former voters that can't reach this node could form a \
          second cluster: make sure that they never start with their old disks.",
         report.node,

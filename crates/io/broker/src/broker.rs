@@ -9,7 +9,7 @@ use access::StandardAuthorizer;
 use config::ServerConfig;
 use futures::future::BoxFuture;
 use login::NodeSecurity;
-use metadata::proto::{Listener, RegisterBrokerRequest};
+use metadata::proto::{Listener, MetadataPosition, RegisterBrokerRequest};
 use replicas::{
     BlockingPool, BrokerIdentity, BrokerSession, BrokerShared, ControllerClient, Fault, FaultSink, FoundLogs,
     ImageListener, LogManager, LogManagerError, MetadataPublisher, ReplicaFetchers, ReplicaManager, ReplicationServer,
@@ -107,14 +107,16 @@ impl Broker {
                     uuids.new_uuid()
                 })?;
                 let found = logs.load(&boot, now, threads)?;
-                Ok::<_, LogManagerError>((logs, found))
+                let seen = logs.seen_metadata()?;
+                Ok::<_, LogManagerError>((logs, found, seen))
             })
             .await;
-        let (logs, found) = match opened {
+        let (logs, found, seen) = match opened {
             Some(opened) => opened?,
             None => (
                 LogManager::open(&environment.file_system, &[], None, node, &mut || new_uuid.new_uuid())?,
                 FoundLogs::default(),
+                Vec::new(),
             ),
         };
         if let Some(cluster) = config.cluster_id.clone().or_else(|| identity.cluster_id()) {
@@ -123,7 +125,14 @@ impl Broker {
             let _ = identity.learn_cluster(&cluster);
         }
         let logs = Arc::new(logs);
-        let registration = registration(&environment, &logs, &found);
+        let mut registration = registration(&environment, &logs, &found);
+        // After a loss of metadata, producers may still use ids that are in none of this broker's logs.
+        let allocated = seen.iter().map(|seen| seen.next_producer_id - 1).max();
+        registration.highest_producer_id = registration.highest_producer_id.max(allocated);
+        let positions = seen.iter().map(|seen| MetadataPosition {
+            offset: seen.offset,
+            mark: seen.mark,
+        });
         let (faults, faults_rx) = FaultSink::new();
         let (shared, queues) = BrokerShared::new(config, Arc::clone(clock));
         let metrics = Arc::new(BrokerMetrics::new(Arc::clone(&shared.metrics)));
@@ -173,6 +182,8 @@ impl Broker {
             BrokerIdentity {
                 registration,
                 duplicate_wait: config.sessions.session_timeout * DUPLICATE_SESSIONS,
+                seen: positions.collect(),
+                accepts_metadata_loss: config.accepts_metadata_loss,
             },
             Arc::clone(&publisher),
             shutdown_rx,

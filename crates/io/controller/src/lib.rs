@@ -9,6 +9,7 @@ mod expired_tokens;
 mod feed;
 mod first_users;
 mod log_ends;
+mod lost_metadata;
 mod mutation_quotas;
 pub mod raft;
 mod reachability;

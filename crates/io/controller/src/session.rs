@@ -176,6 +176,7 @@ impl Controller {
     /// Registers a newly started broker process, or resumes the session of one that is already registered.
     async fn admit(&self, header: &PeerHeader, hello: SessionHello) -> Result<(BrokerEpoch, MetadataOffset), ToBroker> {
         let broker = BrokerId(header.node_id);
+        self.check_seen(broker, &hello).await?;
         let applied = MetadataOffset(hello.metadata_offset);
         let image = self.image();
         if header.broker_epoch >= 0 {

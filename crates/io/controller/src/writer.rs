@@ -11,11 +11,14 @@
 //! - WRITE-3: a controller that loses leadership drops all decisions that aren't committed.
 //! - WRITE-4: a batch that is in flight when leadership is lost is answered once its outcome is known. So a short stall
 //!   of the controller fails no request.
+//! - WRITE-5: from level 3 on, the first record of each term is a mark (HISTORY-2 of `metadata`).
 
 use std::sync::Arc;
 
 use metadata::control::{BatchDecision, ChangeKind, ChangeReport, ControlContext, MutationAccount, decide_batch};
-use metadata::proto::{ControlRequest, ControlResponse};
+use metadata::levels::Level;
+use metadata::proto::control_request::Request;
+use metadata::proto::{ControlRequest, ControlResponse, MarkHistoryRequest};
 use parking_lot::Mutex;
 use quota::Windows;
 use rand::rngs::StdRng;
@@ -118,6 +121,8 @@ pub(crate) struct Writer {
     config: Arc<ControllerConfig>,
     random: StdRng,
     mutations: MutationQuotas,
+    /// The last term in which this writer has committed its mark (WRITE-5).
+    marked_term: Option<u64>,
     pub(crate) totals: Arc<Mutex<WriteTotals>>,
 }
 
@@ -131,6 +136,7 @@ impl Writer {
             config,
             random,
             mutations,
+            marked_term: None,
             totals: Arc::default(),
         }
     }
@@ -144,13 +150,11 @@ impl Writer {
     }
 
     async fn write(&mut self, batch: Vec<WriteRequest>) {
-        let (requests, replies): (Vec<ControlRequest>, Vec<oneshot::Sender<Answer>>) = batch
+        let (mut requests, mut replies): (Vec<ControlRequest>, Vec<oneshot::Sender<Answer>>) = batch
             .into_iter()
             .map(|waiting| (waiting.request, waiting.reply))
             .unzip();
-        let mut replies = replies.into_iter();
-        let mut rest = requests.as_slice();
-        while !rest.is_empty() {
+        while !requests.is_empty() {
             let leadership = self.quorum.leadership().borrow().clone();
             if !leadership.active {
                 for reply in replies {
@@ -159,8 +163,13 @@ impl Writer {
                 return;
             }
             let applied = self.quorum.images().borrow().clone();
-            let decision = run_blocking(|| self.decide(&applied.image, rest));
-            let decided = decision.responses.len().max(1);
+            let marks = applied.image.level() >= Level::KEEP_AND_HEAL && self.marked_term != Some(leadership.term);
+            if marks {
+                requests.insert(0, Request::MarkHistory(MarkHistoryRequest {}).into());
+                replies.insert(0, oneshot::channel().0);
+            }
+            let decision = run_blocking(|| self.decide(&applied.image, &requests));
+            let decided = decision.responses.len().clamp(1, requests.len());
             let outcome = if decision.records.is_empty() {
                 match self.quorum.read_barrier().await {
                     Ok(_) => Ok(()),
@@ -170,8 +179,11 @@ impl Writer {
             } else {
                 self.commit(leadership.term, applied.offset, &decision).await
             };
+            if marks && outcome.is_ok() {
+                self.marked_term = Some(leadership.term);
+            }
             let waiting = Waiting {
-                replies: replies.by_ref().take(decided).collect(),
+                replies: replies.drain(..decided).collect(),
                 decision,
             };
             if outcome == Err(WriteFailure::Unknown) && waiting.decision.entries().len() == 1 {
@@ -181,7 +193,14 @@ impl Writer {
             } else {
                 waiting.answer(outcome);
             }
-            rest = rest.get(decided..).unwrap_or_default();
+            requests.drain(..decided);
+            if marks && decided == 1 && outcome.is_err() {
+                // No client's request was decided. Without this return, the loop could retry the mark for ever.
+                for reply in replies {
+                    let _ = reply.send(Err(WriteFailure::NotActive));
+                }
+                return;
+            }
         }
     }
 

@@ -145,6 +145,7 @@ fn rejection(state: &SessionState, node: BrokerId) -> NodeFault {
     let reason = state.rejection.as_deref().unwrap_or_default().to_owned();
     match state.rejected.unwrap_or(ErrorCode::UnknownServerError) {
         ErrorCode::InconsistentClusterId => NodeFault::OtherCluster { reason },
+        ErrorCode::OffsetOutOfRange => NodeFault::MetadataLost { reason },
         ErrorCode::UnsupportedVersion => NodeFault::Release(reason),
         code => NodeFault::Rejected { code, reason, node },
     }

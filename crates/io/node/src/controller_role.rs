@@ -42,7 +42,12 @@ pub(crate) async fn start<P: Ports>(
     }
     quorum_config.listener_name = config.listeners.controller_names.first().cloned().unwrap_or_default();
     quorum_config.cluster_id.clone_from(&config.cluster_id);
-    quorum_config.registered_in = named.registered;
+    if config.accepts_metadata_loss {
+        // If no voter has metadata, the new quorum gets the cluster id of the logs.
+        quorum_config.cluster_id = config.cluster_id.clone().or(named.registered);
+    } else {
+        quorum_config.registered_in = named.registered;
+    }
     quorum_config.formatted_for = named.formatted;
     quorum_config.snapshot_bytes = config.quorum.snapshot_after_bytes;
     quorum_config.voters = voters(config);

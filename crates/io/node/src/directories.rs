@@ -4,6 +4,7 @@
 //! with the conflicting id. The metadata log's directory also gets Kafka's `meta.properties`, so that Kafka's tools
 //! find the voter's directory id.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use broker::LogManagerError;
@@ -155,6 +156,10 @@ pub(crate) fn quorum_error(config: &ServerConfig, files: &dyn FileSystem, error:
         let found = MetaProperties::read(files, directory).ok().flatten();
         found.and_then(|found| found.cluster_id).as_ref() == Some(cluster)
     };
+    let damaged = |reason| DirectoryRefusal::MetadataLogDamaged {
+        log: directory.join(METADATA_LOG),
+        reason,
+    };
     let refusal = match error {
         // The message of `ForeignCluster` advises changing cluster.id. That advice would be wrong here, because the
         // configured id matches `meta.properties`. Only the metadata log has another cluster id.
@@ -166,11 +171,13 @@ pub(crate) fn quorum_error(config: &ServerConfig, files: &dyn FileSystem, error:
                 directory_cluster: configured,
             }
         }
+        QuorumError::Io(source) if source.kind() == ErrorKind::InvalidData => damaged(source.to_string()),
+        QuorumError::Raft(reason) => damaged(reason),
         QuorumError::Io(source) => DirectoryRefusal::Unusable {
             directory: directory.clone(),
             source,
         },
-        QuorumError::Config(_) | QuorumError::Raft(_) => return NodeError::Quorum(error),
+        QuorumError::Config(_) => return NodeError::Quorum(error),
         QuorumError::InUse(_) | QuorumError::ForeignCluster { .. } | QuorumError::ForeignDirectory { .. } => {
             DirectoryRefusal::MetadataLog(error)
         }

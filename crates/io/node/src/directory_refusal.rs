@@ -88,6 +88,18 @@ pub enum DirectoryRefusal {
         #[source]
         source: io::Error,
     },
+    /// The metadata log is damaged.
+    #[error(
+        "{reason}. If no other controller has the metadata, move {} away, start once with \
+         klamm.accept.metadata.loss=true, and run `klamm log rescue --all`",
+        log.display()
+    )]
+    MetadataLogDamaged {
+        /// The path of the metadata log.
+        log: PathBuf,
+        /// What is damaged.
+        reason: String,
+    },
     /// The metadata log has another cluster id than the `meta.properties` of the directory that contains it.
     #[error(
         "{log} belongs to cluster {log_cluster}, {file} to cluster {directory_cluster}. A node's directories must \

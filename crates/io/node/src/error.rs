@@ -71,6 +71,16 @@ pub enum NodeFault {
         /// The controller's error message.
         reason: String,
     },
+    /// The controllers lack metadata that this broker has seen.
+    #[error(
+        "the controllers have lost metadata: {reason}. No log was changed. Start the controllers with their newest \
+         disks. If these are lost for good, start this node once with klamm.accept.metadata.loss=true: it sets its \
+         logs aside, and `klamm log rescue` takes them back. See 'Lost metadata' in docs/operations.md"
+    )]
+    MetadataLost {
+        /// The controller's evidence.
+        reason: String,
+    },
     /// Another process is registered with this node's id.
     #[error(
         "the controller rejects this broker: {code}: {reason}. Another process runs with node.id={node}. Give each \

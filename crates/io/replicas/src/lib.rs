@@ -24,7 +24,7 @@ pub use error_codes::KafkaError;
 pub use fault::{Fault, FaultSink};
 pub use findings::Findings;
 pub use logs::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads};
-pub use manager::{FutureReplica, OFFSETS_TOPIC, ReplicaManager};
+pub use manager::{FutureReplica, OFFSETS_TOPIC, ReplicaManager, RescueError};
 pub use metadata::MetadataConfirmation;
 pub use metadata::{
     Asker, BrokerIdentity, BrokerSession, ControllerClient, ControllerError, ImageListener, MetadataPublisher, Peers,

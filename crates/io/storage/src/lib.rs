@@ -31,7 +31,7 @@ pub use atomic_file::{create_dir_durably, read_file, read_text, write_file_atomi
 pub use descriptors::{waiting_for_descriptors, with_file_budget};
 pub use directory::{
     Checkpoint, CheckpointEntry, CheckpointedOffsets, DirectoryError, DirectoryRemoval, Incarnation, LogDirectory,
-    MetaProperties, PartitionDirectory, RetiredPartition, SetAsideLog, SetAsideNote,
+    MetaProperties, PartitionDirectory, RetiredPartition, SeenMetadata, SetAsideLog, SetAsideNote,
 };
 pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall};
 pub use file_system::{File, FileLock, FileStat, FileSystem, OpenMode};

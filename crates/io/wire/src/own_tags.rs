@@ -10,3 +10,7 @@ pub const VERSIONS_TAG: i32 = 10_001;
 /// In a DescribeLogDirs request, this tag asks for the problems that the broker has found in its logs. In the response,
 /// its value is a `Findings` message of `proto/controller.proto`.
 pub const FINDINGS_TAG: i32 = 10_002;
+
+/// In an AlterReplicaLogDirs request, this tag has a `SetAsideCall` message of `proto/controller.proto`. In the response,
+/// its value is a `SetAsideReply`.
+pub const SET_ASIDE_TAG: i32 = 10_010;

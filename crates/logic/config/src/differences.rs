@@ -75,6 +75,7 @@ pub const DEFAULTS: &[DifferentDefault] = &[
 /// Keys that Klamm has and Apache Kafka doesn't.
 pub const OWN_KEYS: &[&str] = &[
     "cluster.id",
+    "klamm.accept.metadata.loss",
     "klamm.bootstrap.scram",
     "klamm.cluster.secret",
     "klamm.cluster.secret.required",

@@ -20,6 +20,8 @@ use crate::record::{partition_from, uuid_from};
 pub struct ImageDelta {
     /// Topics that only the older image has, with their names.
     pub topics_deleted: BTreeMap<TopicId, TopicName>,
+    /// Those of `topics_deleted` for which nothing proves a deletion. Brokers set their logs aside.
+    pub topics_set_aside: BTreeSet<TopicId>,
     /// New and changed partitions, including those of created topics.
     pub partitions_changed: BTreeSet<TopicIdPartition>,
     /// The resources whose configuration has changed. Deleted topics aren't included.
@@ -47,6 +49,9 @@ impl ImageDelta {
         for topic in older.topics() {
             if newer.topic_by_id(topic.id).is_none() {
                 delta.topics_deleted.insert(topic.id, topic.name.clone());
+                if !newer.was_deleted(topic.id) {
+                    delta.topics_set_aside.insert(topic.id);
+                }
             }
         }
         for topic in newer.topics() {
@@ -64,6 +69,9 @@ impl ImageDelta {
         match record {
             // The delta ignores these records, because brokers read their values directly from the current image.
             Record::ClusterIdentity(_)
+            | Record::HistoryMark(_)
+            | Record::DeletedTopic(_)
+            | Record::RescuedTopic(_)
             | Record::ProducerIds(_)
             | Record::FeatureLevel(_)
             | Record::ClusterLevel(_)
@@ -80,6 +88,12 @@ impl ImageDelta {
             // A new topic appears in the delta through the records of its partitions.
             Record::Topic(_) => {}
             Record::RemoveTopic(record) => self.note_deleted_topic(older, newer, &record.topic_id),
+            Record::SetTopicAside(record) => {
+                self.note_deleted_topic(older, newer, &record.topic_id);
+                let id = uuid_from(&record.topic_id).ok().map(TopicId);
+                self.topics_set_aside
+                    .extend(id.filter(|id| self.topics_deleted.contains_key(id)));
+            }
             Record::Partition(record) => self.note_partition(newer, &record.topic_id, record.index),
             Record::PartitionChange(record) => self.note_partition(newer, &record.topic_id, record.index),
             Record::Config(record) => self.note_config(newer, record),

@@ -15,6 +15,7 @@ mod image;
 mod inter_broker;
 pub mod invariants;
 pub mod levels;
+mod log_fate;
 pub mod proto;
 pub mod record;
 mod safe_to_stop;
@@ -26,6 +27,7 @@ pub use image::{
     MetadataImage, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage, USER, security_protocol_code,
 };
 pub use inter_broker::inter_broker_feature;
+pub use log_fate::{LogFate, StoredLog, TOPIC_REPLACED, fate_of};
 pub use proto::DelegationToken;
 pub use record::ReplayError;
 pub use safe_to_stop::{PartitionRisk, QuorumRisk, StopPartition, StopRisks, StopVoter, risks_of_stopping};

@@ -117,7 +117,8 @@ impl StateMachine {
         }
         let broken = |error: &dyn std::fmt::Display| {
             invalid_data(format!(
-                "failed to apply the committed records at metadata offset {base_offset}: {error}"
+                "failed to apply the committed records at metadata offset {base_offset}: {error}. If another voter \
+                 was restored from a copy, see 'Lost metadata' in docs/operations.md"
             ))
         };
         let records = decode_records(&proposal.records).map_err(|error| broken(&error))?;

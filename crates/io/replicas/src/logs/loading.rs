@@ -8,7 +8,7 @@ use super::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads, d
 
 /// The search for the highest producer id in the logs ignores ids at or above this limit. No cluster allocates so many
 /// ids. Without the limit, a client that invents a huge id could make the controller skip nearly all ids.
-const PLAUSIBLE_PRODUCER_IDS: ProducerId = ProducerId(1 << 48);
+pub(super) const PLAUSIBLE_PRODUCER_IDS: ProducerId = ProducerId(1 << 48);
 
 impl FoundLogs {
     /// The highest producer id in the logs. The controller allocates only higher ones.
@@ -37,6 +37,7 @@ impl LogManager {
     ) -> Result<FoundLogs, LogManagerError> {
         self.find_set_aside()?;
         self.settle_moves()?;
+        self.set_unclaimed_aside()?;
         let at_a_time = threads.directories(self.directories.len());
         let Ok(mut directories) = on_threads(at_a_time, &self.directories, |data| {
             let open = data.online();
@@ -62,7 +63,7 @@ impl LogManager {
             for (id, log) in loaded.logs {
                 let log = FoundLog { directory: at, ..log };
                 let kept = match found.logs.remove(&id) {
-                    Some(other) => self.farther(other, log),
+                    Some(other) => self.farther(id, other, log),
                     None => log,
                 };
                 found.logs.insert(id, kept);

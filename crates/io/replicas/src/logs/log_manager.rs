@@ -24,7 +24,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use storage::{
     Checkpoint, CheckpointEntry, DirectoryHealth, DirectoryRemoval, FileSystem, Incarnation, Log, LogConfig,
-    LogDirectory, LogError, MetaProperties, RetiredPartition,
+    LogDirectory, MetaProperties, RetiredPartition,
 };
 use tokio::time::Instant;
 use types::{
@@ -36,7 +36,6 @@ use super::data_directory::{DataDirectory, UseError};
 use super::log_manager_error::LogManagerError;
 use super::set_aside::SetAsideLogs;
 use super::unopened::UnopenedLog;
-use crate::logging;
 
 /// A directory goes offline when a write or sync hangs this long.
 const STALLED: Duration = Duration::from_secs(10);
@@ -302,23 +301,10 @@ impl LogManager {
         let directory = self.open_directory(at)?;
         let (input, cleaned) = self.input_of(at, id, now);
         let path = directory.partition_path(partition);
-        let open = |config| Log::open(directory.shared_file_system(), &path, id.topic_id, config, input);
-        let mut log = match open(config.clone()) {
-            Err(LogError::InconsistentTopicId { found, .. }) => {
-                // The topic was deleted and created again while this broker was down.
-                logging::info!(
-                    %partition,
-                    old_topic_id = %found,
-                    "deleting the log of an earlier topic with the same name"
-                );
-                let retired = directory.retire_partitions(&[(partition, found.0)])?;
-                for removal in retired {
-                    removal?.map_or(Ok(()), DirectoryRemoval::run)?;
-                }
-                open(config)?
-            }
-            other => other?,
-        };
+        if !self.is_unopened(at, id) {
+            self.clear_place(at, partition, Some(id.topic_id))?;
+        }
+        let mut log = Log::open(directory.shared_file_system(), &path, id.topic_id, config, input)?;
         if let Some(cleaned) = cleaned {
             log.set_first_dirty_offset(cleaned);
         }

@@ -462,7 +462,7 @@ fn wherever_a_move_is_cut_off_one_log_is_found_with_everything_that_it_held() {
 }
 
 #[test]
-fn of_two_logs_of_one_partition_the_farther_one_is_served_and_the_other_one_stays() {
+fn of_two_logs_of_one_partition_the_farther_one_is_served_and_the_other_one_is_set_aside() {
     for farther in [0, 1] {
         let disk = MemoryFileSystem::new();
         let (logs, _) = two_directories(&disk);
@@ -480,7 +480,7 @@ fn of_two_logs_of_one_partition_the_farther_one_is_served_and_the_other_one_stay
         let (logs, found) = two_directories(&disk);
         let served = &found.logs[&id];
         assert_eq!((served.directory, served.log.log_end_offset().0), (farther, 5));
-        assert!(disk.exists(&logs.path(1 - farther).join("t-0")).unwrap());
+        assert!(logs.set_aside_logs()[0].1.path.starts_with(logs.path(1 - farther)));
         assert_eq!(logs.empty_directories(), [logs.path(1 - farther).display().to_string()]);
     }
 }

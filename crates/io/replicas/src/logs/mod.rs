@@ -9,7 +9,10 @@ mod log_manager_error;
 mod marks;
 mod moves;
 mod recovery_threads;
+mod rescue;
+mod seen_metadata;
 mod set_aside;
+mod unclaimed;
 mod unmounted;
 mod unopened;
 

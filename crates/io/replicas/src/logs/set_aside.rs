@@ -2,12 +2,12 @@
 //! retention nor a full disk deletes them. Only an operator does.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use storage::{SetAsideLog, SetAsideNote};
-use types::{TopicIdPartition, TopicName};
+use storage::{CheckpointedOffsets, SetAsideLog, SetAsideNote};
+use types::{TopicIdPartition, TopicName, TopicPartition};
 
-use super::{LogManager, LogManagerError};
+use super::{FoundLog, LogManager, LogManagerError};
 use crate::logging;
 
 /// The notes of at most this many logs are synced. With thousands of logs, the syncs would delay the start by minutes.
@@ -19,6 +19,19 @@ pub(crate) struct SetAsideLogs {
     pub(super) logs: BTreeMap<PathBuf, (usize, SetAsideLog)>,
     /// Whether `logs` has changed since the findings were updated.
     pub(super) changed: bool,
+}
+
+impl FoundLog {
+    /// Closes the log, and returns the note for setting it aside.
+    pub(crate) fn into_note(self, id: TopicIdPartition, reason: &str) -> SetAsideNote {
+        let (topic, partition) = (self.topic, id.partition);
+        let note = SetAsideNote::new(TopicPartition { topic, partition }, Some(id.topic_id), reason);
+        note.with_offsets(CheckpointedOffsets {
+            recovery_point: self.log.recovery_point(),
+            log_start_offset: self.log.log_start_offset(),
+            high_watermark: self.high_watermark,
+        })
+    }
 }
 
 impl LogManager {
@@ -89,10 +102,14 @@ impl LogManager {
         let files = directory.shared_file_system();
         for (_, log) in self.set_aside_logs().into_iter().filter(|(place, _)| *place == at) {
             if files.exists(&log.path).is_ok_and(|exists| !exists) {
-                let mut all = self.set_aside.lock();
-                all.changed |= all.logs.remove(&log.path).is_some();
+                self.forget_set_aside(&log.path);
             }
         }
+    }
+
+    pub(super) fn forget_set_aside(&self, path: &Path) {
+        let mut all = self.set_aside.lock();
+        all.changed |= all.logs.remove(path).is_some();
     }
 
     /// The logs that are set aside, each with the index of its data directory.

@@ -2,6 +2,8 @@
 //! missing partitions again, into any of its directories. When the disk is mounted again, two directories may hold the
 //! same partition.
 
+use types::TopicIdPartition;
+
 use super::{FoundLog, LogManager};
 use crate::logging;
 
@@ -17,8 +19,8 @@ impl LogManager {
     }
 
     /// Chooses between two logs of the same partition. The log with the higher leader epoch wins, or with equal epochs
-    /// the higher end offset. The losing log stays on disk, because it may hold the only copy of some records.
-    pub(super) fn farther(&self, one: FoundLog, other: FoundLog) -> FoundLog {
+    /// the higher end offset. The losing log is set aside, because it may hold the only copy of some records.
+    pub(super) fn farther(&self, id: TopicIdPartition, one: FoundLog, other: FoundLog) -> FoundLog {
         let end = |found: &FoundLog| (found.log.latest_epoch(), found.log.log_end_offset());
         let (kept, left) = if end(&one) > end(&other) {
             (one, other)
@@ -34,9 +36,13 @@ impl LogManager {
             served_leader_epoch = kept.log.latest_epoch().map(|epoch| epoch.0),
             served_log_end_offset = %kept.log.log_end_offset(),
             effect = "the broker serves the log with the later leader epoch or end offset",
-            hint = "delete the ignored log if its records aren't needed",
             "two directories hold a log of the same partition"
         );
+        let (at, path) = (left.directory, left.log.directory().to_owned());
+        let note = left.into_note(id, "another log directory has a newer log of the partition");
+        if let Err(error) = self.set_paths_aside(at, vec![(path, note)]) {
+            logging::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
+        }
         kept
     }
 }

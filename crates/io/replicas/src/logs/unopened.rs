@@ -9,7 +9,7 @@
 
 use std::collections::HashSet;
 
-use storage::{Checkpoint, CheckpointEntry, OpenInput};
+use storage::{Checkpoint, CheckpointEntry, CheckpointedOffsets, OpenInput};
 use types::{Offset, TimestampMs, TopicIdPartition, TopicPartition};
 
 use super::LogManager;
@@ -60,6 +60,21 @@ impl LogManager {
         closed
             .map(|((id, at), log)| (*id, log.partition.clone(), *at))
             .collect()
+    }
+
+    /// Whether directory `at` holds an unopened log of this replica.
+    pub(super) fn is_unopened(&self, at: usize, id: TopicIdPartition) -> bool {
+        self.unopened.lock().get(&(id, at)).is_some_and(|log| !log.is_open)
+    }
+
+    /// The checkpointed offsets of an unopened log.
+    pub(crate) fn offsets_of_unopened(&self, at: usize, id: TopicIdPartition) -> CheckpointedOffsets {
+        let (input, _) = self.input_of(at, id, TimestampMs(0));
+        CheckpointedOffsets {
+            recovery_point: input.recovery_point,
+            log_start_offset: input.log_start_offset,
+            high_watermark: input.high_watermark,
+        }
     }
 
     /// Whether the directory holds an unopened log.

@@ -41,6 +41,7 @@ impl ReplicaManager {
         ids: &BTreeSet<TopicIdPartition>,
     ) {
         self.remove_replaced(image, ids).await;
+        self.restore_rescued(image, ids).await;
         let ids: Vec<TopicIdPartition> = ids.iter().copied().collect();
         let (mut settings, mut news) = (Settings::new(), RoleNews::default());
         for ids in ids.chunks(MADE_AT_ONCE) {
@@ -287,6 +288,15 @@ mod tests {
         with_log_of(topic, TopicId(Uuid::from_u128(77)))
     }
 
+    /// Starts a broker whose metadata proves the deletion of that earlier topic.
+    async fn after_deletion(topics: &[&str], disk: &MemoryFileSystem) -> LoneReplicas {
+        let (mut image, topic_id) = (image(topics), metadata::record::uuid_bytes(Uuid::from_u128(77)));
+        image
+            .replay(&metadata::proto::DeletedTopic { topic_id }.into())
+            .unwrap();
+        LoneReplicas::with_image(image, &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await
+    }
+
     /// A disk with the log of a topic's partition 0. The log's checkpointed start offset is 1.
     fn with_log_of(topic: &str, topic_id: TopicId) -> MemoryFileSystem {
         let old = TopicIdPartition {
@@ -358,7 +368,7 @@ mod tests {
     async fn the_old_log_is_deleted_although_the_checkpoints_can_not_be_rewritten() {
         let disk = with_deleted_topic("a");
         disk.fail(Operation::Write, CHECKPOINT, ErrorKind::StorageFull);
-        let lone = LoneReplicas::on_disk(&["a"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        let lone = after_deletion(&["a"], &disk).await;
         let names = || disk.read_dir(Path::new("/one")).unwrap();
         let deleted = async {
             while names().iter().any(|name| name.starts_with("a-0")) {
@@ -398,8 +408,8 @@ mod tests {
     async fn an_unopened_log_is_removed_if_its_topic_was_deleted_while_the_broker_was_down() {
         let disk = with_deleted_topic("a");
         disk.fail(Operation::Open, "/one/a-0/0000", ErrorKind::StorageFull);
-        let _lone = LoneReplicas::on_disk(&["b"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
-        assert!(!has_log(&disk));
+        let lone = after_deletion(&["b"], &disk).await;
+        assert!(!has_log(&disk) && lone.replicas.logs().set_aside_logs().is_empty());
     }
 
     #[tokio::test]

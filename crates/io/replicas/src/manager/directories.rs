@@ -337,6 +337,10 @@ impl ReplicaManager {
     fn close_directory(&self, directory: usize, threads: usize) -> Result<(), LogManagerError> {
         on_threads(threads, &self.partitions_in(directory), |partition| partition.close())?;
         self.write_checkpoints(directory)?;
+        let seen = *self.seen.borrow();
+        if let Some(seen) = seen {
+            self.logs.write_seen_metadata(directory, seen);
+        }
         self.logs.write_clean_shutdown(directory, self.shared.broker_epoch())
     }
 }

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::ServerConfig;
-use storage::{Checkpoint, DeletionTask, LogConfig};
+use metadata::MetadataImage;
+use storage::{Checkpoint, DeletionTask};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
-use types::TopicIdPartition;
+use types::{TopicIdPartition, TopicName};
 
 use super::ReplicaManager;
 use super::retention::check_retention;
@@ -46,7 +47,8 @@ pub(crate) fn start(
     // Each directory has its own tasks, so that a hanging disk doesn't delay the others.
     for at in 0..replicas.logs().directory_count() {
         // Leftover partition directories are deleted after a delay, so that the deletion doesn't slow down the startup.
-        let delay = LogConfig::default().file_delete_delay;
+        let defaults = replicas.settings(&MetadataImage::new(), &TopicName::new(""));
+        let delay = defaults.log.file_delete_delay;
         let leftovers = replicas.logs().take_leftovers(at).into_iter();
         replicas.remove_later(at, leftovers.map(|removal| (delay, removal)).collect());
         blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
@@ -69,6 +71,7 @@ pub(crate) fn start(
                 partition.check_suspect_indexes();
             }
         });
+        tokio::spawn(write_seen_metadata(Arc::clone(replicas), at));
         let checkpoints = [
             (Checkpoint::RecoveryPoint, log.recovery_point_checkpoint_interval),
             (Checkpoint::Cleaner, log.recovery_point_checkpoint_interval),
@@ -89,6 +92,21 @@ pub(crate) fn start(
         );
         tokio::spawn(check_retention(Arc::clone(replicas), at, log.retention_check_interval));
         tokio::spawn(checkpoint_log_starts(Arc::clone(replicas), at));
+    }
+}
+
+/// Stores the position of each new metadata image in a directory. The replicas don't wait for this write, because a slow
+/// disk would then delay every change of leaders.
+async fn write_seen_metadata(replicas: Arc<ReplicaManager>, directory: usize) {
+    let mut seen = replicas.seen.subscribe();
+    seen.mark_changed();
+    while seen.changed().await.is_ok() {
+        let Some(newest) = *seen.borrow_and_update() else {
+            continue;
+        };
+        let logs = Arc::clone(replicas.logs());
+        let write = move || logs.write_seen_metadata(directory, newest);
+        replicas.pool_of(directory).run(write).await;
     }
 }
 

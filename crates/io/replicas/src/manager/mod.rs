@@ -13,6 +13,7 @@ mod missing_logs;
 mod moves;
 mod removal;
 mod replica_manager;
+mod rescue;
 mod retention;
 mod role_news;
 mod set_aside;
@@ -20,3 +21,4 @@ mod tasks;
 
 pub use moves::FutureReplica;
 pub use replica_manager::{OFFSETS_TOPIC, ReplicaManager};
+pub use rescue::RescueError;

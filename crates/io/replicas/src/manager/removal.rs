@@ -1,17 +1,19 @@
-//! Removes replicas from this broker. Their directories are renamed immediately, in batches, and deleted after
-//! `file.delete.delay.ms`.
+//! Removes replicas and logs from this broker. A log is deleted only on proof, and is otherwise set aside (KEEP-1 of
+//! `metadata`). Directories are renamed immediately, in batches, and deleted after `file.delete.delay.ms`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::MetadataImage;
-use storage::DirectoryRemoval;
+use metadata::{ImageDelta, LogFate, MetadataImage, StoredLog, TOPIC_REPLACED, fate_of};
+use storage::{DirectoryRemoval, SetAsideNote};
 use tokio::time::{Instant, sleep_until};
-use types::{TopicIdPartition, TopicName, TopicPartition};
+use types::{Offset, TopicIdPartition, TopicName, TopicPartition};
 
 use super::ReplicaManager;
+use super::set_aside::note_of;
 use crate::logging;
+use crate::logs::FoundLog;
 use crate::partition::Partition;
 
 struct Retiring {
@@ -21,25 +23,47 @@ struct Retiring {
     delay: Duration,
     /// The removed replica. Its running fsyncs must finish before its directory is renamed.
     ending: Option<Arc<Partition>>,
-}
-
-impl Retiring {
-    fn without_delay(id: TopicIdPartition, name: TopicPartition) -> Self {
-        Self {
-            id,
-            name,
-            delay: Duration::ZERO,
-            ending: None,
-        }
-    }
+    /// Set if the log is set aside, and not deleted.
+    note: Option<SetAsideNote>,
 }
 
 /// The logs to remove, by the index of their log directory.
 type ByDirectory = BTreeMap<usize, Vec<Retiring>>;
 
 impl ReplicaManager {
-    /// Removes these replicas. Returns after their directories have been renamed for deletion.
+    /// Removes these replicas, which have moved to other brokers. Returns after their directories have been renamed for
+    /// deletion.
     pub(super) async fn remove(self: &Arc<Self>, leaving: Vec<(TopicIdPartition, TopicName)>) {
+        let retiring = self.end_replicas(leaving, |_| None);
+        self.retire_directories(retiring).await;
+    }
+
+    /// Removes the replicas of the topics that `image` no longer has.
+    pub(super) async fn remove_topics(self: &Arc<Self>, image: &MetadataImage, delta: &ImageDelta) {
+        let of_them = |id: &TopicIdPartition| Some((*id, delta.topics_deleted.get(&id.topic_id)?.clone()));
+        let leaving = self.hosted.read().keys().filter_map(of_them).collect();
+        let retiring = self.end_replicas(leaving, |partition| {
+            if !delta.topics_set_aside.contains(&partition.id().topic_id) {
+                return None;
+            }
+            let log = StoredLog {
+                id: partition.id(),
+                topic: partition.topic(),
+                last_epoch: None,
+                is_empty: partition.status().log_end_offset == Offset::ZERO,
+            };
+            let is_kept = matches!(fate_of(image, self.shared.local, log), LogFate::SetAside(_));
+            is_kept.then(|| note_of(partition, TOPIC_REPLACED))
+        });
+        self.retire_directories(retiring).await;
+    }
+
+    /// Takes replicas out of service. `note` says which of their logs are set aside.
+    fn end_replicas(
+        &self,
+        leaving: Vec<(TopicIdPartition, TopicName)>,
+        note: impl Fn(&Partition) -> Option<SetAsideNote>,
+    ) -> ByDirectory {
         let mut retiring = ByDirectory::new();
         for (id, topic) in leaving {
             self.fetchers.unfollow(id);
@@ -51,49 +75,28 @@ impl ReplicaManager {
                 id,
                 name: name_of(id, topic),
                 delay: partition.settings().log.file_delete_delay,
+                note: note(&partition),
                 ending: Some(partition),
             });
         }
-        self.retire_directories(retiring).await;
+        retiring
     }
 
-    /// Removes the logs from startup whose topic was deleted and created again while this broker was down (RM-1). Call
-    /// it before the replicas in `ids` are created, because a new log needs the directory name of the old one.
+    /// Removes the logs from startup whose name belongs to a topic with another id (RM-1). Call it before the replicas
+    /// in `ids` are created, because a new log needs the directory name of the old one.
     pub(super) async fn remove_replaced(self: &Arc<Self>, image: &MetadataImage, ids: &BTreeSet<TopicIdPartition>) {
-        let is_replaced = |old: TopicIdPartition, name: &TopicName| {
-            let topic_id = image.topic(name.as_str()).map_or(old.topic_id, |topic| topic.id);
-            let new = TopicIdPartition { topic_id, ..old };
-            new != old && self.is_assigned(image, new) && ids.contains(&new)
-        };
-        let mut retiring = ByDirectory::new();
-        for (id, log) in self.found.lock().extract_if(|id, log| is_replaced(*id, &log.topic)) {
-            let replaced = Retiring::without_delay(id, name_of(id, log.topic));
-            retiring.entry(log.directory).or_default().push(replaced);
-        }
-        self.add_unopened(&mut retiring, is_replaced);
-        for Retiring { id, name, .. } in retiring.values().flatten() {
-            logging::info!(
-                partition = %name,
-                old_topic_id = %id.topic_id,
-                "deleting the log of an earlier topic with the same name"
-            );
-        }
-        self.retire_directories(retiring).await;
-    }
-
-    /// Adds the unopened logs in online directories for which `is_unwanted` is true. They get no delay, because their
-    /// disk was full.
-    fn add_unopened(&self, retiring: &mut ByDirectory, is_unwanted: impl Fn(TopicIdPartition, &TopicName) -> bool) {
-        for (id, name, directory) in self.logs.unopened_logs() {
-            if is_unwanted(id, &name.topic) && !self.logs.health(directory).is_offline() {
-                // The removal decrements the directory's partition count, which didn't include the unopened log.
-                self.logs.take_place(directory);
-                retiring
-                    .entry(directory)
-                    .or_default()
-                    .push(Retiring::without_delay(id, name));
+        let fate = |log: StoredLog<'_>| {
+            let topic_id = image
+                .topic(log.topic.as_str())
+                .map_or(log.id.topic_id, |topic| topic.id);
+            let new = TopicIdPartition { topic_id, ..log.id };
+            if new != log.id && self.is_assigned(image, new) && ids.contains(&new) {
+                fate_of(image, self.shared.local, log)
+            } else {
+                LogFate::Served
             }
-        }
+        };
+        self.remove_stored(fate, |_| Duration::ZERO).await;
     }
 
     /// Removes the logs on disk that belong to no replica of this broker. Does nothing until the metadata image holds
@@ -106,60 +109,151 @@ impl ReplicaManager {
             return;
         }
         *self.sorted_out.lock() = true;
-        let mut retiring = ByDirectory::new();
-        for (id, stray) in self.found.lock().drain() {
-            retiring.entry(stray.directory).or_default().push(Retiring {
-                id,
-                name: name_of(id, stray.topic),
-                delay: stray.log.config().file_delete_delay,
-                ending: None,
-            });
-        }
         // An unopened log has no replica that a later deletion or reassignment would remove. So each image is checked.
-        self.add_unopened(&mut retiring, |id, _| !self.is_assigned(image, id));
-        let mut partitions_of: BTreeMap<&TopicName, Vec<i32>> = BTreeMap::new();
-        for Retiring { name, .. } in retiring.values().flatten() {
-            partitions_of.entry(&name.topic).or_default().push(name.partition.0);
-        }
-        for (topic, partitions) in partitions_of {
-            logging::info!(%topic, ?partitions, "deleting logs of partitions that aren't assigned to this broker");
-        }
-        self.retire_directories(retiring).await;
+        let fate = |log: StoredLog<'_>| fate_of(image, self.shared.local, log);
+        let delay = |topic: &TopicName| self.settings(image, topic).log.file_delete_delay;
+        self.remove_stored(fate, delay).await;
     }
 
-    fn is_assigned(&self, image: &MetadataImage, id: TopicIdPartition) -> bool {
+    /// Sets all logs aside that were found at startup, because the controllers have lost metadata. Returns false if a
+    /// disk failed.
+    pub(crate) async fn set_all_aside(self: &Arc<Self>) -> bool {
+        let _one = self.applying.lock().await;
+        let fate = |_: StoredLog<'_>| LogFate::SetAside("the controllers lost metadata that the broker had seen");
+        self.remove_stored(fate, |_| Duration::ZERO).await
+    }
+
+    /// Deletes or sets aside logs that no replica uses. Returns whether all logs that had to be set aside were.
+    async fn remove_stored(
+        self: &Arc<Self>,
+        fate: impl Fn(StoredLog<'_>) -> LogFate,
+        delay: impl Fn(&TopicName) -> Duration,
+    ) -> bool {
+        let mut retiring = ByDirectory::new();
+        self.add_found(&mut retiring, &fate, delay);
+        self.add_unopened(&mut retiring, &fate);
+        let mut deleted: BTreeMap<&TopicName, Vec<i32>> = BTreeMap::new();
+        for Retiring { name, .. } in retiring.values().flatten().filter(|log| log.note.is_none()) {
+            deleted.entry(&name.topic).or_default().push(name.partition.0);
+        }
+        for (topic, partitions) in deleted {
+            logging::info!(%topic, ?partitions, "deleting logs of deleted topics or moved replicas");
+        }
+        self.retire_directories(retiring).await
+    }
+
+    fn add_found(
+        &self,
+        retiring: &mut ByDirectory,
+        fate: impl Fn(StoredLog<'_>) -> LogFate,
+        delay: impl Fn(&TopicName) -> Duration,
+    ) {
+        let fate = |id: TopicIdPartition, found: &FoundLog| {
+            fate(StoredLog {
+                id,
+                topic: &found.topic,
+                last_epoch: found.log.latest_epoch(),
+                is_empty: found.log.log_end_offset() == Offset::ZERO,
+            })
+        };
+        let is_unwanted = |id: &TopicIdPartition, found: &mut FoundLog| fate(*id, found) != LogFate::Served;
+        let unwanted: Vec<_> = self.found.lock().extract_if(is_unwanted).collect();
+        for (id, found) in unwanted {
+            let (name, reason) = (name_of(id, found.topic.clone()), reason_of(fate(id, &found)));
+            retiring.entry(found.directory).or_default().push(Retiring {
+                id,
+                delay: delay(&name.topic),
+                name,
+                ending: None,
+                note: reason.map(|reason| found.into_note(id, reason)),
+            });
+        }
+    }
+
+    /// Adds the unwanted ones of the unopened logs in online directories. They get no delay, because their disk was
+    /// full.
+    fn add_unopened(&self, retiring: &mut ByDirectory, fate: impl Fn(StoredLog<'_>) -> LogFate) {
+        for (id, name, directory) in self.logs.unopened_logs() {
+            let fate = fate(StoredLog {
+                id,
+                topic: &name.topic,
+                last_epoch: None,
+                is_empty: false,
+            });
+            if fate == LogFate::Served || self.logs.health(directory).is_offline() {
+                continue;
+            }
+            // The removal decrements the directory's partition count, which didn't include the unopened log.
+            self.logs.take_place(directory);
+            let offsets = self.logs.offsets_of_unopened(directory, id);
+            let note = |reason| SetAsideNote::new(name.clone(), Some(id.topic_id), reason).with_offsets(offsets);
+            let note = reason_of(fate).map(note);
+            retiring.entry(directory).or_default().push(Retiring {
+                id,
+                name,
+                delay: Duration::ZERO,
+                ending: None,
+                note,
+            });
+        }
+    }
+
+    pub(super) fn is_assigned(&self, image: &MetadataImage, id: TopicIdPartition) -> bool {
         let registration = image.partition(id);
         registration.is_some_and(|registration| registration.replicas.contains(&self.shared.local))
     }
 
-    async fn retire_directories(self: &Arc<Self>, retiring: ByDirectory) {
+    /// Renames the logs' directories. Returns whether all logs that had to be set aside were.
+    async fn retire_directories(self: &Arc<Self>, retiring: ByDirectory) -> bool {
+        let mut all_aside = true;
         for (directory, retiring) in retiring {
-            self.note_removal(directory);
-            let logs = Arc::clone(&self.logs);
-            let delays: Vec<Duration> = retiring.iter().map(|retiring| retiring.delay).collect();
-            let retire = move || {
-                let end = |retiring: Retiring| {
-                    if let Some(partition) = retiring.ending {
-                        partition.end_flushes();
-                    }
-                    (retiring.name, retiring.id.topic_id)
-                };
-                logs.retire(directory, &retiring.into_iter().map(end).collect::<Vec<_>>())
-            };
-            let retired = self.pool_of(directory).run(retire);
-            let retired = self.unless_offline(directory, retired).await;
-            // A checkpoint that was written meanwhile may still list an unopened log, which only `retire` has dropped.
-            self.note_removal(directory);
-            match retired {
-                Some(Ok(retired)) => {
-                    let retired = delays.into_iter().zip(retired);
-                    let removals =
-                        retired.filter_map(|(delay, retired)| Some((delay, retired.unwrap_or_else(not_renamed)?)));
-                    self.remove_later(directory, removals.collect());
+            let (mut kept, mut deleted) = (Vec::new(), Vec::new());
+            for mut log in retiring {
+                #[cfg(feature = "bugs")]
+                if bugs::is_planted(bugs::Bug::DeleteUnknownLogs) {
+                    log.note = None;
                 }
-                Some(Err(error)) => _ = not_renamed(error),
-                None => {}
+                match log.note.take() {
+                    Some(note) => kept.push((note, log.ending)),
+                    None => deleted.push(log),
+                }
             }
+            if !kept.is_empty() {
+                all_aside &= self.set_aside(directory, kept).await;
+            }
+            if !deleted.is_empty() {
+                self.delete_directories(directory, deleted).await;
+            }
+        }
+        all_aside
+    }
+
+    async fn delete_directories(self: &Arc<Self>, directory: usize, retiring: Vec<Retiring>) {
+        self.note_removal(directory);
+        let logs = Arc::clone(&self.logs);
+        let delays: Vec<Duration> = retiring.iter().map(|retiring| retiring.delay).collect();
+        let retire = move || {
+            let end = |retiring: Retiring| {
+                if let Some(partition) = retiring.ending {
+                    partition.end_flushes();
+                }
+                (retiring.name, retiring.id.topic_id)
+            };
+            logs.retire(directory, &retiring.into_iter().map(end).collect::<Vec<_>>())
+        };
+        let retired = self.pool_of(directory).run(retire);
+        let retired = self.unless_offline(directory, retired).await;
+        // A checkpoint that was written meanwhile may still list an unopened log, which only `retire` has dropped.
+        self.note_removal(directory);
+        match retired {
+            Some(Ok(retired)) => {
+                let retired = delays.into_iter().zip(retired);
+                let removals =
+                    retired.filter_map(|(delay, retired)| Some((delay, retired.unwrap_or_else(not_renamed)?)));
+                self.remove_later(directory, removals.collect());
+            }
+            Some(Err(error)) => _ = not_renamed(error),
+            None => {}
         }
     }
 
@@ -191,6 +285,13 @@ impl ReplicaManager {
                 }
             }
         });
+    }
+}
+
+fn reason_of(fate: LogFate) -> Option<&'static str> {
+    match fate {
+        LogFate::SetAside(reason) => Some(reason),
+        LogFate::Served | LogFate::Deleted => None,
     }
 }
 

@@ -1,18 +1,18 @@
 //! `ReplicaManager`: finds a partition's replica, and applies each new metadata image to all of them.
 //!
-//! RM-1: a replica's topic id must match the id of its topic in the metadata image. A log with another id is deleted,
-//! so that a recreated topic never shows old records.
+//! RM-1: a replica's topic id must match the id of its topic in the metadata image. A log with another id is deleted
+//! or set aside, so that a recreated topic never shows old records.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use config::BrokerDefaults;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use parking_lot::{Mutex, RwLock};
-use storage::CheckpointEntry;
+use storage::{CheckpointEntry, SeenMetadata};
 use tokio::sync::watch;
-use types::{ErrorCode, PartitionIndex, TopicId, TopicIdPartition, TopicName};
+use types::{ErrorCode, PartitionIndex, TopicIdPartition, TopicName};
 
 use super::cleaner::CleanerSettings;
 use super::creation::Settings;
@@ -68,6 +68,10 @@ pub struct ReplicaManager {
     pub(super) offline: Mutex<BTreeSet<TopicIdPartition>>,
     pub(super) offline_changed: watch::Sender<u64>,
     pub(super) moves: Moves,
+    /// The metadata that the replicas act on. `None` before the first image.
+    pub(super) seen: watch::Sender<Option<SeenMetadata>>,
+    /// Held during an operator's call about set-aside logs.
+    pub(super) rescuing: tokio::sync::Mutex<()>,
     pub(crate) throttles: Throttles,
     pub(crate) cleaner: CleanerSettings,
 }
@@ -107,6 +111,8 @@ impl ReplicaManager {
             offline: Mutex::default(),
             offline_changed: watch::Sender::new(0),
             moves: Moves::default(),
+            seen: watch::Sender::new(None),
+            rescuing: tokio::sync::Mutex::default(),
             throttles: Throttles::default(),
             cleaner: CleanerSettings::default(),
         });
@@ -233,6 +239,11 @@ impl ReplicaManager {
     /// Applies a new metadata image to the replicas.
     pub async fn apply(self: &Arc<Self>, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         let _one = self.applying.lock().await;
+        self.seen.send_replace(Some(SeenMetadata {
+            offset: image.offset().0,
+            mark: image.position().mark,
+            next_producer_id: image.next_producer_id().0,
+        }));
         warn_of_ignored(self.shared.local, self.defaults(), image, delta);
         let configs = self.configs(image);
         self.throttles.configure(&configs);
@@ -241,7 +252,7 @@ impl ReplicaManager {
             self.offline
                 .lock()
                 .retain(|id| !delta.topics_deleted.contains_key(&id.topic_id));
-            self.remove(self.hosted_of(&delta.topics_deleted)).await;
+            self.remove_topics(image, delta).await;
         }
         let broker_defaults = delta.configs_changed.iter().any(|resource| match resource {
             ConfigResource::DefaultBroker => true,
@@ -268,12 +279,6 @@ impl ReplicaManager {
             }
         }
         self.remove_strays(image).await;
-    }
-
-    fn hosted_of(&self, topics: &BTreeMap<TopicId, TopicName>) -> Vec<(TopicIdPartition, TopicName)> {
-        let hosted = self.hosted.read();
-        let of_them = |id: &TopicIdPartition| Some((*id, topics.get(&id.topic_id)?.clone()));
-        hosted.keys().filter_map(of_them).collect()
     }
 
     /// Updates the gauges that are computed from all replicas. It takes no partition's lock.

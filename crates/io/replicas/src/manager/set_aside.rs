@@ -92,6 +92,8 @@ fn finding(log: &SetAsideLog) -> Finding {
         partition: log.note.partition.partition.0,
         path: log.path.display().to_string(),
         reason: log.note.reason.clone(),
+        topic_id: log.note.topic_id.map(|id| id.to_string()).unwrap_or_default(),
+        size_bytes: log.size_bytes,
         ..Finding::default()
     }
 }

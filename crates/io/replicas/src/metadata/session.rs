@@ -5,13 +5,15 @@
 //!   for these reports before it answers a metadata change ("promise META" in `docs/glossary.md`).
 //! - SESS-4: a process registers once. When the active controller changes, the session continues with the same broker
 //!   epoch.
+//! - SESS-5: the controller refuses a broker that has seen metadata which the quorum lacks. The broker exits. If the
+//!   operator accepts the loss, it sets all its logs aside instead, and registers without them.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use metadata::proto::RegisterBrokerRequest;
+use metadata::proto::{MetadataPosition, RegisterBrokerRequest};
 use rpc::proto::broker_to_controller::Message as ToController;
 use rpc::proto::controller_to_broker::Message as FromController;
 use rpc::proto::{BrokerToController, ControllerToBroker, Heartbeat, SessionHello, SessionRefused};
@@ -53,6 +55,10 @@ pub struct BrokerIdentity {
     /// How long to retry after DUPLICATE_BROKER_REGISTRATION. The controller may not have noticed yet that the previous
     /// process has exited. If the refusals last longer, another running process must be using this broker id.
     pub duplicate_wait: Duration,
+    /// The metadata that earlier processes of this broker have acted on (SESS-5).
+    pub seen: Vec<MetadataPosition>,
+    /// `klamm.accept.metadata.loss`.
+    pub accepts_metadata_loss: bool,
 }
 
 /// The state of this broker's session with the active controller.
@@ -167,7 +173,11 @@ impl BrokerSession {
                 let began = Instant::now();
                 match self.session(address).await {
                     Ended::Stranger(message) => strangers.push(message),
-                    Ended::Rejected(code, message) => return self.reject(code, message),
+                    Ended::Rejected(code, message) => {
+                        if code != ErrorCode::OffsetOutOfRange || !self.accept_loss(&message).await {
+                            return self.reject(code, message);
+                        }
+                    }
                     Ended::Retry if began.elapsed() > RETRY_PAUSE_MAX => pause = RETRY_PAUSE,
                     Ended::Retry => {}
                 }
@@ -194,6 +204,32 @@ impl BrokerSession {
         }
     }
 
+    /// Sets all logs aside, if the operator accepts the loss of metadata and no replica has started (SESS-5). Returns
+    /// whether the broker may register.
+    async fn accept_loss(&mut self, reason: &str) -> bool {
+        let is_registered = self.publisher.shared().broker_epoch() != BrokerEpoch::NONE;
+        if is_registered || !std::mem::take(&mut self.broker.accepts_metadata_loss) {
+            return false;
+        }
+        logging::warn!(
+            reason,
+            effect = "the broker sets all its logs aside",
+            hint = "run `klamm log rescue`, and remove klamm.accept.metadata.loss",
+            "accepting a loss of metadata"
+        );
+        self.broker.seen.clear();
+        self.broker.registration.unclean_shutdown = true;
+        self.publisher.replicas().set_all_aside().await
+    }
+
+    /// The metadata that the controller must have. This process's image continues that of the earlier ones.
+    fn seen(&self) -> Vec<MetadataPosition> {
+        match self.publisher.shared().image.load().position() {
+            position if position.offset > 0 => vec![position],
+            _ => self.broker.seen.clone(),
+        }
+    }
+
     fn reject(&self, code: ErrorCode, message: String) {
         self.state.send_modify(|state| {
             state.rejected = Some(code);
@@ -215,6 +251,7 @@ impl BrokerSession {
             header: Some(self.identity.header(epoch)),
             register: (epoch == BrokerEpoch::NONE).then(|| self.broker.registration.clone()),
             metadata_offset: self.publisher.applied().0,
+            seen: self.seen(),
         };
         if !send(&tx, ToController::Hello(hello)).await {
             return Ended::Retry;
@@ -276,9 +313,10 @@ impl BrokerSession {
                 Ended::Retry
             }
             ErrorCode::InconsistentClusterId => Ended::Stranger(message.to_owned()),
-            ErrorCode::StaleBrokerEpoch | ErrorCode::UnsupportedVersion | ErrorCode::DuplicateBrokerRegistration => {
-                Ended::Rejected(code, message.to_owned())
-            }
+            ErrorCode::OffsetOutOfRange
+            | ErrorCode::StaleBrokerEpoch
+            | ErrorCode::UnsupportedVersion
+            | ErrorCode::DuplicateBrokerRegistration => Ended::Rejected(code, message.to_owned()),
             _ => {
                 logging::warn!(
                     error_code = %code,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use metadata::MetadataImage;
 use rpc::{Network, PeerIdentity};
 use storage::{FileSystem, RealFileSystem};
 use tempfile::TempDir;
@@ -37,6 +38,16 @@ impl LoneReplicas {
     /// As [`Self::with_topics`], with the caller's data directories.
     pub(crate) async fn on_disk(
         topics: &[&str],
+        paths: &[&str],
+        file_system: Arc<dyn FileSystem>,
+        pool: BlockingPool,
+    ) -> Self {
+        Self::with_image(image(topics), paths, file_system, pool).await
+    }
+
+    /// As [`Self::on_disk`], with the caller's metadata.
+    pub(crate) async fn with_image(
+        image: MetadataImage,
         paths: &[&str],
         file_system: Arc<dyn FileSystem>,
         pool: BlockingPool,
@@ -89,7 +100,7 @@ impl LoneReplicas {
         // replicas (PUB-1).
         shared.broker_epoch.store(i64::from(node.0), Ordering::Release);
         let publisher = MetadataPublisher::new(Arc::clone(&replicas), Vec::new());
-        publisher.publish_snapshot(image(topics)).await;
+        publisher.publish_snapshot(image).await;
         Self {
             shared,
             replicas,

@@ -112,6 +112,15 @@ impl LogDirectory {
         self.path.join(partition.to_string())
     }
 
+    /// Whether the directory of a partition's log exists.
+    ///
+    /// # Errors
+    /// `Storage` if the check fails.
+    pub fn has_partition(&self, partition: &TopicPartition) -> Result<bool, DirectoryError> {
+        let path = self.partition_path(partition);
+        self.file_system.exists(&path).during("stat", &path)
+    }
+
     /// An unused directory name for the future replica of a partition that moves to this log directory (MOVE-2).
     ///
     /// # Errors

@@ -9,6 +9,7 @@ mod incarnation;
 mod log_directory;
 mod meta_properties;
 mod partition_directory;
+mod seen_metadata;
 mod set_aside;
 #[cfg(test)]
 mod tests;
@@ -19,4 +20,5 @@ pub use incarnation::Incarnation;
 pub use log_directory::{DirectoryRemoval, LogDirectory, RetiredPartition};
 pub use meta_properties::MetaProperties;
 pub use partition_directory::PartitionDirectory;
+pub use seen_metadata::SeenMetadata;
 pub use set_aside::{CheckpointedOffsets, SetAsideLog, SetAsideNote};

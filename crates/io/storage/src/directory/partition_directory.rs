@@ -65,6 +65,16 @@ pub(crate) fn stray_name(partition: &TopicPartition, unique: Uuid) -> String {
     unique_name(partition, unique, STRAY_SUFFIX)
 }
 
+/// Parses the name of a future replica's directory.
+pub(crate) fn parse_future(name: &str) -> Option<TopicPartition> {
+    parse(name.strip_suffix(FUTURE_SUFFIX)?.rsplit_once('.')?.0)
+}
+
+/// Parses the name of a directory that waits for its removal.
+pub(crate) fn parse_deleted(name: &str) -> Option<TopicPartition> {
+    parse(name.strip_suffix(DELETE_SUFFIX)?.rsplit_once('.')?.0)
+}
+
 /// Parses the name of the directory of a log that is set aside.
 pub(crate) fn parse_stray(name: &str) -> Option<TopicPartition> {
     parse(name.strip_suffix(STRAY_SUFFIX)?.rsplit_once('.')?.0)

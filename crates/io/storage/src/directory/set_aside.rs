@@ -12,10 +12,10 @@ use types::{Offset, TopicId, TopicName, TopicPartition, Uuid};
 
 use crate::atomic_file::{ignore_not_found, read_text_leniently, write_file_atomically};
 use crate::directory::directory_error::DirectoryContext;
-use crate::directory::{DirectoryError, LogDirectory, partition_directory};
-use crate::file_names::{LOG, parse_segment_file};
+use crate::directory::{DirectoryError, LogDirectory, PartitionDirectory, partition_directory};
+use crate::file_names::{LEFT, LOG, PARTITION_METADATA, parse_segment_file};
 use crate::file_system::OpenMode;
-use crate::log::read_topic_id;
+use crate::log::{read_topic_id, topic_id_text};
 
 const NOTE: &str = "klamm.stray";
 
@@ -186,6 +186,97 @@ impl LogDirectory {
             logs.push(SetAsideLog { path, size_bytes, note });
         }
         Ok(logs)
+    }
+
+    /// The offsets with which a set-aside log is opened. If the note has none, all segments before the last one count as
+    /// synced. Recovery would otherwise remove the segments after a gap that compaction has left (REC-2).
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be listed.
+    pub fn offsets_of(&self, log: &SetAsideLog) -> Result<CheckpointedOffsets, DirectoryError> {
+        if let Some(offsets) = log.note.offsets {
+            return Ok(offsets);
+        }
+        let names = self.file_system().read_dir(&log.path).during("list", &log.path)?;
+        let last = names.iter().filter_map(|name| parse_segment_file(name, LOG)).max();
+        Ok(CheckpointedOffsets {
+            recovery_point: last.unwrap_or(Offset::ZERO),
+            ..CheckpointedOffsets::default()
+        })
+    }
+
+    /// Durably replaces the note of a set-aside log, and the topic id in its `partition.metadata`. The note comes first,
+    /// because it keeps the original topic id.
+    ///
+    /// # Errors
+    /// `Storage` if a file can't be written or synced.
+    pub fn relabel(&self, log: &SetAsideLog, topic_id: TopicId) -> Result<(), DirectoryError> {
+        for (name, text) in [(NOTE, log.note.encode()), (PARTITION_METADATA, topic_id_text(topic_id))] {
+            let path = log.path.join(name);
+            write_file_atomically(self.file_system(), &path, text.as_bytes()).during("write", &path)?;
+        }
+        Ok(())
+    }
+
+    /// The id in the `partition.metadata` of a log's directory. `None` if that file is missing or invalid.
+    ///
+    /// # Errors
+    /// `Storage` if the file can't be read.
+    pub fn topic_id_in(&self, log: &Path) -> Result<Option<TopicId>, DirectoryError> {
+        read_topic_id(self.file_system(), log).during("read", &log.join(PARTITION_METADATA))
+    }
+
+    /// Durably makes a set-aside log the log of `partition`.
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be renamed or synced.
+    pub fn restore(&self, log: &Path, partition: &TopicPartition) -> Result<(), DirectoryError> {
+        let remove = |path: PathBuf| ignore_not_found(self.file_system().remove_file(&path)).during("remove", &path);
+        remove(log.join(LEFT))?;
+        let path = self.adopt(log, partition)?;
+        self.sync_names()?;
+        remove(path.join(NOTE))
+    }
+
+    /// Deletes a set-aside log.
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be removed.
+    pub fn discard(&self, log: &Path) -> Result<(), DirectoryError> {
+        ignore_not_found(self.file_system().remove_dir_all(log)).during("remove", log)?;
+        self.sync_names()
+    }
+
+    /// The unfinished copies of logs that were moving to this directory. A long topic name is truncated.
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be listed.
+    pub fn future_copies(&self) -> Result<Vec<PartitionDirectory>, DirectoryError> {
+        let mut copies = Vec::new();
+        for name in self.file_system().read_dir(self.path()).during("list", self.path())? {
+            if let Some(partition) = partition_directory::parse_future(&name) {
+                let path = self.path().join(name);
+                copies.push(PartitionDirectory {
+                    partition,
+                    topic_id: self.topic_id_in(&path)?,
+                    path,
+                });
+            }
+        }
+        Ok(copies)
+    }
+
+    /// Whether this directory has the original of a future copy. The original may be renamed for its removal.
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be listed.
+    pub fn has_original_of(&self, copy: &TopicPartition) -> Result<bool, DirectoryError> {
+        let truncated = |partition: &TopicPartition| partition_directory::future_name(partition, Uuid::nil());
+        let names = self.file_system().read_dir(self.path()).during("list", self.path())?;
+        let parse =
+            |name: &String| partition_directory::parse(name).or_else(|| partition_directory::parse_deleted(name));
+        let mut originals = names.iter().filter_map(parse);
+        Ok(originals.any(|original| truncated(&original) == truncated(copy)))
     }
 
     /// The total size of the segments in a log's directory. A log of 0 bytes has no records.

@@ -39,7 +39,7 @@ pub use epoch_cache::EpochEntry;
 pub use flush::{FlushTask, Flushed, FlushesEnd};
 pub use open::OpenInput;
 pub use partition_log::Log;
-pub(crate) use partition_metadata::read_topic_id;
+pub(crate) use partition_metadata::{read_topic_id, text as topic_id_text};
 pub use read::{CachedRead, FileRead, PreparedRead};
 pub use read_outcome::{ReadOutcome, ReadRequest};
 pub use relocation::{LogContent, LogCopy};

@@ -40,6 +40,6 @@ pub(crate) fn write_again(file_system: &dyn FileSystem, directory: &Path, topic_
     file.write_all_at(text(topic_id).as_bytes(), 0).during("write", &path)
 }
 
-fn text(topic_id: TopicId) -> String {
+pub(crate) fn text(topic_id: TopicId) -> String {
     format!("version: 0\ntopic_id: {topic_id}\n")
 }

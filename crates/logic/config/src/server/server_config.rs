@@ -165,6 +165,8 @@ pub struct ServerConfig {
     /// `klamm.empty.log.dirs.enable`: whether a log directory without `meta.properties` may be used. If this is false,
     /// the node refuses to start with such a directory, because its disk may not be mounted.
     pub empty_log_dirs_enable: bool,
+    /// `klamm.accept.metadata.loss`: whether the node starts although the controllers lack metadata that it has seen.
+    pub accepts_metadata_loss: bool,
     /// Whether worker threads are suspended while the load is low.
     pub suspend_idle_threads: bool,
     /// The address for metrics and health checks.
@@ -267,6 +269,7 @@ impl ServerConfig {
             sessions: read_sessions(reader),
             log_dirs,
             metadata_log_dir,
+            accepts_metadata_loss: reader.boolean("klamm.accept.metadata.loss"),
             empty_log_dirs_enable: reader.boolean("klamm.empty.log.dirs.enable"),
             suspend_idle_threads: reader.boolean("klamm.suspend.idle.threads.enable"),
             http_listener: read_http_listener(reader),

@@ -58,6 +58,7 @@ fn is_whole_or_nothing(request: &ControlRequest) -> bool {
         Some(
             Request::CreateTopics(_)
                 | Request::CreatePartitions(_)
+                | Request::RescueTopic(_)
                 | Request::CreateAcls(_)
                 | Request::DeleteAcls(_)
                 | Request::AlterScramCredentials(_)

@@ -8,8 +8,9 @@ use super::security::{
 use super::{
     ApiError, ControlContext, Decision, allocate_producer_ids, alter_client_quotas, alter_configs, alter_partition,
     alter_partition_reassignments, bootstrap, broker_reachability, controlled_shutdown, create_partitions,
-    create_topics, delete_topics, directories_offline, elect_last_known, elect_leaders, fence_broker,
-    rebalance_leaders, register_broker, replicas_full, unfence_broker, unregister_broker, update_features,
+    create_topics, delete_topics, directories_offline, elect_last_known, elect_leaders, fence_broker, mark_history,
+    rebalance_leaders, register_broker, replicas_full, rescue_topic, set_topic_aside, unfence_broker,
+    unregister_broker, update_features,
 };
 use crate::image::MetadataImage;
 use crate::proto::ControlRequest;
@@ -68,9 +69,12 @@ requests! {
     CreateToken from Client: create_token(image, request, context.now)?,
     RenewToken from Client: renew_token(image, request, context.now)?,
     ExpireToken from Client: expire_token(image, request, context.now)?,
+    RescueTopic from Client: rescue_topic(image, request, context)?,
+    SetTopicAside from Client: set_topic_aside(image, request),
     AlterPartition from Broker: alter_partition(image, request, context)?,
     AllocateProducerIds from Broker: allocate_producer_ids(image, request)?,
     Bootstrap from Controller: bootstrap(image, request, context)?,
+    MarkHistory from Controller: mark_history(image, request, context),
     RegisterBroker from Controller: register_broker(image, request, context)?,
     ControlledShutdown from Controller: controlled_shutdown(image, request, context)?,
     DirectoriesOffline from Controller: directories_offline(image, request, context)?,

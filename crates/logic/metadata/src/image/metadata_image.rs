@@ -7,6 +7,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use types::{BrokerEpoch, BrokerId, ClusterId, MetadataOffset, ProducerId, TopicId, TopicIdPartition, TopicName};
 
+use super::history::History;
 use super::security::SecurityImage;
 use super::{BrokerRegistration, ConfigMap, ConfigResource, PartitionRegistration, QuotaEntity, QuotaMap, TopicImage};
 use crate::levels::Level;
@@ -33,6 +34,7 @@ pub struct MetadataImage {
     pub(super) features: OrdMap<String, u16>,
     pub(super) quotas: OrdMap<QuotaEntity, Arc<QuotaMap>>,
     pub(super) security: SecurityImage,
+    pub(super) history: History,
 }
 
 impl fmt::Debug for MetadataImage {

@@ -9,6 +9,7 @@
 mod broker;
 mod configs;
 mod effective;
+mod history;
 mod metadata_image;
 mod partition;
 mod quotas;

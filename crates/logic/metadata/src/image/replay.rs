@@ -42,6 +42,19 @@ impl MetadataImage {
             Record::Partition(record) => self.apply_partition(record),
             Record::PartitionChange(record) => self.apply_partition_change(record),
             Record::RemoveTopic(record) => self.apply_remove_topic(record),
+            Record::SetTopicAside(record) => self.remove_topic(TopicId(uuid_from(&record.topic_id)?)),
+            Record::DeletedTopic(record) => {
+                self.history.add_deleted(TopicId(uuid_from(&record.topic_id)?));
+                Ok(())
+            }
+            Record::RescuedTopic(record) => {
+                self.history.rescued.insert(TopicId(uuid_from(&record.topic_id)?));
+                Ok(())
+            }
+            Record::HistoryMark(record) => {
+                self.history.add_mark(*record);
+                Ok(())
+            }
             Record::Config(record) => self.apply_config(record),
             Record::ProducerIds(record) => self.apply_producer_ids(record),
             Record::FeatureLevel(record) => self.apply_feature_level(record),
@@ -200,11 +213,21 @@ impl MetadataImage {
 
     fn apply_remove_topic(&mut self, record: &proto::RemoveTopic) -> Result<(), ReplayError> {
         let topic_id = TopicId(uuid_from(&record.topic_id)?);
+        self.remove_topic(topic_id)?;
+        // Below this level, the image must equal that of release 0.2.
+        if self.level >= Level::KEEP_AND_HEAL {
+            self.history.add_deleted(topic_id);
+        }
+        Ok(())
+    }
+
+    fn remove_topic(&mut self, topic_id: TopicId) -> Result<(), ReplayError> {
         let topic = self
             .topics
             .remove(&topic_id)
             .ok_or(ReplayError::UnknownTopic(topic_id))?;
         self.names.remove(&topic.name);
+        self.history.rescued.remove(&topic_id);
         if let Some(collision) = collision_name(&topic.name)
             && self.collision_names.get(&collision) == Some(&topic_id)
         {

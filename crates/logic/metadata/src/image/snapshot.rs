@@ -66,6 +66,7 @@ impl MetadataImage {
             .chain(quotas)
             .chain(producer_ids)
             .chain(self.security.to_records())
+            .chain(self.history.to_records())
     }
 
     /// Builds the image at `offset` from the records of a snapshot.

@@ -21,6 +21,9 @@ impl MetadataRecord {
 fn since(record: &Record) -> Level {
     match record {
         Record::ClusterLevel(_) => Level(2),
+        Record::HistoryMark(_) | Record::RescuedTopic(_) | Record::DeletedTopic(_) | Record::SetTopicAside(_) => {
+            Level::KEEP_AND_HEAL
+        }
         Record::AccessControlEntry(_)
         | Record::RemoveAccessControlEntry(_)
         | Record::UserScramCredential(_)

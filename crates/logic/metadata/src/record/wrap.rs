@@ -33,4 +33,8 @@ record_of!(
     RemoveUserScramCredential,
     DelegationToken,
     RemoveDelegationToken,
+    HistoryMark,
+    DeletedTopic,
+    SetTopicAside,
+    RescuedTopic,
 );

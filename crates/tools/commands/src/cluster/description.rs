@@ -110,6 +110,8 @@ pub(super) struct PartitionHealth {
     /// Nodes whose replicas are out of sync.
     #[serde(skip)]
     pub(super) lagging_nodes: BTreeSet<i32>,
+    #[serde(skip)]
+    pub(super) topic_names: BTreeSet<String>,
 }
 
 /// Whether a log directory accepts writes.
@@ -285,6 +287,7 @@ impl PartitionHealth {
     ) -> Self {
         let mut health = Self {
             topics: topics.len(),
+            topic_names: topics.iter().map(|topic| topic.topic.clone()).collect(),
             ..Self::default()
         };
         for topic in topics {

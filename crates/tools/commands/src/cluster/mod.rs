@@ -9,6 +9,7 @@ mod elect;
 mod findings;
 mod reassign;
 mod safe_to_stop;
+mod set_aside;
 mod upgrade;
 mod versions;
 

@@ -1,51 +1,68 @@
 //! `klamm log list`: the logs that brokers have set aside.
 
+use std::collections::BTreeMap;
+
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::error_advice::accepted;
-use admin::output::{Output, table};
-use admin::partitions::all_log_dirs;
+use admin::output::{Output, join_ids, table};
 use anyhow::Result;
 use clap::Args;
-use metadata::proto::FindingKind;
-use serde::Serialize;
-use wire::FINDINGS_TAG;
 
-use crate::cluster::findings_in;
+use super::set_aside::{AsideLog, aside_logs, distinct};
 
 /// `klamm log list`.
 #[derive(Debug, Args)]
 pub struct ListArgs {
+    /// List each log of this topic with its path, instead of one line for each topic
+    topic: Option<String>,
     #[command(flatten)]
     connection: Connection,
     #[command(flatten)]
     output: Output,
 }
 
-#[derive(Debug, Serialize)]
-struct Row {
-    broker: i32,
-    path: String,
-    reason: String,
-}
-
 impl ListArgs {
     pub(crate) async fn run(self) -> Result<()> {
-        let (mut brokers, mut rows) = (Brokers::reach(&self.connection).await?, Vec::new());
-        let request = all_log_dirs().with_unknown_tagged_field(FINDINGS_TAG, "".into());
-        for broker in brokers.ids() {
-            let response = brokers.call(broker, &request).await?;
-            accepted("listing the logs that are set aside", response.error_code, None)?;
-            for finding in findings_in(&response) {
-                if finding.kind() == FindingKind::LogSetAside {
-                    let (path, reason) = (finding.path, finding.reason);
-                    rows.push(Row { broker, path, reason });
-                }
-            }
-        }
-        self.output.write(&rows, |rows| {
-            let cells = |row: &Row| [row.broker.to_string(), row.path.clone(), row.reason.clone()];
-            table(&["broker", "path", "reason"], rows.iter().map(cells))
+        let mut logs = aside_logs(&mut Brokers::reach(&self.connection).await?).await?;
+        logs.retain(|log| self.topic.as_ref().is_none_or(|topic| *topic == log.topic));
+        logs.sort_by(|a, b| (&a.topic, a.partition, a.broker).cmp(&(&b.topic, b.partition, b.broker)));
+        self.output.write(&logs, |logs| match &self.topic {
+            _ if logs.is_empty() => "no log is set aside".to_owned(),
+            Some(_) => by_log(logs),
+            None => by_topic(logs),
         })
     }
+}
+
+fn by_log(logs: &[AsideLog]) -> String {
+    let row = |log: &AsideLog| {
+        [
+            log.partition.to_string(),
+            log.broker.to_string(),
+            log.id_text().to_owned(),
+            log.size_bytes.to_string(),
+            log.path.clone(),
+            log.reason.clone(),
+        ]
+    };
+    let header = ["partition", "broker", "id", "bytes", "path", "reason"];
+    table(&header, logs.iter().map(row))
+}
+
+fn by_topic(logs: &[AsideLog]) -> String {
+    let mut topics: BTreeMap<(&str, &str), Vec<&AsideLog>> = BTreeMap::new();
+    for log in logs {
+        topics.entry((&log.topic, log.id_text())).or_default().push(log);
+    }
+    let rows = topics.into_iter().map(|((topic, id), logs)| {
+        [
+            topic.to_owned(),
+            id.to_owned(),
+            distinct(&logs, |log| log.partition).len().to_string(),
+            join_ids(&distinct(&logs, |log| log.broker)),
+            logs.iter().map(|log| log.size_bytes).sum::<u64>().to_string(),
+            distinct(&logs, |log| log.reason.as_str()).join("; "),
+        ]
+    });
+    table(&["topic", "id", "partitions", "brokers", "bytes", "reason"], rows)
 }

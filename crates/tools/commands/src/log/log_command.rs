@@ -4,13 +4,19 @@ use anyhow::Result;
 use clap::Subcommand;
 use tokio::runtime::Runtime;
 
+use super::discard::DiscardArgs;
 use super::list::ListArgs;
+use super::rescue::RescueArgs;
 
 /// Commands for the brokers' logs.
 #[derive(Debug, Subcommand)]
 pub enum LogCommand {
     /// List the logs that brokers have set aside.
     List(ListArgs),
+    /// Take set-aside logs back as a topic, with their offsets.
+    Rescue(RescueArgs),
+    /// Delete set-aside logs for good.
+    Discard(DiscardArgs),
 }
 
 impl LogCommand {
@@ -18,6 +24,8 @@ impl LogCommand {
     pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
             Self::List(args) => runtime.block_on(args.run()),
+            Self::Rescue(args) => runtime.block_on(args.run()),
+            Self::Discard(args) => runtime.block_on(args.run()),
         }
     }
 }

@@ -1,6 +1,11 @@
 //! `klamm log`: the brokers' logs that need an operator's decision.
 
+mod discard;
 mod list;
 mod log_command;
+mod rescue;
+mod rescue_plan;
+mod set_aside;
 
 pub use log_command::LogCommand;
+pub(crate) use set_aside::{AsideLog, distinct};

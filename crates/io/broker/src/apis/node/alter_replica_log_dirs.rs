@@ -1,20 +1,29 @@
 //! AlterReplicaLogDirs (34, KIP-113): moves replicas of this broker to other log directories. The response doesn't wait
 //! for the moves to finish. While a move runs, DescribeLogDirs lists its copy as a future replica.
+//!
+//! `klamm log` sends its calls in a tagged field of this request, which needs the permission to alter the cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use types::{ErrorCode, PartitionIndex};
+use wire::SET_ASIDE_TAG;
 use wire::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
 use wire::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName};
 
+use super::set_aside_logs;
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+    let body: AlterReplicaLogDirsRequest = decode(&request.header, request.body.clone())?;
+    if let Some(call) = body.unknown_tagged_fields.get(&SET_ASIDE_TAG) {
+        let reply = set_aside_logs::handle(&broker, call.clone()).await;
+        return respond(&request.header, &set_aside_logs::response(reply));
+    }
     answer(&request, |topic, partition, path| {
         let Some(to) = broker.replicas.logs().position(path) else {
             return ErrorCode::LogDirNotFound;
@@ -25,6 +34,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
+    let body: AlterReplicaLogDirsRequest = decode(&request.header, request.body.clone())?;
+    if body.unknown_tagged_fields.contains_key(&SET_ASIDE_TAG) {
+        return respond(&request.header, &set_aside_logs::response(Err(refused.clone())));
+    }
     answer(request, |_, _, _| refused.code)
 }
 

@@ -12,5 +12,6 @@ pub(super) mod get_telemetry_subscriptions;
 mod log_directory_tests;
 pub(super) mod push_telemetry;
 pub(super) mod remove_raft_voter;
+mod set_aside_logs;
 pub(super) mod unregister_broker;
 pub(super) mod update_features;

@@ -93,7 +93,8 @@ fn warn_once(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, reason
     }
 }
 
-fn item(broker: &BrokerContext, name: &TopicName) -> CreateTopicItem {
+/// The request that creates a topic on its first use. Only internal topics get a configuration.
+pub(in crate::apis) fn item(broker: &BrokerContext, name: &TopicName) -> CreateTopicItem {
     let groups = &broker.config.groups;
     let transactions = &broker.config.transactions;
     let entry = |key: &str, value: String| ConfigEntry {

@@ -24,6 +24,10 @@ impl ClusterView for ImageView {
         self.image.topic_by_id(topic).map(|topic| topic.name.clone())
     }
 
+    fn is_rescued_from(&self, topic: TopicId, former: TopicId) -> bool {
+        self.image.is_rescued_from(topic, former)
+    }
+
     fn topic_names(&self) -> Vec<TopicName> {
         self.image.topics().map(|topic| topic.name.clone()).collect()
     }

@@ -7,6 +7,7 @@ use coordinator::{
     AssignorKind, ClusterView, CommittedTopic, GroupConfig, GroupProgress, GroupRequest, GroupResponse, GroupShard,
     ListGroupsRequest, OffsetCommitRequest, OffsetCommitResponse,
 };
+use metadata::levels::Level;
 use metadata::{ImageDelta, MetadataImage};
 use partition::VerificationGuard;
 use records::NO_SEQUENCE;
@@ -204,8 +205,10 @@ impl ImageListener for GroupCoordinator {
     fn on_image(&self, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         self.runtime.on_image(image, delta);
         if !delta.topics_deleted.is_empty() {
-            // Offsets without a topic id are removed by name, even if a new topic already has this name.
-            let deleted = delta.topics_deleted.iter();
+            // Offsets without a topic id are removed by name, even if a new topic already has this name. A topic that
+            // a rescue has set aside keeps its offsets. Below level 3 there are no rescues.
+            let is_rescued = |id| image.level() >= Level::KEEP_AND_HEAL && delta.topics_set_aside.contains(id);
+            let deleted = delta.topics_deleted.iter().filter(|(id, _)| !is_rescued(*id));
             let deleted = deleted.flat_map(|(id, name)| [CommittedTopic::Id(*id), CommittedTopic::Name(name.clone())]);
             let deleted: Vec<CommittedTopic> = deleted.collect();
             self.runtime.on_topics_deleted(&deleted);

@@ -417,12 +417,17 @@ impl Node {
             ));
         }
         if let Some(cluster) = &self.config.registered_in {
-            return Err(format!(
+            let reason = format!(
                 "the log directories of node {} hold data of cluster {cluster}, but no listed controller has \
-                 metadata. A new cluster would not know these logs: restore the metadata log directories, or empty \
-                 the log directories",
+                 metadata. Restore the metadata log directories. If they are lost for good, start the nodes once with \
+                 klamm.accept.metadata.loss=true, and run `klamm log rescue --all`",
                 self.node_id()
-            ));
+            );
+            // With several voters, the operator may still start one with its metadata.
+            if founders.len() == 1 {
+                self.report_fatal(reason.clone());
+            }
+            return Err(reason);
         }
         let nodes: BTreeSet<_> = founders.values().map(|member| member.node_id).collect();
         if nodes.len() != founders.len() {

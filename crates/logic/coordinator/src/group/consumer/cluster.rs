@@ -33,6 +33,11 @@ pub trait ClusterView {
     /// The topic's name, if it exists.
     fn name_of(&self, topic: TopicId) -> Option<TopicName>;
 
+    /// Whether a rescue has given the topic `_topic` the logs of the topic `_former`, which had the same name.
+    fn is_rescued_from(&self, _topic: TopicId, _former: TopicId) -> bool {
+        false
+    }
+
     /// All topics, in any order.
     fn topic_names(&self) -> Vec<TopicName>;
 

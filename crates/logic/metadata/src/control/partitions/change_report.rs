@@ -165,6 +165,9 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         | Request::ExpireToken(_)
         | Request::RemoveExpiredTokens(_)
         | Request::AllocateProducerIds(_)
+        | Request::MarkHistory(_)
+        | Request::RescueTopic(_)
+        | Request::SetTopicAside(_)
         | Request::Bootstrap(_) => "the metadata has changed".to_owned(),
     }
 }

@@ -11,6 +11,7 @@ mod every_setting;
 mod features;
 mod full_replicas;
 mod isr;
+mod keep;
 mod levels;
 mod quotas;
 mod random_decisions;

@@ -11,7 +11,7 @@ use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
 use crate::image::{ConfigMap, ConfigResource, MetadataImage, broker_ids, config_record};
-use crate::proto::{CreateTopicItem, CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, Topic};
+use crate::proto::{ConfigEntry, CreateTopicItem, CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, Topic};
 use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes};
 
 /// Why a topic isn't created.
@@ -158,7 +158,7 @@ fn requested_partitions(item: &CreateTopicItem, context: &ControlContext<'_>) ->
 
 /// The partition counts and names of the topics that this request has created so far.
 #[derive(Debug, Default)]
-struct EarlierTopics {
+pub(super) struct EarlierTopics {
     budget: Budget,
     /// The topics' names with each `.` replaced by `_`, to find topics whose metric names would collide.
     collision_names: BTreeSet<String>,
@@ -172,7 +172,7 @@ fn create(
 ) -> Result<Decision<CreateTopicResult>, CreateTopicError> {
     let name = TopicName::new(&item.name);
     check_name(image, &name, earlier)?;
-    let mut configs = topic_configs(&name, item, context)?;
+    let mut configs = topic_configs(&name, &item.configs, context)?;
     keep_compacted(&item.name, &ConfigMap::new(), &mut configs).map_err(CreateTopicError::InvalidConfig)?;
     let assignments = if item.assignments.is_empty() {
         automatic(image, item, earlier, context)?
@@ -214,7 +214,11 @@ fn create(
     Ok(Decision { records, response })
 }
 
-fn check_name(image: &MetadataImage, name: &TopicName, earlier: &EarlierTopics) -> Result<(), CreateTopicError> {
+pub(super) fn check_name(
+    image: &MetadataImage,
+    name: &TopicName,
+    earlier: &EarlierTopics,
+) -> Result<(), CreateTopicError> {
     name.validate()
         .map_err(|error| CreateTopicError::InvalidName(error.to_string()))?;
     if image.topic(name.as_str()).is_some() {
@@ -230,13 +234,13 @@ fn check_name(image: &MetadataImage, name: &TopicName, earlier: &EarlierTopics) 
     }
 }
 
-fn topic_configs(
+pub(super) fn topic_configs(
     name: &TopicName,
-    item: &CreateTopicItem,
+    entries: &[ConfigEntry],
     context: &ControlContext<'_>,
 ) -> Result<ConfigMap, CreateTopicError> {
     let mut configs = ConfigMap::new();
-    for entry in &item.configs {
+    for entry in entries {
         let Some(value) = &entry.value else {
             let key = &entry.key;
             return Err(CreateTopicError::InvalidConfig(format!(

@@ -7,4 +7,5 @@ pub(crate) mod create_topics;
 pub(crate) mod delete_topics;
 pub(crate) mod mutation_quota;
 pub(crate) mod placement;
+pub(crate) mod rescue_topic;
 pub(crate) mod topic_rules;

@@ -1,5 +1,6 @@
 //! The nodes of a cluster: their roles, the quorum, and which nodes may join.
 
+mod lost_metadata;
 mod quorum;
 mod reachability;
 mod restored;

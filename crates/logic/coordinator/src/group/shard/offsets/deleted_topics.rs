@@ -25,9 +25,13 @@ impl CommittedTopic {
     }
 }
 
-/// Whether `id` is known, and isn't the id of the topic that has this name now.
+/// Whether `id` is known, and isn't the id of the topic that has this name now, or of one that it was rescued from.
 pub(super) fn is_of_deleted_topic(name: &TopicName, id: Option<TopicId>, cluster: &dyn ClusterView) -> bool {
-    id.is_some_and(|id| cluster.topic(name).is_none_or(|topic| topic.id != id))
+    id.is_some_and(|id| {
+        cluster
+            .topic(name)
+            .is_none_or(|topic| topic.id != id && !cluster.is_rescued_from(topic.id, id))
+    })
 }
 
 impl GroupShard {

@@ -1,0 +1,86 @@
+//! The calls of `klamm log rescue` and `klamm log discard`, in a tagged field of AlterReplicaLogDirs.
+
+use bytes::Bytes;
+use metadata::proto::control_request::Request;
+use metadata::proto::control_response::Response;
+use metadata::proto::set_aside_call::Call;
+use metadata::proto::{Message, RescueTopicRequest, SetAsideCall, SetAsideReply};
+use metadata::record::uuid_from;
+use replicas::RescueError;
+use types::{ErrorCode, MetadataOffset, TopicId, TopicName};
+use wire::SET_ASIDE_TAG;
+use wire::messages::AlterReplicaLogDirsResponse;
+
+use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, error_code, wait};
+use crate::apis::topics::auto_create;
+use crate::context::BrokerContext;
+
+pub(super) async fn handle(broker: &BrokerContext, call: Bytes) -> Result<SetAsideReply, ApiError> {
+    let invalid = |what: &str| ApiError::new(ErrorCode::InvalidRequest, format!("the {what} is malformed"));
+    let call = SetAsideCall::decode(call).map_err(|_| invalid("call"))?;
+    wait_for_metadata(broker, MetadataOffset(call.metadata_offset)).await?;
+    let (replicas, mut reply) = (&broker.replicas, SetAsideReply::default());
+    match call.call.ok_or_else(|| invalid("call"))? {
+        Call::Inspect(logs) => reply.logs = replicas.inspect_set_aside(&logs.paths).await.map_err(refusal)?,
+        Call::Claim(logs) => {
+            let topic_id = TopicId(uuid_from(&logs.topic_id).map_err(|_| invalid("topic id"))?);
+            replicas.claim_set_aside(&logs.paths, topic_id).await.map_err(refusal)?;
+        }
+        Call::Discard(logs) => replicas.discard_set_aside(&logs.paths).await.map_err(refusal)?,
+        Call::RescueTopic(request) => return pass_on(broker, Request::RescueTopic(completed(broker, request))).await,
+        Call::SetTopicAside(request) => return pass_on(broker, Request::SetTopicAside(request)).await,
+    }
+    Ok(reply)
+}
+
+/// The response that carries a reply.
+pub(super) fn response(reply: Result<SetAsideReply, ApiError>) -> AlterReplicaLogDirsResponse {
+    let reply = reply.unwrap_or_else(|error| SetAsideReply {
+        error_code: error.code.code().into(),
+        error_message: error.message,
+        ..SetAsideReply::default()
+    });
+    AlterReplicaLogDirsResponse::default().with_unknown_tagged_field(SET_ASIDE_TAG, reply.encode_to_vec().into())
+}
+
+async fn wait_for_metadata(broker: &BrokerContext, offset: MetadataOffset) -> Result<(), ApiError> {
+    let mut applied = broker.publisher.subscribe();
+    let reached = applied.wait_for(|applied| *applied >= offset);
+    match tokio::time::timeout(wait(DEFAULT_TIMEOUT_MS), reached).await {
+        Ok(Ok(_)) => Ok(()),
+        Ok(Err(_)) | Err(_) => Err(ApiError::new(
+            ErrorCode::RequestTimedOut,
+            "the broker hasn't applied the newest metadata",
+        )),
+    }
+}
+
+/// Gives an internal topic the configuration that its coordinator needs.
+fn completed(broker: &BrokerContext, mut request: RescueTopicRequest) -> RescueTopicRequest {
+    let internal = auto_create::item(broker, &TopicName::new(&request.name)).configs;
+    request.configs.extend(internal);
+    request
+}
+
+async fn pass_on(broker: &BrokerContext, request: Request) -> Result<SetAsideReply, ApiError> {
+    let response = broker.controllers.request(request, wait(DEFAULT_TIMEOUT_MS));
+    let response = response.await?;
+    let mut reply = SetAsideReply {
+        metadata_offset: response.metadata_offset,
+        ..SetAsideReply::default()
+    };
+    match response.response {
+        Some(Response::RescueTopic(rescued)) => reply.topic_id = rescued.topic_id,
+        Some(Response::SetTopicAside(removed)) => reply.configs = removed.configs,
+        _ => return Err(ApiError::new(error_code(response.error_code), response.error_message)),
+    }
+    Ok(reply)
+}
+
+fn refusal(error: RescueError) -> ApiError {
+    let code = match error {
+        RescueError::Unknown(_) | RescueError::Rescued(_) => ErrorCode::InvalidRequest,
+        RescueError::Offline(_) | RescueError::Disk(_) => ErrorCode::KafkaStorageError,
+    };
+    ApiError::new(code, error.to_string())
+}

@@ -1,0 +1,113 @@
+//! The steps of a rescue on disk. Each of them blocks on the disk.
+//!
+//! RESCUE-2: a set-aside log is first claimed for a new topic id, durably. It keeps its place until the metadata has
+//! that topic. So a rescue can be interrupted at any point. The broker then either finishes it, or keeps the log aside.
+
+use std::path::Path;
+
+use metadata::proto::{EpochStart, LogSummary};
+use storage::{Log, LogConfig, OpenInput, SetAsideLog};
+use types::{TimestampMs, TopicId, TopicIdPartition, TopicPartition, Uuid};
+
+use super::loading::PLAUSIBLE_PRODUCER_IDS;
+use super::unopened::UnopenedLog;
+use super::{LogManager, LogManagerError};
+use crate::logging;
+
+impl LogManager {
+    /// The set-aside log at `path`, with the index of its data directory.
+    pub(crate) fn set_aside_at(&self, path: &str) -> Option<(usize, SetAsideLog)> {
+        self.set_aside.lock().logs.get(Path::new(path)).cloned()
+    }
+
+    /// The set-aside logs that a rescue has claimed, each with the replica that it becomes.
+    pub(crate) fn claimed_logs(&self) -> Vec<(TopicIdPartition, usize, SetAsideLog)> {
+        let all = self.set_aside.lock();
+        let claimed = all.logs.values().filter_map(|(at, log)| {
+            let (topic_id, partition) = (log.note.rescue_id?, log.note.partition.partition);
+            Some((TopicIdPartition { topic_id, partition }, *at, log.clone()))
+        });
+        claimed.collect()
+    }
+
+    fn input_for(&self, at: usize, log: &SetAsideLog, now: TimestampMs) -> Result<OpenInput, LogManagerError> {
+        let offsets = self.open_directory(at)?.offsets_of(log)?;
+        Ok(OpenInput {
+            recovery_point: offsets.recovery_point,
+            log_start_offset: offsets.log_start_offset,
+            high_watermark: offsets.high_watermark,
+            now,
+            ..OpenInput::default()
+        })
+    }
+
+    /// Opens a set-aside log as a start would, and describes it.
+    pub(crate) fn inspect(
+        &self,
+        at: usize,
+        log: &SetAsideLog,
+        now: TimestampMs,
+    ) -> Result<LogSummary, LogManagerError> {
+        let (directory, input) = (self.open_directory(at)?, self.input_for(at, log, now)?);
+        let topic_id = directory.topic_id_in(&log.path)?.unwrap_or(TopicId(Uuid::max()));
+        let keep = LogConfig {
+            retention_ms: None,
+            delete: false,
+            ..LogConfig::default()
+        };
+        let opened = Log::open(directory.shared_file_system(), &log.path, topic_id, keep, input)?;
+        let epochs = opened.epochs().iter().map(|entry| EpochStart {
+            epoch: entry.epoch.0,
+            start_offset: entry.start_offset.0,
+        });
+        let producers = opened.producers().entries().map(|entry| entry.producer_id);
+        Ok(LogSummary {
+            log_start_offset: opened.log_start_offset().0,
+            log_end_offset: opened.log_end_offset().0,
+            epochs: epochs.collect(),
+            highest_producer_id: producers.filter(|id| *id < PLAUSIBLE_PRODUCER_IDS).max().map(|id| id.0),
+        })
+    }
+
+    /// Reserves a set-aside log for the topic with this id (RESCUE-2).
+    pub(crate) fn claim(&self, at: usize, mut log: SetAsideLog, topic_id: TopicId) -> Result<(), LogManagerError> {
+        log.note.rescue_id = Some(topic_id);
+        self.open_directory(at)?.relabel(&log, topic_id)?;
+        self.set_aside.lock().logs.insert(log.path.clone(), (at, log));
+        Ok(())
+    }
+
+    /// Deletes a set-aside log.
+    pub(crate) fn discard(&self, at: usize, log: &SetAsideLog) -> Result<(), LogManagerError> {
+        self.open_directory(at)?.discard(&log.path)?;
+        self.forget_set_aside(&log.path);
+        logging::info!(path = %log.path.display(), size_bytes = log.size_bytes, "discarded a log that was set aside");
+        Ok(())
+    }
+
+    /// Lists a claimed log among the unopened ones, so that the checkpoint files get its offsets.
+    pub(crate) fn expect_rescued(
+        &self,
+        at: usize,
+        log: &SetAsideLog,
+        (id, partition): (TopicIdPartition, &TopicPartition),
+        now: TimestampMs,
+    ) -> Result<(), LogManagerError> {
+        let unopened = UnopenedLog {
+            partition: partition.clone(),
+            input: self.input_for(at, log, now)?,
+            cleaned: None,
+            is_open: false,
+        };
+        self.unopened.lock().insert((id, at), unopened);
+        Ok(())
+    }
+
+    /// Gives a claimed log the partition's directory name. The checkpoint files must have its offsets.
+    pub(crate) fn restore(&self, at: usize, log: &Path, partition: &TopicPartition) -> Result<(), LogManagerError> {
+        self.clear_place(at, partition, None)?;
+        self.open_directory(at)?.restore(log, partition)?;
+        self.forget_set_aside(log);
+        Ok(())
+    }
+}

@@ -1,0 +1,128 @@
+//! The broker's part of `klamm log rescue` and `klamm log discard`. `logs::rescue` has the steps on disk.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use metadata::MetadataImage;
+use metadata::proto::LogSummary;
+use storage::SetAsideLog;
+use thiserror::Error;
+use types::{TopicId, TopicIdPartition, TopicPartition};
+
+use super::ReplicaManager;
+use super::removal::name_of;
+use crate::logging;
+use crate::logs::{LogManager, LogManagerError};
+
+/// Why an operator's call about a set-aside log failed.
+#[derive(Debug, Error)]
+pub enum RescueError {
+    /// The path isn't that of a set-aside log.
+    #[error("{0} isn't a log that is set aside")]
+    Unknown(String),
+    /// The log belongs to a rescued topic, and the broker hasn't opened it yet.
+    #[error("{0} already belongs to a rescued topic: see the broker's log if it stays offline")]
+    Rescued(String),
+    /// The log's data directory went offline.
+    #[error("the log directory of {0} is offline")]
+    Offline(String),
+    /// The disk failed.
+    #[error(transparent)]
+    Disk(#[from] LogManagerError),
+}
+
+/// A claimed log, with the replica that it becomes.
+type Claimed = (TopicIdPartition, TopicPartition, SetAsideLog);
+
+impl ReplicaManager {
+    /// Describes set-aside logs.
+    ///
+    /// # Errors
+    /// A path is unknown, or its log can't be opened.
+    pub async fn inspect_set_aside(&self, paths: &[String]) -> Result<Vec<LogSummary>, RescueError> {
+        let now = self.shared.clock.now();
+        self.with_each(paths, move |logs, at, log| logs.inspect(at, &log, now))
+            .await
+    }
+
+    /// Reserves set-aside logs for the topic with this id.
+    ///
+    /// # Errors
+    /// A path is unknown, or the disk failed.
+    pub async fn claim_set_aside(&self, paths: &[String], topic_id: TopicId) -> Result<(), RescueError> {
+        let claimed = self.with_each(paths, move |logs, at, log| logs.claim(at, log, topic_id));
+        claimed.await.map(drop)
+    }
+
+    /// Deletes set-aside logs.
+    ///
+    /// # Errors
+    /// A path is unknown, or the disk failed.
+    pub async fn discard_set_aside(&self, paths: &[String]) -> Result<(), RescueError> {
+        let discarded = self.with_each(paths, |logs, at, log| logs.discard(at, &log)).await;
+        self.report_set_aside();
+        discarded.map(drop)
+    }
+
+    async fn with_each<T: Send + 'static>(
+        &self,
+        paths: &[String],
+        work: impl Fn(&LogManager, usize, SetAsideLog) -> Result<T, LogManagerError> + Copy + Send + 'static,
+    ) -> Result<Vec<T>, RescueError> {
+        let _one = self.rescuing.lock().await;
+        let mut results = Vec::new();
+        for path in paths {
+            let found = self.logs.set_aside_at(path);
+            let (at, log) = found.ok_or_else(|| RescueError::Unknown(path.clone()))?;
+            let (image, partition) = (self.shared.image.load_full(), log.note.partition.partition);
+            let is_assigned = |topic_id| self.is_assigned(&image, TopicIdPartition { topic_id, partition });
+            if log.note.rescue_id.is_some_and(is_assigned) {
+                return Err(RescueError::Rescued(path.clone()));
+            }
+            let logs = Arc::clone(&self.logs);
+            let done = self.unless_offline(at, self.pool_of(at).run(move || work(&logs, at, log)));
+            results.push(done.await.ok_or_else(|| RescueError::Offline(path.clone()))??);
+        }
+        Ok(results)
+    }
+
+    /// Moves the logs that were claimed for the partitions in `ids` to their places (RESCUE-2). They are then opened
+    /// like new logs. After a failure the replicas are offline, because an empty log must not replace a claimed one.
+    pub(super) async fn restore_rescued(self: &Arc<Self>, image: &MetadataImage, ids: &BTreeSet<TopicIdPartition>) {
+        let mut by_directory: BTreeMap<usize, Vec<Claimed>> = BTreeMap::new();
+        for (id, at, log) in self.logs.claimed_logs() {
+            let is_wanted = ids.contains(&id) && self.is_assigned(image, id) && self.partition(id).is_none();
+            if let Some(topic) = image.topic_by_id(id.topic_id).filter(|_| is_wanted) {
+                let name = name_of(id, topic.name.clone());
+                by_directory.entry(at).or_default().push((id, name, log));
+            }
+        }
+        for (at, claimed) in by_directory {
+            let ids: Vec<TopicIdPartition> = claimed.iter().map(|(id, ..)| *id).collect();
+            let replicas = Arc::clone(self);
+            let restored = self.pool_of(at).run(move || replicas.restore(at, &claimed));
+            match self.unless_offline(at, restored).await {
+                Some(Ok(())) => logging::info!(log_count = ids.len(), "took back logs that were set aside"),
+                Some(Err(error)) => {
+                    let effect = "the replicas are offline until the broker restarts";
+                    logging::warn!(%error, effect, "failed to take back logs that were set aside");
+                    self.mark_offline(ids);
+                }
+                None => self.mark_offline(ids),
+            }
+            self.report_set_aside();
+        }
+    }
+
+    fn restore(&self, at: usize, claimed: &[Claimed]) -> Result<(), LogManagerError> {
+        let now = self.shared.clock.now();
+        for (id, name, log) in claimed {
+            self.logs.expect_rescued(at, log, (*id, name), now)?;
+        }
+        // After a kill, a log without its recovery point would be cut at the first gap that compaction has left.
+        self.note_removal(at);
+        self.forget_removed(at)?;
+        let restore = |(_, name, log): &Claimed| self.logs.restore(at, &log.path, name);
+        claimed.iter().try_for_each(restore)
+    }
+}

@@ -1,0 +1,123 @@
+//! Tests of promise KEEP: the proofs for a deletion, lost metadata, and rescued topics.
+
+use types::{BrokerId, ErrorCode, LeaderEpoch, TopicId, TopicIdPartition, TopicName, Uuid};
+
+use super::cluster::{Cluster, code};
+use crate::levels::Level;
+use crate::proto::control_request::Request;
+use crate::record::uuid_bytes;
+use crate::{ImageDelta, LogFate, MetadataImage, StoredLog, fate_of, proto};
+
+fn fate(image: &MetadataImage, broker: i32, id: TopicIdPartition, last_epoch: i32) -> LogFate {
+    let log = StoredLog {
+        id,
+        topic: &TopicName::new("t"),
+        last_epoch: Some(LeaderEpoch(last_epoch)),
+        is_empty: false,
+    };
+    fate_of(image, BrokerId(broker), log)
+}
+
+fn delete(cluster: &mut Cluster) {
+    let topics = vec![proto::DeleteTopicItem {
+        name: "t".to_owned(),
+        ..Default::default()
+    }];
+    cluster.request(Request::DeleteTopics(proto::DeleteTopicsRequest { topics }));
+}
+
+fn through_snapshot(image: &MetadataImage) -> MetadataImage {
+    MetadataImage::from_snapshot(image.offset(), image.to_records()).unwrap()
+}
+
+#[test]
+fn a_log_is_deleted_only_on_proof() {
+    let mut cluster = Cluster::with_brokers(2, 1);
+    let id = cluster.topic("t", &[1, 2]);
+    let flipped = TopicIdPartition {
+        topic_id: TopicId(Uuid::from_u128(id.topic_id.0.as_u128() ^ 1)),
+        ..id
+    };
+    assert_eq!(fate(&cluster.image, 2, id, 0), LogFate::Served);
+    assert!(matches!(fate(&cluster.image, 2, flipped, 0), LogFate::SetAside(_)));
+    assert!(matches!(fate(&MetadataImage::new(), 2, id, 0), LogFate::SetAside(_)));
+
+    cluster.reassign("t", Some(&[1]));
+    assert_eq!(fate(&cluster.image, 2, id, 0), LogFate::Deleted);
+    assert!(matches!(fate(&cluster.image, 2, id, 5), LogFate::SetAside(_)));
+
+    let before = cluster.image.clone();
+    delete(&mut cluster);
+    cluster.topic("t", &[1]);
+    let after = through_snapshot(&cluster.image);
+    assert_eq!(after, cluster.image);
+    assert_eq!(fate(&after, 1, id, 1), LogFate::Deleted);
+    assert!(ImageDelta::between(&before, &after).topics_set_aside.is_empty());
+}
+
+#[test]
+fn below_level_3_the_image_lists_no_deletion() {
+    let mut cluster = Cluster::at(Level(2), 1);
+    cluster.start(1, false);
+    let id = cluster.topic("t", &[1]);
+    delete(&mut cluster);
+    assert!(cluster.image.to_records().all(|record| record.allowed_at(Level(2))));
+    assert!(matches!(fate(&cluster.image, 1, id, 0), LogFate::SetAside(_)));
+}
+
+#[test]
+fn a_longer_log_that_lost_records_does_not_continue_them() {
+    let mark = |cluster: &mut Cluster| cluster.request(Request::MarkHistory(proto::MarkHistoryRequest {}));
+    let mut cluster = Cluster::with_brokers(1, 1);
+    mark(&mut cluster);
+    let old = cluster.image.clone();
+    cluster.topic("lost", &[1]);
+    let lost = cluster.image.position();
+    mark(&mut cluster);
+    let lost_with_mark = cluster.image.position();
+    assert!(cluster.image.continues(lost) && cluster.image.continues(old.position()));
+    assert!(!old.continues(lost));
+
+    cluster.image = old.clone();
+    mark(&mut cluster);
+    for name in ["a", "b", "c"] {
+        cluster.topic(name, &[1]);
+    }
+    let image = through_snapshot(&cluster.image);
+    assert!(image.offset().0 > lost_with_mark.offset && image.continues(old.position()));
+    assert!(!image.continues(lost) && !image.continues(lost_with_mark));
+}
+
+#[test]
+fn the_longest_rescued_log_leads_in_a_higher_epoch() {
+    let mut cluster = Cluster::with_brokers(3, 1);
+    let replaced = cluster.topic("t", &[1]);
+    let topic_id = TopicId(Uuid::from_u128(77));
+    let rescue = |cluster: &mut Cluster, replace| {
+        let request = proto::RescueTopicRequest {
+            name: "t".to_owned(),
+            topic_id: uuid_bytes(topic_id.0),
+            partitions: vec![proto::RescuedPartition {
+                holders: vec![1, 2],
+                others: vec![3],
+                last_epoch: 9,
+            }],
+            replace,
+            highest_producer_id: Some(5_000),
+            ..Default::default()
+        };
+        code(cluster.request(Request::RescueTopic(request)).error_code)
+    };
+    assert_eq!(rescue(&mut cluster, false), ErrorCode::TopicAlreadyExists);
+    assert_eq!(rescue(&mut cluster, true), ErrorCode::None);
+    assert_eq!(rescue(&mut cluster, false), ErrorCode::None, "a repeated request");
+    assert!(matches!(fate(&cluster.image, 1, replaced, 0), LogFate::SetAside(_)));
+    assert_eq!(cluster.image.next_producer_id().0, 5_001);
+    assert!(through_snapshot(&cluster.image).is_rescued_from(topic_id, replaced.topic_id));
+
+    let id = TopicIdPartition { topic_id, ..replaced };
+    assert!(!cluster.report(id, &[(1, 9, 10)]));
+    assert!(cluster.report(id, &[(1, 9, 10), (2, 9, 20)]));
+    assert_eq!(cluster.partition(id).leader, Some(BrokerId(2)));
+    assert!(cluster.partition(id).leader_epoch > LeaderEpoch(9));
+}

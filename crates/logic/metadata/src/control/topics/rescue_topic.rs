@@ -1,0 +1,133 @@
+//! Creates a topic from logs that brokers have set aside, and sets a topic aside to free its name.
+//!
+//! RESCUE-1: a rescued partition starts without a leader. The brokers with a log form its last known ELR, so the longest
+//! log leads once all of them have opened theirs. Its leader epoch is above all epochs in the logs.
+
+use types::{ErrorCode, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition, TopicName};
+
+use super::assignment::{check_replicas, partition_records};
+use super::create_topics::{CreateTopicError, EarlierTopics, check_name, topic_configs};
+use crate::control::{ApiError, ControlContext, Decision};
+use crate::image::{ConfigResource, MetadataImage, PartitionRegistration, broker_ids, config_record};
+use crate::levels::Level;
+use crate::proto::{
+    ConfigEntry, MetadataRecord, ProducerIds, RescueTopicRequest, RescueTopicResponse, RescuedPartition, RescuedTopic,
+    SetTopicAside, SetTopicAsideRequest, SetTopicAsideResponse, Topic,
+};
+use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes, uuid_from};
+
+/// Removes a topic from the metadata without deleting its logs. A missing topic isn't an error.
+pub fn set_topic_aside(image: &MetadataImage, request: &SetTopicAsideRequest) -> Decision<SetTopicAsideResponse> {
+    let Some(topic) = image.topic(&request.name) else {
+        return Decision::unchanged(SetTopicAsideResponse::default());
+    };
+    let configs = image.topic_config(&topic.name).iter().map(|(key, value)| ConfigEntry {
+        key: key.clone(),
+        value: Some(value.clone()),
+    });
+    let topic_id = uuid_bytes(topic.id.0);
+    Decision {
+        records: vec![SetTopicAside { topic_id }.into()],
+        response: SetTopicAsideResponse {
+            configs: configs.collect(),
+        },
+    }
+}
+
+/// Creates the rescued topic. A request without a topic id changes nothing, and gets an unused id. A repeated request
+/// succeeds.
+///
+/// # Errors
+/// The upgrade isn't finished, or the name, the configuration, the id or a list of replicas is invalid.
+pub fn rescue_topic(
+    image: &MetadataImage,
+    request: &RescueTopicRequest,
+    context: &mut ControlContext<'_>,
+) -> Result<Decision<RescueTopicResponse>, ApiError> {
+    if image.level() < Level::KEEP_AND_HEAL {
+        let message = "a rescue needs a finished upgrade: run `klamm cluster upgrade finish`";
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
+    }
+    let (name, topic_id) = (TopicName::new(&request.name), request.topic_id.clone());
+    let namesake = image.topic(&request.name);
+    if namesake.is_some_and(|topic| uuid_bytes(topic.id.0) == topic_id) {
+        return Ok(Decision::unchanged(RescueTopicResponse { topic_id }));
+    }
+    let mut records: Vec<MetadataRecord> = Vec::new();
+    match namesake.filter(|_| request.replace) {
+        Some(topic) => {
+            let topic_id = uuid_bytes(topic.id.0);
+            records.push(SetTopicAside { topic_id }.into());
+        }
+        None if request.name == CLUSTER_METADATA_TOPIC => return Err(refusal(CreateTopicError::ClusterMetadata)),
+        None => check_name(image, &name, &EarlierTopics::default()).map_err(refusal)?,
+    }
+    let configs = topic_configs(&name, &request.configs, context).map_err(refusal)?;
+    if topic_id.is_empty() {
+        let topic_id = uuid_bytes(context.new_topic_id(image).0);
+        return Ok(Decision::unchanged(RescueTopicResponse { topic_id }));
+    }
+    let id = uuid_from(&topic_id).ok().map(TopicId);
+    let id = id.filter(|id| image.topic_by_id(*id).is_none() && !image.was_deleted(*id));
+    let id =
+        id.ok_or_else(|| ApiError::new(ErrorCode::InvalidRequest, "the topic id is invalid, or was used before"))?;
+    if request.partitions.is_empty() {
+        return Err(refusal(CreateTopicError::InvalidPartitions));
+    }
+    let topic = Topic {
+        topic_id: topic_id.clone(),
+        name: request.name.clone(),
+    };
+    let rescued = RescuedTopic {
+        topic_id: topic_id.clone(),
+    };
+    records.extend([topic.into(), rescued.into()]);
+    let resource = ConfigResource::Topic(name);
+    let config = |(key, value): (&String, &String)| config_record(&resource, key, Some(value));
+    records.extend(configs.iter().map(config));
+    for (index, partition) in (0..).zip(&request.partitions) {
+        records.extend(partition_record(image, id, index, partition).map_err(refusal)?);
+    }
+    // A new producer with an id from the logs would inherit that producer's sequences and transactions.
+    if let Some(highest) = request
+        .highest_producer_id
+        .filter(|id| *id >= image.next_producer_id().0)
+    {
+        let skipped = ProducerIds {
+            broker_id: -1,
+            broker_epoch: -1,
+            next_producer_id: highest.saturating_add(1),
+        };
+        records.push(skipped.into());
+    }
+    Ok(Decision {
+        records,
+        response: RescueTopicResponse { topic_id },
+    })
+}
+
+fn partition_record(
+    image: &MetadataImage,
+    topic_id: TopicId,
+    index: i32,
+    rescued: &RescuedPartition,
+) -> Result<Vec<MetadataRecord>, CreateTopicError> {
+    let holders = broker_ids(&rescued.holders);
+    let replicas = [holders.clone(), broker_ids(&rescued.others)].concat();
+    check_replicas(image, &replicas, None)?;
+    if holders.is_empty() {
+        return Ok(partition_records(image, topic_id, index, vec![replicas])?);
+    }
+    let registration = PartitionRegistration {
+        last_known_elr: holders,
+        leader_epoch: LeaderEpoch(rescued.last_epoch.max(0).saturating_add(1)),
+        ..PartitionRegistration::new(replicas, Vec::new())
+    };
+    let partition = PartitionIndex(index);
+    let record = registration.to_record(TopicIdPartition { topic_id, partition });
+    Ok(vec![record.into()])
+}
+
+fn refusal(error: CreateTopicError) -> ApiError {
+    ApiError::new(error.code(), error)
+}

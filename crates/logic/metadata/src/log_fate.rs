@@ -1,0 +1,62 @@
+//! Decides whether a broker may delete a log that it has found on its disk.
+//!
+//! KEEP-1: a log is deleted only if its topic is listed as deleted, or if its replica has moved to other brokers. The
+//! absence of metadata is no proof. Nor is a topic with the same name and another id, because a damaged
+//! `partition.metadata` looks like that.
+
+use types::{BrokerId, LeaderEpoch, TopicIdPartition, TopicName};
+
+use crate::image::MetadataImage;
+use crate::levels::Level;
+
+/// The reason for setting aside the logs of a topic that a running broker has served. A rescue recognises them by it.
+pub const TOPIC_REPLACED: &str = "its topic was replaced in a rescue, or left the metadata without a known deletion";
+
+/// A log on a broker's disk.
+#[derive(Debug, Clone, Copy)]
+pub struct StoredLog<'a> {
+    /// The topic id from `partition.metadata`, and the partition.
+    pub id: TopicIdPartition,
+    /// The topic's name, from the directory's name.
+    pub topic: &'a TopicName,
+    /// The last leader epoch in the log, if it is known.
+    pub last_epoch: Option<LeaderEpoch>,
+    /// Whether the log is known to end at offset 0.
+    pub is_empty: bool,
+}
+
+/// What a broker does with a log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LogFate {
+    /// The log belongs to a replica of the broker.
+    Served,
+    /// The log is deleted.
+    Deleted,
+    /// The log is set aside for this reason.
+    SetAside(&'static str),
+}
+
+/// Decides on a log of `broker` (KEEP-1). The controller has checked that `image` continues the metadata that the
+/// broker has seen.
+#[must_use]
+pub fn fate_of(image: &MetadataImage, broker: BrokerId, log: StoredLog<'_>) -> LogFate {
+    let namesake = image.topic(log.topic.as_str());
+    let reason = match image.partition(log.id) {
+        Some(partition) if partition.replicas.contains(&broker) => return LogFate::Served,
+        // A replica is removed only when its move is finished or cancelled, and that raises the leader epoch.
+        Some(partition) if Some(partition.leader_epoch) > log.last_epoch => return LogFate::Deleted,
+        Some(_) => "the partition belongs to other brokers, but the log is newer than that assignment",
+        None if image.was_deleted(log.id.topic_id) => return LogFate::Deleted,
+        None if image.topic_by_id(log.id.topic_id).is_some() => "the topic has no such partition",
+        None if namesake.is_some() => "the topic of this name has another id",
+        None => "the metadata has neither the topic nor its deletion",
+    };
+    // An empty log still tells a rescue how many partitions its topic had. Below level 3, no deletion is listed, so
+    // most unknown logs belong to deleted topics.
+    let is_counted = namesake.is_some_and(|topic| topic.partition(log.id.partition).is_some());
+    if log.is_empty && (is_counted || image.level() < Level::KEEP_AND_HEAL) {
+        LogFate::Deleted
+    } else {
+        LogFate::SetAside(reason)
+    }
+}

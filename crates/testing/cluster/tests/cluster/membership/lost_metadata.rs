@@ -1,0 +1,156 @@
+//! Controllers that lose metadata. The brokers keep their logs, and `klamm log rescue` takes them back (promise KEEP).
+
+use std::fs;
+use std::time::Duration;
+
+use cluster::{Cluster, ClusterBuilder, ReadRecord, TopicSpec, read_all, replicas, wait_until};
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
+use serde_json::{Value, json};
+
+const TOPIC: &str = "orders";
+const ACCEPT: &str = "klamm.accept.metadata.loss";
+const SECONDS: u64 = 60;
+const PATIENCE: Duration = Duration::from_secs(SECONDS);
+
+/// Runs a command that must succeed, and returns its output.
+fn run(cluster: &Cluster, line: &str) -> String {
+    let output = cluster.klamm(&line.split(' ').collect::<Vec<_>>()).unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn records(cluster: &Cluster, topic: &str) -> Vec<ReadRecord> {
+    let mut records = read_all(cluster, topic, SECONDS).unwrap();
+    records.sort_by_key(|record| (record.partition, record.offset));
+    records
+}
+
+fn set_aside(cluster: &Cluster) -> Value {
+    cluster.klamm_json(&["log", "list"]).unwrap()
+}
+
+/// Waits until the node has exited with an error that names the way on.
+fn assert_refuses(cluster: &mut Cluster, id: i32) {
+    let node = cluster.node(id).unwrap();
+    assert!(!node.wait_for_exit(SECONDS).unwrap().success());
+    let log = node.log();
+    let last = log.lines().rfind(|line| line.contains("ERROR")).unwrap_or_default();
+    assert!(last.contains(ACCEPT) && last.contains("klamm log rescue"), "{log}");
+}
+
+fn accept_loss(cluster: &mut Cluster, id: i32) {
+    cluster.node(id).unwrap().set_property(ACCEPT, "true").unwrap();
+    cluster.restart(id).unwrap();
+}
+
+#[test]
+fn the_topics_of_an_emptied_controller_are_rescued_from_the_most_complete_logs() {
+    let builder = ClusterBuilder::separate(1, 2).property("cluster.id", "fixed");
+    let mut cluster = builder.start().unwrap();
+    cluster.create_topic(&TopicSpec::new(TOPIC, 3, 2)).unwrap();
+    run(&cluster, "produce orders -p 0 a b");
+    cluster.terminate(1).unwrap();
+    run(&cluster, "produce orders -p 0 c");
+    run(&cluster, "produce orders -p 1 d");
+    let written = records(&cluster, TOPIC);
+
+    cluster.kill9(101).unwrap();
+    cluster.node(101).unwrap().wipe().unwrap();
+    cluster.restart(101).unwrap();
+    assert_refuses(&mut cluster, 2);
+    cluster.restart(1).unwrap();
+    assert_refuses(&mut cluster, 1);
+    for id in [1, 2] {
+        accept_loss(&mut cluster, id);
+    }
+    cluster.wait_for_brokers(2, SECONDS).unwrap();
+    let description = cluster.klamm(&["cluster", "describe"]).unwrap().stdout;
+    let description = String::from_utf8(description).unwrap();
+    assert!(description.contains("klamm log rescue orders"), "{description}");
+
+    run(&cluster, "log rescue --all");
+    assert_eq!(set_aside(&cluster), json!([]));
+    cluster.wait_for_isr(TOPIC, 2, SECONDS).unwrap();
+    assert_eq!(cluster.partitions(TOPIC).unwrap().len(), 3);
+    assert_eq!(records(&cluster, TOPIC), written);
+    run(&cluster, "produce orders -p 0 e");
+    replicas::wait_identical(&cluster, TOPIC, SECONDS).unwrap();
+
+    // A topic that is deleted while a broker is down isn't set aside.
+    cluster.terminate(1).unwrap();
+    run(&cluster, "topic delete orders");
+    cluster.restart(1).unwrap();
+    cluster.wait_for_brokers(2, SECONDS).unwrap();
+    assert_eq!(set_aside(&cluster), json!([]));
+    assert!(!cluster.node(1).unwrap().log_dir().join("orders-0").exists());
+}
+
+/// Writes one aborted and one committed record.
+fn write_transactions(cluster: &Cluster) {
+    let producer: BaseProducer = cluster.client().set("transactional.id", "t").create().unwrap();
+    producer.init_transactions(PATIENCE).unwrap();
+    for value in ["aborted", "committed"] {
+        producer.begin_transaction().unwrap();
+        producer.send(BaseRecord::<(), str>::to(TOPIC).payload(value)).unwrap();
+        producer.flush(PATIENCE).unwrap();
+        match value {
+            "aborted" => producer.abort_transaction(PATIENCE).unwrap(),
+            _ => producer.commit_transaction(PATIENCE).unwrap(),
+        }
+    }
+}
+
+#[test]
+fn a_single_node_without_its_metadata_gets_back_its_records_transactions_and_offsets() {
+    let builder = ClusterBuilder::new(1).property("transaction.state.log.num.partitions", "1");
+    let mut cluster = builder.start().unwrap();
+    cluster.create_topic(&TopicSpec::new(TOPIC, 1, 1)).unwrap();
+    write_transactions(&cluster);
+    assert_eq!(
+        run(&cluster, "consume orders -g g --from-beginning -n 1"),
+        "committed\n"
+    );
+    run(&cluster, "produce orders next");
+    cluster.kill9(1).unwrap();
+    fs::remove_dir_all(cluster.node(1).unwrap().log_dir().join("__cluster_metadata-0")).unwrap();
+    cluster.restart(1).unwrap();
+    assert_refuses(&mut cluster, 1);
+    accept_loss(&mut cluster, 1);
+    cluster.wait_for_brokers(1, SECONDS).unwrap();
+
+    // A client has created the topic again.
+    cluster.create_topic(&TopicSpec::new(TOPIC, 1, 1)).unwrap();
+    assert!(!cluster.klamm(&["log", "rescue", TOPIC]).unwrap().status.success());
+    run(&cluster, "log rescue --all --replace");
+    assert_eq!(set_aside(&cluster), json!([]));
+    cluster.kill9(1).unwrap();
+    cluster.restart(1).unwrap();
+    cluster.wait_for_brokers(1, SECONDS).unwrap();
+    assert_eq!(
+        run(&cluster, "consume orders --from-beginning -n 2"),
+        "committed\nnext\n"
+    );
+    assert_eq!(run(&cluster, "consume orders -g g --from-beginning -n 1"), "next\n");
+    write_transactions(&cluster);
+}
+
+#[test]
+fn the_only_replica_with_a_damaged_topic_id_is_kept_and_rescued() {
+    let mut cluster = Cluster::start(1).unwrap();
+    cluster.create_topic(&TopicSpec::new(TOPIC, 2, 1)).unwrap();
+    run(&cluster, "produce orders -p 0 a");
+    run(&cluster, "produce orders -p 1 b");
+    let written = records(&cluster, TOPIC);
+    cluster.terminate(1).unwrap();
+    let file = cluster.node(1).unwrap().log_dir().join("orders-0/partition.metadata");
+    fs::write(file, "version: 0\ntopic_id: 2tFFv-lv4MmrNw-QwMpnKA\n").unwrap();
+    cluster.restart(1).unwrap();
+    cluster.wait_for_brokers(1, SECONDS).unwrap();
+    wait_until("a log that is set aside", SECONDS, || {
+        Ok(set_aside(&cluster).get(0).cloned())
+    })
+    .unwrap();
+    run(&cluster, "log rescue orders --replace");
+    assert_eq!(records(&cluster, TOPIC), written);
+    assert_eq!(set_aside(&cluster), json!([]));
+}

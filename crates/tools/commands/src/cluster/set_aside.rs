@@ -1,0 +1,67 @@
+//! The problems that `klamm cluster describe` shows for set-aside logs, one for each topic.
+
+use std::collections::BTreeMap;
+
+use admin::output::join_ids;
+
+use super::care::{Care, CareKind};
+use super::description::ClusterDescription;
+use crate::log::{AsideLog, distinct};
+
+/// With more topics than this, one problem stands for all of them.
+const TOPICS_MAX: usize = 10;
+
+/// The problems for all logs that the brokers have set aside.
+pub(super) fn care_for_set_aside(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
+    let mut logs = Vec::new();
+    for node in &cluster.nodes {
+        logs.extend(
+            node.findings
+                .iter()
+                .filter_map(|finding| AsideLog::of(node.id, finding)),
+        );
+    }
+    let mut topics: BTreeMap<&str, Vec<&AsideLog>> = BTreeMap::new();
+    for log in &logs {
+        topics.entry(&log.topic).or_default().push(log);
+    }
+    let command = |command: &str| format!("`klamm log {command} -b {bootstrap}`");
+    if topics.len() > TOPICS_MAX {
+        let names: Vec<&str> = topics.keys().take(TOPICS_MAX).copied().collect();
+        return vec![Care {
+            kind: CareKind::LogSetAside,
+            problem: format!(
+                "logs of {} topics are set aside ({}, …)",
+                topics.len(),
+                names.join(", ")
+            ),
+            next: format!(
+                "{} shows them; {} takes them back",
+                command("list"),
+                command("rescue --all")
+            ),
+        }];
+    }
+    let care = topics.into_iter().map(|(topic, logs)| {
+        let rescue = if cluster.partitions.topic_names.contains(topic) {
+            format!(
+                "{} takes them back beside the topic; {} gives each of its partitions the longer log",
+                command(&format!("rescue {topic} --as {topic}-rescued")),
+                command(&format!("rescue {topic} --replace"))
+            )
+        } else {
+            format!("{} takes them back", command(&format!("rescue {topic}")))
+        };
+        Care {
+            kind: CareKind::LogSetAside,
+            problem: format!(
+                "logs of {} partition(s) of {topic} are set aside on broker {}: {}",
+                distinct(&logs, |log| log.partition).len(),
+                join_ids(&distinct(&logs, |log| log.broker)),
+                distinct(&logs, |log| log.reason.as_str()).first().unwrap_or(&"")
+            ),
+            next: format!("{rescue}; {} deletes them", command(&format!("discard {topic}"))),
+        }
+    });
+    care.collect()
+}

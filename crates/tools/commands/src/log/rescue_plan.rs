@@ -1,0 +1,191 @@
+//! Chooses the set-aside logs from which a topic is rescued.
+//!
+//! RESCUE-3: the most complete log of a partition leads. Another log becomes a follower only if it is a prefix of that
+//! one. All others stay aside, because following would truncate them.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use metadata::TOPIC_REPLACED;
+use metadata::proto::{LogSummary, RescuedPartition};
+
+use super::set_aside::AsideLog;
+
+/// A set-aside log with its content.
+#[derive(Debug, Clone)]
+pub(super) struct Candidate {
+    pub(super) log: AsideLog,
+    pub(super) summary: LogSummary,
+}
+
+/// The partitions of a rescued topic, and the logs that they get.
+#[derive(Debug, Default)]
+pub(super) struct Plan<'a> {
+    pub(super) partitions: Vec<RescuedPartition>,
+    /// The log end offset of each partition.
+    pub(super) ends: Vec<i64>,
+    pub(super) taken: Vec<&'a Candidate>,
+    /// The partitions of which no broker has a log. They start empty.
+    pub(super) missing: Vec<i32>,
+}
+
+impl Candidate {
+    fn end(&self) -> i64 {
+        self.summary.log_end_offset
+    }
+
+    fn last_epoch(&self) -> Option<i32> {
+        self.summary.epochs.last().map(|entry| entry.epoch)
+    }
+
+    /// Logs with the same origin were replicas of each other. Only their leader epochs can be compared.
+    fn origin(&self) -> (&str, &str) {
+        (self.log.id_text(), &self.log.reason)
+    }
+
+    /// Whether this log lacks the first records of `other`. A follower sets such an end of its log aside if its leader
+    /// lacks it.
+    fn starts_within(&self, other: &Self) -> bool {
+        let start = self.summary.log_start_offset;
+        other.summary.log_start_offset < start && start <= other.end()
+    }
+
+    fn is_prefix_of(&self, other: &Self) -> bool {
+        let Some(epoch) = self.last_epoch() else {
+            return self.end() <= other.end();
+        };
+        let mut from_epoch = other.summary.epochs.iter().skip_while(|entry| entry.epoch != epoch);
+        from_epoch.next().is_some() && self.end() <= from_epoch.next().map_or(other.end(), |next| next.start_offset)
+    }
+}
+
+/// Whether a partition has records under several topic ids. These may be different topics with one name.
+pub(super) fn is_ambiguous(candidates: &[Candidate]) -> bool {
+    let mut ids = BTreeMap::new();
+    let mut with_records = candidates.iter().filter(|candidate| candidate.end() > 0);
+    with_records.any(|Candidate { log, .. }| *ids.entry(log.partition).or_insert(log.id_text()) != log.id_text())
+}
+
+/// Plans the rescue of one topic (RESCUE-3).
+pub(super) fn plan(candidates: &[Candidate]) -> Plan<'_> {
+    let mut by_partition: BTreeMap<i32, Vec<&Candidate>> = BTreeMap::new();
+    for candidate in candidates {
+        by_partition.entry(candidate.log.partition).or_default().push(candidate);
+    }
+    let brokers_of = |copies: &[&Candidate]| -> BTreeSet<i32> { copies.iter().map(|copy| copy.log.broker).collect() };
+    let usual = by_partition.values().next().map(|copies| brokers_of(copies));
+    let mut plan = Plan::default();
+    for index in 0..=by_partition.keys().next_back().copied().unwrap_or(-1) {
+        let copies = by_partition.get(&index).map_or(&[][..], Vec::as_slice);
+        let taken = choose(copies, index);
+        let holders: Vec<i32> = taken.iter().map(|copy| copy.log.broker).collect();
+        let mut others = brokers_of(copies);
+        if copies.is_empty() {
+            others = usual.clone().unwrap_or_default();
+            plan.missing.push(index);
+        }
+        others.retain(|broker| !holders.contains(broker));
+        plan.partitions.push(RescuedPartition {
+            holders,
+            others: others.into_iter().collect(),
+            last_epoch: copies.iter().filter_map(|copy| copy.last_epoch()).max().unwrap_or(0),
+        });
+        plan.ends.push(taken.first().map_or(0, |leader| leader.end()));
+        plan.taken.extend(taken);
+    }
+    plan
+}
+
+/// The logs that become replicas of a partition, the leader first, and at most one for each broker.
+fn choose<'a>(copies: &[&'a Candidate], index: i32) -> Vec<&'a Candidate> {
+    let mut by_origin: BTreeMap<_, Vec<&Candidate>> = BTreeMap::new();
+    let is_served = |copy: &&&Candidate| copy.log.reason == TOPIC_REPLACED;
+    let served = copies.iter().filter(is_served).max_by_key(|copy| copy.end());
+    for copy in copies
+        .iter()
+        .filter(|copy| is_served(copy) || !served.is_some_and(|served| copy.starts_within(served)))
+    {
+        by_origin.entry(copy.origin()).or_default().push(*copy);
+    }
+    for related in by_origin.values_mut() {
+        // The rotation spreads the leaders of equal logs over the brokers.
+        related.sort_by_key(|copy| copy.log.broker);
+        let turn = usize::try_from(index).unwrap_or(0) % related.len();
+        related.rotate_left(turn);
+        // A log whose records have all expired has no epoch, so only its end counts.
+        let newest = related.iter().filter_map(|copy| copy.last_epoch()).max();
+        related.sort_by_key(|copy| Reverse((copy.last_epoch().or(newest), copy.end())));
+    }
+    let origins = by_origin.into_values();
+    let longest = origins.max_by_key(|related| (related.first().map(|best| best.end()), related.len()));
+    let mut related = longest.unwrap_or_default();
+    let (Some(best), mut brokers) = (related.first().copied(), BTreeSet::new()) else {
+        return related;
+    };
+    related.retain(|copy| copy.is_prefix_of(best) && brokers.insert(copy.log.broker));
+    related
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::proto::EpochStart;
+
+    use super::*;
+
+    fn copy(partition: i32, broker: i32, epochs: &[(i32, i64)], log_end_offset: i64) -> Candidate {
+        let start = |&(epoch, start_offset): &(i32, i64)| EpochStart { epoch, start_offset };
+        Candidate {
+            log: AsideLog {
+                partition,
+                broker,
+                ..AsideLog::default()
+            },
+            summary: LogSummary {
+                log_end_offset,
+                epochs: epochs.iter().map(start).collect(),
+                ..LogSummary::default()
+            },
+        }
+    }
+
+    #[test]
+    fn the_most_complete_log_leads_and_a_log_that_diverges_stays_aside() {
+        let copies = [
+            copy(0, 1, &[(0, 0)], 40),
+            copy(0, 2, &[(0, 0), (3, 50)], 60),
+            copy(0, 3, &[(0, 0)], 70),
+        ];
+        let plan = plan(&copies);
+        let expected = RescuedPartition {
+            holders: vec![2, 1],
+            others: vec![3],
+            last_epoch: 3,
+        };
+        assert_eq!((plan.partitions, plan.ends), (vec![expected], vec![60]));
+    }
+
+    #[test]
+    fn a_partition_without_a_log_starts_empty() {
+        let copies = [copy(1, 7, &[(0, 0)], 5)];
+        let plan = plan(&copies);
+        assert_eq!((plan.missing, plan.ends), (vec![0], vec![0, 5]));
+        assert_eq!(plan.partitions[0].others, [7]);
+    }
+
+    #[test]
+    fn the_end_of_a_log_does_not_replace_the_whole_log() {
+        let mut copies = [copy(0, 1, &[(0, 0)], 50), copy(0, 2, &[(0, 50)], 60)];
+        copies[0].log.reason = TOPIC_REPLACED.to_owned();
+        copies[1].summary.log_start_offset = 50;
+        assert_eq!(plan(&copies).partitions[0].holders, [1]);
+    }
+
+    #[test]
+    fn logs_of_another_topic_id_never_follow() {
+        let mut copies = [copy(0, 1, &[(9, 0)], 10), copy(0, 2, &[(0, 0)], 20)];
+        assert!(!is_ambiguous(&copies));
+        copies[1].log.topic_id = Some("other".to_owned());
+        assert!(is_ambiguous(&copies));
+        assert_eq!(plan(&copies).partitions[0].holders, [2]);
+    }
+}

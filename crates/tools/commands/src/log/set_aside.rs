@@ -1,0 +1,118 @@
+//! Asks the brokers for the logs that they have set aside, and sends them calls about these logs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use admin::brokers::Brokers;
+use admin::error_advice::accepted;
+use admin::partitions::all_log_dirs;
+use anyhow::{Context as _, Result};
+use metadata::proto::set_aside_call::Call;
+use metadata::proto::{Finding, FindingKind, Message, SetAsideCall, SetAsidePaths, SetAsideReply};
+use serde::Serialize;
+use wire::messages::AlterReplicaLogDirsRequest;
+use wire::{FINDINGS_TAG, SET_ASIDE_TAG};
+
+use crate::cluster::findings_in;
+
+/// The number of logs in one call. The broker opens or syncs each of them, and must answer within the timeout.
+const PATHS_PER_CALL: usize = 16;
+
+/// A log that a broker has set aside.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct AsideLog {
+    pub(crate) topic: String,
+    /// `None` if the log's `partition.metadata` was missing or invalid.
+    pub(crate) topic_id: Option<String>,
+    pub(crate) partition: i32,
+    pub(crate) broker: i32,
+    pub(crate) path: String,
+    pub(crate) size_bytes: u64,
+    pub(crate) reason: String,
+}
+
+impl AsideLog {
+    /// `None` for a finding of another kind.
+    pub(crate) fn of(broker: i32, finding: &Finding) -> Option<Self> {
+        (finding.kind() == FindingKind::LogSetAside).then(|| Self {
+            topic: finding.topic.clone(),
+            topic_id: Some(finding.topic_id.clone()).filter(|id| !id.is_empty()),
+            partition: finding.partition,
+            broker,
+            path: finding.path.clone(),
+            size_bytes: finding.size_bytes,
+            reason: finding.reason.clone(),
+        })
+    }
+
+    /// The topic id as `--id` takes it.
+    pub(super) fn id_text(&self) -> &str {
+        self.topic_id.as_deref().unwrap_or("unknown")
+    }
+}
+
+/// The distinct values of one field of the logs, in order.
+pub(crate) fn distinct<'a, T: Ord>(logs: &[&'a AsideLog], field: impl Fn(&'a AsideLog) -> T) -> Vec<T> {
+    let values: BTreeSet<T> = logs.iter().map(|log| field(log)).collect();
+    values.into_iter().collect()
+}
+
+/// The set-aside logs of all running brokers.
+pub(super) async fn aside_logs(brokers: &mut Brokers) -> Result<Vec<AsideLog>> {
+    let request = all_log_dirs()
+        .with_topics(Some(Vec::new()))
+        .with_unknown_tagged_field(FINDINGS_TAG, "".into());
+    let mut logs = Vec::new();
+    for broker in brokers.ids() {
+        let response = brokers.call(broker, &request).await?;
+        accepted("listing the logs that are set aside", response.error_code, None)?;
+        let findings = findings_in(&response);
+        logs.extend(findings.iter().filter_map(|finding| AsideLog::of(broker, finding)));
+    }
+    Ok(logs)
+}
+
+/// Sends one call to a broker, which first applies the metadata up to `metadata_offset`.
+pub(super) async fn call(
+    brokers: &mut Brokers,
+    broker: i32,
+    call: Call,
+    metadata_offset: i64,
+) -> Result<SetAsideReply> {
+    let call = SetAsideCall {
+        call: Some(call),
+        metadata_offset,
+    };
+    let request =
+        AlterReplicaLogDirsRequest::default().with_unknown_tagged_field(SET_ASIDE_TAG, call.encode_to_vec().into());
+    let response = brokers.call(broker, &request).await?;
+    let reply = response.unknown_tagged_fields.get(&SET_ASIDE_TAG);
+    let reply = reply.with_context(|| format!("broker {broker} doesn't know this command: it needs Klamm 0.3"))?;
+    let reply = SetAsideReply::decode(reply.clone())?;
+    let what = format!("the request to broker {broker}");
+    accepted(&what, reply.error_code.try_into()?, Some(&reply.error_message))?;
+    Ok(reply)
+}
+
+/// Sends calls about `logs` to their brokers. Returns each reply with the logs that it is about.
+pub(super) async fn call_about<'a>(
+    brokers: &mut Brokers,
+    logs: impl IntoIterator<Item = &'a AsideLog>,
+    kind: impl Fn(SetAsidePaths) -> Call,
+) -> Result<Vec<(Vec<&'a AsideLog>, SetAsideReply)>> {
+    let mut by_broker: BTreeMap<i32, Vec<&AsideLog>> = BTreeMap::new();
+    for log in logs {
+        by_broker.entry(log.broker).or_default().push(log);
+    }
+    let mut replies = Vec::new();
+    for (broker, logs) in by_broker {
+        for logs in logs.chunks(PATHS_PER_CALL) {
+            let paths = SetAsidePaths {
+                paths: logs.iter().map(|log| log.path.clone()).collect(),
+                ..SetAsidePaths::default()
+            };
+            replies.push((logs.to_vec(), call(brokers, broker, kind(paths), 0).await?));
+        }
+    }
+    Ok(replies)
+}
