@@ -10,7 +10,7 @@ use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{
     ControlResponse, ControlledShutdownRequest, DirectoriesOfflineRequest, FenceBrokerRequest, Listener, PartitionId,
-    RegisterBrokerRequest, ReplicasFullRequest, UnfenceBrokerRequest,
+    RegisterBrokerRequest, ReplicasDamagedRequest, ReplicasFullRequest, UnfenceBrokerRequest,
 };
 use metadata::record::uuid_bytes;
 use rpc::proto::broker_to_controller::Message as FromBroker;
@@ -357,6 +357,15 @@ impl Controller {
             };
             let _ = self.submit(Request::DirectoriesOffline(request)).await;
         }
+        if !heartbeat.damaged_replicas.is_empty() || !heartbeat.lost_replicas.is_empty() {
+            let request = ReplicasDamagedRequest {
+                broker_id: broker.0,
+                broker_epoch: epoch.0,
+                damaged: heartbeat.damaged_replicas.clone(),
+                lost: heartbeat.lost_replicas.clone(),
+            };
+            let _ = self.submit(Request::ReplicasDamaged(request)).await;
+        }
         let is_known =
             |id: &PartitionId| TopicIdPartition::try_from(id).is_ok_and(|id| registration.full_replicas.contains(&id));
         let is_news = !heartbeat.full_replicas.iter().all(is_known) || heartbeat.not_full_replicas.iter().any(is_known);
@@ -396,12 +405,12 @@ impl Controller {
                 reply.may_stop = response.ready_to_stop;
                 reply.remaining_leaderships = response.remaining_leaderships;
             }
-        } else if registration.fenced && heartbeat.offline_replicas.is_empty() {
+        } else if registration.fenced && heartbeat.offline_replicas.is_empty() && heartbeat.lost_replicas.is_empty() {
             if heartbeat.applied_offset > epoch.0 {
                 self.try_inter_broker_address(registration).await;
             }
-            // A broker is unfenced only after the metadata lists all its offline replicas. Otherwise unfencing could
-            // elect one of them as leader.
+            // A broker is unfenced only after the metadata shows all its offline and lost replicas. Otherwise unfencing
+            // could elect one of them as leader.
             let request = UnfenceBrokerRequest {
                 broker_id: broker.0,
                 broker_epoch: epoch.0,

@@ -12,6 +12,7 @@ use tokio::sync::{Notify, mpsc};
 use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 
 use crate::findings::Findings;
+use crate::healing::DamageReports;
 use crate::logging;
 use crate::metadata::{MetadataConfirmation, Peers, SessionLease};
 use crate::metrics::ReplicaMetrics;
@@ -73,6 +74,8 @@ pub struct BrokerShared {
     pub metrics: Arc<ReplicaMetrics>,
     /// The problems that this broker has found in its logs.
     pub findings: Findings,
+    /// The replicas with suspect, damaged or missing logs.
+    pub(crate) damage: DamageReports,
 }
 
 /// The receivers of the queues in [`BrokerShared`], for the background tasks.
@@ -132,6 +135,7 @@ impl BrokerShared {
             any_full: AtomicBool::new(false),
             metrics: Arc::default(),
             findings: Findings::default(),
+            damage: DamageReports::default(),
         });
         let queues = Queues {
             proposals: proposals_rx,

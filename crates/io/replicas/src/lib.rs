@@ -8,6 +8,7 @@ mod clock;
 mod error_codes;
 mod fault;
 mod findings;
+mod healing;
 mod logging;
 mod logs;
 mod manager;

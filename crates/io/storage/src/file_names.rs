@@ -25,6 +25,12 @@ pub(crate) const CLEANED: &str = "cleaned";
 /// Suffix of the `.log` of a compacted segment that is being installed. Such a file replaces all segments in its range
 /// of offsets, even if their files still exist.
 pub(crate) const LOG_SWAP: &str = "log.swap";
+/// The file that lists a log's damaged segments (DAMAGE-2).
+pub(crate) const DAMAGED_SEGMENTS: &str = "klamm.damaged";
+/// The suffix of damaged bytes that were taken out of a segment.
+pub(crate) const DAMAGED_BYTES: &str = "damaged";
+/// The file that exists once a batch was appended after an offset gap.
+pub(crate) const GAPS: &str = "klamm.gaps";
 pub(crate) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 /// The file with the log's removal horizon (HORIZON-1).

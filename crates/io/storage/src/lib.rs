@@ -42,8 +42,9 @@ pub use log::{
     TruncateOutcome,
 };
 pub use log::{HorizonWrite, RetentionPoint};
+pub use log::{Remains, RepairStep, RepairedSegment, SegmentCheck, SegmentRepair};
 pub use log_config::{CompactionConfig, LogConfig};
 pub use log_error::LogError;
 pub use real_file_system::RealFileSystem;
 pub use room::{Reserve, is_full};
-pub use segment::AbortedTransaction;
+pub use segment::{AbortedTransaction, Damage};

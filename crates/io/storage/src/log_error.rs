@@ -7,6 +7,7 @@ use records::BatchError;
 use thiserror::Error;
 use types::{Offset, TopicId};
 
+use crate::file_names::{LOG, parse_segment_file};
 use crate::guarded_file_system::is_process_limit;
 use crate::room;
 
@@ -140,6 +141,13 @@ impl LogError {
     /// Whether a segment holds bytes that are no valid batch.
     pub(crate) fn is_damage(&self) -> bool {
         matches!(self, Self::Corrupt { .. })
+    }
+
+    /// The base offset of the segment that a `Corrupt` error is about.
+    #[must_use]
+    pub fn damaged_segment(&self) -> Option<Offset> {
+        let name = self.path().filter(|_| self.is_damage())?.file_name()?;
+        parse_segment_file(name.to_str()?, LOG)
     }
 
     /// Whether a file or directory is missing. Retention or compaction can remove a segment while a task reads it.

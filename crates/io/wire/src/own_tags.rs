@@ -14,3 +14,7 @@ pub const FINDINGS_TAG: i32 = 10_002;
 /// In an AlterReplicaLogDirs request, this tag has a `SetAsideCall` message of `proto/controller.proto`. In the response,
 /// its value is a `SetAsideReply`.
 pub const SET_ASIDE_TAG: i32 = 10_010;
+
+/// In an AlterReplicaLogDirs request, this tag holds a `SkipDamageRequest` of `proto/controller.proto`. In the response,
+/// it holds the `SkipDamageResponse`.
+pub const SKIP_DAMAGE_TAG: i32 = 10_003;

@@ -64,6 +64,10 @@ pub enum Bug {
     TrustMissingIndexes,
     /// A log loads a producer snapshot from above its high watermark.
     SnapshotAboveHighWatermark,
+    /// A replica whose log is missing at startup stays in the ISR, and may be elected with an empty log.
+    LostLogCountsAsClean,
+    /// Reads and the scrub believe the bytes of a segment, as long as the batch headers can be parsed.
+    TrustSegmentBytes,
     /// A broker deletes a log that the metadata doesn't know, instead of setting it aside.
     DeleteUnknownLogs,
 }

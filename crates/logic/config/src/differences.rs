@@ -81,6 +81,8 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.cluster.secret.required",
     "klamm.empty.log.dirs.enable",
     "klamm.http.listener",
+    "klamm.log.scrub.bytes.per.second",
+    "klamm.log.scrub.interval.ms",
     "klamm.suspend.idle.threads.enable",
 ];
 

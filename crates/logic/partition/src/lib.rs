@@ -27,6 +27,7 @@ mod nearest_replica;
 mod offset_waiters;
 mod old_log;
 pub mod producer_state;
+mod repair;
 pub mod transaction_compaction;
 mod transaction_guard;
 mod visibility;
@@ -41,5 +42,6 @@ pub use leader::{FollowerAck, IsrProposal, LeaderEffects, LeaderState, Leadershi
 pub use nearest_replica::Redirects;
 pub use offset_waiters::OffsetWaiters;
 pub use old_log::{LeaderOffsets, inherited_horizon, is_too_old};
+pub use repair::{CopyOffer, CopyRefusal};
 pub use transaction_guard::{TransactionGuards, VerificationGuard};
 pub use visibility::{FetchPosition, IsolationLevel, ReadRefusal, ReadRole, ReadView, Readable, ReplicaStanding};

@@ -166,7 +166,22 @@ impl BrokerMetrics {
             "Logs that are kept although they belong to no replica",
             self.replicas.set_aside_logs.clone(),
         );
+        registry.register(
+            "klamm_log_damaged_ranges",
+            "Ranges of damaged records that aren't repaired yet",
+            self.replicas.damaged_ranges.clone(),
+        );
         let mut counter = |name: &str, text: &str, counter: &Counter| registry.register(name, text, counter.clone());
+        counter(
+            "klamm_log_repaired_segments",
+            "Damaged segments that were repaired",
+            &self.replicas.repaired_segments,
+        );
+        counter(
+            "klamm_log_scrubbed_bytes",
+            "Bytes that the scrub has checked",
+            &self.replicas.scrubbed_bytes,
+        );
         counter(
             "klamm_server_produced_bytes",
             "Bytes appended by producers",

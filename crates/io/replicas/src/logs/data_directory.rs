@@ -134,6 +134,8 @@ struct LastEnd {
     /// The directory has no incarnation file (boot id and broker epoch): the broker never registered, or a write or
     /// sync failed.
     unmarked: bool,
+    /// The process has lost no write: it was shut down cleanly, or the machine has kept running.
+    kept_writes: bool,
 }
 
 /// The directory's checkpoint files.
@@ -156,7 +158,8 @@ pub(crate) fn load(
     threads: usize,
 ) -> Result<LoadedDirectory, LogManagerError> {
     let incarnation = directory.read_incarnation()?;
-    let last_end = LastEnd {
+    let mut last_end = LastEnd {
+        kept_writes: false,
         clean: directory.clean_shutdown()?.is_some(),
         unmarked: incarnation.is_none(),
     };
@@ -180,6 +183,7 @@ pub(crate) fn load(
         previous_epoch: incarnation.map(|last| last.broker_epoch),
         ..LoadedDirectory::default()
     };
+    last_end.kept_writes = !loaded.synced_only;
     let checkpoints = Checkpoints {
         recovery: by_partition(directory.read_checkpoint(Checkpoint::RecoveryPoint)?),
         high_watermarks: by_partition(directory.read_checkpoint(Checkpoint::HighWatermark)?),
@@ -212,7 +216,7 @@ pub(crate) fn load(
             partition: place.partition.clone(),
             offset: log.recovery_point(),
         });
-        if loaded.synced_only || log.log_end_offset() < high_watermark {
+        if loaded.synced_only || log.was_incomplete() || log.log_end_offset() < high_watermark {
             loaded.unclean_partitions.push(id);
         }
         let found = FoundLog {
@@ -357,6 +361,7 @@ impl Checkpoints {
                 recovery_point: offset_in(&self.recovery, partition),
                 clean_shutdown: last_end.clean,
                 distrusts_cache: last_end.unmarked,
+                kept_writes: last_end.kept_writes,
                 log_start_offset: offset_in(&self.log_starts, partition),
                 high_watermark: offset_in(&self.high_watermarks, partition),
                 now,

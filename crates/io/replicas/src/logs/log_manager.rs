@@ -5,6 +5,7 @@
 //! written after the controller has committed the registration. If the boot id differs at the next start and the
 //! clean-shutdown marker is missing, the machine went down and unsynced writes may be lost. Then all partitions of the
 //! directory count as unclean. A log that ends below its checkpointed high watermark is unclean in any case.
+//! So is a log that recovery has cut, or in which it has found damage.
 //!
 //! UNCLEAN-2: a clean shutdown checkpoints each log's end offset as its recovery point. A log that is shorter or
 //! missing at the next start makes the whole broker unclean. Even records above a follower's high watermark may have

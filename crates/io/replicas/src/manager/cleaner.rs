@@ -1,7 +1,7 @@
 //! The log cleaner: one task for each data directory compacts the logs that are due.
 //!
-//! - CLEANER-1: a log that can't be compacted, because of damage or a transaction, is skipped, logged and counted in a
-//!   metric. The other logs are still compacted.
+//! - CLEANER-1: a log that can't be compacted, for example because of an invalid record, is skipped, logged and counted
+//!   in a metric. A damaged log waits for its repair. The other logs are still compacted.
 //! - CLEANER-2: a compaction pass doesn't delay requests. It runs without the partition's lock, and is throttled to
 //!   `log.cleaner.io.max.bytes.per.second`.
 //! - CLEANER-3: a pass begins only after the controller has confirmed the metadata with which it was planned
@@ -136,7 +136,7 @@ impl ReplicaManager {
             let hosted = self.partition(partition.id());
             hosted.is_some_and(|hosted| std::ptr::eq(Arc::as_ptr(&hosted), partition))
         };
-        partition.is_cleanable() && is_here() && !self.is_moving(partition.id())
+        partition.is_cleanable() && !partition.needs_healing() && is_here() && !self.is_moving(partition.id())
     }
 
     /// The logs that are due for compaction, each with its durable recovery point. Blocks on the disk.
@@ -169,6 +169,9 @@ impl ReplicaManager {
     }
 
     async fn clean_log(self: &Arc<Self>, directory: usize, partition: &Arc<Partition>, checkpointed: Offset) {
+        let Ok(_rewriting) = partition.rewriting.try_lock() else {
+            return;
+        };
         let key_bytes = self.cleaner.key_bytes() / self.logs().directory_count().max(1);
         let planned = Arc::clone(partition);
         let plan = move || planned.plan_cleaning(checkpointed, key_bytes);
@@ -247,7 +250,10 @@ impl Partition {
     }
 
     fn on_cleaning_failed(&self, error: &LogError, failures: &Reminder) {
-        if error.is_full() {
+        if error.damaged_segment().is_some() {
+            // Compaction resumes when the damage is repaired.
+            self.report_fault(error);
+        } else if error.is_full() {
             if !self.wants_room_to_clean(true) {
                 logging::warn!(
                     partition = %self.name(),

@@ -114,6 +114,17 @@ impl ReplicaManager {
         }
     }
 
+    /// Ends a follower's replication session, and starts another one.
+    pub(crate) async fn follow_anew(&self, partition: &Arc<Partition>) {
+        let _one = self.applying.lock().await;
+        let is_hosted = self
+            .partition(partition.id())
+            .is_some_and(|hosted| Arc::ptr_eq(&hosted, partition));
+        if let Some((leader, leader_epoch)) = partition.followed_leader().filter(|_| is_hosted) {
+            self.fetchers.follow(partition, leader, leader_epoch);
+        }
+    }
+
     /// Creates the logs of new replicas.
     async fn make_logs(
         self: &Arc<Self>,
@@ -254,6 +265,9 @@ impl ReplicaManager {
         );
         self.missing.lock().remove(&id);
         self.hosted.write().insert(id, Arc::clone(&partition));
+        if partition.needs_healing() {
+            self.shared.damage.suspect(id, None);
+        }
         Some(partition)
     }
 }

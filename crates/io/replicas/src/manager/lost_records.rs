@@ -1,4 +1,4 @@
-//! Sets the committed records aside that a follower has and its leader lacks (LOST-1 in `partition/lost_records`).
+//! Sets the committed records aside that a follower has and its leader lacks (KEPT-1 in `partition/lost_records`).
 
 use std::sync::Arc;
 

@@ -7,6 +7,7 @@ mod cleaner;
 mod creation;
 mod directories;
 mod directory_watch;
+mod lost_logs;
 mod lost_records;
 mod maintenance;
 mod missing_logs;

@@ -134,6 +134,10 @@ impl ReplicaManager {
         &self.logs
     }
 
+    pub(crate) fn fetchers(&self) -> &ReplicaFetchers {
+        &self.fetchers
+    }
+
     /// The thread pool for blocking work that belongs to no data directory.
     #[must_use]
     pub fn pool(&self) -> &BlockingPool {
@@ -269,9 +273,11 @@ impl ReplicaManager {
             }
         }
         self.warn_of_missing_logs(image);
+        self.note_lost_logs(image);
+        let changed = self.without_lost_logs(image, &delta.partitions_changed);
         // Partition changes are applied after configuration changes, so that a new ISR is compared with the new
         // `min.insync.replicas`.
-        self.apply_partitions(image, &delta.partitions_changed).await;
+        self.apply_partitions(image, &changed).await;
         if !delta.brokers_changed.is_empty() {
             // A broker may just have been unfenced, so each leader checks whether more replicas can join the ISR.
             for partition in self.partitions() {

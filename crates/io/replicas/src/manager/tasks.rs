@@ -7,12 +7,14 @@ use config::ServerConfig;
 use super::{ReplicaManager, cleaner, directory_watch, maintenance};
 use crate::broker_shared::DiskQueues;
 use crate::fault::FaultSink;
+use crate::healing;
 
 impl ReplicaManager {
-    /// Starts the directory watch, the cleaner and the maintenance. They run until the async runtime shuts down.
+    /// Starts the directory watch, the cleaner, the healer and the maintenance. They run until the async runtime shuts down.
     pub fn start_tasks(self: &Arc<Self>, config: &ServerConfig, faults: FaultSink, queues: DiskQueues) {
         directory_watch::start(self, faults);
         cleaner::start(self, config);
+        healing::start(self, config);
         maintenance::start(self, config, queues.flushes, queues.deletions);
     }
 }

@@ -41,6 +41,12 @@ pub struct ReplicaMetrics {
     pub set_aside_logs: Gauge,
     /// Replicas whose log can't be compacted.
     pub uncleanable_partitions: Gauge,
+    /// Ranges of damaged records that aren't repaired yet.
+    pub damaged_ranges: Gauge,
+    /// Damaged segments that were repaired.
+    pub repaired_segments: Counter,
+    /// Bytes of batches that the scrub has checked.
+    pub scrubbed_bytes: Counter,
     /// Total size of the segments that compaction has processed, before they were compacted.
     pub cleaner_read_bytes: Counter,
     /// Bytes of the segments that compaction has written.

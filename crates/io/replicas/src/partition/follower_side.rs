@@ -66,7 +66,7 @@ pub enum PushError {
     /// leave the log start offset inside a batch (KAFKA-6975). The log must restart at this base offset.
     #[error("the log ends inside the leader's batch at offset {0}")]
     InsideBatch(Offset),
-    /// The leader asks to remove these committed records, and no copy of them is set aside yet (LOST-1).
+    /// The leader asks to remove these committed records, and no copy of them is set aside yet (KEPT-1).
     #[error("the leader lacks the committed offsets {} to {}", .0.start, .0.end.0 - 1)]
     LeaderLacks(Range<Offset>),
     /// This replica isn't a follower.

@@ -67,7 +67,9 @@ impl Partition {
             }
             let view = state.view();
             view.check_leader(leader_epoch)?;
-            let found = found?.filter(|(_, offset)| *offset < view.visible_end(isolation));
+            let found = self
+                .noting_damage(found)?
+                .filter(|(_, offset)| *offset < view.visible_end(isolation));
             let visible = view.offset_for_time(found.map(|(_, offset)| offset))?;
             return Ok(found
                 .filter(|_| visible.is_some())

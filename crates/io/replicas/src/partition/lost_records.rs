@@ -1,7 +1,7 @@
 //! Keeps the committed records that a follower has and its leader lacks (FOL-5). This happens after an unclean
 //! election, and when the leader has lost records unnoticed.
 //!
-//! LOST-1: the follower refuses to truncate until a copy of the segments with these records is durably set aside. The
+//! KEPT-1: the follower refuses to truncate until a copy of the segments with these records is durably set aside. The
 //! rest of its log stays in place, so the replica may stay in the ISR, and needn't copy the whole log again.
 
 use std::ops::Range;
@@ -27,7 +27,7 @@ pub(crate) struct EndCopy {
 }
 
 impl Partition {
-    /// Checks that the log may be truncated to `target` (LOST-1). The leader has deleted its records below
+    /// Checks that the log may be truncated to `target` (KEPT-1). The leader has deleted its records below
     /// `deleted_below` on purpose.
     pub(super) fn check_kept(
         &self,

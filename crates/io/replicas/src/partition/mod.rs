@@ -9,6 +9,7 @@
 mod ack_queue;
 mod append;
 mod cleaning;
+mod damage;
 mod deletion;
 mod flush;
 mod follower_side;

@@ -92,6 +92,8 @@ pub struct Partition {
     pub(super) log_starts: Notify,
     /// Limits the warnings about replication that fails again and again.
     pub(crate) failures: Reminder,
+    /// Held during a compaction pass or a repair, because both write new segments under the same names.
+    pub(crate) rewriting: tokio::sync::Mutex<()>,
     traffic: Arc<TopicTraffic>,
     gauges: SharedGauges,
     state: Mutex<State>,
@@ -126,7 +128,7 @@ pub(super) struct State {
     pub(super) checkpointed_log_start: Offset,
     /// On a follower: whether replication advances.
     pub(super) progress: FollowProgress,
-    /// On a follower: whether a task is setting records aside that the leader lacks (LOST-1).
+    /// On a follower: whether a task is setting records aside that the leader lacks (KEPT-1).
     pub(super) is_keeping: bool,
     /// The leader epoch of the latest unclean election that this process has seen.
     pub(super) unclean_epoch: LeaderEpoch,
@@ -240,6 +242,7 @@ impl Partition {
             uncleanable: AtomicBool::new(false),
             cleaning_wants_room: AtomicBool::new(false),
             log_starts: Notify::new(),
+            rewriting: tokio::sync::Mutex::default(),
             failures: Reminder::default(),
             gauges: SharedGauges::of(&state),
             state: Mutex::new(state),
@@ -405,8 +408,11 @@ impl Partition {
     }
 
     /// Takes the data directory offline after a storage fault (see "promise DISK" in `docs/glossary.md`). A full disk
-    /// doesn't count as a fault.
-    pub(super) fn report_fault(&self, error: &storage::LogError) {
+    /// doesn't count as a fault. Damaged records don't either: they are reported to the healer.
+    pub(crate) fn report_fault(&self, error: &storage::LogError) {
+        if let Some(segment) = error.damaged_segment() {
+            return self.shared.damage.suspect(self.id, Some(segment));
+        }
         let health = self.health.load();
         // An error in another data directory is ignored. It comes from a read that was prepared before the log moved to
         // its current directory.

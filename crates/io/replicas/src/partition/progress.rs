@@ -50,7 +50,7 @@ pub(super) struct FollowProgress {
     truncations: u32,
     /// Whether the follower has logged that the leader lacks committed records.
     pub(super) has_reported_loss: bool,
-    /// A copy of the records from this offset on is set aside (LOST-1).
+    /// A copy of the records from this offset on is set aside (KEPT-1).
     pub(super) kept_from: Option<Offset>,
     /// When the periodic check first found the follower waiting.
     waits_since: Option<Instant>,

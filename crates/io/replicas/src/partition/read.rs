@@ -121,9 +121,9 @@ impl Partition {
         while let Some(PlannedRead { prepared, wanted }) = read {
             let outcome = match prepared {
                 PreparedRead::Ready(outcome) => outcome,
-                PreparedRead::File(file) => match file.run_cached()? {
+                PreparedRead::File(file) => match self.noting_damage(file.run_cached())? {
                     Some(outcome) => outcome,
-                    None => pool.run(move || file.run()).await.ok_or(ReadRefusal::NotLeader)??,
+                    None => self.noting_damage(pool.run(move || file.run()).await.ok_or(ReadRefusal::NotLeader)?)?,
                 },
             };
             read = match wanted.continuation(&outcome) {
@@ -132,6 +132,30 @@ impl Partition {
             };
         }
         Ok(None)
+    }
+
+    /// Reads from offset `from` on, also above the high watermark. `None` if that offset can't be read.
+    pub(super) async fn read_unbounded(
+        &self,
+        from: Offset,
+        max_bytes: usize,
+        pool: &BlockingPool,
+    ) -> Option<ReadOutcome> {
+        let wanted = storage::ReadRequest {
+            from,
+            max_bytes,
+            up_to: Offset(i64::MAX),
+            min_one_batch: true,
+        };
+        self.run_read(self.plan(wanted).ok(), pool).await.ok()?
+    }
+
+    /// Passes the result of a read on, and reports damage to the healer.
+    pub(super) fn noting_damage<T>(&self, read: Result<T, LogError>) -> Result<T, LogError> {
+        if let Some(segment) = read.as_ref().err().and_then(LogError::damaged_segment) {
+            self.shared.damage.suspect(self.id, Some(segment));
+        }
+        read
     }
 
     fn plan(&self, wanted: storage::ReadRequest) -> Result<PlannedRead, ReadError> {
@@ -268,7 +292,7 @@ impl Partition {
         };
         loop {
             let PlannedRead { prepared, wanted } = planned;
-            let read = prepared.run()?;
+            let read = self.noting_damage(prepared.run())?;
             match wanted.continuation(&read) {
                 Some(next) => planned = self.plan(next)?,
                 None => {

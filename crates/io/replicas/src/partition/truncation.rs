@@ -83,7 +83,7 @@ impl Partition {
         self.start_anew(&mut state, base_offset)
     }
 
-    fn start_anew(&self, state: &mut State, offset: Offset) -> Result<Cut, PushError> {
+    pub(super) fn start_anew(&self, state: &mut State, offset: Offset) -> Result<Cut, PushError> {
         let truncated = state.log.truncate_fully_and_start_at(offset, self.shared.clock.now());
         let truncated = truncated.inspect_err(|error| self.report_fault(error))?;
         let next = self.shared.image.load().next_producer_id();

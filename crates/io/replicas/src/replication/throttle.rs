@@ -181,8 +181,12 @@ impl ReplicaManager {
         self.must_wait(partition)
     }
 
-    /// How long the follower throttle pauses replication of this partition, or `None` if it needn't pause.
+    /// How long the follower throttle or a repair pauses replication of this partition, or `None` if it needn't pause.
     pub(crate) fn must_wait(&self, partition: &Partition) -> Option<Duration> {
+        if self.shared().damage.steps_back(partition.id()) {
+            // The end of the repair starts replication at once.
+            return Some(Duration::from_secs(1));
+        }
         let local = self.shared().local;
         if !partition.throttled(local, local).by_follower || !partition.is_behind() {
             return None;

@@ -127,6 +127,7 @@ fn retired_partitions_are_removed_later() {
         recovery_point: Offset(0),
         clean_shutdown: false,
         distrusts_cache: false,
+        kept_writes: false,
         log_start_offset: Offset(0),
         high_watermark: Offset::ZERO,
         now: types::TimestampMs(0),

@@ -30,6 +30,11 @@ impl AbortedIndex {
         self.entries.splice(range, kept.iter().copied());
     }
 
+    /// Lowers the offset from which the outcome of transactions is unknown.
+    pub(crate) fn doubt_from(&mut self, offset: Offset) {
+        self.unknown_from = Some(self.unknown_from.map_or(offset, |known| known.min(offset)));
+    }
+
     pub(crate) fn set_unknown_from(&mut self, offset: Option<Offset>) {
         self.unknown_from = offset;
     }

@@ -22,7 +22,7 @@ use types::{Offset, TimestampMs};
 use crate::file_names::CHECKSUMS;
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log::Log;
-use crate::log_error::{LogError, StorageContext};
+use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::segment::{ActiveSegment, RollLimits};
 
 /// An append whose bytes aren't written yet. They are written outside the log's lock, so that only this append waits
@@ -145,7 +145,7 @@ impl Log {
         self.append_checked(&headers, batches, now)
     }
 
-    fn check_batches(&self, batches: &[Bytes]) -> Result<Vec<BatchHeader>, LogError> {
+    fn check_batches(&mut self, batches: &[Bytes]) -> Result<Vec<BatchHeader>, LogError> {
         let mut headers = Vec::with_capacity(batches.len());
         let mut expected = self.log_end_offset;
         for bytes in batches {
@@ -161,6 +161,9 @@ impl Log {
                     base_offset: header.base_offset,
                     log_end_offset: expected,
                 });
+            }
+            if header.base_offset > expected {
+                self.note_gap()?;
             }
             expected = header.next_offset();
             headers.push(header);
@@ -306,6 +309,8 @@ impl Log {
         self.write_producer_snapshot()?;
         let next = ActiveSegment::create(&self.files, base_offset, now)?;
         self.segments.roll(next);
+        // The evidence names the new segment, so startup notices if its file is missing.
+        ignore_passing(self.write_active_checksums())?;
         self.durability.on_names_changed();
         Ok(())
     }

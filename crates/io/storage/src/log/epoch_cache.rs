@@ -13,6 +13,8 @@
 //! Recovery rebuilds the entries for the batches that it scans from their headers. So the file only needs the entries
 //! for the batches before those.
 
+use std::ops::Range;
+
 use types::{EpochEnd, LeaderEpoch, Offset};
 
 use crate::checkpoint_file;
@@ -124,6 +126,25 @@ impl EpochCache {
     pub(crate) fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         let above = self.entries.partition_point(|entry| entry.start_offset <= offset);
         self.entries.get(above.checked_sub(1)?).map(|entry| entry.epoch)
+    }
+
+    /// The entries of the epochs that have records among `offsets`.
+    pub(crate) fn within(&self, offsets: Range<Offset>) -> &[EpochEntry] {
+        let first = self
+            .entries
+            .partition_point(|entry| entry.start_offset <= offsets.start);
+        let end = self.entries.partition_point(|entry| entry.start_offset < offsets.end);
+        self.entries.get(first.saturating_sub(1)..end).unwrap_or_default()
+    }
+
+    /// Gives `offsets` the leader epoch `epoch`, because a repair has found their batches.
+    pub(crate) fn correct(&mut self, offsets: Range<Offset>, epoch: LeaderEpoch) {
+        let later = self.within(offsets.end..Offset(i64::MAX)).to_vec();
+        self.truncate_from_end(offsets.start);
+        self.assign(epoch, offsets.start);
+        for entry in later.into_iter().filter(|entry| entry.epoch > epoch) {
+            self.assign(entry.epoch, entry.start_offset.max(offsets.end));
+        }
     }
 
     pub(crate) fn encode(&self) -> String {

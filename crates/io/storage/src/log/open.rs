@@ -15,6 +15,7 @@ use crate::file_system::FileSystem;
 use crate::log::aborted_transactions::AbortedIndex;
 use crate::log::compaction::cleaned_group::finish_swaps;
 use crate::log::compaction::cleaner_progress::CleanerProgress;
+use crate::log::damage::KnownDamage;
 use crate::log::derived::Proofs;
 use crate::log::durability::Durability;
 use crate::log::producers::LogProducers;
@@ -38,6 +39,9 @@ pub struct OpenInput {
     /// Whether to rewrite everything past the recovery point. This is needed after a failed sync. The page cache may
     /// then hold bytes that never reached the disk, and a later sync would skip them.
     pub distrusts_cache: bool,
+    /// Whether the last process has lost no write: it was shut down cleanly, or the machine has kept running. Damage is
+    /// then no trace of a power cut, so recovery keeps the batches behind it.
+    pub kept_writes: bool,
     /// The log start offset from `log-start-offset-checkpoint`. Zero when it is unknown.
     pub log_start_offset: Offset,
     /// The high watermark from `replication-offset-checkpoint`. Zero when it is unknown.
@@ -49,7 +53,8 @@ pub struct OpenInput {
 impl Log {
     /// Opens the log in `directory`, or creates it. Blocks on the disk, so run it on a blocking thread.
     ///
-    /// Recovery truncates the log at the first batch past the recovery point that is damaged or out of order.
+    /// After a power cut, recovery truncates the log at the first damaged batch past the recovery point. If the log may
+    /// lack acknowledged records, [`Log::was_incomplete`] says so.
     ///
     /// After an interrupted truncation, the log may end below its checkpointed recovery point. [`Log::recovery_point`]
     /// is then below `input.recovery_point`, and the caller must checkpoint the lower value before the first append.
@@ -105,10 +110,18 @@ impl Log {
             tail: TailCache::new(config.tail_cache_bytes, TailBudget::default(), start),
             reads: ReadCache::default(),
             cleaner: CleanerProgress::new(start),
+            damage: if found {
+                KnownDamage::read(&files)?
+            } else {
+                KnownDamage::default()
+            },
             config,
             files,
         };
         let interrupted = found && log.truncation_is_pending()?;
+        if found && !interrupted {
+            log.check_last_segment(bases.last().copied())?;
+        }
         let intact = bases.is_empty() || log.load_segments(&bases, &input, epochs.is_none())?;
         if interrupted || !intact {
             log.make_cut_durable()?;
@@ -132,6 +145,7 @@ impl Log {
         // directory is synced, a power cut can restore deleted segments, whose records may never have been synced.
         let recovery_point = trusted.min(self.log_end_offset);
         self.durability.set_recovery_point(recovery_point);
+        self.check_first_segment(input)?;
         self.log_start_offset = self.segments.first_base_offset().max(input.log_start_offset);
         if self.log_start_offset > self.log_end_offset {
             tracing::warn!(
@@ -159,6 +173,7 @@ impl Log {
         }
         self.on_high_watermark(input.high_watermark);
         self.restore_derived(proofs, input)?;
+        self.find_missing_segments(input)?;
         self.close_synced_file();
         self.reads.clear();
         self.close_spare_files()

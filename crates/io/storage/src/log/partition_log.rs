@@ -30,6 +30,7 @@
 //! | `tail` | the newest batches in memory |
 //! | `reads` | the file positions where earlier reads ended |
 //! | `cleaner` | the offset up to which the log is compacted |
+//! | `damage` | the segments that are suspect or damaged |
 
 use std::path::Path;
 
@@ -38,6 +39,7 @@ use types::{EpochEnd, LeaderEpoch, Offset, TopicId};
 
 use crate::log::aborted_transactions::AbortedIndex;
 use crate::log::compaction::cleaner_progress::CleanerProgress;
+use crate::log::damage::KnownDamage;
 use crate::log::durability::Durability;
 use crate::log::epoch_cache::EpochCache;
 use crate::log::producers::LogProducers;
@@ -65,6 +67,7 @@ pub struct Log {
     pub(super) tail: TailCache,
     pub(super) reads: ReadCache,
     pub(super) cleaner: CleanerProgress,
+    pub(super) damage: KnownDamage,
 }
 
 /// A version of the log that changes with every truncation and every compacted segment. If it is unchanged, only

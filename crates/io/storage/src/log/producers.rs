@@ -7,6 +7,8 @@
 //! The newest three snapshots are kept, and so is the newest snapshot at or below the high watermark. Snapshots above
 //! the high watermark may be unusable, because they don't show which transaction markers are uncommitted (LSO-2). If a
 //! snapshot is damaged, it is removed and the previous snapshot is loaded instead.
+//!
+//! A replay that meets damaged batches leaves incomplete states. They get no snapshot, and are replayed after the repair.
 
 use bytes::Bytes;
 use partition::producer_state::{CompletedTransaction, ProducerStates, decode_snapshot, encode_snapshot};
@@ -19,10 +21,10 @@ use crate::file_names::{SNAPSHOT, parse_segment_file};
 use crate::file_system::OpenMode;
 use crate::log::Log;
 use crate::log::read_outcome::ReadRequest;
-use crate::log::recovery::skip_corrupt;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::AbortedTransaction;
+use crate::segment::checked_scan::Piece;
 
 /// The number of newest producer snapshots that are kept. After a truncation below the oldest snapshot, the whole log
 /// must be replayed, so one snapshot isn't enough. A snapshot needs 46 bytes for each of a producer's recent batches.
@@ -40,9 +42,18 @@ pub(crate) struct LogProducers {
     /// The partition's high watermark, as last reported to the log. It may lag.
     high_watermark: Offset,
     bytes_since_snapshot: u64,
+    /// The first damaged offset that the last replay has met.
+    incomplete_from: Option<Offset>,
+    /// The first offset of the transactions that were open at damage. Their markers may be among the damaged batches.
+    undecided_from: Option<Offset>,
 }
 
 impl LogProducers {
+    fn on_damage(&mut self, offset: Offset) {
+        self.incomplete_from.get_or_insert(offset);
+        self.undecided_from = self.undecided_from.or(self.states.first_undecided_offset());
+    }
+
     pub(crate) fn high_watermark(&self) -> Offset {
         self.high_watermark
     }
@@ -102,7 +113,8 @@ impl LogProducers {
 
     /// Encodes a snapshot for the next flush to write. Returns `None` if no snapshot is due.
     pub(crate) fn snapshot_for_flush(&self) -> Option<Vec<u8>> {
-        (self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES).then(|| encode_snapshot(&self.states))
+        let is_due = self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES && self.incomplete_from.is_none();
+        is_due.then(|| encode_snapshot(&self.states))
     }
 
     /// Resets `bytes_since_snapshot` after a flush has written a snapshot, unless another snapshot has already reset
@@ -114,6 +126,9 @@ impl LogProducers {
     }
 
     fn write(&mut self, files: &LogFiles, log_end_offset: Offset) -> Result<(), LogError> {
+        if self.incomplete_from.is_some() {
+            return Ok(());
+        }
         write_snapshot(files, log_end_offset, &encode_snapshot(&self.states))?;
         self.bytes_since_snapshot = 0;
         prune_snapshots(files, self.high_watermark)
@@ -123,6 +138,7 @@ impl LogProducers {
     pub(crate) fn clear(&mut self, files: &LogFiles) -> Result<(), LogError> {
         self.states.clear();
         self.unreplicated = UnreplicatedTransactions::default();
+        (self.incomplete_from, self.undecided_from) = (None, None);
         self.high_watermark = Offset::ZERO;
         remove_snapshots_below(files, Offset(i64::MAX))
     }
@@ -137,6 +153,7 @@ impl LogProducers {
     ) -> Result<Option<Offset>, LogError> {
         self.states.clear();
         self.unreplicated = UnreplicatedTransactions::default();
+        (self.incomplete_from, self.undecided_from) = (None, None);
         self.bytes_since_snapshot = 0;
         // All offsets below the first segment are committed, because a segment is deleted only if all its records are
         // committed.
@@ -222,7 +239,11 @@ impl Log {
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         let unreplicated = &self.producers.unreplicated;
         let stable = unreplicated.last_stable_offset(&self.producers.states, self.log_start_offset, high_watermark);
-        self.known_stable_offset(stable)
+        let undecided = self
+            .producers
+            .undecided_from
+            .map(|offset| offset.max(self.log_start_offset));
+        self.known_stable_offset(undecided.map_or(stable, |undecided| undecided.min(stable)))
     }
 
     /// Passes the partition's high watermark to the log, which needs it for the last stable offset and producer
@@ -235,6 +256,14 @@ impl Log {
     /// Writes a snapshot of the producer states at the log end offset.
     pub(super) fn write_producer_snapshot(&mut self) -> Result<(), LogError> {
         self.producers.write(&self.files, self.log_end_offset)
+    }
+
+    /// Replays the producer states again if damage has left them incomplete.
+    pub(super) fn complete_producers(&mut self, now: TimestampMs) -> Result<(), LogError> {
+        match self.producers.incomplete_from {
+            Some(damaged) => self.reload_producers(damaged, now).map(drop),
+            None => Ok(()),
+        }
     }
 
     /// Rebuilds the producer states up to the log end. It loads the newest snapshot at or below `at_most`, and replays
@@ -263,13 +292,19 @@ impl Log {
         };
         let read = self.file_read(request);
         let next = read.next_segment().unwrap_or(self.log_end_offset);
-        let first = read.locate();
-        *may_abort |= first.is_err();
-        let Some(first) = skip_corrupt(first)? else {
-            return Ok(next);
-        };
-        let mut scan = read.scan(first.position, read.segment());
-        while let Some(located) = skip_corrupt(scan.next_header())? {
+        let mut scan = read.checked_scan()?.sequential();
+        while let Some(piece) = scan.next_piece()? {
+            let located = match piece {
+                Piece::Batch(located) => located,
+                Piece::Damage(damage) => {
+                    self.suspect(damage.segment);
+                    if damage.offsets.end > from {
+                        *may_abort = true;
+                        self.producers.on_damage(damage.offsets.start);
+                    }
+                    continue;
+                }
+            };
             let header = &located.header;
             self.producers.bytes_since_snapshot += header.size_bytes() as u64;
             if header.base_offset < from || !header.has_producer_id() {
@@ -285,7 +320,6 @@ impl Log {
                 self.on_high_watermark(self.producers.high_watermark);
             }
         }
-        *may_abort |= !scan.is_at_end();
         Ok(next)
     }
 }

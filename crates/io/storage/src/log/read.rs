@@ -4,6 +4,8 @@
 //!   is prepared under the log's lock, and may run without the lock. A concurrent truncation can only shorten the
 //!   result, because offsets below `up_to` are never truncated.
 //! - READ-2: preparing a read never waits for the disk, not even to open a file.
+//! - READ-4: a read returns no damaged batch, and skips none. It ends before the damage, or fails if the damage comes
+//!   first (promise HEAL).
 //!
 //! READ-3, about cached file positions, is described in `read_cache`.
 
@@ -12,19 +14,21 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use records::BatchHeader;
+use records::BATCH_HEADER_BYTES;
 use types::Offset;
 
 use crate::file_names::{INDEX, LOG};
 use crate::file_system::File;
 use crate::log::Log;
 use crate::log::cached_file::CachedFile;
+use crate::log::checked_read::ReadBytes;
 use crate::log::lazy_file::LazyFile;
 use crate::log::read_cache::ReadCache;
 use crate::log::read_only_file::ReadOnlyFile;
 use crate::log::read_outcome::{ReadOutcome, ReadRequest};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
+use crate::segment::checked_scan::{BatchRules, CheckedScan, Ending, LARGE_BATCH_BYTES};
 use crate::segment::scan::{Located, SegmentScan};
 use crate::segment::sparse_index::lookup_file;
 use crate::segment::{IndexEntry, OffsetEntry};
@@ -76,6 +80,7 @@ pub struct FileRead {
     /// Number of valid entries in the index file. `None` means all, as in a closed segment.
     index_entries: Option<u64>,
     next_segment: Option<Offset>,
+    rules: BatchRules,
     request: ReadRequest,
     /// Whether to read only from the page cache, without waiting for the disk.
     cached_only: bool,
@@ -127,18 +132,66 @@ impl FileRead {
     }
 
     fn read(&self) -> Result<ReadOutcome, LogError> {
-        let Some(first) = self.locate()? else {
-            let mut outcome = ReadOutcome::empty(self.request.from);
-            outcome.continue_at = self.next_segment;
-            return Ok(outcome);
-        };
-        let outcome = self.read_from(&first)?;
-        if !outcome.is_empty() {
-            let end = first.position + outcome.size_bytes as u64;
-            self.cache
-                .remember(self.segment, self.request.from, outcome.next_offset, end);
+        match self.read_undoubted()? {
+            Some(outcome) => Ok(outcome),
+            None if self.cached_only => Err(io::Error::from(io::ErrorKind::WouldBlock)).during("read", &self.path()),
+            None => self.read_carefully(),
         }
-        Ok(outcome)
+    }
+
+    /// Finds the first batch by the headers alone. Returns `None` if anything is unusual on the way.
+    fn read_undoubted(&self) -> Result<Option<ReadOutcome>, LogError> {
+        let ReadRequest { from, up_to, .. } = self.request;
+        let first = match self.locate() {
+            Ok(Some(first)) => first,
+            Ok(None) | Err(LogError::Corrupt { .. }) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        let previous_end = (self.cache.position(self.segment, from) == Some(first.position)).then_some(from);
+        // A gap before the batch may be the place of a batch whose damaged header made the search skip it.
+        let is_usual = (first.header.base_offset <= from || previous_end.is_some())
+            && first.header.next_offset() <= up_to
+            && first.header.size_bytes() <= LARGE_BATCH_BYTES;
+        if is_usual {
+            self.read_from(&first, previous_end, &self.rules)
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// Checks every batch from the index entry on, and so tells damage from the gaps of compaction (READ-4).
+    fn read_carefully(&self) -> Result<ReadOutcome, LogError> {
+        let mut scan = self.checked_scan()?;
+        let mut nothing = ReadOutcome::empty(self.request.from);
+        let is_here = |first: &Located| self.next_segment.is_none_or(|next| first.header.base_offset < next);
+        let Some(first) = scan.next_batch_from(self.request.from)?.filter(is_here) else {
+            nothing.continue_at = self.next_segment;
+            return Ok(nothing);
+        };
+        if first.header.next_offset() > self.request.up_to {
+            return Ok(nothing);
+        }
+        let outcome = self.read_from(&first, Some(first.header.base_offset), scan.rules())?;
+        outcome.ok_or_else(|| LogError::Corrupt {
+            path: self.path(),
+            position: first.position,
+            reason: "the batch has changed while it was read".to_owned(),
+        })
+    }
+
+    /// A scan with all checks that starts at the last indexed batch before the requested offset.
+    pub(crate) fn checked_scan(&self) -> Result<CheckedScan, LogError> {
+        let mut scan = self.scan(0, self.segment);
+        let indexed = self.indexed(&mut scan)?;
+        let (position, expected) = indexed.map_or((0, self.segment), |at| (at.position, at.header.base_offset));
+        scan.seek(position, expected);
+        let mut rules = self.rules.clone();
+        if self.cache.is_outdated() {
+            // The file may be another one than the read was prepared for, with another end.
+            rules.epochs_end = self.next_segment.unwrap_or(self.request.up_to);
+            rules.ending = Ending::ANYWHERE;
+        }
+        Ok(CheckedScan::new(scan, rules))
     }
 
     /// Prepares a read of one segment from offset `from`, for callers that don't hold the log's lock. See the fields of
@@ -158,6 +211,7 @@ impl FileRead {
             known,
             index_entries,
             next_segment: None,
+            rules: BatchRules::of_offsets_only(segment),
             request: ReadRequest {
                 from,
                 max_bytes: 0,
@@ -168,8 +222,8 @@ impl FileRead {
         })
     }
 
-    pub(crate) fn segment(&self) -> Offset {
-        self.segment
+    pub(crate) fn from(&self) -> Offset {
+        self.request.from
     }
 
     pub(crate) fn next_segment(&self) -> Option<Offset> {
@@ -180,12 +234,12 @@ impl FileRead {
         self.files.path(self.segment, LOG)
     }
 
-    pub(crate) fn scan(&self, position: u64, expected: Offset) -> SegmentScan {
+    fn scan(&self, position: u64, expected: Offset) -> SegmentScan {
         SegmentScan::new(Arc::clone(&self.file), self.path(), position, self.size_bytes, expected)
     }
 
     /// The first batch that ends at or after the requested offset.
-    pub(crate) fn locate(&self) -> Result<Option<Located>, LogError> {
+    fn locate(&self) -> Result<Option<Located>, LogError> {
         let from = self.request.from;
         if let Some(position) = self.cache.position(self.segment, from) {
             // An earlier read ended at this file position, so try it before the index. The scan accepts the batch there
@@ -197,22 +251,28 @@ impl FileRead {
                 Err(error) => return Err(error),
             }
         }
-        if let Some(entry) = self.index_entry()? {
-            let mut scan = self.scan(u64::from(entry.position), self.segment);
-            match scan.next_header() {
-                Ok(Some(at)) if at.header.last_offset() == self.segment.plus(entry.key()) => {
-                    return if at.header.last_offset() >= from {
-                        Ok(Some(at))
-                    } else {
-                        first_ending_at(&mut scan, from)
-                    };
-                }
-                // The entry or the batch is damaged. A check of the index finds out which, and rebuilds it.
-                Ok(_) | Err(LogError::Corrupt { .. }) => self.files.suspects().add(self.segment),
-                Err(error) => return Err(error),
-            }
+        let mut scan = self.scan(0, self.segment);
+        match self.indexed(&mut scan)? {
+            Some(at) if at.header.last_offset() >= from => return Ok(Some(at)),
+            Some(_) => {}
+            None => scan.seek(0, self.segment),
         }
-        first_ending_at(&mut self.scan(0, self.segment), from)
+        first_ending_at(&mut scan, from)
+    }
+
+    /// The last batch in the offset index that ends at or before the requested offset. `scan` continues after it.
+    fn indexed(&self, scan: &mut SegmentScan) -> Result<Option<Located>, LogError> {
+        let Some(entry) = self.index_entry()? else {
+            return Ok(None);
+        };
+        scan.seek(u64::from(entry.position), self.segment);
+        match scan.next_header() {
+            Ok(Some(at)) if at.header.last_offset() == self.segment.plus(entry.key()) => return Ok(Some(at)),
+            // The entry or the batch is damaged. A check of the index finds out which, and rebuilds it.
+            Ok(_) | Err(LogError::Corrupt { .. }) => self.files.suspects().add(self.segment),
+            Err(error) => return Err(error),
+        }
+        Ok(None)
     }
 
     fn index_entry(&self) -> Result<Option<OffsetEntry>, LogError> {
@@ -241,40 +301,40 @@ impl FileRead {
         Ok(bytes)
     }
 
-    fn read_from(&self, first: &Located) -> Result<ReadOutcome, LogError> {
+    /// Reads the valid batches from `first` on. Returns `None` if `first` itself is in doubt.
+    fn read_from(
+        &self,
+        first: &Located,
+        previous_end: Option<Offset>,
+        rules: &BatchRules,
+    ) -> Result<Option<ReadOutcome>, LogError> {
         let request = &self.request;
         let mut outcome = ReadOutcome::empty(request.from);
         let first_bytes = first.header.size_bytes();
-        if first.header.next_offset() > request.up_to || (first_bytes > request.max_bytes && !request.min_one_batch) {
-            return Ok(outcome);
+        if first_bytes > request.max_bytes && !request.min_one_batch {
+            return Ok(Some(outcome));
         }
         let left = usize::try_from(self.size_bytes.saturating_sub(first.position)).unwrap_or(usize::MAX);
-        let length = request.max_bytes.max(first_bytes).min(left);
+        let max_bytes = request.max_bytes.max(first_bytes);
+        let length = max_bytes.saturating_add(BATCH_HEADER_BYTES).min(left);
         let mut buffer = self.read_bytes(length, first.position).during("read", &self.path())?;
-        let mut end = 0;
-        while let Some(Ok(header)) = buffer
-            .get(end..)
-            .filter(|rest| !rest.is_empty())
-            .map(BatchHeader::parse)
-        {
-            let next = end.saturating_add(header.size_bytes());
-            // Check the offset order from the second batch on (`end > 0`), because `locate` has checked the first.
-            if next > buffer.len()
-                || header.next_offset() > request.up_to
-                || (end > 0 && header.base_offset < outcome.next_offset)
-            {
-                break;
-            }
-            end = next;
-            outcome.next_offset = header.next_offset();
-        }
-        buffer.truncate(end);
-        if end > 0 {
-            outcome.base_offset = first.header.base_offset;
-            outcome.size_bytes = end;
-            outcome.slices.push(Bytes::from(buffer));
-        }
-        Ok(outcome)
+        let read = ReadBytes {
+            buffer: &buffer,
+            max_bytes,
+            up_to: request.up_to.min(rules.epochs_end),
+            previous_end,
+            ends_segment: buffer.len() == left,
+        };
+        let Some(valid) = read.valid_batches(rules) else {
+            return Ok(None);
+        };
+        buffer.truncate(valid.size_bytes);
+        (outcome.base_offset, outcome.next_offset) = (first.header.base_offset, valid.next_offset);
+        outcome.size_bytes = valid.size_bytes;
+        outcome.slices.push(Bytes::from(buffer));
+        let end = first.position + valid.size_bytes as u64;
+        self.cache.remember(self.segment, request.from, valid.next_offset, end);
+        Ok(Some(outcome))
     }
 }
 
@@ -343,6 +403,7 @@ impl Log {
         if let Some(outcome) = self.tail.read(&request) {
             return Ok(PreparedRead::Ready(outcome));
         }
+        self.check_undamaged(request.from)?;
         Ok(PreparedRead::File(self.file_read(request)))
     }
 
@@ -370,6 +431,7 @@ impl Log {
             known,
             index_entries,
             next_segment: closed.map(|(_, end)| end),
+            rules: self.batch_rules(segment, closed.map_or(self.log_end_offset, |(_, end)| end)),
             request,
             cached_only: false,
         }

@@ -49,6 +49,11 @@ impl ReadCache {
         };
     }
 
+    /// Whether compaction, a truncation or a move has replaced this cache.
+    pub(crate) fn is_outdated(&self) -> bool {
+        self.0.lock().is_outdated
+    }
+
     pub(crate) fn file(&self, segment: Offset) -> Option<Arc<dyn File>> {
         let content = self.0.lock();
         let (_, file) = content

@@ -4,27 +4,31 @@
 //! | loaded as it is | scanned: CRC, order, epochs | removed             |
 //!    recovery point ^                     log end ^ first damaged batch
 //! ```
-//! - REC-1: everything below the recovery point is loaded without checks. Everything above it is scanned, and the log
-//!   is truncated at the first batch that is damaged or out of order. The log end offset is derived from the batches
-//!   alone.
-//! - REC-2: past the recovery point, each segment must start where the previous one ends. An offset gap between two
-//!   segments means that a power cut lost records, so all segments after the gap are removed. Compaction leaves gaps
-//!   too, so only segments below the recovery point may be compacted.
+//! - REC-1: everything below the recovery point is loaded without checks. Everything above it is scanned. The log end
+//!   offset is derived from the batches alone.
+//! - REC-2: after a power cut, the log is truncated at the first damage past the recovery point, which may also be a gap
+//!   between two segments. Other damage stays in the log and is repaired later, unless nothing tells at which offset it
+//!   ends. Either way the replica counts as unclean (DAMAGE-2).
 //! - REC-3: recovery time depends on the bytes past the recovery point, not on the size of the log.
 //! - REC-4: after a failed sync, some bytes may exist only in the page cache, and later syncs don't write them to disk.
 //!   Recovery writes those bytes again, so that the next flush syncs them like a new append.
 
-use std::sync::Arc;
-
-use types::Offset;
+use records::{BATCH_HEADER_BYTES, BatchHeader};
+use types::{LeaderEpoch, Offset};
 
 use crate::file_names::LOG;
 use crate::log::Log;
+use crate::log::damage::keep_bytes;
 use crate::log::epoch_cache::EpochCache;
 use crate::log::open::OpenInput;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
+use crate::segment::checked_scan::{BatchRules, CheckedScan, Damage, Ending, Piece};
+use crate::segment::salvage::{as_one_batch, declared_size, span_of_last};
 use crate::segment::scan::{SEQUENTIAL_CHUNK_BYTES, SegmentScan};
 use crate::segment::{ActiveSegment, ClosedSegment};
+
+/// Recovery reads at most this much of damaged bytes, to find out at which offset they end.
+const LAST_BATCH_BYTES: u64 = 64 << 20;
 
 /// What a scan checks of each batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,6 +37,41 @@ enum Check {
     Headers,
     /// The batch header and the CRC.
     Everything,
+}
+
+/// What recovery knows before it reads the batches.
+#[derive(Debug)]
+struct Recovery<'a> {
+    input: &'a OpenInput,
+    bases: &'a [Offset],
+    /// The content of `leader-epoch-checkpoint`. `None` if the epochs have to be derived from the batches.
+    epochs: Option<EpochCache>,
+    has_gaps: bool,
+}
+
+impl Recovery<'_> {
+    /// The rules for the segment at index `at`.
+    fn rules(&self, at: usize) -> BatchRules {
+        let unknown = Ending::Unknown {
+            has_gaps: self.has_gaps,
+            checkpointed: self.input.recovery_point,
+        };
+        let segment = self.bases.get(at).copied().unwrap_or_default();
+        let epochs = self
+            .epochs
+            .as_ref()
+            .map(|epochs| epochs.within(segment..Offset(i64::MAX)));
+        BatchRules {
+            segment,
+            ending: self.bases.get(at + 1).map_or(unknown, |next| Ending::At(*next)),
+            epochs: epochs.unwrap_or_default().to_vec(),
+            epochs_end: match &self.epochs {
+                None => Offset::ZERO,
+                Some(_) if self.input.clean_shutdown => Offset(i64::MAX),
+                Some(_) => self.input.recovery_point,
+            },
+        }
+    }
 }
 
 impl Log {
@@ -44,9 +83,15 @@ impl Log {
         input: &OpenInput,
         derive_epochs: bool,
     ) -> Result<bool, LogError> {
+        let recovery = Recovery {
+            input,
+            bases,
+            epochs: (!derive_epochs).then(|| self.epochs.clone()),
+            has_gaps: self.damage.has_gaps,
+        };
         let last = bases.len() - 1;
         if input.clean_shutdown {
-            if self.load_from(bases, last, Offset(i64::MAX), derive_epochs, Check::Headers, input)? {
+            if self.load_from(&recovery, last, Offset(i64::MAX), Check::Headers)? {
                 return Ok(true);
             }
             tracing::warn!(
@@ -62,20 +107,19 @@ impl Log {
         };
         let first = bases.partition_point(|base| *base <= trusted).saturating_sub(1);
         self.epochs.truncate_from_end(trusted);
-        self.load_from(bases, first, trusted, derive_epochs, Check::Everything, input)
+        self.load_from(&recovery, first, trusted, Check::Everything)
     }
 
-    /// Loads the segments below index `first` as closed, and scans the others. Returns false if the log is damaged.
-    /// With `Check::Everything`, the log is also truncated before the damage.
+    /// Loads the segments below index `first` as closed, and scans the others. With `Check::Headers`, returns false if
+    /// the log is damaged. With `Check::Everything`, returns false if it has truncated the log (REC-2).
     fn load_from(
         &mut self,
-        bases: &[Offset],
+        recovery: &Recovery<'_>,
         first: usize,
         trusted_below: Offset,
-        derive_epochs: bool,
         check: Check,
-        input: &OpenInput,
     ) -> Result<bool, LogError> {
+        let (input, bases, derive_epochs) = (recovery.input, recovery.bases, recovery.epochs.is_none());
         let now = input.now;
         let mut closed = Vec::with_capacity(bases.len());
         for base_offset in bases.iter().take(first) {
@@ -90,10 +134,6 @@ impl Log {
         }
         for (at, base_offset) in bases.iter().enumerate().skip(first) {
             if at > first {
-                if *base_offset != self.log_end_offset {
-                    self.remove_segments(bases.get(at..).unwrap_or_default())?;
-                    return Ok(false);
-                }
                 self.close_scanned()?;
             }
             let trusted = if at == first { trusted_below } else { *base_offset };
@@ -106,15 +146,16 @@ impl Log {
             if derive_epochs && at == first {
                 self.derive_head_epochs()?;
             }
+            if check == Check::Headers {
+                return self.scan_headers(&recovery.rules(at), input);
+            }
             let from = self.segments.active().size_bytes;
-            let intact = self.scan_active(check)?;
-            if input.distrusts_cache && check == Check::Everything {
+            let intact = self.scan_active(recovery.rules(at), input)?;
+            if input.distrusts_cache {
                 self.write_again(from)?;
             }
             if !intact {
-                if check == Check::Everything {
-                    self.remove_segments(bases.get(at + 1..).unwrap_or_default())?;
-                }
+                self.remove_segments(bases.get(at + 1..).unwrap_or_default())?;
                 return Ok(false);
             }
         }
@@ -133,59 +174,137 @@ impl Log {
         self.close_spare_files()
     }
 
-    /// Scans the active segment from the last valid index entry on. Returns false if it finds a damaged batch. With
-    /// `Check::Everything`, the file is also truncated at that batch.
-    fn scan_active(&mut self, check: Check) -> Result<bool, LogError> {
-        let active = self.segments.active_mut();
-        let file = active.file(self.files.fs())?;
-        let path = active.path().to_owned();
+    /// Begins a scan of the active segment at its last valid index entry, and makes the log end there.
+    fn begin_scan(&mut self) -> Result<SegmentScan, LogError> {
+        let active = self.segments.active();
+        let (file, path, position) = (
+            active.file(self.files.fs())?,
+            active.path().to_owned(),
+            active.size_bytes,
+        );
         let length = file.len().during("stat", &path)?;
-        let base_offset = active.base_offset;
-        self.log_end_offset = base_offset;
-        let mut scan = SegmentScan::new(Arc::clone(&file), path.clone(), active.size_bytes, length, base_offset);
-        if check == Check::Everything {
-            scan = scan.sequential();
+        let mut scan = SegmentScan::new(file, path, position, length, active.base_offset);
+        let indexed = if position > 0 { scan.next_header()? } else { None };
+        self.log_end_offset = indexed.map_or(active.base_offset, |indexed| indexed.header.base_offset);
+        scan.seek(position, self.log_end_offset);
+        // The scan rebuilds the leader epochs from here on.
+        self.epochs.truncate_from_end(self.log_end_offset);
+        Ok(scan)
+    }
+
+    /// Adds a scanned batch to the active segment. Returns false if its offsets can't belong there.
+    fn add_scanned(&mut self, header: &BatchHeader) -> Result<bool, LogError> {
+        let active = self.segments.active_mut();
+        if !active.reaches(header.last_offset()) {
+            return Ok(false);
         }
-        let (mut first, mut joins) = (true, active.size_bytes == 0);
+        active.note_batch(self.files.fs(), &self.config, header)?;
+        self.epochs.assign(header.leader_epoch, self.log_end_offset);
+        self.log_end_offset = header.next_offset();
+        Ok(true)
+    }
+
+    /// Reads the last headers of the log. Returns false unless they are as the clean shutdown has left them.
+    fn scan_headers(&mut self, rules: &BatchRules, input: &OpenInput) -> Result<bool, LogError> {
+        let mut scan = self.begin_scan()?;
+        let mut may_end = true;
         loop {
-            let next = if check == Check::Everything {
-                scan.next_checked()
-            } else {
-                scan.next_header()
-            };
-            match next {
-                Ok(None) => return Ok(true),
-                Ok(Some(located)) if active.reaches(located.header.last_offset()) => {
-                    active.note_batch(self.files.fs(), &self.config, &located.header)?;
-                    if std::mem::take(&mut first) {
-                        // The scan rebuilds the leader epochs from this batch on. So drop the epochs from
-                        // `leader-epoch-checkpoint` that start at this batch or later.
-                        self.epochs.truncate_from_end(located.header.base_offset);
-                    }
-                    let start = if std::mem::replace(&mut joins, true) {
-                        self.log_end_offset
-                    } else {
-                        located.header.base_offset
-                    };
-                    self.epochs.assign(located.header.leader_epoch, start);
-                    self.log_end_offset = located.header.next_offset();
-                    continue;
-                }
-                Ok(Some(_)) => {}
-                Err(LogError::Corrupt { position, reason, .. }) => {
-                    let effect = (check == Check::Everything).then_some("the log is truncated at this batch");
-                    tracing::warn!(
-                        path = %path.display(), byte_position = position, file_size_bytes = length, reason, effect,
-                        "found a damaged batch during log recovery"
-                    );
-                }
+            let header = match scan.next_header() {
+                Ok(Some(located)) => located.header,
+                Ok(None) => return Ok(may_end && [Offset::ZERO, self.log_end_offset].contains(&input.recovery_point)),
+                Err(error) if error.is_damage() => return Ok(false),
                 Err(error) => return Err(error),
+            };
+            may_end = header.base_offset == self.log_end_offset || rules.may_end_with(&header);
+            let ascends = self.latest_epoch().is_none_or(|latest| latest <= header.leader_epoch);
+            if !ascends || !rules.fits(&header) || !self.add_scanned(&header)? {
+                return Ok(false);
             }
-            if check == Check::Everything {
-                file.set_len(active.size_bytes).during("truncate", &path)?;
+        }
+    }
+
+    /// Scans the active segment from the last valid index entry on. Returns false if it truncates the file (REC-2).
+    fn scan_active(&mut self, rules: BatchRules, input: &OpenInput) -> Result<bool, LogError> {
+        let scan = self.begin_scan()?.sequential();
+        let next_segments_epoch = match rules.ending {
+            Ending::At(next) => SegmentScan::open(&self.files, next, u64::MAX)?
+                .next_header()
+                .ok()
+                .flatten(),
+            Ending::Unknown { .. } => None,
+        };
+        let mut scan = CheckedScan::new(scan, rules).after_epoch(self.latest_epoch());
+        scan.next_segments_epoch = next_segments_epoch.map(|first| first.header.leader_epoch);
+        loop {
+            let is_kept = match scan.next_piece()? {
+                None => return Ok(true),
+                Some(Piece::Batch(located)) => self.add_scanned(&located.header)?,
+                Some(Piece::Damage(damage)) => self.keep_damage(&mut scan, damage, input)?,
+            };
+            if !is_kept {
+                self.note_incomplete(None)?;
+                let active = self.segments.active();
+                let file = active.file(self.files.fs())?;
+                file.set_len(active.size_bytes).during("truncate", active.path())?;
+                return Ok(false);
+            }
+        }
+    }
+
+    /// Adds damage to the active segment. Returns false if the log has to end before it instead (REC-2).
+    fn keep_damage(&mut self, scan: &mut CheckedScan, mut damage: Damage, input: &OpenInput) -> Result<bool, LogError> {
+        let (start, is_last) = (damage.offsets.start, scan.is_at_end());
+        let is_open = is_last && matches!(scan.rules().ending, Ending::Unknown { .. });
+        let first_bytes = damage.bytes.start..damage.bytes.end.min(damage.bytes.start + LAST_BATCH_BYTES);
+        let bytes = scan.bytes(first_bytes)?;
+        let is_torn = declared_size(bytes).is_none_or(|size| size > bytes.len());
+        if is_open {
+            damage.offsets.end = start.plus(span_of_last(bytes).unwrap_or(0));
+        }
+        let end = damage.offsets.end;
+        let only = as_one_batch(bytes, start).filter(|only| only.header.next_offset() == end);
+        let own_epoch = only.map(|batch| batch.header.leader_epoch);
+        let is_kept = (input.kept_writes || end <= input.recovery_point) && (start < end || !is_open);
+        tracing::warn!(
+            path = %self.segments.active().path().display(), byte_position = damage.bytes.start, offset = %start,
+            reason = damage.reason,
+            effect = if is_kept { "the replica repairs it later" } else { "the log is truncated at this batch" },
+            "found a damaged batch during log recovery"
+        );
+        if !is_kept {
+            if input.kept_writes && !is_torn {
+                ignore_passing(keep_bytes(&self.files, scan, &damage))?;
             }
             return Ok(false);
         }
+        self.note_incomplete(Some(damage.segment))?;
+        let recorded_end = end.min(scan.rules().epochs_end);
+        for entry in scan
+            .rules()
+            .epochs
+            .iter()
+            .filter(|entry| entry.start_offset < recorded_end)
+        {
+            if Some(entry.epoch) > self.latest_epoch() {
+                self.epochs.assign(entry.epoch, entry.start_offset.max(start));
+            }
+        }
+        // An epoch that isn't recorded yet is taken from the damaged header, if the next batch doesn't contradict it.
+        let next = as_one_batch(
+            scan.bytes(damage.bytes.end..damage.bytes.end + BATCH_HEADER_BYTES as u64)?,
+            end,
+        );
+        let next = next.map(|next| next.header.leader_epoch).or(scan.next_segments_epoch);
+        let is_new = |epoch: &LeaderEpoch| Some(*epoch) > self.latest_epoch() && next.is_none_or(|next| *epoch <= next);
+        if let Some(epoch) = own_epoch
+            .filter(is_new)
+            .filter(|_| scan.rules().epoch_at(start).is_none())
+        {
+            self.epochs.assign(epoch, start);
+        }
+        self.segments.active_mut().size_bytes = damage.bytes.end;
+        self.log_end_offset = end;
+        Ok(true)
     }
 
     /// Writes the active segment's bytes again from position `from` on, because a failed sync may have lost them
@@ -243,28 +362,20 @@ impl Log {
     }
 }
 
-/// Adds each batch's leader epoch to `epochs`. A new epoch starts at the end offset of the previous batch (EPOCH-2).
-fn assign_epochs(mut scan: SegmentScan, base_offset: Offset, epochs: &mut EpochCache) -> Result<(), LogError> {
+/// Adds each valid batch's leader epoch to `epochs`. A new epoch starts at the end offset of the previous batch
+/// (EPOCH-2). Damage doesn't keep the partition from opening.
+fn assign_epochs(scan: SegmentScan, base_offset: Offset, epochs: &mut EpochCache) -> Result<(), LogError> {
+    let rules = BatchRules {
+        epochs_end: Offset::ZERO,
+        ..BatchRules::of_offsets_only(base_offset)
+    };
+    let mut scan = CheckedScan::new(scan.sequential(), rules).after_epoch(epochs.latest().map(|entry| entry.epoch));
     let mut end = base_offset;
-    while let Some(located) = skip_corrupt(scan.next_header())? {
-        epochs.assign(located.header.leader_epoch, end);
-        end = located.header.next_offset();
+    while let Some(piece) = scan.next_piece()? {
+        if let Piece::Batch(located) = piece {
+            epochs.assign(located.header.leader_epoch, end);
+            end = located.header.next_offset();
+        }
     }
     Ok(())
-}
-
-/// Turns a `Corrupt` error into a warning and ends the scan of that segment. A damaged batch below the recovery point
-/// (bit rot) must not keep the partition from opening. Consumers that read the batch still get the error.
-pub(super) fn skip_corrupt<T>(result: Result<Option<T>, LogError>) -> Result<Option<T>, LogError> {
-    match result {
-        Err(LogError::Corrupt { path, position, reason }) => {
-            tracing::warn!(
-                path = %path.display(), byte_position = position, reason,
-                effect = "the batch stays in the log, and fetches of it fail",
-                "found a damaged batch below the recovery point"
-            );
-            Ok(None)
-        }
-        other => other,
-    }
 }

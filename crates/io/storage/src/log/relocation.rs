@@ -25,8 +25,8 @@ use types::{Offset, TopicId};
 use crate::atomic_file::{ignore_not_found, write_file_atomically};
 use crate::checked_copy::write_with_copy;
 use crate::file_names::{
-    ACTIVE_CHECKSUMS, DERIVED, LEADER_EPOCH_CHECKPOINT, LEFT, LOG, PARTITION_METADATA, REMOVAL_HORIZON, SNAPSHOT,
-    parse_segment_file,
+    ACTIVE_CHECKSUMS, DAMAGED_BYTES, DAMAGED_SEGMENTS, DERIVED, GAPS, LEADER_EPOCH_CHECKPOINT, LEFT, LOG,
+    PARTITION_METADATA, REMOVAL_HORIZON, SNAPSHOT, parse_segment_file,
 };
 use crate::file_system::{FileSystem, OpenMode};
 use crate::log::partition_log::ContentVersion;
@@ -219,7 +219,11 @@ impl LogCopy {
             self.complete_segment(last.base_offset)?;
         }
         for name in self.from.names()? {
-            if parse_segment_file(&name, SNAPSHOT).is_some() || name == ACTIVE_CHECKSUMS || name == REMOVAL_HORIZON {
+            let has_suffix = |suffix| parse_segment_file(&name, suffix).is_some();
+            if has_suffix(SNAPSHOT)
+                || has_suffix(DAMAGED_BYTES)
+                || [ACTIVE_CHECKSUMS, REMOVAL_HORIZON, GAPS, DAMAGED_SEGMENTS].contains(&name.as_str())
+            {
                 self.copy_file(&name)?;
             }
         }

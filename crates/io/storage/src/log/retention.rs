@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use types::{Offset, TimestampMs};
 
-use crate::file_names::{DELETED, LOG, SEGMENT_FILES};
+use crate::file_names::{DELETED, SEGMENT_FILES};
 use crate::log::{Log, SegmentInfo};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
@@ -200,7 +200,7 @@ impl Log {
                 let to = self.files.path(*base_offset, &format!("{suffix}.{DELETED}"));
                 match self.files.fs().rename(&from, &to) {
                     Ok(()) => renamed.push(to),
-                    Err(error) if error.kind() == ErrorKind::NotFound && suffix != LOG => {}
+                    Err(error) if error.kind() == ErrorKind::NotFound => {}
                     Err(error) => return Err(error).during("rename", &from),
                 }
             }

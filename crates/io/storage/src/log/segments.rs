@@ -154,6 +154,14 @@ impl Segments {
         self.change_closed(|all| drop(all.splice(first..first + count, std::iter::once(segment))));
     }
 
+    /// Adds a closed segment between the others, or before them.
+    pub(crate) fn insert_closed(&mut self, segment: ClosedSegment) {
+        let at = self
+            .closed
+            .partition_point(|other| other.base_offset < segment.base_offset);
+        self.change_closed(|all| all.insert(at, segment));
+    }
+
     /// Sets the evidence for a closed segment's derived files. `None` marks any segment as unproven (DERIVED-4).
     pub(crate) fn set_checksums(&mut self, base_offset: Offset, checksums: Option<SegmentChecksums>) {
         let at = self

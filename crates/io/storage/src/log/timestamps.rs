@@ -18,6 +18,7 @@ use crate::log::partition_log::ContentVersion;
 use crate::log::read::FileRead;
 use crate::log_error::LogError;
 use crate::log_files::LogFiles;
+use crate::segment::checked_scan::CheckedScan;
 use crate::segment::checksums::Checksum;
 use crate::segment::scan::{Located, SegmentScan};
 use crate::segment::sparse_index::{SparseIndex, decode_all};
@@ -147,7 +148,7 @@ impl TimeLookup {
             let Some(mut scan) = unless_gone(SegmentScan::open(&self.files, base_offset, size_bytes))? else {
                 continue;
             };
-            while let Some(located) = scan.next_header()? {
+            while let Some(located) = scan.next_checked()? {
                 let timestamp = located.header.largest_timestamp();
                 let counts = located.header.record_count > 0 && located.header.last_offset() >= self.log_start_offset;
                 if counts && timestamp.0 >= 0 {
@@ -226,11 +227,10 @@ impl TimeLookup {
     }
 
     fn scan(&self, read: &FileRead, timestamp: TimestampMs) -> Result<Option<FoundRecord>, LogError> {
-        let Some(first) = read.locate()? else { return Ok(None) };
-        let mut scan = read.scan(first.position, read.segment());
+        let mut scan = read.checked_scan()?;
         // The last skipped batch whose MaxTimestamp is too low. It may still contain the record (TIME-1).
         let mut understated: Option<Located> = None;
-        while let Some(located) = scan.next_header()? {
+        while let Some(located) = scan.next_batch_from(read.from())? {
             if located.header.largest_timestamp() < timestamp {
                 if located.header.understates_timestamps() {
                     understated = Some(located);
@@ -251,7 +251,7 @@ impl TimeLookup {
 
     fn find_in_batch(
         &self,
-        scan: &mut SegmentScan,
+        scan: &mut CheckedScan,
         located: &Located,
         timestamp: TimestampMs,
     ) -> Result<Option<FoundRecord>, LogError> {

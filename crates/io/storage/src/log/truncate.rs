@@ -11,7 +11,7 @@
 //!   records may be written at offsets below the old recovery point, and a power cut must not bring the old records
 //!   back. The caller has to checkpoint a lowered recovery point before the next append, so that recovery checks those
 //!   new records.
-//! - TRUNC-3: if a batch header below the truncation offset is damaged, the truncation fails before it changes
+//! - TRUNC-3: if a batch below the truncation offset is damaged, the truncation fails before it changes
 //!   anything. Truncating at the damaged batch instead would remove acknowledged records from a replica that may still
 //!   be elected as the leader.
 
@@ -60,7 +60,7 @@ impl Log {
     ///
     /// # Errors
     /// `Storage` if a file can't be changed or synced. `Poisoned` if an earlier write or sync failed. `Corrupt` if the
-    /// segment that contains `offset` has a damaged batch header below `offset`. After `Corrupt`, the log is unchanged
+    /// segment that contains `offset` has a damaged batch below `offset`. After `Corrupt`, the log is unchanged
     /// and stays usable (TRUNC-3).
     pub fn truncate_to(&mut self, offset: Offset, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
         self.check_not_poisoned()?;
@@ -83,11 +83,10 @@ impl Log {
     /// Finds the end of the last batch below `offset`, in the segment of `offset`.
     fn find_kept_end(&self, offset: Offset) -> Result<KeptEnd, LogError> {
         let active = self.segments.active();
-        let (base_offset, size_bytes) = match self.segments.closed_with(offset) {
-            Some((closed, _)) => (closed.base_offset, closed.size_bytes),
-            None => (active.base_offset, active.size_bytes),
-        };
-        let mut scan = SegmentScan::open(&self.files, base_offset, size_bytes)?.sequential();
+        let closed = self.segments.closed_with(offset);
+        let base_offset = closed.map_or(active.base_offset, |(closed, _)| closed.base_offset);
+        let mut check = self.check_of(base_offset, self.segment_at(base_offset).unwrap_or_default());
+        let scan = check.scan()?;
         // The log ends with the last kept batch, even if `offset` is in a gap after that batch. A restart would find
         // the same log end.
         let mut kept = KeptEnd {
@@ -95,13 +94,12 @@ impl Log {
             log_end_offset: base_offset,
         };
         while kept.log_end_offset < offset {
-            let Some(located) = scan.next_header()? else { break };
-            if located.header.last_offset() >= offset {
-                // Read one more header to detect corruption. If this batch's offsets are corrupt and too high, the next
-                // header is out of order, and the truncation fails.
-                scan.next_header()?;
+            let Some(located) = scan
+                .next_batch()?
+                .filter(|located| located.header.last_offset() < offset)
+            else {
                 break;
-            }
+            };
             kept = KeptEnd {
                 position: scan.position(),
                 log_end_offset: located.header.next_offset(),

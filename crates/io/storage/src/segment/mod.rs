@@ -6,15 +6,18 @@
 
 pub(crate) mod aborted_transactions;
 mod active;
+pub(crate) mod checked_scan;
 pub(crate) mod checksums;
 mod closed;
 mod index_entry;
 pub(crate) mod rebuild;
+pub(crate) mod salvage;
 pub(crate) mod scan;
 mod segment_times;
 pub(crate) mod sparse_index;
 
 pub use aborted_transactions::AbortedTransaction;
 pub(crate) use active::{ActiveSegment, RollLimits};
+pub use checked_scan::Damage;
 pub(crate) use closed::{ClosedSegment, MaxTimestamp};
 pub(crate) use index_entry::{IndexEntry, OffsetEntry, TimeEntry};

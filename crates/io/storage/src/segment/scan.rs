@@ -22,7 +22,7 @@ const HEADER_CHUNK_BYTES: usize = 8 << 10;
 pub(crate) const SEQUENTIAL_CHUNK_BYTES: usize = 256 << 10;
 
 /// The position of a batch's attributes field. The CRC covers all bytes from there on.
-const CRC_COVERS_FROM: usize = 21;
+pub(crate) const CRC_COVERS_FROM: usize = 21;
 
 /// A batch's header and where the batch starts in its segment.
 #[derive(Debug, Clone, Copy)]
@@ -34,7 +34,8 @@ pub(crate) struct Located {
 /// Iterates over the batches in `position..end` of one segment.
 #[derive(Debug)]
 pub(crate) struct SegmentScan {
-    file: Arc<dyn File>,
+    /// `None` if the file is missing.
+    file: Option<Arc<dyn File>>,
     path: PathBuf,
     position: u64,
     end: u64,
@@ -47,6 +48,15 @@ pub(crate) struct SegmentScan {
 
 impl SegmentScan {
     pub(crate) fn new(file: Arc<dyn File>, path: PathBuf, position: u64, end: u64, expected: Offset) -> Self {
+        Self::of(Some(file), path, position, end, expected)
+    }
+
+    /// A scan that finds no bytes, for a segment whose `.log` is missing.
+    pub(crate) fn of_missing(files: &LogFiles, base_offset: Offset, size_bytes: u64) -> Self {
+        Self::of(None, files.path(base_offset, LOG), 0, size_bytes, base_offset)
+    }
+
+    fn of(file: Option<Arc<dyn File>>, path: PathBuf, position: u64, end: u64, expected: Offset) -> Self {
         Self {
             file,
             path,
@@ -80,6 +90,21 @@ impl SegmentScan {
     /// Where the next batch starts.
     pub(crate) fn position(&self) -> u64 {
         self.position
+    }
+
+    /// The position at which the scan ends.
+    pub(super) fn end(&self) -> u64 {
+        self.end
+    }
+
+    /// The lowest valid base offset of the next batch.
+    pub(super) fn expected(&self) -> Offset {
+        self.expected
+    }
+
+    /// Continues the scan with the batch at `position`, which starts at offset `expected` or above.
+    pub(crate) fn seek(&mut self, position: u64, expected: Offset) {
+        (self.position, self.expected) = (position, expected);
     }
 
     /// Whether there is no next batch.
@@ -145,23 +170,28 @@ impl SegmentScan {
     }
 
     fn corrupt(&self, reason: String) -> LogError {
+        self.corrupt_at(self.position, reason)
+    }
+
+    pub(super) fn corrupt_at(&self, position: u64, reason: String) -> LogError {
         LogError::Corrupt {
             path: self.path.clone(),
-            position: self.position,
+            position,
             reason,
         }
     }
 
     /// Reads `wanted` bytes at `position`, or fewer if the file ends first.
-    fn bytes_at(&mut self, position: u64, wanted: usize) -> Result<&[u8], LogError> {
+    pub(super) fn bytes_at(&mut self, position: u64, wanted: usize) -> Result<&[u8], LogError> {
         let buffered_end = self.buffer_position + self.buffer.len() as u64;
         if position < self.buffer_position || position + wanted as u64 > buffered_end {
             let left = usize::try_from(self.end.saturating_sub(position)).unwrap_or(usize::MAX);
             self.buffer.resize(wanted.max(self.chunk).min(left), 0);
             let read = self
                 .file
-                .read_at(&mut self.buffer, position)
-                .during("read", &self.path)?;
+                .as_ref()
+                .map_or(Ok(0), |file| file.read_at(&mut self.buffer, position));
+            let read = read.during("read", &self.path)?;
             self.buffer.truncate(read);
             self.buffer_position = position;
         }

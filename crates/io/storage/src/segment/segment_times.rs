@@ -53,7 +53,7 @@ impl SegmentTimes {
         let mut times = Times::default();
         let mut scan = SegmentScan::open(files, base, size_bytes)?;
         loop {
-            match scan.next_header() {
+            match scan.next_checked() {
                 Ok(Some(located)) => times.note(&located.header),
                 Ok(None) => break,
                 // The segment is damaged, or compaction has just replaced its file. Set `understates`, so that the

@@ -54,6 +54,10 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "Whether a log directory without meta.properties may be used. With false the node doesn't start, as in Kafka, because the disk may not be mounted. Kafka doesn't have this key.";
     "klamm.http.listener": String = null, NonEmpty; ReadOnly Acts;
         "The address, as host:port, of /metrics, /healthz and /readyz. By default there is none. Kafka doesn't have this key.";
+    "klamm.log.scrub.bytes.per.second": Long = "4194304", AtLeast(0); ReadOnly Acts;
+        "How fast the scrub reads each log directory to find damaged records. 0 turns the scrub off. Kafka doesn't have this key.";
+    "klamm.log.scrub.interval.ms": Long = "30000", AtLeast(1); ReadOnly Acts;
+        "The pause before each pass of the scrub over a log directory. Kafka doesn't have this key.";
     "klamm.suspend.idle.threads.enable": Boolean = "true", Any; ReadOnly Acts;
         "Whether worker threads are suspended while the load is low, which saves CPU time. With false all of them stay active. Kafka doesn't have this key.";
     "listener.security.protocol.map": String = "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", Any; PerBroker Acts;

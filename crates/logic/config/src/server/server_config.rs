@@ -85,6 +85,8 @@ pub struct LogConfig {
     pub producer_id_expiration_check_interval: Duration,
     /// Whether logs are compacted.
     pub cleaner_enable: bool,
+    /// The pause before each pass of the scrub over a log directory.
+    pub scrub_interval: Duration,
 }
 
 /// The time windows over which a client's usage is measured for quotas.
@@ -420,6 +422,7 @@ fn read_log(reader: &Reader<'_>) -> LogConfig {
         recovery_threads_per_data_dir: reader.size("num.recovery.threads.per.data.dir").unwrap_or(1).max(1),
         producer_id_expiration_check_interval: reader.milliseconds("producer.id.expiration.check.interval.ms"),
         cleaner_enable: reader.boolean("log.cleaner.enable"),
+        scrub_interval: reader.milliseconds("klamm.log.scrub.interval.ms"),
     }
 }
 

@@ -31,6 +31,7 @@ pub use brokers::controlled_shutdown::controlled_shutdown;
 pub use brokers::directories_offline::directories_offline;
 pub use brokers::fence_broker::fence_broker;
 pub use brokers::register_broker::{RegisterBrokerError, register_broker};
+pub use brokers::replicas_damaged::replicas_damaged;
 pub use brokers::replicas_full::replicas_full;
 pub use brokers::unfence_broker::unfence_broker;
 pub use brokers::unregister_broker::unregister_broker;

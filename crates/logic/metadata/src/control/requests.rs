@@ -9,7 +9,7 @@ use super::{
     ApiError, ControlContext, Decision, allocate_producer_ids, alter_client_quotas, alter_configs, alter_partition,
     alter_partition_reassignments, bootstrap, broker_reachability, controlled_shutdown, create_partitions,
     create_topics, delete_topics, directories_offline, elect_last_known, elect_leaders, fence_broker, mark_history,
-    rebalance_leaders, register_broker, replicas_full, rescue_topic, set_topic_aside, unfence_broker,
+    rebalance_leaders, register_broker, replicas_damaged, replicas_full, rescue_topic, set_topic_aside, unfence_broker,
     unregister_broker, update_features,
 };
 use crate::image::MetadataImage;
@@ -79,6 +79,7 @@ requests! {
     ControlledShutdown from Controller: controlled_shutdown(image, request, context)?,
     DirectoriesOffline from Controller: directories_offline(image, request, context)?,
     ReplicasFull from Controller: replicas_full(image, request, context)?,
+    ReplicasDamaged from Controller: replicas_damaged(image, request, context)?,
     FenceBroker from Controller: fence_broker(image, request, context)?,
     UnfenceBroker from Controller: unfence_broker(image, request, context)?,
     BrokerReachability from Controller: broker_reachability(image, request, context)?,

@@ -6,6 +6,7 @@ mod log_command;
 mod rescue;
 mod rescue_plan;
 mod set_aside;
+mod skip;
 
 pub use log_command::LogCommand;
 pub(crate) use set_aside::{AsideLog, distinct};

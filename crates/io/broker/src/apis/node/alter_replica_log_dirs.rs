@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use types::{ErrorCode, PartitionIndex};
-use wire::SET_ASIDE_TAG;
 use wire::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
 use wire::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName};
+use wire::{SET_ASIDE_TAG, SKIP_DAMAGE_TAG};
 
-use super::set_aside_logs;
+use super::{set_aside_logs, skip_damage};
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
@@ -23,6 +23,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     if let Some(call) = body.unknown_tagged_fields.get(&SET_ASIDE_TAG) {
         let reply = set_aside_logs::handle(&broker, call.clone()).await;
         return respond(&request.header, &set_aside_logs::response(reply));
+    }
+    if let Some(call) = body.unknown_tagged_fields.get(&SKIP_DAMAGE_TAG) {
+        return respond(&request.header, &skip_damage::handle(&broker, call.clone()).await);
     }
     answer(&request, |topic, partition, path| {
         let Some(to) = broker.replicas.logs().position(path) else {
@@ -37,6 +40,9 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     let body: AlterReplicaLogDirsRequest = decode(&request.header, request.body.clone())?;
     if body.unknown_tagged_fields.contains_key(&SET_ASIDE_TAG) {
         return respond(&request.header, &set_aside_logs::response(Err(refused.clone())));
+    }
+    if body.unknown_tagged_fields.contains_key(&SKIP_DAMAGE_TAG) {
+        return respond(&request.header, &skip_damage::refuse(refused.code));
     }
     answer(request, |_, _, _| refused.code)
 }

@@ -13,5 +13,6 @@ mod log_directory_tests;
 pub(super) mod push_telemetry;
 pub(super) mod remove_raft_voter;
 mod set_aside_logs;
+mod skip_damage;
 pub(super) mod unregister_broker;
 pub(super) mod update_features;

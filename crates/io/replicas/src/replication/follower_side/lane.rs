@@ -9,17 +9,15 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rpc::Link;
 use rpc::proto::follower_to_leader::Message as ToLeader;
-use rpc::proto::leader_to_follower::Message as FromLeader;
-use rpc::proto::{Ack, AckBatch, FollowPartition, FollowerToLeader, Lane, LeaderToFollower, Probe, ReplicationHello};
-use rpc::{Link, PUSHES_BYTES, PeerAddress};
+use rpc::proto::{Ack, AckBatch, FollowPartition, FollowerToLeader, Lane, LeaderToFollower, Probe};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 use types::{BrokerId, FollowId, TopicIdPartition};
 
 use super::replica_fetchers::FetcherShared;
 use super::to_leader::{Closed, ToLeaderTx, send, unfollow};
-use crate::logging;
 use crate::partition::{AckQueue, FollowTurn, Partition, Setback};
 
 #[path = "leader_messages.rs"]
@@ -31,8 +29,6 @@ mod pair;
 #[path = "lane_tests.rs"]
 mod tests;
 
-/// Timeout for opening a stream.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause before a broken stream is opened again. It is short, because a restarting broker is back within milliseconds.
 const REOPEN_PAUSE: Duration = Duration::from_millis(50);
 /// The pause before reopening a stream doubles up to this value while the leader is unreachable.
@@ -100,7 +96,7 @@ impl LaneTask {
                 }
                 continue;
             }
-            match self.open().await {
+            match self.fetcher.open(self.leader, self.lane).await {
                 Some(link) => {
                     let opened = Instant::now();
                     self.fetcher.shared.peers.on_reached(self.leader);
@@ -165,33 +161,6 @@ impl LaneTask {
                 self.followed.remove(&id);
             }
         }
-    }
-
-    fn address(&self) -> Option<PeerAddress> {
-        let image = self.fetcher.shared.image.load();
-        let broker = image.broker(self.leader)?;
-        let listener = broker.listener(&self.fetcher.inter_broker_listener)?;
-        Some(PeerAddress::new(&listener.host, listener.port))
-    }
-
-    async fn open(&self) -> Option<Link<FollowerToLeader, LeaderToFollower>> {
-        let address = self.address()?;
-        let opened = self.fetcher.network.replication(&address, self.lane, OPEN_TIMEOUT);
-        let mut link = match opened.await {
-            Ok(link) => link,
-            Err(error) => {
-                logging::debug!(leader = %self.leader, %error, "a replication stream could not be opened");
-                return None;
-            }
-        };
-        let hello = ToLeader::Hello(ReplicationHello {
-            header: Some(self.fetcher.identity.header(self.fetcher.shared.broker_epoch())),
-            lane: self.lane.into(),
-            largest_pushes_bytes: PUSHES_BYTES as u64,
-        });
-        send(&link.tx, hello).await.ok()?;
-        let reply = timeout(OPEN_TIMEOUT, link.rx.recv()).await.ok()??;
-        matches!(reply.message, Some(FromLeader::Accepted(_))).then_some(link)
     }
 
     /// Serves an open stream until it ends. Returns `Ok` if the command channel closes first, which ends the task.

@@ -62,7 +62,7 @@ impl LaneTask {
                 }
                 Ok(())
             }
-            Some(FromLeader::Accepted(_)) | None => Ok(()),
+            Some(FromLeader::Accepted(_) | FromLeader::Copy(_)) | None => Ok(()),
         }
     }
 

@@ -2,6 +2,7 @@
 //! it appends the leader's records and acknowledges them.
 
 mod lane;
+mod opening;
 mod replica_fetchers;
 mod to_leader;
 

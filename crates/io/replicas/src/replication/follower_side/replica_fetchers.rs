@@ -9,8 +9,8 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rpc::proto::{Lane, Push};
-use rpc::{Network, PeerIdentity};
+use rpc::proto::{FollowerToLeader, Lane, LeaderToFollower, Push};
+use rpc::{Link, Network, PeerIdentity};
 use tokio::sync::mpsc;
 use types::{BrokerId, FollowId, LeaderEpoch, Offset, TopicIdPartition};
 
@@ -162,6 +162,11 @@ impl ReplicaFetchers {
             self.command(before, Lane::CatchUp, LaneCommand::Unfollow(id));
             self.command(before, Lane::Tail, LaneCommand::Unfollow(id));
         }
+    }
+
+    /// Opens a stream on which a damaged replica asks `peer` for copies of its records.
+    pub(crate) async fn open_for_copies(&self, peer: BrokerId) -> Option<Link<FollowerToLeader, LeaderToFollower>> {
+        self.fetcher.open(peer, Lane::CatchUp).await
     }
 
     /// Stops all replication, because the node shuts down.

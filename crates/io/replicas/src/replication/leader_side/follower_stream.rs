@@ -339,6 +339,9 @@ impl ReplicationService for ReplicationServer {
                         }
                     }
                     Some(FromFollower::Probe(_)) => stream.reply(ToFollower::Probed(ProbeReply {})),
+                    Some(FromFollower::ReadCopy(request)) => {
+                        stream.reply(ToFollower::Copy(self.replicas.read_copy(peer.replica, &request).await));
+                    }
                     Some(FromFollower::Hello(_)) => break,
                     // Ignore an unknown message type. It is an optional message of a newer release.
                     None => {}

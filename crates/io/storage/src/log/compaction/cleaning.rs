@@ -26,11 +26,13 @@ use types::{Offset, ProducerId, TimestampMs};
 
 use crate::directory_health::RESUME_BYTES;
 use crate::file_names::TXN_INDEX;
+use crate::log::EpochEntry;
 use crate::log::compaction::cleaned_group::{CleanedGroup, Replaced};
 use crate::log::durability::LogVersion;
 use crate::log_config::{CompactionConfig, LogConfig};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
+use crate::segment::checked_scan::{BatchRules, CheckedScan, Ending};
 use crate::segment::scan::SegmentScan;
 use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment, aborted_transactions};
 
@@ -47,6 +49,7 @@ pub struct Cleaning {
     pub(crate) files: LogFiles,
     pub(crate) version: LogVersion,
     pub(crate) config: LogConfig,
+    pub(crate) epochs: Vec<EpochEntry>,
     pub(crate) first_dirty: Offset,
     pub(crate) pass: CompactionPass<RandomState>,
     pub(crate) transactions: TransactionCompaction,
@@ -75,7 +78,7 @@ pub(crate) struct Source {
 #[derive(Debug)]
 pub(crate) enum Stage {
     /// The first stage, which reads the dirty segments to find the last offset of each key.
-    Note(Option<SegmentScan>),
+    Note(Option<CheckedScan>),
     /// The second stage, which rewrites each group of neighbouring segments into one compacted segment.
     Write(Option<Box<Writing>>),
 }
@@ -87,7 +90,7 @@ pub(crate) struct Writing {
     count: usize,
     /// The index within the group of the segment that is being read.
     at: usize,
-    scan: SegmentScan,
+    scan: CheckedScan,
     output: ActiveSegment,
     unwritten: Vec<u8>,
     unsynced: u64,
@@ -145,8 +148,14 @@ impl Cleaning {
         }
     }
 
-    fn open(&self, segment: &Source) -> Result<SegmentScan, LogError> {
-        Ok(SegmentScan::open(&self.files, segment.base_offset, segment.size_bytes)?.sequential())
+    fn open(&self, segment: &Source) -> Result<CheckedScan, LogError> {
+        let scan = SegmentScan::open(&self.files, segment.base_offset, segment.size_bytes)?;
+        let rules = BatchRules {
+            ending: Ending::At(segment.end),
+            epochs: self.epochs.clone(),
+            ..BatchRules::of_offsets_only(segment.base_offset)
+        };
+        Ok(CheckedScan::new(scan.sequential(), rules))
     }
 
     /// Collects the last offset of each key in the dirty segments.
@@ -416,9 +425,9 @@ impl Cleaning {
     }
 }
 
-/// Reads the next batch and checks its CRC, so that compaction doesn't copy a damaged batch.
-fn next_batch(scan: &mut SegmentScan) -> Result<Option<Batch>, LogError> {
-    let Some(located) = scan.next_checked()? else {
+/// Reads the next batch and checks it, so that compaction doesn't copy a damaged batch.
+fn next_batch(scan: &mut CheckedScan) -> Result<Option<Batch>, LogError> {
+    let Some(located) = scan.next_batch()? else {
         return Ok(None);
     };
     Ok(Some(Batch {

@@ -98,6 +98,7 @@ impl Log {
             files: self.files.clone(),
             version: self.durability.version().clone(),
             config: self.config.clone(),
+            epochs: self.epochs().to_vec(),
             first_dirty,
             pass: CompactionPass {
                 last: LastOffsets::new(RandomState::new(), RandomState::new(), input.key_bytes_max),

@@ -9,7 +9,7 @@ use partition::producer_state::decode_snapshot;
 use records::Batch;
 use types::{Offset, ProducerId};
 
-use crate::file_names::SNAPSHOT;
+use crate::file_names::{LOG, SNAPSHOT};
 use crate::log::Log;
 use crate::log::producers::snapshot_offsets;
 use crate::log::read::FileRead;
@@ -17,6 +17,7 @@ use crate::log::segments::SegmentInfo;
 use crate::log_error::LogError;
 use crate::log_files::LogFiles;
 use crate::segment::AbortedTransaction;
+use crate::segment::checked_scan::are_missing;
 use crate::segment::checksums::read_derived;
 
 /// A search for the transactions that were aborted at `from` or above. It needs no lock.
@@ -49,6 +50,12 @@ impl FoundAborts {
 }
 
 impl Log {
+    /// The offset below which the outcome of every transaction is known, if the records from `end` on are missing. The
+    /// segment with the base offset `last` ends there.
+    pub(in crate::log) fn decided_before(&self, end: Offset, last: Offset) -> Result<Offset, LogError> {
+        Ok(self.abort_scan(end, last).run()?.decided_below())
+    }
+
     /// Prepares a search from offset `from` to the end of the segment with the base offset `last`.
     pub(super) fn abort_scan(&self, from: Offset, last: Offset) -> AbortScan {
         AbortScan {
@@ -100,11 +107,17 @@ impl AbortScan {
 
     fn scan_segment(&self, segment: &SegmentInfo, found: &mut FoundAborts) -> Result<(), LogError> {
         let base_offset = segment.base_offset;
+        if are_missing(found.end..base_offset) {
+            return Err(LogError::Corrupt {
+                path: self.files.path(found.end, LOG),
+                position: 0,
+                reason: "the segment is missing".to_owned(),
+            });
+        }
         found.end = found.end.max(base_offset);
         let read = FileRead::in_segment(&self.files, (base_offset, segment.size_bytes), found.end, (None, None))?;
-        let Some(first) = read.locate()? else { return Ok(()) };
-        let mut scan = read.scan(first.position, base_offset).sequential();
-        while let Some(located) = scan.next_checked()? {
+        let mut scan = read.checked_scan()?.sequential();
+        while let Some(located) = scan.next_batch_from(found.end)? {
             let header = located.header;
             found.end = header.next_offset();
             if !header.has_producer_id() {

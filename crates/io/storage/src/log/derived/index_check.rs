@@ -52,7 +52,7 @@ pub struct RebuiltIndexes {
 
 impl Log {
     /// Prepares a check of the segment with this base offset, without reading any file. `None` if there is no such
-    /// segment.
+    /// segment, or if its batches await a check or a repair.
     pub fn index_check(&self, base_offset: Offset) -> Option<IndexCheck> {
         let (closed, active) = (self.segments.closed_with(base_offset), self.segments.active());
         let (base, size_bytes, end) = closed.map_or(
@@ -69,7 +69,7 @@ impl Log {
                 ]
             }),
         };
-        (base == base_offset).then(|| IndexCheck {
+        (base == base_offset && !self.damage.concerns(base)).then(|| IndexCheck {
             files: self.files.clone(),
             config: self.config.clone(),
             version: self.content_version(),

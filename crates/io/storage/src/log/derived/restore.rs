@@ -165,7 +165,7 @@ impl Log {
         };
         let found = self.abort_scan(first.proof.aborted_end, last.offsets.start).run()?;
         if let Some(error) = &found.damage {
-            self.aborted.set_unknown_from(Some(found.decided_below()));
+            self.aborted.doubt_from(found.decided_below());
             tracing::warn!(
                 %error, last_stable_offset = %found.decided_below(),
                 effect = "read_committed consumers stop at this offset until the batch is repaired",

@@ -8,6 +8,7 @@ use types::{LeaderEpoch, Offset, TimestampMs};
 
 use super::cleaning_fixture::config;
 use super::fixture::{DIRECTORY, NOW, batch, open, request, unclean};
+use super::healing::scrub;
 use super::transactions::{Entry, compact, consume, mixed, write, write_in_epoch};
 use crate::testing::{MemoryFileSystem, Operation};
 use crate::{EpochEntry, FileSystem, Log, LogConfig, LogError, OpenInput, OpenMode, read_file};
@@ -320,12 +321,12 @@ fn a_rebuild_that_meets_a_damaged_batch_cuts_nothing_and_shows_no_aborted_record
     assert_eq!(log.log_end_offset(), Offset(40));
     assert!(log.last_stable_offset(Offset(40)) < log.segments().nth(1).unwrap().base_offset);
     assert_eq!(consume(&log, Offset(0)), []);
-    let error = check_indexes(&mut log, Offset(0)).unwrap_err();
-    assert!(error.is_damage() && error.path() == Some(&path), "{error}");
+    assert!(log.index_check(Offset(0)).is_none(), "the batches are checked first");
+    assert_eq!(scrub(&mut log)[0].segment, Offset(0));
     assert!(!disk.exists(&path.with_extension("txnindex")).unwrap());
 
     replace(&disk, &path, &right);
-    check_all_indexes(&mut log);
+    assert_eq!(scrub(&mut log), []);
     assert_eq!(answers(&log), expected);
 }
 

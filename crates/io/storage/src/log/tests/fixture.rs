@@ -43,6 +43,7 @@ pub(super) fn unclean(recovery_point: Offset) -> OpenInput {
         recovery_point,
         clean_shutdown: false,
         distrusts_cache: false,
+        kept_writes: false,
         log_start_offset: Offset(0),
         high_watermark: Offset::ZERO,
         now: NOW,

@@ -126,6 +126,7 @@ impl Model {
                     recovery_point: self.checkpoint,
                     clean_shutdown: clean,
                     distrusts_cache: false,
+                    kept_writes: false,
                     log_start_offset: self.log_start,
                     high_watermark: Offset::ZERO,
                     now: NOW,

@@ -130,6 +130,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         Request::UnregisterBroker(request) => of_broker(request.broker_id, "was unregistered"),
         Request::ControlledShutdown(request) => of_broker(request.broker_id, "is shutting down"),
         Request::DirectoriesOffline(request) => of_broker(request.broker_id, "has an offline log directory"),
+        Request::ReplicasDamaged(request) => of_broker(request.broker_id, "has a damaged or missing log"),
         Request::ReplicasFull(request) => of_broker(
             request.broker_id,
             "has reported that a disk is full, or has free space again",

@@ -5,6 +5,7 @@ mod brokers;
 mod cluster;
 mod configs;
 mod coordinator_topics;
+mod damaged_replicas;
 mod directories;
 mod elections;
 mod every_setting;

@@ -1,5 +1,6 @@
 //! Nodes that stop or are killed, and disks that fail.
 
+mod damage;
 mod disk;
 mod groups;
 mod kills;

@@ -1,0 +1,27 @@
+//! The call of `klamm log skip`. It arrives in a tagged field of AlterReplicaLogDirs.
+
+use bytes::Bytes;
+use metadata::proto::{Message, SkipDamageRequest, SkipDamageResponse};
+use types::ErrorCode;
+use wire::SKIP_DAMAGE_TAG;
+use wire::messages::AlterReplicaLogDirsResponse;
+
+use crate::context::BrokerContext;
+
+pub(super) async fn handle(broker: &BrokerContext, call: Bytes) -> AlterReplicaLogDirsResponse {
+    match SkipDamageRequest::decode(call) {
+        Ok(request) => response(&broker.replicas.skip_damage(&request).await),
+        Err(_) => refuse(ErrorCode::InvalidRequest),
+    }
+}
+
+pub(super) fn refuse(code: ErrorCode) -> AlterReplicaLogDirsResponse {
+    response(&SkipDamageResponse {
+        error_code: code.code().into(),
+        ..SkipDamageResponse::default()
+    })
+}
+
+fn response(reply: &SkipDamageResponse) -> AlterReplicaLogDirsResponse {
+    AlterReplicaLogDirsResponse::default().with_unknown_tagged_field(SKIP_DAMAGE_TAG, reply.encode_to_vec().into())
+}

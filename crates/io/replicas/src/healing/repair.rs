@@ -1,0 +1,314 @@
+//! One attempt to repair a replica's damaged segments.
+//!
+//! `partition::repair` decides whether another replica's records may be used (HEAL-2, HEAL-3). A batch that is provably
+//! the damaged one itself is always used. If compaction rules out a copy, the replica copies the whole log, after the
+//! leader has checked all of its own.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use partition::{CopyOffer, CopyRefusal};
+use records::{Batch, Tail, batches};
+use rpc::proto::RecordsCopy;
+use storage::{Damage, LogError, RepairStep, SegmentRepair};
+use thiserror::Error;
+use types::{BrokerId, LeaderEpoch, Offset};
+
+use super::peer_copies::PeerCopies;
+use crate::logging;
+use crate::manager::ReplicaManager;
+use crate::partition::Partition;
+
+/// Bytes of valid batches that one job on the directory's thread pool copies.
+const STEP_BYTES: u64 = 4 << 20;
+
+/// Why damage isn't repaired.
+#[derive(Debug, Error)]
+pub(super) enum Unrepaired {
+    #[error("{}", no_copy(silent))]
+    NoCopy {
+        /// The replicas that may have a copy, but haven't answered.
+        silent: Vec<BrokerId>,
+        leader_is_silent: bool,
+    },
+    #[error("the leader has compacted these records differently, so the replica has to copy the whole log")]
+    CompactedApart,
+    #[error("the leader has other records at these offsets")]
+    Diverged,
+    #[error("the repair has failed: {0}")]
+    Failed(String),
+}
+
+fn no_copy(silent: &[BrokerId]) -> String {
+    let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
+    match silent.as_slice() {
+        [] => "no replica has a good copy".to_owned(),
+        _ => format!(
+            "no good copy was found, but these brokers didn't answer: {}",
+            silent.join(", ")
+        ),
+    }
+}
+
+impl From<LogError> for Unrepaired {
+    fn from(error: LogError) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+fn changed() -> Unrepaired {
+    Unrepaired::Failed("the log has changed meanwhile, or its directory is offline".to_owned())
+}
+
+/// Batches for the start of a damaged range. No other records exist below `end`.
+#[derive(Debug)]
+struct Replacement {
+    batches: Vec<Batch>,
+    end: Offset,
+}
+
+/// An attempt to repair one replica.
+#[derive(Debug)]
+pub(super) struct Repair<'a> {
+    replicas: &'a Arc<ReplicaManager>,
+    partition: &'a Arc<Partition>,
+    copies: PeerCopies<'a>,
+    /// Set by `klamm log skip`, to whether silent replicas are ignored.
+    pub(super) skips: Option<bool>,
+    /// The offsets that were given up.
+    pub(super) skipped: Vec<Range<Offset>>,
+    /// The lowest log start offset of the replicas that have deleted the wanted records.
+    peers_start: Offset,
+}
+
+impl<'a> Repair<'a> {
+    pub(super) fn new(replicas: &'a Arc<ReplicaManager>, partition: &'a Arc<Partition>) -> Self {
+        Self {
+            replicas,
+            partition,
+            copies: PeerCopies::new(replicas, partition.id()),
+            skips: None,
+            skipped: Vec::new(),
+            peers_start: Offset::ZERO,
+        }
+    }
+
+    /// Repairs the segment that has all of `damage`.
+    pub(super) async fn segment(&mut self, damage: &[Damage]) -> Result<(), Unrepaired> {
+        let partition = self.partition;
+        let _rewriting = partition.rewriting.lock().await;
+        let Some(first) = damage.first().cloned() else {
+            return Ok(());
+        };
+        // The segment is rewritten only if there is a source for all of its damage.
+        for damage in damage {
+            match self.replacement(damage, damage.offsets.start).await {
+                Err(why) if self.gives_up(&why) => {}
+                Err(Unrepaired::NoCopy { silent, .. }) if silent.is_empty() && partition.is_lost_start(damage) => {
+                    let start = self.peers_start.min(damage.offsets.end);
+                    return self.on_disk(move |partition| partition.give_up_start(start)).await;
+                }
+                found => drop(found?),
+            }
+        }
+        let segment = first.segment;
+        self.on_disk(move |partition| partition.prepare_repair(&first)).await?;
+        let replicas = Arc::clone(self.replicas);
+        let checkpoint = move |partition: &Partition| Ok(replicas.write_checkpoints(partition.directory()));
+        self.on_disk(checkpoint)
+            .await?
+            .map_err(|error| Unrepaired::Failed(error.to_string()))?;
+        let repair = self
+            .rewrite(partition.begin_repair(segment).ok_or_else(changed)?)
+            .await?;
+        if !self
+            .on_disk(|partition| partition.install_repaired(repair.finish()?))
+            .await?
+        {
+            return Err(changed());
+        }
+        self.replicas.shared().metrics.repaired_segments.inc();
+        logging::info!(partition = %partition.name(), segment_base_offset = %segment, "repaired a damaged segment");
+        Ok(())
+    }
+
+    async fn rewrite(&mut self, mut repair: SegmentRepair) -> Result<SegmentRepair, Unrepaired> {
+        loop {
+            let step;
+            (repair, step) = self.with(repair, |repair| repair.step(STEP_BYTES)).await?;
+            let damage = match step {
+                RepairStep::More => continue,
+                RepairStep::Done => return Ok(repair),
+                RepairStep::Damage(damage) => damage,
+            };
+            while repair.reached() < damage.offsets.end {
+                if repair.is_full(&damage) {
+                    return Ok(repair);
+                }
+                let from = repair.reached();
+                (repair, ()) = match self.replacement(&damage, from).await {
+                    Ok(Replacement { batches, end }) => {
+                        self.with(repair, move |repair| repair.fill(&batches, end)).await?
+                    }
+                    Err(why) if self.gives_up(&why) => {
+                        self.skipped.push(from..damage.offsets.end);
+                        let (damage, now) = (damage.clone(), self.replicas.shared().clock.now());
+                        self.with(repair, move |repair| repair.skip(&damage, now)).await?
+                    }
+                    Err(why) => {
+                        let remove = move |_: &Partition| repair.remove_files();
+                        self.replicas.on_disk_of(self.partition, remove).await;
+                        return Err(why);
+                    }
+                };
+            }
+        }
+    }
+
+    fn gives_up(&self, why: &Unrepaired) -> bool {
+        matches!((self.skips, why), (Some(force), Unrepaired::NoCopy { silent, .. }) if force || silent.is_empty())
+    }
+
+    /// Finds batches for `damage` from offset `from` on.
+    async fn replacement(&mut self, damage: &Damage, from: Offset) -> Result<Replacement, Unrepaired> {
+        let (end, log_start) = (damage.offsets.end, self.partition.status().log_start_offset);
+        let wanted = from.max(log_start)..end;
+        if wanted.is_empty() {
+            return Ok(Replacement {
+                batches: Vec::new(),
+                end,
+            });
+        }
+        let known = damage.clone();
+        let remains = self.on_disk(move |partition| partition.remains(&known)).await?;
+        let is_untouched = from == damage.offsets.start;
+        let (own, leader) = (self.partition.copy_offer(end), self.copies.leader());
+        let (mut silent, mut leaders_refusal) = (Vec::new(), None);
+        self.peers_start = end;
+        for peer in self.copies.peers() {
+            let Some(copy) = self.copies.ask(peer, wanted.clone(), false).await else {
+                silent.push(peer);
+                continue;
+            };
+            let Some(mut found) = within(&copy, from..end).filter(|found| found.end > wanted.start) else {
+                self.peers_start = self
+                    .peers_start
+                    .min(Offset(copy.log_start_offset).max(wanted.start.next()));
+                continue;
+            };
+            match own.accepts(&offer_of(&copy), from) {
+                Ok(()) => return Ok(found),
+                Err(CopyRefusal::CompactedApart)
+                    if is_untouched && found.batches.iter().any(|batch| remains.is_original(batch)) =>
+                {
+                    found.batches.retain(|batch| remains.is_original(batch));
+                    return Ok(Replacement { end, ..found });
+                }
+                Err(refusal) if Some(peer) == leader => leaders_refusal = Some(refusal),
+                Err(_) => {}
+            }
+        }
+        match (remains.salvaged, leaders_refusal) {
+            (Some(batches), None) if is_untouched && (silent.is_empty() || self.skips == Some(true)) => {
+                Ok(Replacement { batches, end })
+            }
+            (_, Some(CopyRefusal::CompactedApart)) => Err(Unrepaired::CompactedApart),
+            (_, Some(CopyRefusal::Diverged)) => Err(Unrepaired::Diverged),
+            (_, None) => Err(Unrepaired::NoCopy {
+                leader_is_silent: leader
+                    .is_some_and(|leader| silent.contains(&leader) && self.copies.can_answer(leader)),
+                silent,
+            }),
+        }
+    }
+
+    /// Whether the leader can read all of its log, which holds every record that is committed here.
+    pub(super) async fn leader_is_whole(&mut self) -> bool {
+        let (Some(leader), committed) = (self.copies.leader(), self.partition.status().high_watermark) else {
+            return false;
+        };
+        let mut from = Offset(-1);
+        while let Some(copy) = self.copies.ask(leader, from..from, true).await {
+            let next = Offset(copy.next_offset.max(copy.log_start_offset));
+            if next >= committed || next <= from {
+                return next >= committed;
+            }
+            from = next;
+        }
+        false
+    }
+
+    /// Deletes the log, so that the replica copies the leader's (HEAL-3). Returns false while the replica could still be
+    /// elected.
+    pub(super) async fn start_anew(&mut self) -> bool {
+        let Some(leader) = self.copies.leader() else {
+            return false;
+        };
+        let Some(copy) = self.copies.ask(leader, Offset(-1)..Offset(-1), true).await else {
+            return false;
+        };
+        let Some(epoch) = copy.uncounted_in_epoch.map(LeaderEpoch) else {
+            return false;
+        };
+        let replicas = Arc::clone(self.replicas);
+        let start = move |partition: &Partition| {
+            let has_started = partition.start_anew_for_repair(epoch, Offset(copy.log_start_offset))?;
+            // If this fails, the directory is offline or full, and takes no records before its checkpoints are written.
+            drop(replicas.write_checkpoints(partition.directory()));
+            Ok(has_started)
+        };
+        self.on_disk(start).await.unwrap_or(false)
+    }
+
+    async fn on_disk<T: Send + 'static>(
+        &mut self,
+        work: impl FnOnce(&Partition) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<T, Unrepaired> {
+        let reported = |partition: &Partition| work(partition).inspect_err(|error| partition.report_fault(error));
+        Ok(self
+            .replicas
+            .on_disk_of(self.partition, reported)
+            .await
+            .ok_or_else(changed)??)
+    }
+
+    /// Runs one step of `repair` on the disk. If the step fails, the new files are removed.
+    async fn with<T: Send + 'static>(
+        &mut self,
+        mut repair: SegmentRepair,
+        step: impl FnOnce(&mut SegmentRepair) -> Result<T, LogError> + Send + 'static,
+    ) -> Result<(SegmentRepair, T), Unrepaired> {
+        self.on_disk(move |_| {
+            let result = step(&mut repair).inspect_err(|_| repair.remove_files())?;
+            Ok((repair, result))
+        })
+        .await
+    }
+}
+
+fn offer_of(copy: &RecordsCopy) -> CopyOffer {
+    CopyOffer {
+        epoch_before_end: LeaderEpoch(copy.epoch_before_end),
+        epoch_at_end: LeaderEpoch(copy.epoch_at_end),
+        removal_horizon: Offset(copy.removal_horizon),
+    }
+}
+
+/// The copy's batches below the end of `offsets`. `None` if a batch is invalid, or crosses one of the bounds.
+fn within(copy: &RecordsCopy, offsets: Range<Offset>) -> Option<Replacement> {
+    let mut found = Vec::new();
+    for batch in batches(&copy.records, Tail::Whole) {
+        let batch = batch.ok().filter(|batch| batch.check_crc().is_ok())?;
+        if batch.header.base_offset >= offsets.end {
+            break;
+        }
+        if batch.header.base_offset < offsets.start || batch.header.next_offset() > offsets.end {
+            return None;
+        }
+        found.push(batch);
+    }
+    Some(Replacement {
+        batches: found,
+        end: Offset(copy.next_offset).min(offsets.end),
+    })
+}

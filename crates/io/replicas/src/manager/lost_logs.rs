@@ -1,0 +1,51 @@
+//! Holds back the replicas whose log is missing at startup, until the controller knows that they are empty.
+//!
+//! EMPTY-1: such a replica gets no new log while it is in the ISR or the ELR. An empty log would make it look clean after
+//! another restart. Heartbeats report the replica, and the controller unfences the broker only after it has taken the
+//! replica out. A controller of release 0.2 ignores the report, so the wait also ends when the broker is unfenced.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use metadata::MetadataImage;
+use types::TopicIdPartition;
+
+use super::ReplicaManager;
+use crate::healing::DamageReports;
+
+impl ReplicaManager {
+    /// Notes the replicas without a log, when the first metadata image is applied.
+    pub(super) fn note_lost_logs(&self, image: &MetadataImage) {
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::LostLogCountsAsClean) {
+            return;
+        }
+        // An offline directory may hold the logs. Their replicas are then reported as offline.
+        if *self.sorted_out.lock() || self.logs.any_offline() {
+            return;
+        }
+        let (hosted, found) = (self.hosted.read(), self.found.lock());
+        let has_log = |id: &TopicIdPartition| {
+            found.contains_key(id) || hosted.contains_key(id) || self.logs.directory_of_unopened(*id).is_some()
+        };
+        let lost = image.partitions_of(self.shared.local).filter(|id| !has_log(id));
+        self.shared.damage.lost.lock().extend(lost);
+    }
+
+    /// The `changed` partitions without those that are held back, and with those whose wait has ended (EMPTY-1).
+    pub(super) fn without_lost_logs<'a>(
+        &self,
+        image: &MetadataImage,
+        changed: &'a BTreeSet<TopicIdPartition>,
+    ) -> Cow<'a, BTreeSet<TopicIdPartition>> {
+        let (local, mut lost) = (self.shared.local, self.shared.damage.lost.lock());
+        if lost.is_empty() {
+            return Cow::Borrowed(changed);
+        }
+        let is_fenced = image.broker(local).is_none_or(|broker| broker.fenced);
+        let is_released = |id: &TopicIdPartition| !is_fenced || !DamageReports::is_eligible(image, *id, local);
+        let mut due: BTreeSet<_> = lost.extract_if(.., is_released).collect();
+        due.extend(changed.difference(&lost));
+        Cow::Owned(due)
+    }
+}

@@ -1,0 +1,208 @@
+//! The replica's part in checks and repairs of its segments. `healing` decides what is done, and when.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use metadata::proto::Finding;
+use partition::CopyOffer;
+use rpc::proto::{ReadCopy, RecordsCopy};
+use storage::{Damage, Log, LogError, Remains, RepairedSegment, SegmentCheck, SegmentRepair};
+use types::{BrokerId, LeaderEpoch, Offset};
+
+use super::partition::{Partition, Role};
+use crate::blocking::BlockingPool;
+use crate::healing::DamageReports;
+use crate::logging;
+
+/// Bytes of records in one reply to a replica that repairs itself. A single larger batch may exceed it.
+const COPY_BYTES: usize = 1 << 20;
+
+impl Partition {
+    /// The leader that this replica follows, and its epoch.
+    pub(crate) fn followed_leader(&self) -> Option<(BrokerId, LeaderEpoch)> {
+        match &self.lock().role {
+            Role::Follower(follower) => Some((follower.leader?, follower.leader_epoch)),
+            Role::Leader(_) => None,
+        }
+    }
+
+    /// Makes segments suspect. Returns whether that is news.
+    pub(crate) fn suspect(&self, segments: &BTreeSet<Offset>) -> bool {
+        let mut state = self.lock();
+        segments.iter().filter(|segment| state.log.suspect(**segment)).count() > 0
+    }
+
+    pub(crate) fn suspects(&self) -> Vec<Offset> {
+        self.lock().log.suspects()
+    }
+
+    /// Whether a segment is suspect or damaged. Such a log isn't compacted.
+    pub(crate) fn needs_healing(&self) -> bool {
+        self.lock().log.needs_healing()
+    }
+
+    /// The base offsets of the segments that have batches, or should have some.
+    pub(crate) fn filled_segments(&self) -> Vec<Offset> {
+        let state = self.lock();
+        let filled = state
+            .log
+            .segments()
+            .filter(|segment| !segment.active || segment.size_bytes > 0);
+        filled.map(|segment| segment.base_offset).collect()
+    }
+
+    pub(crate) fn check_segment(&self, segment: Offset) -> Option<SegmentCheck> {
+        self.lock().log.check_segment(segment)
+    }
+
+    /// Runs one step of a check. Blocks on the disk.
+    pub(crate) fn check_on(&self, check: &mut SegmentCheck, bytes: u64) -> Result<(u64, bool), LogError> {
+        check.step(bytes).inspect_err(|error| self.report_fault(error))
+    }
+
+    /// Takes the result of a check. If the batches are valid, the indexes are checked next. Blocks on the disk.
+    pub(crate) fn on_checked(&self, check: SegmentCheck) {
+        let segment = check.segment();
+        let is_valid = self.lock().log.on_checked(check);
+        if is_valid && let Err(error) = self.check_indexes(segment) {
+            self.report_fault(&error);
+        }
+        self.check_suspect_indexes();
+    }
+
+    /// Stores which segments are damaged, and returns the damage. Blocks on the disk.
+    pub(crate) fn note_damage(&self) -> Result<Vec<Damage>, LogError> {
+        let now = self.shared.clock.now();
+        let noted = self.with_log(|log| log.note_damage(now).map(|()| log.damage().cloned().collect()));
+        Ok(noted.inspect_err(|error| self.report_fault(error))?.unwrap_or_default())
+    }
+
+    /// A finding about these offsets of the replica, without a reason.
+    pub(crate) fn finding(&self, offsets: Range<Offset>) -> Finding {
+        Finding {
+            topic: self.topic.to_string(),
+            partition: self.id.partition.0,
+            path: self.lock().log.directory().display().to_string(),
+            start_offset: offsets.start.0,
+            end_offset: offsets.end.0,
+            ..Finding::default()
+        }
+    }
+
+    /// Reads what is left of the damaged batches. Blocks on the disk.
+    pub(crate) fn remains(&self, damage: &Damage) -> Result<Remains, LogError> {
+        let check = self.check_segment(damage.segment);
+        check.map_or_else(|| Ok(Remains::default()), |mut check| check.remains(damage))
+    }
+
+    /// This log's side of a repair of the offsets before `end`.
+    pub(crate) fn copy_offer(&self, end: Offset) -> CopyOffer {
+        offer(&self.lock().log, end)
+    }
+
+    /// Whether `damage` stands for segments that were missing at the start of the log when it was opened.
+    pub(crate) fn is_lost_start(&self, damage: &Damage) -> bool {
+        let first = self.lock().log.segments().next();
+        first.is_some_and(|first| first.base_offset == damage.segment && first.size_bytes == 0)
+    }
+
+    /// Moves the log start offset past records that are missing at the start of every replica. Blocks on the disk.
+    pub(crate) fn give_up_start(&self, start: Offset) -> Result<(), LogError> {
+        logging::warn!(partition = %self.name(), new_log_start_offset = %start,
+            "no replica has the segments that are missing at the start of the log");
+        let now = self.shared.clock.now();
+        let retired = self.with_log(|log| log.advance_log_start(start, now))?;
+        self.shared.delete_later(retired.and_then(|retired| retired.deletion));
+        let mut state = self.lock();
+        if let Role::Follower(follower) = &mut state.role {
+            follower.high_watermark = follower.high_watermark.max(start);
+        }
+        self.checkpoint_log_start(&state);
+        Ok(())
+    }
+
+    /// Closes and syncs the segment with `damage`. Blocks on the disk.
+    pub(crate) fn prepare_repair(&self, damage: &Damage) -> Result<(), LogError> {
+        let now = self.shared.clock.now();
+        self.with_log(|log| log.prepare_repair(damage, now))?;
+        self.flush().map(drop)
+    }
+
+    pub(crate) fn begin_repair(&self, segment: Offset) -> Option<SegmentRepair> {
+        let state = self.lock();
+        state.log.begin_repair(segment).filter(|_| !state.retired)
+    }
+
+    /// Replaces a segment with its repaired version. Returns false if the log has changed meanwhile. Blocks on the disk.
+    pub(crate) fn install_repaired(&self, repaired: RepairedSegment) -> Result<bool, LogError> {
+        let now = self.shared.clock.now();
+        let installed = self.with_log(|log| log.install_repaired(&repaired, now));
+        if !matches!(installed, Ok(Some(true))) {
+            repaired.abandon();
+        }
+        let is_installed = installed? == Some(true);
+        // The leader epochs may have changed.
+        self.flush().map(|_| is_installed)
+    }
+
+    /// Deletes all records, if this replica still follows in `leader_epoch`. Blocks on the disk.
+    pub(crate) fn start_anew_for_repair(&self, leader_epoch: LeaderEpoch, log_start: Offset) -> Result<bool, LogError> {
+        let _writer = self.writer_or_offline()?;
+        let mut state = self.lock();
+        match &mut state.role {
+            Role::Follower(follower) if follower.leader_epoch == leader_epoch => follower.follow = None,
+            Role::Follower(_) | Role::Leader(_) => return Ok(false),
+        }
+        logging::info!(partition = %self.name(), new_log_start_offset = %log_start,
+            reason = "the damaged records can't be copied on their own", "copying the whole log from the leader");
+        // `start_anew` has reported a failure of the disk.
+        Ok(self.start_anew(&mut state, log_start).is_ok())
+    }
+
+    /// Answers the replica on broker `asker`, which repairs itself.
+    pub(crate) async fn read_copy(&self, asker: BrokerId, request: &ReadCopy, pool: &BlockingPool) -> RecordsCopy {
+        let (from, end) = (Offset(request.start_offset), Offset(request.end_offset));
+        let before = self.copy_offer(end);
+        let read = self.read_unbounded(from, COPY_BYTES, pool).await;
+        let is_eligible = DamageReports::is_eligible(&self.shared.image.load(), self.id, asker);
+        let state = self.lock();
+        let (log, offer) = (&state.log, offer(&state.log, end));
+        // A truncation or a compaction during the read may have made the records and the offer disagree.
+        let read = read.filter(|_| offer == before);
+        RecordsCopy {
+            has_log: !state.retired && offer == before,
+            next_offset: read.as_ref().map_or(from, |read| read.next_offset).0,
+            records: read
+                .filter(|_| !request.check_only)
+                .map(storage::ReadOutcome::into_bytes)
+                .unwrap_or_default(),
+            log_start_offset: log.log_start_offset().0,
+            log_end_offset: log.log_end_offset().0,
+            epoch_before_end: offer.epoch_before_end.0,
+            epoch_at_end: offer.epoch_at_end.0,
+            removal_horizon: offer.removal_horizon.0,
+            uncounted_in_epoch: match &state.role {
+                Role::Leader(leader) if !leader.isr().counts(asker) && !is_eligible => {
+                    state.log_start_of(asker).is_none().then(|| leader.leader_epoch().0)
+                }
+                Role::Leader(_) | Role::Follower(_) => None,
+            },
+        }
+    }
+
+    /// Changes the log's files. Returns `None` if the replica was removed, because its paths may belong to a new topic.
+    fn with_log<T>(&self, change: impl FnOnce(&mut Log) -> Result<T, LogError>) -> Result<Option<T>, LogError> {
+        let _writer = self.writer_or_offline()?;
+        let mut state = self.lock();
+        (!state.retired).then(|| change(&mut state.log)).transpose()
+    }
+}
+
+fn offer(log: &Log, end: Offset) -> CopyOffer {
+    let epoch_at = |offset| log.epoch_at(offset).filter(|_| offset < log.log_end_offset());
+    CopyOffer {
+        epoch_before_end: epoch_at(end.plus(-1)).unwrap_or(LeaderEpoch::NONE),
+        epoch_at_end: epoch_at(end).unwrap_or(LeaderEpoch::NONE),
+        removal_horizon: log.removal_horizon(),
+    }
+}

@@ -1,0 +1,45 @@
+//! Opens a replication stream to another broker.
+
+use std::time::Duration;
+
+use rpc::proto::follower_to_leader::Message as ToLeader;
+use rpc::proto::leader_to_follower::Message as FromLeader;
+use rpc::proto::{FollowerToLeader, Lane, LeaderToFollower, ReplicationHello};
+use rpc::{Link, PUSHES_BYTES, PeerAddress};
+use tokio::time::timeout;
+use types::BrokerId;
+
+use super::replica_fetchers::FetcherShared;
+use super::to_leader::send;
+use crate::logging;
+
+/// Timeout for opening a stream.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl FetcherShared {
+    /// Opens a stream, and waits until `leader` has accepted it.
+    pub(super) async fn open(&self, leader: BrokerId, lane: Lane) -> Option<Link<FollowerToLeader, LeaderToFollower>> {
+        let address = self.address_of(leader)?;
+        let mut link = match self.network.replication(&address, lane, OPEN_TIMEOUT).await {
+            Ok(link) => link,
+            Err(error) => {
+                logging::debug!(%leader, %error, "a replication stream could not be opened");
+                return None;
+            }
+        };
+        let hello = ToLeader::Hello(ReplicationHello {
+            header: Some(self.identity.header(self.shared.broker_epoch())),
+            lane: lane.into(),
+            largest_pushes_bytes: PUSHES_BYTES as u64,
+        });
+        send(&link.tx, hello).await.ok()?;
+        let reply = timeout(OPEN_TIMEOUT, link.rx.recv()).await.ok()??;
+        matches!(reply.message, Some(FromLeader::Accepted(_))).then_some(link)
+    }
+
+    fn address_of(&self, broker: BrokerId) -> Option<PeerAddress> {
+        let image = self.shared.image.load();
+        let listener = image.broker(broker)?.listener(&self.inter_broker_listener)?;
+        Some(PeerAddress::new(&listener.host, listener.port))
+    }
+}

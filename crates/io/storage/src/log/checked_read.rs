@@ -1,0 +1,74 @@
+//! Checks the batches that a read takes from a file (READ-4).
+//!
+//! A read first checks the bytes that it has read anyway. If its first batch is in doubt, a `CheckedScan` decides
+//! whether the requested offset is damaged.
+
+use records::BatchHeader;
+use types::Offset;
+
+use crate::segment::checked_scan::BatchRules;
+use crate::segment::scan::CRC_COVERS_FROM;
+
+/// The valid batches at the start of a buffer.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ValidBatches {
+    pub(super) size_bytes: usize,
+    pub(super) next_offset: Offset,
+}
+
+/// The bytes of a read. They include the header of the batch after the last wanted one.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ReadBytes<'a> {
+    pub(super) buffer: &'a [u8],
+    /// The batches must end within this many bytes, and at or below the offset `up_to`.
+    pub(super) max_bytes: usize,
+    pub(super) up_to: Offset,
+    /// The offset at which the previous batch ends, if that is known.
+    pub(super) previous_end: Option<Offset>,
+    /// Whether the buffer ends where the segment ends.
+    pub(super) ends_segment: bool,
+}
+
+impl ReadBytes<'_> {
+    /// Takes batches until one exceeds a limit, or is in doubt.
+    pub(super) fn valid_batches(&self, rules: &BatchRules) -> Option<ValidBatches> {
+        let (mut valid, mut position, mut previous_end) = (None, 0, self.previous_end);
+        while let Some(header) = self.header_at(position) {
+            let end = position.saturating_add(header.size_bytes());
+            let is_wanted = end <= self.max_bytes && header.next_offset() <= self.up_to;
+            let has_crc = |covered: &[u8]| types::crc32c(covered) == header.crc;
+            let is_valid = || {
+                rules.fits(&header)
+                    && self.is_in_place(&header, end, previous_end, rules)
+                    && self.buffer.get(position + CRC_COVERS_FROM..end).is_some_and(has_crc)
+            };
+            #[cfg(feature = "bugs")]
+            let is_valid =
+                || is_valid() || (bugs::is_planted(bugs::Bug::TrustSegmentBytes) && end <= self.buffer.len());
+            if !is_wanted || !is_valid() {
+                break;
+            }
+            (position, previous_end) = (end, Some(header.next_offset()));
+            valid = Some(ValidBatches {
+                size_bytes: end,
+                next_offset: header.next_offset(),
+            });
+        }
+        valid
+    }
+
+    /// Checks the base offset of the batch that ends at byte `end` (CHECK-1).
+    fn is_in_place(&self, header: &BatchHeader, end: usize, previous_end: Option<Offset>, rules: &BatchRules) -> bool {
+        match previous_end {
+            Some(previous_end) if header.base_offset <= previous_end => header.base_offset == previous_end,
+            _ if self.ends_segment && end == self.buffer.len() => rules.may_end_with(header),
+            _ => self
+                .header_at(end)
+                .is_some_and(|next| next.base_offset >= header.next_offset()),
+        }
+    }
+
+    fn header_at(&self, position: usize) -> Option<BatchHeader> {
+        BatchHeader::parse(self.buffer.get(position..)?).ok()
+    }
+}

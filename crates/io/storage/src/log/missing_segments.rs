@@ -1,0 +1,83 @@
+//! Notices at startup that whole segments are missing, without reading any batch.
+//!
+//! An empty segment takes the place of missing ones. Its records count as damaged (CHECK-2), so they are repaired like
+//! any others. The missing segments may have held abort markers, so the last stable offset stays below the transactions
+//! that were open before them (DERIVED-4).
+
+use types::{Offset, TimestampMs};
+
+use crate::file_names::{ACTIVE_CHECKSUMS, LOG};
+use crate::file_system::OpenMode;
+use crate::log::{Log, OpenInput};
+use crate::log_error::{LogError, StorageContext};
+use crate::segment::ClosedSegment;
+use crate::segment::checked_scan::are_missing;
+use crate::segment::checksums::{SegmentChecksums, read_derived};
+
+impl Log {
+    /// Notes that the log is incomplete if it has no segment, or once had one after the segment at `last`.
+    pub(super) fn check_last_segment(&mut self, last: Option<Offset>) -> Result<(), LogError> {
+        let evidence = read_derived(self.files.fs(), &self.directory().join(ACTIVE_CHECKSUMS))?;
+        let active = evidence.and_then(|content| SegmentChecksums::decode(&content));
+        if last.is_none() || active.map(|active| active.base_offset) > last {
+            tracing::warn!(directory = %self.directory().display(), effect = "the replica counts as unclean",
+                "the last segment of a log is missing");
+            self.note_incomplete(None)?;
+        }
+        Ok(())
+    }
+
+    /// Finds segments that are missing at the start of the log. After a kill, the checkpointed log start offset may only
+    /// be outdated. The repair then finds that no replica has these records.
+    pub(super) fn check_first_segment(&mut self, input: &OpenInput) -> Result<(), LogError> {
+        let start = input.log_start_offset;
+        if input.kept_writes && are_missing(start..self.segments.first_base_offset()) {
+            self.insert_empty_segment(start, input.now)?;
+            self.aborted.doubt_from(start);
+        }
+        Ok(())
+    }
+
+    /// Finds the segments that end too early.
+    pub(super) fn find_missing_segments(&mut self, input: &OpenInput) -> Result<(), LogError> {
+        let closed = self.segments.closed().iter().enumerate();
+        let ends = closed.map(|(at, segment)| {
+            let reached = segment.checksums.map(|known| known.last_batch.next_offset);
+            (segment.base_offset, reached, self.segments.end_of_closed(at))
+        });
+        for (base_offset, reached, end) in ends.collect::<Vec<_>>() {
+            match reached {
+                Some(reached) if are_missing(reached..end) => {
+                    let decided = self.decided_before(reached, base_offset)?;
+                    self.aborted.doubt_from(decided);
+                    self.insert_empty_segment(reached, input.now)?;
+                }
+                Some(reached) if reached <= end => {}
+                _ => _ = self.suspect(base_offset),
+            }
+        }
+        if !self.segments.active().is_proven {
+            self.suspect(self.segments.active().base_offset);
+        }
+        match self.damage.first_segment() {
+            Some(_) => self.note_incomplete(None),
+            None => Ok(()),
+        }
+    }
+
+    /// Makes an empty, unproven segment stand for the records from `base_offset` on, unless there is one already.
+    pub(super) fn insert_empty_segment(&mut self, base_offset: Offset, now: TimestampMs) -> Result<(), LogError> {
+        if self.segment_at(base_offset).is_none() {
+            let path = self.files.path(base_offset, LOG);
+            let created = self.files.fs().open(&path, OpenMode::CREATE);
+            created.during("create", &path)?;
+            self.segments
+                .insert_closed(ClosedSegment::found(base_offset, 0, None, now));
+            self.durability.on_names_changed();
+            self.cleaner.on_installed();
+        }
+        self.segments.set_checksums(base_offset, None);
+        self.suspect(base_offset);
+        Ok(())
+    }
+}

@@ -1,0 +1,54 @@
+//! Handles replicas that lack records which they have acknowledged, so that no such replica is elected before one that
+//! has them (promises KEEP and HEAL).
+//!
+//! A replica without its log leaves the ISR and the ELR, as after an unclean shutdown. A damaged replica leaves them
+//! only if another member of the ISR can lead. Otherwise it keeps serving its undamaged records.
+
+use std::collections::BTreeMap;
+
+use types::{BrokerEpoch, BrokerId, TopicIdPartition};
+
+use crate::control::decision::check_broker_epoch;
+use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::{BrokerEpochError, ControlContext, Decision};
+use crate::image::MetadataImage;
+use crate::proto::{PartitionId, ReplicasDamagedRequest, ReplicasDamagedResponse};
+
+/// The maximum number of replicas that one request changes. The broker reports the remaining ones again.
+const REPLICAS_MAX: usize = 2_000;
+
+/// Takes a broker's lost and damaged replicas out of the ISR and the ELR.
+///
+/// # Errors
+/// The broker has registered again, with a newer epoch.
+pub fn replicas_damaged(
+    image: &MetadataImage,
+    request: &ReplicasDamagedRequest,
+    context: &ControlContext<'_>,
+) -> Result<Decision<ReplicasDamagedResponse>, BrokerEpochError> {
+    let broker = BrokerId(request.broker_id);
+    check_broker_epoch(image, broker, BrokerEpoch(request.broker_epoch))?;
+    let named = |ids: &[PartitionId], is_lost: bool| {
+        let ids = ids.iter().filter_map(|id| TopicIdPartition::try_from(id).ok());
+        ids.map(|id| (id, is_lost)).collect::<BTreeMap<_, _>>()
+    };
+    let mut reported = named(&request.damaged, false);
+    reported.extend(named(&request.lost, true));
+    let change = |(id, is_lost): (TopicIdPartition, bool)| {
+        let builder = PartitionChangeBuilder::new(Liveness::without(image, broker), id, context.defaults)?;
+        let partition = builder.partition();
+        let can_lead = |member: &BrokerId| {
+            *member != broker
+                && image.is_active(*member)
+                && image.is_reachable(*member)
+                && !image.is_replica_offline(id, *member)
+        };
+        let is_eligible = partition.isr.contains(&broker) || partition.elr.contains(&broker);
+        let leaves = is_eligible && (is_lost || partition.isr.iter().any(can_lead));
+        leaves.then(|| builder.without_unclean(broker).build())?
+    };
+    Ok(Decision {
+        records: reported.into_iter().filter_map(change).take(REPLICAS_MAX).collect(),
+        response: ReplicasDamagedResponse {},
+    })
+}

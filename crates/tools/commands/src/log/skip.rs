@@ -1,0 +1,109 @@
+//! `klamm log skip`: gives up damaged records of which no replica has a good copy.
+
+use admin::brokers::Brokers;
+use admin::connection::Connection;
+use admin::error_advice::accepted;
+use admin::groups::TopicPartition;
+use admin::output::Output;
+use admin::partitions::{all_log_dirs, parse_place};
+use anyhow::{Context as _, Result, bail};
+use clap::Args;
+use metadata::proto::{Finding, FindingKind, Message, SkipDamageRequest, SkipDamageResponse};
+use serde::Serialize;
+use wire::messages::AlterReplicaLogDirsRequest;
+use wire::{FINDINGS_TAG, SKIP_DAMAGE_TAG};
+
+use crate::cluster::findings_in;
+
+/// `klamm log skip`.
+#[derive(Debug, Args)]
+pub struct SkipArgs {
+    /// The partition with the damaged records, as `klamm cluster describe` names it.
+    #[arg(value_name = "TOPIC/PARTITION", value_parser = parse_place)]
+    partition: TopicPartition,
+    /// Skip the records even if a replica that may have them doesn't answer.
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    connection: Connection,
+    #[command(flatten)]
+    output: Output,
+}
+
+/// Offsets that one broker has given up.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Skipped {
+    broker: i32,
+    first_offset: i64,
+    last_offset: i64,
+    /// The directory that keeps the damaged bytes.
+    path: String,
+}
+
+impl SkipArgs {
+    pub(crate) async fn run(self) -> Result<()> {
+        let mut brokers = Brokers::reach(&self.connection).await?;
+        let (topic, partition) = self.partition.clone();
+        let (mut skipped, mut has_damage) = (Vec::new(), false);
+        for broker in brokers.ids() {
+            let request = all_log_dirs().with_unknown_tagged_field(FINDINGS_TAG, "".into());
+            let response = match brokers.call(broker, &request).await {
+                Err(_) if self.force => continue,
+                response => response?,
+            };
+            accepted("looking for damaged records", response.error_code, None)?;
+            let is_damage = |finding: &Finding| {
+                finding.kind() == FindingKind::RecordsDamaged
+                    && finding.topic == topic
+                    && finding.partition == partition
+            };
+            if findings_in(&response).iter().any(is_damage) {
+                has_damage = true;
+                skipped.extend(self.skip_on(&mut brokers, broker).await?);
+            }
+        }
+        if !has_damage {
+            bail!("no broker knows of damaged records in {topic}-{partition}");
+        }
+        self.output.write(&skipped, |skipped| {
+            let lines = skipped.iter().map(|skipped| {
+                format!(
+                    "Skipped the offsets {} to {} of {topic}-{partition}. Broker {} keeps what is left of them in {}.",
+                    skipped.first_offset, skipped.last_offset, skipped.broker, skipped.path
+                )
+            });
+            match lines.collect::<Vec<_>>().join("\n") {
+                text if text.is_empty() => format!("Repaired {topic}-{partition}. No record had to be skipped."),
+                text => text,
+            }
+        })
+    }
+
+    async fn skip_on(&self, brokers: &mut Brokers, broker: i32) -> Result<Vec<Skipped>> {
+        let (topic, partition) = self.partition.clone();
+        let call = SkipDamageRequest {
+            topic,
+            partition,
+            force: self.force,
+        };
+        let request = AlterReplicaLogDirsRequest::default();
+        let request = request.with_unknown_tagged_field(SKIP_DAMAGE_TAG, call.encode_to_vec().into());
+        let response = brokers.call(broker, &request).await?;
+        let reply = response.unknown_tagged_fields.get(&SKIP_DAMAGE_TAG).cloned();
+        let reply = SkipDamageResponse::decode(reply.context("the broker can't skip damaged records")?)?;
+        let code = i16::try_from(reply.error_code).unwrap_or(-1);
+        accepted(
+            &format!("skipping records on broker {broker}"),
+            code,
+            Some(&reply.error_message),
+        )?;
+        let skipped = reply.skipped.into_iter().map(|finding| Skipped {
+            broker,
+            first_offset: finding.start_offset,
+            last_offset: finding.end_offset - 1,
+            path: finding.path,
+        });
+        Ok(skipped.collect())
+    }
+}
