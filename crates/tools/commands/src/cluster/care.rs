@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::output::join_ids;
 use admin::quorum::{QuorumReplica, QuorumRole};
-use metadata::proto::FindingKind;
 use serde::Serialize;
 
+use super::damaged_records::damaged_records;
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
-use super::findings::care_for;
 use super::set_aside::care_for_set_aside;
+use super::stuck_replicas::stuck_replicas;
 
 /// The maximum number of partitions to name in a problem's text. The JSON output has the full lists in separate fields.
 const NAMED: usize = 5;
@@ -63,11 +63,8 @@ pub(super) fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<C
     care.extend(advisor.shared_addresses());
     care.extend(cluster.nodes.iter().flat_map(|node| advisor.log_dirs(node)));
     for node in &cluster.nodes {
-        let findings = node
-            .findings
-            .iter()
-            .filter(|finding| finding.kind() != FindingKind::LogSetAside);
-        care.extend(findings.map(|finding| care_for(node.id, finding)));
+        care.extend(damaged_records(node.id, &node.findings, bootstrap));
+        care.extend(stuck_replicas(node.id, &node.findings, bootstrap));
     }
     care.extend(care_for_set_aside(cluster, bootstrap));
     if let QuorumState::Led { voters, observers } = &cluster.quorum {

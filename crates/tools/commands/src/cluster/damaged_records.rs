@@ -12,7 +12,12 @@ pub(super) fn damaged_records(id: i32, findings: &[Finding], bootstrap: &str) ->
     let is_damage = |finding: &&Finding| finding.kind() == FindingKind::RecordsDamaged;
     let damage: Vec<&Finding> = findings.iter().filter(is_damage).collect();
     let care = |ranges: &[&Finding]| {
-        let Finding { topic, partition, reason, .. } = ranges.first()?;
+        let Finding {
+            topic,
+            partition,
+            reason,
+            ..
+        } = ranges.first()?;
         let name = |range: &&Finding| format!("{} to {}", range.start_offset, range.end_offset - 1);
         let named: Vec<String> = ranges.iter().take(NAMED).map(name).collect();
         let (named, more) = (named.join(", "), if ranges.len() > NAMED { ", …" } else { "" });
@@ -25,5 +30,8 @@ pub(super) fn damaged_records(id: i32, findings: &[Finding], bootstrap: &str) ->
             ),
         })
     };
-    damage.chunk_by(|one, next| one.path == next.path).filter_map(care).collect()
+    damage
+        .chunk_by(|one, next| one.path == next.path)
+        .filter_map(care)
+        .collect()
 }

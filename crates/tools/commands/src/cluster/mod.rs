@@ -2,6 +2,7 @@
 
 mod care;
 mod cluster_command;
+mod damaged_records;
 mod describe;
 mod description;
 mod drain;
@@ -10,6 +11,7 @@ mod findings;
 mod reassign;
 mod safe_to_stop;
 mod set_aside;
+mod stuck_replicas;
 mod upgrade;
 mod versions;
 

@@ -232,6 +232,30 @@ async fn committed_records_that_the_leader_lacks_are_set_aside() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_compacted_log_outside_the_isr_is_set_aside_whole() {
+    let (leader, follower) = leader_without_records(1).await;
+    follower.compact();
+    let (id, mut image) = (follower.partition.id(), crate::testing::image(&[]));
+    let topic_id = Bytes::copy_from_slice(id.topic_id.0.as_bytes());
+    let topic = metadata::proto::Topic {
+        topic_id: topic_id.clone(),
+        name: "a".to_owned(),
+    };
+    let partition = metadata::proto::Partition {
+        topic_id,
+        replicas: vec![1, 2],
+        isr: vec![2],
+        leader: 2,
+        ..Default::default()
+    };
+    image.replay_all(&[topic.into(), partition.into()]).unwrap();
+    follower.lone.shared.image.store(Arc::new(image));
+    follower.follow(&leader).await;
+    assert_eq!(set_aside(&follower), [(0, 32)]);
+    assert_eq!(follower.lone.replicas.partition(id).unwrap().log_end().1, Offset(0));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_follower_without_room_for_the_copy_keeps_its_log_and_says_why() {
     let (leader, follower) = leader_without_records(1).await;
     follower
