@@ -4,7 +4,8 @@ use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use cluster::{Cluster, ClusterBuilder, TopicSpec, batches_below, read_all, wait_until};
+use cluster::replicas::{Batch, batches_below};
+use cluster::{Cluster, ClusterBuilder, TopicSpec, read_all, wait_until};
 
 const TOPIC: &str = "t";
 const RECORDS: i64 = 400;
@@ -54,7 +55,7 @@ fn offsets(cluster: &Cluster) -> Vec<i64> {
     read.iter().map(|record| record.offset).collect()
 }
 
-fn wait_until_healed(cluster: &mut Cluster, good: &[cluster::Batch]) {
+fn wait_until_healed(cluster: &mut Cluster, good: &[Batch]) {
     for node in 1..=3 {
         let folder = folder(cluster, node);
         let is_good = || Ok((batches_below(&folder, RECORDS)? == good).then_some(()));
