@@ -89,6 +89,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a disk is full"
           action: "Free space or enlarge the volume. The node resumes by itself."
+      - alert: KlammRecordsDamaged
+        expr: klamm_log_damaged_ranges > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: a replica has damaged records that it can't repair"
+          action: "Run `klamm cluster describe`. Start the other replicas, or skip the records."
       - alert: KlammLogSetAside
         expr: klamm_log_manager_set_aside_logs > 0
         labels:
