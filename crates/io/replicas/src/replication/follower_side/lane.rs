@@ -221,9 +221,12 @@ impl LaneTask {
             LaneCommand::Follow(turn) if self.is_outdated(&turn) => Ok(()),
             LaneCommand::Follow(turn) => {
                 let id = turn.partition.id();
-                self.forget(id);
+                let before = self.forget(id);
                 self.take(LaneCommand::Follow(turn));
-                self.follow(id, tx).await
+                self.follow(id, tx).await?;
+                // A new request replaces the old one on the leader. Without one, the leader would keep the replica in sync.
+                let has_paused = self.followed.get(&id).is_none_or(|new| new.follow_id.is_none());
+                unfollow(tx, before.filter(|_| has_paused)).await
             }
             LaneCommand::Unfollow(id) => {
                 let before = self.forget(id);
