@@ -1,5 +1,6 @@
 //! Elects a leader for a partition without eligible replicas: the member of the last known ELR with the longest log.
-//! The last known ELR holds the replicas that were eligible leaders (KIP-966) until they shut down uncleanly.
+//! The last known ELR holds the replicas that were eligible leaders (KIP-966) until they shut down uncleanly. Once
+//! no eligible replica is left, it holds all replicas (META-12).
 //!
 //! *Every* member must have registered again and reported its log end. A missing member could be the only replica that
 //! holds some acknowledged records. Until all members have reported, the partition has no leader, unless an operator

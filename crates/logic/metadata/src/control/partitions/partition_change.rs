@@ -17,6 +17,9 @@
 //! - META-11: a replica with a full log directory is only elected if no other active and reachable member of the ISR
 //!   has room. The full replica stays in the ISR until it lacks a record that the leader has. Then the leader proposes
 //!   an ISR without that replica (rule ISR-5 in the crate `partition`).
+//! - META-12: when the last eligible replica turns out to be unclean, all replicas join the last known ELR. A replica may
+//!   have left the ISR after the others had lost records, and before the controller learned of that loss. Kafka doesn't
+//!   wait for such a replica.
 
 use types::{BrokerId, TopicIdPartition};
 
@@ -358,6 +361,12 @@ impl<'a> PartitionChangeBuilder<'a> {
             if !elsewhere && self.replicas.contains(id) {
                 last_known_elr.push(*id);
             }
+        }
+        let had_eligible = !self.partition.isr.is_empty() || !self.partition.elr.is_empty();
+        if had_eligible && self.isr.is_empty() && elr.is_empty() {
+            // META-12.
+            let others = difference(&difference(&self.replicas, &self.adding), &last_known_elr);
+            last_known_elr.extend(others);
         }
         (elr, last_known_elr)
     }

@@ -90,7 +90,7 @@ fn a_topic_that_allows_unclean_elections_gets_a_leader_automatically() {
 }
 
 #[test]
-fn the_longest_log_of_the_last_known_isr_leads_once_all_have_reported() {
+fn the_longest_log_leads_once_all_replicas_have_reported() {
     let mut cluster = Cluster::with_brokers(3, 2);
     let id = cluster.topic("t", &[1, 2, 3]);
     cluster.fence(3);
@@ -103,13 +103,17 @@ fn the_longest_log_of_the_last_known_isr_leads_once_all_have_reported() {
         "broker 1 is still in the ISR"
     );
     let _ = cluster.register(1, true);
-    assert_eq!(cluster.state(id), (-1, vec![], vec![], vec![1, 2]));
-    assert!(!cluster.report(id, &[(1, 0, 12), (2, 0, 10)]), "broker 1 is fenced");
+    assert_eq!(cluster.state(id), (-1, vec![], vec![], vec![1, 2, 3]));
+    assert!(!cluster.report(id, &[(1, 0, 12), (2, 0, 10), (3, 0, 9)]), "broker 1 is fenced");
     cluster.unfence(1);
     assert!(
         !cluster.report(id, &[(2, 0, 10), (3, 0, 99)]),
         "broker 1 hasn't reported"
     );
-    assert!(cluster.report(id, &[(1, 0, 12), (2, 1, 10), (3, 9, 99)]));
+    assert!(
+        !cluster.report(id, &[(1, 0, 12), (2, 1, 10)]),
+        "broker 3 may have left the ISR after the others had lost records"
+    );
+    assert!(cluster.report(id, &[(1, 0, 12), (2, 1, 10), (3, 0, 99)]));
     assert_eq!(cluster.state(id), (2, vec![2], vec![], vec![]));
 }
