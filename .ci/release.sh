@@ -35,7 +35,8 @@ section_build() {
 # The simulation and the fuzzer at length. They run no binary.
 section_logic() {
   install_compiler
-  check '3,000 seeds' cargo xtask sim --release --seeds 3000
+  check '3,000 seeds' cargo xtask sim --release --ordinary --seeds 3000
+  check '3,000 seeds with damage and administration' cargo xtask sim --release --keeping --seeds 3000
   check '400 seeds with transactions' cargo xtask sim --release --transactions --seeds 400
   check 'all fuzzing' env KLAMM_FUZZ_INPUTS=2000000 cargo test --locked --package wire --test fuzz
 }

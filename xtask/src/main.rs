@@ -3,7 +3,7 @@
 //! * `test` runs all tests, except real clients and containers, which `.ci/run` adds.
 //! * `lint` runs rustfmt, clippy and the next two checks. `ci` is `lint`, then `test`.
 //! * `layers` and `file-length` check rules for which there is no other tool.
-//! * `sim` runs the deterministic simulation with any number of seeds. Its tests run 100.
+//! * `sim` runs the deterministic simulation with any number of seeds. Its tests run 155.
 //! * `chaos` runs `klamm verify` with every kind of fault that the machine supports.
 //! * `bench` compares the speed of Klamm and Apache Kafka, and writes docs/performance.md.
 //! * `docs` writes docs/configuration.md and docs/metrics.md from the tables in the code.
@@ -66,7 +66,13 @@ enum Command {
         /// First seed
         #[arg(long, default_value_t = 1)]
         first: u64,
-        /// Run transactional clients instead of the ordinary ones
+        /// Run producers, consumers and a group. Without a workload, this one and `--keeping` run
+        #[arg(long)]
+        ordinary: bool,
+        /// Run an administrator, with damaged files and lost metadata
+        #[arg(long)]
+        keeping: bool,
+        /// Run transactional clients
         #[arg(long)]
         transactions: bool,
         /// Optimise fully. The longer build pays from about 1,000 seeds on
@@ -150,6 +156,8 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Sim {
             seeds,
             first,
+            ordinary,
+            keeping,
             transactions,
             release,
         } => sim::sim(
@@ -157,7 +165,11 @@ fn run(command: Command) -> anyhow::Result<()> {
             if release { "release" } else { "dev" },
             seeds,
             first,
-            transactions,
+            &[
+                ("--ordinary", ordinary),
+                ("--keeping", keeping),
+                ("--transactions", transactions),
+            ],
         ),
         Command::Chaos {
             short: _,

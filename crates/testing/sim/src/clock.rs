@@ -11,6 +11,11 @@ use types::{Clock, TimestampMs};
 /// The wall clock's time when a run begins.
 const EPOCH_MS: i64 = 1_700_000_000_000;
 
+/// The time on a wall clock without skew.
+pub(crate) fn wall_time(now_ms: u64) -> TimestampMs {
+    TimestampMs(EPOCH_MS.saturating_add_unsigned(now_ms))
+}
+
 /// The clock of one tokio runtime. It may be read only from that runtime's tasks, or while the runtime is entered
 /// (`Runtime::enter`).
 #[derive(Debug, Clone)]

@@ -30,6 +30,8 @@ pub(crate) const OFFSETS_COMMIT_MS: u64 = 2_000;
 /// The time allowed for requests that wait for the controller: FindCoordinator, which may create the offsets topic, and
 /// InitProducerId.
 const CONTROLLER_WAIT_MS: u64 = 5_000;
+/// The time allowed for IncrementalAlterConfigs, which has no timeout field.
+const CONFIGS_WAIT_MS: u64 = 17_000;
 /// The time allowed for a transaction coordinator's response. The coordinator waits for the previous transaction's
 /// markers, and then for the commit of its own record.
 const TRANSACTION_WAIT_MS: u64 = 7_000;
@@ -69,7 +71,14 @@ fn deadline_ms(api_key: i16) -> u64 {
         Ok(ApiKey::Produce) => u64::from(COMMIT_MS.unsigned_abs()),
         Ok(ApiKey::Fetch) => u64::from(FETCH_WAIT_MS.unsigned_abs()),
         // After the request's timeout, the controller waits up to a second until the brokers have applied the change.
-        Ok(ApiKey::CreateTopics | ApiKey::DeleteTopics) => u64::from(CREATE_MS.unsigned_abs()) + 2_000,
+        Ok(
+            ApiKey::CreateTopics
+            | ApiKey::DeleteTopics
+            | ApiKey::CreatePartitions
+            | ApiKey::AlterPartitionReassignments
+            | ApiKey::DeleteRecords,
+        ) => u64::from(CREATE_MS.unsigned_abs()) + 2_000,
+        Ok(ApiKey::IncrementalAlterConfigs) => CONFIGS_WAIT_MS,
         Ok(ApiKey::InitProducerId | ApiKey::FindCoordinator) => CONTROLLER_WAIT_MS,
         Ok(ApiKey::Metadata) => LEADERS_SPEAK_MS,
         Ok(ApiKey::JoinGroup | ApiKey::SyncGroup) => u64::from(REBALANCE_MS.unsigned_abs()) + OFFSETS_COMMIT_MS,

@@ -88,6 +88,7 @@ struct State {
     /// Additional delay of all messages from and to a node.
     slow: BTreeMap<NodeId, u64>,
     connections: Vec<(NodeId, NodeId, Weak<dyn Breakable>)>,
+    messages: u64,
 }
 
 /// A callback that notifies the peer that a connection is closed.
@@ -180,6 +181,7 @@ impl Fabric {
             cuts: BTreeSet::new(),
             slow: BTreeMap::new(),
             connections: Vec::new(),
+            messages: 0,
         };
         Arc::new(Self {
             state: Mutex::new(state),
@@ -201,6 +203,11 @@ impl Fabric {
     /// The simulated time at the start of the current time slice, for callers outside a tokio runtime.
     pub(crate) fn slice_ms(&self) -> u64 {
         self.state.lock().now_ms
+    }
+
+    /// The number of messages that were sent so far.
+    pub(crate) fn messages(&self) -> u64 {
+        self.state.lock().messages
     }
 
     pub(crate) fn set_slice(&self, now_ms: u64) {
@@ -360,6 +367,7 @@ impl State {
             spike_one_in,
             ..
         } = self.weather;
+        self.messages += 1;
         let mut delay = self.dice.random_range(SLICE_MS..=delay_max_ms.max(SLICE_MS));
         if spike_one_in > 0 && self.dice.random_ratio(1, spike_one_in) {
             delay += self.dice.random_range(10..400);

@@ -11,8 +11,12 @@ impl World {
     pub(crate) fn inflict(&mut self, fault: Fault) -> Result<(), Violation> {
         let allowed = match &fault {
             Fault::PowerCut(cuts) => self.may_cut_power(cuts.iter().map(|(node, _)| *node).collect()),
+            Fault::Wipe(node, _) if self.scenario.keeping => self.may_harm_a_voter() && self.may_harm_all(*node),
             Fault::Wipe(..) => self.may_wipe(),
-            Fault::Restore(node, _) => self.may_restore(*node),
+            Fault::Restore(node, _) if self.hosts.get(node).is_none_or(|host| host.copy.is_none()) => false,
+            Fault::Restore(node, _) if self.scenario.keeping => self.has_sound_voters() && self.may_harm_all(*node),
+            // The checks of the other workloads compare all nodes with one history of the metadata.
+            Fault::Restore(..) => self.may_wipe() && !self.has_lagging_voter(),
             _ => true,
         };
         if !allowed {
@@ -88,16 +92,24 @@ impl World {
                 }
             }
             Fault::Wipe(node, again) => self.end(node, End::Wipe, again),
-            Fault::Restore(node, again) => self.end(node, End::Restore, again),
+            Fault::Restore(node, again) => {
+                if self.scenario.keeping {
+                    self.on_restore(node, self.has_lagging_voter());
+                }
+                self.end(node, End::Restore, again);
+            }
         }
         Ok(())
     }
 
     /// Whether these hosts may lose power now. If the topic syncs every write, they always may. Otherwise only one host
-    /// may lose power, and only while all replicas are in sync.
+    /// may lose power, and only while other replicas have all its records.
     fn may_cut_power(&self, cuts: Vec<NodeId>) -> bool {
         if self.scenario.synced {
             return true;
+        }
+        if self.scenario.keeping {
+            return matches!(cuts[..], [node] if self.may_harm_all(node));
         }
         cuts.len() == 1
             && self.hosts.iter().all(|(node, host)| !host.dirty || cuts.contains(node))
@@ -114,16 +126,13 @@ impl World {
             && self.all_in_sync()
     }
 
-    /// Whether a node's disk may be restored from its old copy now. This requires that no voter lags, because a
-    /// restored voter still votes, unlike a wiped one. A restored and a lagging voter could together elect a leader
-    /// that lacks committed entries (docs/differences.md).
-    fn may_restore(&self, node: NodeId) -> bool {
+    /// Whether a voter is down or lags. A restored voter still votes, unlike a wiped one. So a restored and a lagging
+    /// voter can together elect a leader that lacks committed entries (docs/differences.md).
+    fn has_lagging_voter(&self) -> bool {
         let views = self.views();
         let applied = |view: &NodeView| view.applied.as_ref().map(|applied| applied.offset);
         let newest = views.iter().map(applied).max();
-        self.hosts.get(&node).is_some_and(|host| host.copy.is_some())
-            && self.may_wipe()
-            && views.iter().all(|view| Some(applied(view)) == newest)
+        voters(&views).len() < self.hosts.len() || views.iter().any(|view| Some(applied(view)) != newest)
     }
 
     fn ail(&mut self, node: NodeId, ms: u64, what: impl FnOnce(&mut Host)) {

@@ -17,7 +17,7 @@
 //!
 //! The clients speak Kafka's protocol. Their frames go over the simulated network into the broker's own connection
 //! code, dispatch table and handlers (`entrance`). Consumer groups are included. The transactional clients are a
-//! separate workload, in `transactions`.
+//! separate workload, in `transactions`. A third workload, in `keeping`, has damaged files and an administrator.
 
 mod campaign;
 mod clients;
@@ -29,6 +29,7 @@ mod faults;
 mod history;
 mod inflict;
 mod invariants;
+mod keeping;
 mod network;
 mod node;
 mod panics;

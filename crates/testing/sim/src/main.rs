@@ -17,13 +17,41 @@ use sim::Scenario;
 const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
-const USAGE: &str = "usage: sim [--transactions] [--seeds N] [--first F] [--jobs J]";
+const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--seeds N] [--first F] [--jobs J]";
+
+/// The clients and faults of a run.
+#[derive(Clone, Copy)]
+struct Workload {
+    flag: &'static str,
+    scenario: fn(u64) -> Scenario,
+    /// The test that repeats one seed.
+    test: &'static str,
+}
+
+/// Without a flag, the first two run.
+const WORKLOADS: [Workload; 3] = [
+    Workload {
+        flag: "--ordinary",
+        scenario: Scenario::from_seed,
+        test: "one_seed",
+    },
+    Workload {
+        flag: "--keeping",
+        scenario: Scenario::with_keeping,
+        test: "one_keeping_seed",
+    },
+    Workload {
+        flag: "--transactions",
+        scenario: Scenario::with_transactions,
+        test: "one_transaction_seed",
+    },
+];
 
 struct Arguments {
     seeds: u64,
     first: u64,
     jobs: usize,
-    transactions: bool,
+    workloads: Vec<Workload>,
     /// Whether this is a child process, which runs its seeds and writes a line for each.
     chunk: bool,
 }
@@ -33,7 +61,7 @@ fn arguments() -> Result<Arguments, String> {
         seeds: 300,
         first: 1,
         jobs: thread::available_parallelism().map_or(1, usize::from),
-        transactions: false,
+        workloads: Vec::new(),
         chunk: false,
     };
     let mut words = std::env::args().skip(1);
@@ -46,10 +74,15 @@ fn arguments() -> Result<Arguments, String> {
             "--seeds" => parsed.seeds = number()?,
             "--first" => parsed.first = number()?,
             "--jobs" => parsed.jobs = usize::try_from(number()?).unwrap_or(1).max(1),
-            "--transactions" => parsed.transactions = true,
             "--chunk" => parsed.chunk = true,
-            other => return Err(format!("unknown argument {other}; {USAGE}")),
+            other => match WORKLOADS.iter().find(|workload| workload.flag == other) {
+                Some(workload) => parsed.workloads.push(*workload),
+                None => return Err(format!("unknown argument {other}; {USAGE}")),
+            },
         }
+    }
+    if parsed.workloads.is_empty() {
+        parsed.workloads.extend(&WORKLOADS[..2]);
     }
     Ok(parsed)
 }
@@ -97,18 +130,17 @@ impl Sums {
 
 fn main() -> ExitCode {
     let done = arguments().and_then(|arguments| {
-        if arguments.chunk {
-            let mut out = io::stdout().lock();
-            let scenario = if arguments.transactions {
-                Scenario::with_transactions
+        let mut is_kept = true;
+        for workload in &arguments.workloads {
+            if arguments.chunk {
+                let mut out = io::stdout().lock();
+                sim::campaign(workload.scenario, arguments.first, arguments.seeds, &mut out)
+                    .map_err(|error| error.to_string())?;
             } else {
-                Scenario::from_seed
-            };
-            return sim::campaign(scenario, arguments.first, arguments.seeds, &mut out)
-                .map(|()| true)
-                .map_err(|error| error.to_string());
+                is_kept &= all(&arguments, workload)?;
+            }
         }
-        all(&arguments)
+        Ok(is_kept)
     });
     match done {
         Ok(true) => ExitCode::SUCCESS,
@@ -120,7 +152,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn all(arguments: &Arguments) -> Result<bool, String> {
+fn all(arguments: &Arguments, workload: &Workload) -> Result<bool, String> {
     let started = Instant::now();
     let (next, end) = (AtomicU64::new(arguments.first), arguments.first + arguments.seeds);
     let sums = Mutex::new(Sums::default());
@@ -130,7 +162,7 @@ fn all(arguments: &Arguments) -> Result<bool, String> {
             if first >= end {
                 return Ok(());
             }
-            chunk(first, CHUNK.min(end - first), &sums, arguments)?;
+            chunk(first, CHUNK.min(end - first), &sums, arguments, workload)?;
         }
     };
     let outcomes: Vec<Result<(), String>> = thread::scope(|threads| {
@@ -140,16 +172,16 @@ fn all(arguments: &Arguments) -> Result<bool, String> {
             .collect()
     });
     let sums = sums.into_inner().map_err(|error| error.to_string())?;
-    tell(&sums, started, arguments.transactions);
+    tell(&sums, started, workload);
     outcomes.into_iter().collect::<Result<(), String>>()?;
     Ok(sums.broken.is_empty())
 }
 
-fn chunk(first: u64, count: u64, sums: &Mutex<Sums>, arguments: &Arguments) -> Result<(), String> {
+fn chunk(first: u64, count: u64, sums: &Mutex<Sums>, arguments: &Arguments, workload: &Workload) -> Result<(), String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let mut child = Command::new(program)
         .args(["--chunk", "--first", &first.to_string(), "--seeds", &count.to_string()])
-        .args(arguments.transactions.then_some("--transactions"))
+        .arg(workload.flag)
         .stdout(Stdio::piped())
         .spawn()
         .map_err(|error| format!("a chunk of seeds could not be started: {error}"))?;
@@ -189,19 +221,20 @@ fn progress(sums: &Sums, of: u64) {
     }
 }
 
-fn tell(sums: &Sums, started: Instant, transactions: bool) {
+fn tell(sums: &Sums, started: Instant, workload: &Workload) {
     let mut out = io::stdout().lock();
     let _ = writeln!(
         out,
-        "\n{} seeds in {:.0} s: {:.1} h of cluster time, {} events, {} records acknowledged, {} read",
+        "\n{} seeds with {} in {:.0} s: {:.1} h of cluster time, {} events, {} records acknowledged, {} read",
         sums.seeds,
+        workload.flag,
         started.elapsed().as_secs_f64(),
         sums.virtual_ms as f64 / 3_600_000.0,
         sums.events,
         sums.acked,
         sums.consumed
     );
-    if transactions {
+    if sums.commits > 0 {
         let _ = writeln!(out, "transactions: {} committed, {} aborted", sums.commits, sums.aborts);
     }
     let faults: Vec<String> = sums
@@ -214,11 +247,7 @@ fn tell(sums: &Sums, started: Instant, transactions: bool) {
         let _ = writeln!(out, "{broken}");
     }
     if !sums.broken.is_empty() {
-        let test = if transactions {
-            "one_transaction_seed"
-        } else {
-            "one_seed"
-        };
+        let test = workload.test;
         let _ = writeln!(
             out,
             "run one again with KLAMM_SIM_SEED=… cargo test -p sim {test} -- --nocapture"

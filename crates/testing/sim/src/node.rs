@@ -35,7 +35,7 @@ pub(crate) struct Boot {
     /// Whether every acknowledgement waits for the disk.
     pub(crate) synced: bool,
     /// Broker properties that override the simulation's defaults.
-    pub(crate) settings: &'static str,
+    pub(crate) settings: String,
     pub(crate) release: Release,
     pub(crate) has_broker: bool,
 }

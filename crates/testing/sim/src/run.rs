@@ -10,7 +10,7 @@ use crate::faults::FaultPlan;
 use crate::invariants::Violation;
 use crate::view::two_votes;
 use crate::world::{Scenario, World};
-use crate::{entropy, panics, transactions};
+use crate::{entropy, keeping, panics, transactions};
 
 /// The cluster must form, register its brokers and create its topic within this time.
 const FORM_MS: u64 = 20_000;
@@ -76,6 +76,7 @@ impl Scenario {
             churn: pick(16, 2) == 0,
             starts_old: false,
             transactions: false,
+            keeping: false,
             bug: None,
         }
     }
@@ -113,6 +114,8 @@ impl Scenario {
 pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
     let middle = if scenario.transactions {
         transactions::chaos
+    } else if scenario.keeping {
+        keeping::chaos
     } else {
         chaos
     };
@@ -171,13 +174,15 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
     };
     let course = if scenario.transactions {
         transactions::live
+    } else if scenario.keeping {
+        keeping::live
     } else {
         live
     };
     let outcome = course(&mut world, middle);
     let ledger = world.clients.ledger.lock();
     world.faults.extend(&ledger.faults);
-    Report {
+    let mut report = Report {
         trace: world.trace.hash() ^ entropy::fingerprint(),
         events: world.trace.count(),
         virtual_ms: world.now_ms,
@@ -192,7 +197,9 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
             why: why + &describe(&world),
         }),
         tail: world.trace.tail(),
-    }
+    };
+    world.keeping.count(&mut report);
+    report
 }
 
 fn late(what: &str, _world: &World) -> Violation {

@@ -20,6 +20,7 @@ pub(crate) fn calm(seed: u64) -> Scenario {
         churn: false,
         starts_old: false,
         transactions: false,
+        keeping: false,
         bug: None,
     }
 }

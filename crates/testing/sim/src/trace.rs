@@ -33,6 +33,7 @@ impl Trace {
     pub(crate) fn event(&self, at_ms: u64, what: std::fmt::Arguments<'_>) {
         let mut line = String::new();
         let _ = write!(line, "{at_ms:>7} {what}");
+        tracing::info!("{line}");
         let mut lines = self.0.lock();
         lines.count += 1;
         lines.mix(line.as_bytes());

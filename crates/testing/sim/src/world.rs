@@ -19,6 +19,7 @@ use crate::fabric::{Fabric, NodeId, Process, SLICE_MS, Weather};
 use crate::faults::{Crash, FaultPlan};
 use crate::history::History;
 use crate::invariants::{Invariants, Violation};
+use crate::keeping::Keeping;
 use crate::network::SimNetwork;
 use crate::node::{Boot, Node, STOPPED};
 use crate::panics;
@@ -55,6 +56,8 @@ pub struct Scenario {
     pub starts_old: bool,
     /// Whether transactional clients run instead of the ordinary ones.
     pub transactions: bool,
+    /// Whether the workload with damaged files and an administrator runs instead of the ordinary one.
+    pub keeping: bool,
     /// The deliberate bug to enable, if any. Tests use it to prove that the checks find the bug.
     pub bug: Option<Bug>,
 }
@@ -68,10 +71,11 @@ pub(crate) struct Host {
     /// Whether the node has the broker role as well as the controller role, from its next start.
     pub(crate) has_broker: bool,
     boot_id: u64,
-    lives: u64,
+    /// The number of processes that the host has started.
+    pub(crate) lives: u64,
     pub(crate) running: Option<Node>,
     /// When the next process starts.
-    start_at: Option<u64>,
+    pub(crate) start_at: Option<u64>,
     /// The process is stopped (SIGSTOP) until this time.
     pub(crate) frozen_until: Option<u64>,
     /// During a controlled shutdown: the time when it began, and the delay before the restart.
@@ -105,6 +109,7 @@ pub(crate) struct World {
     pub(crate) dice: StdRng,
     pub(crate) hosts: BTreeMap<NodeId, Host>,
     pub(crate) invariants: Invariants,
+    pub(crate) keeping: Keeping,
     next_look: u64,
     pub(crate) heal_at: Option<u64>,
     /// Number of faults by kind.
@@ -179,6 +184,7 @@ impl World {
             dice,
             hosts,
             invariants: Invariants::default(),
+            keeping: Keeping::default(),
             next_look: 0,
             heal_at: None,
             faults: BTreeMap::new(),
@@ -246,7 +252,8 @@ impl World {
             node.scope.run_until(until);
         }
         self.now_ms = until;
-        if let Some(panic) = panics::taken() {
+        // A debug build of openraft asserts that no voter has committed other entries than its leader.
+        if let Some(panic) = panics::taken().filter(|it| !(self.keeping.has_lost_metadata && it.contains("openraft"))) {
             return Err(fault(format!("a task panicked: {panic}")));
         }
         if self.now_ms >= self.next_look {
@@ -258,6 +265,9 @@ impl World {
     /// Checks every invariant.
     pub(crate) fn look(&mut self) -> Result<(), Violation> {
         self.next_look = self.now_ms + LOOK_EVERY_MS;
+        if self.keeping.has_lost_metadata {
+            return Ok(());
+        }
         let views = self.views();
         let running: BTreeMap<NodeId, &Node> = self
             .hosts
@@ -270,7 +280,12 @@ impl World {
             .filter(|(_, host)| host.ailing || host.disk.is_stopped())
             .map(|(node, _)| *node)
             .collect();
-        let checked = self.invariants.check(&views, &running, &self.history, &ailing);
+        let checked = if self.scenario.keeping {
+            let checked = self.invariants.check_roles(&views, &running, &self.history, &ailing);
+            checked.and_then(|()| self.watch(&views))
+        } else {
+            self.invariants.check(&views, &running, &self.history, &ailing)
+        };
         for replica in views.iter().flat_map(|view| view.replicas.values()) {
             let (high, end) = (
                 replica.high_watermark.0.unsigned_abs(),
@@ -298,9 +313,13 @@ impl World {
             return;
         }
         let Some(image) = newest_image(views) else { return };
-        let partitions = watched_partitions(&image);
         let voters = voters(views);
         for (node, host) in self.hosts.iter_mut().filter(|(_, host)| host.dirty) {
+            let partitions = if self.scenario.keeping {
+                image.partitions_of(types::BrokerId(*node)).collect()
+            } else {
+                watched_partitions(&image)
+            };
             let in_sync = |id: &TopicIdPartition| {
                 image
                     .partition(*id)
@@ -335,7 +354,11 @@ impl World {
                 let failure = running.parts.lock().failure.clone();
                 if let Some(failure) = failure {
                     let stopped = host.stopping.filter(|_| failure == STOPPED);
-                    let Some((_, again)) = stopped.or(host.ailing.then_some((0, AGAIN_MS))) else {
+                    let may_exit = host.ailing || self.keeping.has_lost_metadata;
+                    if self.empty_damaged_metadata(node, &failure) {
+                        continue;
+                    }
+                    let Some((_, again)) = stopped.or(may_exit.then_some((0, AGAIN_MS))) else {
                         return Err(fault(format!("node {node} ended by itself: {failure}")));
                     };
                     if stopped.is_none() {
@@ -380,9 +403,11 @@ impl World {
             boot_id: host.boot_id,
             synced: self.scenario.synced,
             settings: if self.scenario.transactions {
-                transactions::SETTINGS
+                transactions::SETTINGS.to_owned()
+            } else if self.scenario.keeping {
+                self.keeping.settings()
             } else {
-                ""
+                String::new()
             },
             release: host.release.clone(),
             has_broker: host.has_broker,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ::metadata::PartitionRegistration;
+use ::metadata::{MetadataImage, PartitionRegistration};
 use types::BrokerId;
 
 use super::{
@@ -19,7 +19,7 @@ use crate::view::NodeView;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     /// The guarantee's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7,
-    /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, LIVE, FAULT.
+    /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, KEEP, HEAL, VALID, REST, LIVE, FAULT.
     pub id: &'static str,
     /// A description of what the check found.
     pub why: String,
@@ -50,22 +50,38 @@ impl Invariants {
         history: &History,
         ailing: &BTreeSet<NodeId>,
     ) -> Result<(), Violation> {
-        if let Some((promise, oddity)) = history.oddity() {
-            return Err(Violation::new(promise, oddity));
-        }
-        answers::check(running)?;
+        self.check_roles(views, running, history, ailing)?;
         committed_offsets::check(history)?;
         self.ownership.check(history)?;
-        self.leader.check(views)?;
-        self.metadata.check(views)?;
-        levels::check(running, self.metadata.newest())?;
-        self.high_watermark.check(views, ailing)?;
         self.committed
             .check(views, running, &self.high_watermark, self.metadata.newest(), ailing)?;
         if self.committed.saw_everything() {
             claims::check(history, &self.committed, &self.high_watermark, self.metadata.newest())?;
         }
         self.check_refusals(views, history)
+    }
+
+    /// The checks that hold for any topics and clients. They read no log.
+    pub(crate) fn check_roles(
+        &mut self,
+        views: &[NodeView],
+        running: &BTreeMap<NodeId, &Node>,
+        history: &History,
+        ailing: &BTreeSet<NodeId>,
+    ) -> Result<(), Violation> {
+        if let Some((promise, oddity)) = history.oddity() {
+            return Err(Violation::new(promise, oddity));
+        }
+        answers::check(running)?;
+        self.leader.check(views)?;
+        self.metadata.check(views)?;
+        levels::check(running, self.metadata.newest())?;
+        self.high_watermark.check(views, ailing)
+    }
+
+    /// The newest metadata that any controller has applied, even if all controllers are down now.
+    pub(crate) fn newest(&self) -> Option<&Arc<MetadataImage>> {
+        self.metadata.newest()
     }
 
     /// IDEM: the leader knows the sequence numbers of all acknowledged batches. Only a deposed leader that hasn't

@@ -13,7 +13,7 @@ pub(crate) const TABLE: &str = "table";
 
 /// A partition of the workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Place {
+pub(crate) enum Place {
     /// The partition that the copy job (a consume-transform-produce client) reads.
     Input,
     /// The partition to which the copy job writes its copies.

@@ -22,3 +22,4 @@ mod verdict;
 
 pub(crate) use course::{SETTINGS, chaos, live};
 pub(crate) use ledger::{Ledger, TABLE};
+pub(crate) use router::{Router, Target};

@@ -22,7 +22,7 @@ const FIND_VERSION: i16 = 3;
 
 /// The receiver of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Target {
+pub(crate) enum Target {
     Leader(Place),
     /// The coordinator of a transactional id.
     Coordinator(&'static str),
@@ -32,15 +32,15 @@ pub(super) enum Target {
 
 /// A client that looks up and caches partition leaders and coordinators.
 #[derive(Debug)]
-pub(super) struct Router {
-    pub(super) client: Client,
+pub(crate) struct Router {
+    pub(crate) client: Client,
     nodes: BTreeMap<Target, NodeId>,
     /// Whether a request was retried. If so, a broker may still carry out an earlier attempt.
-    pub(super) has_repeated: bool,
+    pub(crate) has_repeated: bool,
 }
 
 impl Router {
-    pub(super) fn new(clients: Clients, seed: u64) -> Self {
+    pub(crate) fn new(clients: Clients, seed: u64) -> Self {
         Self {
             client: Client::new(clients, seed),
             nodes: BTreeMap::new(),
@@ -65,12 +65,12 @@ impl Router {
     }
 
     /// Fails the run because of a response that a correct cluster never gives.
-    pub(super) fn odd(&self, what: String) {
+    pub(crate) fn odd(&self, what: String) {
         self.client.clients.history.odd("FAULT", what);
     }
 
     /// Repeats a request until it succeeds, or fails with an error that ends the transaction.
-    pub(super) async fn ask<R: Request + Encodable>(
+    pub(crate) async fn ask<R: Request + Encodable>(
         &mut self,
         target: Target,
         version: i16,

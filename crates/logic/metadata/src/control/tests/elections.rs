@@ -104,7 +104,10 @@ fn the_longest_log_leads_once_all_replicas_have_reported() {
     );
     let _ = cluster.register(1, true);
     assert_eq!(cluster.state(id), (-1, vec![], vec![], vec![1, 2, 3]));
-    assert!(!cluster.report(id, &[(1, 0, 12), (2, 0, 10), (3, 0, 9)]), "broker 1 is fenced");
+    assert!(
+        !cluster.report(id, &[(1, 0, 12), (2, 0, 10), (3, 0, 9)]),
+        "broker 1 is fenced"
+    );
     cluster.unfence(1);
     assert!(
         !cluster.report(id, &[(2, 0, 10), (3, 0, 99)]),

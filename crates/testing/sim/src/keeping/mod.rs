@@ -1,0 +1,38 @@
+//! The workload that checks KEEP, HEAL and VALID of docs/reliability.md. It runs instead of the ordinary clients.
+//! Stored bytes are damaged, files and metadata are lost, and an administrator acts while replicas are away.
+//!
+//! - `course`: the phases of a run. `schedule`: its random faults and administration.
+//! - `damage`: harms files. `copies`: allows a fault only if one good copy of each record stays.
+//! - `producer`, `invalid_batches`, `reader`, `offsets`, `administrator`: the clients.
+//! - `ledger`: what the clients have sent and got. `proofs`: why a record may be missing.
+//! - `watch`: checks the running cluster. `stored_log`, `audit`: read and check the replicas' files.
+//! - `rest`, `idle`: the end of a run. `lost_metadata`, `rescue`: the end of a run that has lost metadata.
+//!
+//! The checks read copies of the disks, and never call a broker's read path. Otherwise they would find damage for the
+//! broker, which its scrub must find alone.
+
+mod administrator;
+mod audit;
+mod copies;
+mod course;
+mod damage;
+mod idle;
+mod invalid_batches;
+mod ledger;
+mod lost_metadata;
+mod offsets;
+mod producer;
+mod proofs;
+mod reader;
+mod rescue;
+mod rest;
+mod schedule;
+#[cfg(test)]
+mod scripted_tests;
+mod stored_log;
+#[cfg(test)]
+mod tests;
+mod watch;
+
+pub(crate) use course::{Keeping, live};
+pub(crate) use schedule::chaos;

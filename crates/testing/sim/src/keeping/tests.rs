@@ -1,0 +1,41 @@
+//! Random runs of this workload.
+
+use crate::run::{Report, run};
+use crate::tests::{number, start_log};
+use crate::world::Scenario;
+
+pub(super) fn assert_kept(seed: u64, report: &Report) {
+    if let Some(violation) = &report.violation {
+        panic!(
+            "seed {seed} breaks {}: {}\n{}\nrun it again with KLAMM_SIM_SEED={seed} cargo test -p sim one_keeping_seed",
+            violation.id,
+            violation.why,
+            report.tail.join("\n")
+        );
+    }
+}
+
+#[test]
+fn one_keeping_seed() {
+    start_log();
+    let seed = number("KLAMM_SIM_SEED").unwrap_or(7);
+    assert_kept(seed, &run(Scenario::with_keeping(seed), 0));
+}
+
+#[test]
+fn keeping_seeds() {
+    start_log();
+    let first = number("KLAMM_SIM_FIRST").unwrap_or(1);
+    let mut broken = Vec::new();
+    for seed in first..first + number("KLAMM_SIM_SEEDS").unwrap_or(15) {
+        if let Some(violation) = run(Scenario::with_keeping(seed), 1).violation {
+            let why = violation.why.lines().next().unwrap_or_default();
+            println!("seed {seed} breaks {}: {why}", violation.id);
+            broken.push(seed);
+        }
+    }
+    assert!(
+        broken.is_empty(),
+        "seeds {broken:?}: run one again with KLAMM_SIM_SEED=… cargo test -p sim one_keeping_seed"
+    );
+}
