@@ -28,7 +28,7 @@ const LEVELS: &[(&str, &str)] = &[
     ),
     (
         "0.3",
-        "the repair of damaged replicas, and the rescue of logs that were set aside",
+        "a list of deleted topics, the check for lost metadata, and the rescue of logs that were set aside",
     ),
 ];
 

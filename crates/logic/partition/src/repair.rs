@@ -29,12 +29,17 @@ pub enum CopyRefusal {
 
 impl CopyOffer {
     /// Checks whether the replica with this offer may take the records from offset `from` on from `other`.
+    /// `is_leader` says whether that replica leads.
     ///
     /// # Errors
     /// See [`CopyRefusal`].
-    pub fn accepts(&self, other: &Self, from: Offset) -> Result<(), CopyRefusal> {
+    pub fn accepts(&self, other: &Self, is_leader: bool, from: Offset) -> Result<(), CopyRefusal> {
         let agree = |own: LeaderEpoch, other: LeaderEpoch| own != LeaderEpoch::NONE && own == other;
-        if !agree(self.epoch_at_end, other.epoch_at_end) && !agree(self.epoch_before_end, other.epoch_before_end) {
+        // If a new epoch follows the damage, recovery may have guessed the old one for it. The leader of that old epoch
+        // may still have other records there.
+        let is_certain = [LeaderEpoch::NONE, self.epoch_before_end].contains(&self.epoch_at_end);
+        let agree_before = (is_certain || is_leader) && agree(self.epoch_before_end, other.epoch_before_end);
+        if !agree(self.epoch_at_end, other.epoch_at_end) && !agree_before {
             Err(CopyRefusal::Diverged)
         } else if self.removal_horizon.max(other.removal_horizon) > from {
             Err(CopyRefusal::CompactedApart)
@@ -60,14 +65,16 @@ mod tests {
     fn a_copy_needs_a_common_epoch_and_all_tombstones() {
         let (diverged, apart) = (Err(CopyRefusal::Diverged), Err(CopyRefusal::CompactedApart));
         for (own, other, expected) in [
-            (offer(2, 3, 0), offer(2, -1, 10), Ok(())),
+            (offer(2, 2, 0), offer(2, -1, 10), Ok(())),
+            (offer(2, 3, 0), offer(2, 2, 0), diverged),
             (offer(-1, 3, 10), offer(2, 3, 0), Ok(())),
             (offer(2, -1, 0), offer(1, -1, 0), diverged),
             (offer(-1, -1, 0), offer(-1, -1, 0), diverged),
             (offer(2, 2, 11), offer(2, 2, 0), apart),
             (offer(2, 2, 0), offer(2, 2, 11), apart),
         ] {
-            assert_eq!(own.accepts(&other, Offset(10)), expected, "{own:?} {other:?}");
+            assert_eq!(own.accepts(&other, false, Offset(10)), expected, "{own:?} {other:?}");
         }
+        assert_eq!(offer(2, 3, 0).accepts(&offer(2, 4, 0), true, Offset(10)), Ok(()));
     }
 }

@@ -120,9 +120,9 @@ impl Patient {
         why: &Unrepaired,
     ) {
         let copies_all = match why {
-            Unrepaired::CompactedApart => true,
+            Unrepaired::CompactedApart { is_leader } => *is_leader,
             Unrepaired::Diverged => self.failures >= DIVERGED_ATTEMPTS,
-            Unrepaired::NoCopy { .. } | Unrepaired::Failed(_) => false,
+            Unrepaired::NoCopy { .. } | Unrepaired::StartsEarlier(_) | Unrepaired::Failed(_) => false,
         };
         if copies_all && repair.leader_is_whole().await {
             replicas.step_back(&self.partition, true).await;
@@ -132,13 +132,11 @@ impl Patient {
             }
         } else {
             // A replica without a source of repair follows again, so that old damage doesn't stop the producers (HEAL-1).
-            let waits_for_leader = matches!(
-                why,
-                Unrepaired::NoCopy {
-                    leader_is_silent: true,
-                    ..
-                }
-            );
+            let waits_for_leader = match why {
+                Unrepaired::NoCopy { leader_is_silent, .. } => *leader_is_silent,
+                // A leader stays stepped back, so that a replica with the records takes over.
+                _ => self.partition.status().is_leader,
+            };
             replicas.step_back(&self.partition, waits_for_leader).await;
         }
         self.pause();

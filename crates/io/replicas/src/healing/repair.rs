@@ -31,8 +31,10 @@ pub(super) enum Unrepaired {
         silent: Vec<BrokerId>,
         leader_is_silent: bool,
     },
-    #[error("the leader has compacted these records differently, so the replica has to copy the whole log")]
-    CompactedApart,
+    #[error("another replica has compacted these records differently, so this one has to copy its leader's whole log")]
+    CompactedApart { is_leader: bool },
+    #[error("the first missing batch starts at offset {0}, below the log start offset")]
+    StartsEarlier(Offset),
     #[error("the leader has other records at these offsets")]
     Diverged,
     #[error("the repair has failed: {0}")]
@@ -73,11 +75,11 @@ pub(super) struct Repair<'a> {
     replicas: &'a Arc<ReplicaManager>,
     partition: &'a Arc<Partition>,
     copies: PeerCopies<'a>,
-    /// Set by `klamm log skip`, to whether silent replicas are ignored.
+    /// Set by `klamm log skip`, to whether replicas that may still help are ignored.
     pub(super) skips: Option<bool>,
     /// The offsets that were given up.
     pub(super) skipped: Vec<Range<Offset>>,
-    /// The lowest log start offset of the replicas that have deleted the wanted records.
+    /// The first offset from which a replica has records again, if none has the wanted ones.
     peers_start: Offset,
 }
 
@@ -107,6 +109,9 @@ impl<'a> Repair<'a> {
                 Err(Unrepaired::NoCopy { silent, .. }) if silent.is_empty() && partition.is_lost_start(damage) => {
                     let start = self.peers_start.min(damage.offsets.end);
                     return self.on_disk(move |partition| partition.give_up_start(start)).await;
+                }
+                Err(Unrepaired::StartsEarlier(start)) => {
+                    return self.on_disk(move |partition| partition.extend_lost_start(start)).await;
                 }
                 found => drop(found?),
             }
@@ -166,7 +171,11 @@ impl<'a> Repair<'a> {
     }
 
     fn gives_up(&self, why: &Unrepaired) -> bool {
-        matches!((self.skips, why), (Some(force), Unrepaired::NoCopy { silent, .. }) if force || silent.is_empty())
+        match (self.skips, why) {
+            (Some(force), Unrepaired::NoCopy { silent, .. }) => force || silent.is_empty(),
+            (Some(force), Unrepaired::CompactedApart { .. } | Unrepaired::Diverged) => force,
+            _ => false,
+        }
     }
 
     /// Finds batches for `damage` from offset `from` on.
@@ -183,37 +192,42 @@ impl<'a> Repair<'a> {
         let remains = self.on_disk(move |partition| partition.remains(&known)).await?;
         let is_untouched = from == damage.offsets.start;
         let (own, leader) = (self.partition.copy_offer(end), self.copies.leader());
-        let (mut silent, mut leaders_refusal) = (Vec::new(), None);
+        let (mut silent, mut refusal) = (Vec::new(), None);
         self.peers_start = end;
         for peer in self.copies.peers() {
-            let Some(copy) = self.copies.ask(peer, wanted.clone(), false).await else {
+            let (answer, is_leader) = (self.copies.ask(peer, wanted.clone(), false).await, Some(peer) == leader);
+            // A replica whose read has just failed doesn't know the extent of its own damage yet.
+            let Some(copy) = answer.filter(|copy| copy.next_offset.max(copy.readable_from) > wanted.start.0) else {
                 silent.push(peer);
                 continue;
             };
-            let Some(mut found) = within(&copy, from..end).filter(|found| found.end > wanted.start) else {
-                self.peers_start = self
-                    .peers_start
-                    .min(Offset(copy.log_start_offset).max(wanted.start.next()));
+            if copy.next_offset <= wanted.start.0 {
+                self.peers_start = self.peers_start.min(Offset(copy.readable_from));
                 continue;
-            };
-            match own.accepts(&offer_of(&copy), from) {
-                Ok(()) => return Ok(found),
-                Err(CopyRefusal::CompactedApart)
-                    if is_untouched && found.batches.iter().any(|batch| remains.is_original(batch)) =>
-                {
-                    found.batches.retain(|batch| remains.is_original(batch));
-                    return Ok(Replacement { end, ..found });
-                }
-                Err(refusal) if Some(peer) == leader => leaders_refusal = Some(refusal),
-                Err(_) => {}
             }
+            let refused = match (own.accepts(&offer_of(&copy), is_leader, from), within(&copy, from..end)) {
+                (Ok(()), Ok(found)) => return Ok(found),
+                (Ok(()), Err(Some(start))) if self.partition.is_lost_start(damage) => {
+                    return Err(Unrepaired::StartsEarlier(start));
+                }
+                (Err(CopyRefusal::CompactedApart), found) => {
+                    let mut found = found.map(|found| found.batches).unwrap_or_default();
+                    found.retain(|batch| is_untouched && remains.is_original(batch));
+                    if !found.is_empty() {
+                        return Ok(Replacement { batches: found, end });
+                    }
+                    Some(Unrepaired::CompactedApart { is_leader })
+                }
+                // Another follower that diverges is only out of date.
+                _ => is_leader.then_some(Unrepaired::Diverged),
+            };
+            refusal = refusal.or(refused);
         }
-        match (remains.salvaged, leaders_refusal) {
+        match (remains.salvaged, refusal) {
             (Some(batches), None) if is_untouched && (silent.is_empty() || self.skips == Some(true)) => {
                 Ok(Replacement { batches, end })
             }
-            (_, Some(CopyRefusal::CompactedApart)) => Err(Unrepaired::CompactedApart),
-            (_, Some(CopyRefusal::Diverged)) => Err(Unrepaired::Diverged),
+            (_, Some(refusal)) => Err(refusal),
             (_, None) => Err(Unrepaired::NoCopy {
                 leader_is_silent: leader
                     .is_some_and(|leader| silent.contains(&leader) && self.copies.can_answer(leader)),
@@ -227,8 +241,18 @@ impl<'a> Repair<'a> {
         let (Some(leader), committed) = (self.copies.leader(), self.partition.status().high_watermark) else {
             return false;
         };
+        // After an unclean election, the leader may have other records at these offsets (KEPT-1).
+        let own = self.partition.copy_offer(committed).epoch_before_end;
+        let is_continued = |copy: &RecordsCopy| {
+            own == LeaderEpoch::NONE || copy.epoch_before_end == own.0 || copy.log_start_offset >= committed.0
+        };
         let mut from = Offset(-1);
-        while let Some(copy) = self.copies.ask(leader, from..from, true).await {
+        while let Some(copy) = self
+            .copies
+            .ask(leader, from..committed, true)
+            .await
+            .filter(is_continued)
+        {
             let next = Offset(copy.next_offset.max(copy.log_start_offset));
             if next >= committed || next <= from {
                 return next >= committed;
@@ -294,20 +318,21 @@ fn offer_of(copy: &RecordsCopy) -> CopyOffer {
     }
 }
 
-/// The copy's batches below the end of `offsets`. `None` if a batch is invalid, or crosses one of the bounds.
-fn within(copy: &RecordsCopy, offsets: Range<Offset>) -> Option<Replacement> {
+/// The copy's batches below the end of `offsets`. Fails if a batch is invalid, or crosses one of the bounds. If it
+/// crosses the start, the error is its base offset.
+fn within(copy: &RecordsCopy, offsets: Range<Offset>) -> Result<Replacement, Option<Offset>> {
     let mut found = Vec::new();
     for batch in batches(&copy.records, Tail::Whole) {
-        let batch = batch.ok().filter(|batch| batch.check_crc().is_ok())?;
+        let batch = batch.ok().filter(|batch| batch.check_crc().is_ok()).ok_or(None)?;
         if batch.header.base_offset >= offsets.end {
             break;
         }
         if batch.header.base_offset < offsets.start || batch.header.next_offset() > offsets.end {
-            return None;
+            return Err(Some(batch.header.base_offset).filter(|base| *base < offsets.start));
         }
         found.push(batch);
     }
-    Some(Replacement {
+    Ok(Replacement {
         batches: found,
         end: Offset(copy.next_offset).min(offsets.end),
     })

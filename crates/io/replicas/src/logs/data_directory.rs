@@ -205,9 +205,8 @@ pub(crate) fn load(
         };
         let Some(log) = log else {
             recovered.extend(remembered.entry(Checkpoint::RecoveryPoint));
-            if loaded.synced_only {
-                loaded.unclean_partitions.push(id);
-            }
+            // Nothing shows yet whether the log is complete.
+            loaded.unclean_partitions.push(id);
             loaded.unopened.push((id, remembered));
             continue;
         };

@@ -36,6 +36,8 @@ impl LogManager {
             recovery_point: offsets.recovery_point,
             log_start_offset: offsets.log_start_offset,
             high_watermark: offsets.high_watermark,
+            // The log was recovered before it was set aside, so damage in it is no reason to truncate.
+            kept_writes: true,
             now,
             ..OpenInput::default()
         })

@@ -39,7 +39,7 @@ impl ReplicaManager {
         }
         let (replicas, partition) = (Arc::clone(self), Arc::clone(partition));
         tokio::spawn(async move {
-            if replicas.must_start_anew(&partition) {
+            if replicas.must_start_anew(&partition, from) {
                 replicas.set_replica_aside(partition.id(), &reason).await;
                 return partition.end_keeping(None);
             }
@@ -58,12 +58,18 @@ impl ReplicaManager {
     }
 
     /// Whether the whole log is set aside. In a compacted log, the lost records may have replaced older ones, which the
-    /// leader still has. A replica that can be elected must not become empty.
-    fn must_start_anew(&self, partition: &Partition) -> bool {
+    /// leader still has. A rename also replaces a copy of all records, or one without room. A replica that can be elected
+    /// must not become empty.
+    fn must_start_anew(&self, partition: &Partition, from: Offset) -> bool {
         let (image, local) = (self.shared.image.load(), self.shared.local);
         let registration = image.partition(partition.id());
         let is_out = registration.is_some_and(|known| !known.isr.contains(&local) && !known.elr.contains(&local));
-        is_out && partition.settings().log.compaction.is_some()
+        let copied = partition.content().starting_with(from).0.size_bytes();
+        let volume = self.logs.volume(partition.directory());
+        // Other replicas may be copying at the same time, so one copy may take only half of the free space.
+        let is_too_large = volume.is_some_and(|(_, free)| free / 2 < copied + SPARE_BYTES);
+        let is_all = from <= partition.status().log_start_offset;
+        is_out && (partition.settings().log.compaction.is_some() || is_too_large || is_all)
     }
 
     /// Copies the segments from offset `from` on, and sets the copy aside. Blocks on the disk.

@@ -121,6 +121,12 @@ impl Partition {
         Ok(())
     }
 
+    /// Makes the missing records at the start of the log begin at `start`. Blocks on the disk.
+    pub(crate) fn extend_lost_start(&self, start: Offset) -> Result<(), LogError> {
+        let now = self.shared.clock.now();
+        self.with_log(|log| log.extend_lost_start(start, now)).map(drop)
+    }
+
     /// Closes and syncs the segment with `damage`. Blocks on the disk.
     pub(crate) fn prepare_repair(&self, damage: &Damage) -> Result<(), LogError> {
         let now = self.shared.clock.now();
@@ -181,6 +187,7 @@ impl Partition {
             epoch_before_end: offer.epoch_before_end.0,
             epoch_at_end: offer.epoch_at_end.0,
             removal_horizon: offer.removal_horizon.0,
+            readable_from: readable_from(log, from).0,
             uncounted_in_epoch: match &state.role {
                 Role::Leader(leader) if !leader.isr().counts(asker) && !is_eligible => {
                     state.log_start_of(asker).is_none().then(|| leader.leader_epoch().0)
@@ -195,6 +202,23 @@ impl Partition {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();
         (!state.retired).then(|| change(&mut state.log)).transpose()
+    }
+}
+
+/// The first offset at or after `from` that isn't known to be deleted, damaged or beyond the log end.
+fn readable_from(log: &Log, from: Offset) -> Offset {
+    let skip = |from: Offset, damage: &Damage| {
+        if damage.offsets.contains(&from) {
+            damage.offsets.end
+        } else {
+            from
+        }
+    };
+    let readable = log.damage().fold(from.max(log.log_start_offset()), skip);
+    if readable < log.log_end_offset() {
+        readable
+    } else {
+        Offset(i64::MAX)
     }
 }
 

@@ -48,6 +48,7 @@ fn stored() -> MemoryFileSystem {
         recovery_point: Offset(0),
         clean_shutdown: false,
         distrusts_cache: false,
+        kept_writes: false,
         log_start_offset: Offset(0),
         high_watermark: Offset::ZERO,
         now: TimestampMs(2000),

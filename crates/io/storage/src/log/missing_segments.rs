@@ -23,7 +23,33 @@ impl Log {
             tracing::warn!(directory = %self.directory().display(), effect = "the replica counts as unclean",
                 "the last segment of a log is missing");
             self.note_incomplete(None)?;
+            self.forget_active_evidence()?;
         }
+        Ok(())
+    }
+
+    /// Removes the evidence of an active segment that the log has lost or removed.
+    pub(super) fn forget_active_evidence(&self) -> Result<(), LogError> {
+        self.files.remove(&self.directory().join(ACTIVE_CHECKSUMS))
+    }
+
+    /// Lets the empty segment at the start of the log begin at `base_offset`. The log start offset lies inside a batch,
+    /// which starts there.
+    ///
+    /// # Errors
+    /// `Storage` if a file can't be removed or created. `Poisoned` if an earlier write or sync failed.
+    pub fn extend_lost_start(&mut self, base_offset: Offset, now: TimestampMs) -> Result<(), LogError> {
+        self.check_not_poisoned()?;
+        let first = self.segments.closed().first();
+        let empty = first.filter(|first| first.size_bytes == 0 && base_offset < first.base_offset);
+        let Some(old) = empty.map(|empty| empty.base_offset) else {
+            return Ok(());
+        };
+        // After a crash between these steps, the next startup finds the same segments missing.
+        self.files.remove_segment(old)?;
+        self.insert_empty_segment(base_offset, now)?;
+        self.segments
+            .replace_closed(0, 2, ClosedSegment::found(base_offset, 0, None, now));
         Ok(())
     }
 
@@ -31,7 +57,9 @@ impl Log {
     /// be outdated. The repair then finds that no replica has these records.
     pub(super) fn check_first_segment(&mut self, input: &OpenInput) -> Result<(), LogError> {
         let start = input.log_start_offset;
-        if input.kept_writes && are_missing(start..self.segments.first_base_offset()) {
+        // Without any checkpoint, the log start offset is unknown.
+        let is_known = input.kept_writes || input.high_watermark > Offset::ZERO;
+        if is_known && are_missing(start..self.segments.first_base_offset()) {
             self.insert_empty_segment(start, input.now)?;
             self.aborted.doubt_from(start);
         }

@@ -49,6 +49,11 @@ pub(crate) struct LogProducers {
 }
 
 impl LogProducers {
+    /// Whether the states lack what damaged batches did.
+    pub(crate) fn are_incomplete(&self) -> bool {
+        self.incomplete_from.is_some()
+    }
+
     fn on_damage(&mut self, offset: Offset) {
         self.incomplete_from.get_or_insert(offset);
         self.undecided_from = self.undecided_from.or(self.states.first_undecided_offset());

@@ -156,6 +156,7 @@ impl Log {
             }
             if !intact {
                 self.remove_segments(bases.get(at + 1..).unwrap_or_default())?;
+                self.forget_active_evidence()?;
                 return Ok(false);
             }
         }

@@ -6,6 +6,8 @@
 //!   records, so that they don't count as missing again (CHECK-2).
 //! - REPAIR-3: missing segments are repaired one by one. Each begins as an empty segment, and is filled up to
 //!   `segment.bytes`.
+//! - REPAIR-4: a replacement may belong to an aborted transaction that no index lists. Compaction has dropped the entry
+//!   with the records, or a replay has missed the transaction. The indexes from there on are then rebuilt.
 
 use std::ops::Range;
 
@@ -53,6 +55,10 @@ pub struct SegmentRepair {
     end: Offset,
     /// The known aborted transactions whose markers belong in this segment.
     aborted: Vec<AbortedTransaction>,
+    /// Whether the log may lack the outcome of the transactions in the damage (REPAIR-4).
+    may_lack_aborts: bool,
+    /// Whether a replacement belongs to a transaction.
+    has_transactions: bool,
     output: Option<ActiveSegment>,
     unwritten: Vec<u8>,
     unsynced: u64,
@@ -70,6 +76,7 @@ pub struct RepairedSegment {
     /// The offset after the new segment's last batch.
     end: Offset,
     epochs: Vec<(Range<Offset>, LeaderEpoch)>,
+    doubts_aborts: bool,
 }
 
 impl Log {
@@ -114,6 +121,10 @@ impl Log {
             old: old.clone(),
             end,
             aborted: aborted.take_while(|entry| entry.last_offset < end).copied().collect(),
+            may_lack_aborts: self.producers.are_incomplete()
+                || self.config.compaction.is_some()
+                || self.cleaned_up_to().is_some(),
+            has_transactions: false,
             output: None,
             unwritten: Vec::new(),
             unsynced: 0,
@@ -132,6 +143,9 @@ impl Log {
     /// As [`Log::install_cleaned`].
     pub fn install_repaired(&mut self, repaired: &RepairedSegment, now: TimestampMs) -> Result<bool, LogError> {
         let (group, base_offset) = (&repaired.group, repaired.group.closed.base_offset);
+        if repaired.doubts_aborts {
+            self.doubt_aborts_from(base_offset)?;
+        }
         if !self.install_cleaned(group)?.0 {
             return Ok(false);
         }
@@ -153,6 +167,18 @@ impl Log {
             self.insert_empty_segment(repaired.end, now)?;
         }
         Ok(true)
+    }
+
+    /// Makes the segments from `base_offset` on unproven, so that their aborted transactions are derived again (REPAIR-4).
+    fn doubt_aborts_from(&mut self, base_offset: Offset) -> Result<(), LogError> {
+        self.aborted.doubt_from(base_offset);
+        let later = self.segments().map(|segment| segment.base_offset);
+        for segment in later.filter(|segment| *segment >= base_offset).collect::<Vec<_>>() {
+            self.segments.set_checksums(segment, None);
+            self.files.suspects().add(segment);
+            self.files.remove(&self.files.path(segment, CHECKSUMS))?;
+        }
+        self.forget_active_evidence()
     }
 }
 
@@ -205,6 +231,7 @@ impl SegmentRepair {
                 Some((last, its_epoch)) if (last.end, *its_epoch) == (offsets.start, epoch) => last.end = offsets.end,
                 _ => self.epochs.push((offsets, epoch)),
             }
+            self.has_transactions |= header.is_transactional();
             self.write(header, bytes)?;
         }
         self.end_fill(end)
@@ -283,6 +310,7 @@ impl SegmentRepair {
         };
         Ok(RepairedSegment {
             end: self.reached(),
+            doubts_aborts: self.doubts_aborts(),
             epochs: self.epochs,
             group: CleanedGroup {
                 files: self.source.files,
@@ -304,6 +332,10 @@ impl SegmentRepair {
         CleanedGroup::remove_files(&self.source.files, self.old.base_offset);
     }
 
+    fn doubts_aborts(&self) -> bool {
+        self.may_lack_aborts && self.has_transactions
+    }
+
     fn complete(&mut self) -> Result<ActiveSegment, LogError> {
         self.write_out()?;
         let (files, mut output) = (self.source.files.clone(), self.take_output()?);
@@ -314,7 +346,7 @@ impl SegmentRepair {
         aborted_transactions::write(files.fs(), &files.cleaned_path(output.base_offset, TXN_INDEX), 0, &[])?;
         output.aborted.clone_from(&self.aborted);
         // The aborted transactions of an unproven segment are found after the repair, by a check of its indexes.
-        output.is_proven = self.old.checksums.is_some();
+        output.is_proven = self.old.checksums.is_some() && !self.doubts_aborts();
         let evidence = files.cleaned_path(output.base_offset, CHECKSUMS);
         files
             .fs()

@@ -114,6 +114,7 @@ impl Log {
         self.durability.begin_truncation(&mut progress);
         self.reads.replace();
         self.note_pending_truncation()?;
+        self.forget_active_evidence()?;
 
         let removed = self.segments.remove_above(offset);
         let deletion = self.retire_files(&removed)?;
@@ -247,6 +248,7 @@ impl Log {
         self.durability.begin_truncation(&mut progress);
         self.reads.replace();
         self.note_pending_truncation()?;
+        self.forget_active_evidence()?;
 
         let removed = self.segments.remove_all();
         let deletion = self.retire_files(&removed)?;

@@ -21,7 +21,7 @@ use types::{LeaderEpoch, Offset};
 use crate::log::EpochEntry;
 use crate::log_error::LogError;
 use crate::segment::salvage::declared_size;
-use crate::segment::scan::{Located, SegmentScan};
+use crate::segment::scan::{CRC_COVERS_FROM, Located, SegmentScan};
 
 /// A larger batch is read only if another batch or the segment's end follows it. So a damaged length can't cause a
 /// large allocation.
@@ -348,14 +348,26 @@ impl CheckedScan {
         {
             return Ok(Some(located));
         }
+        // The last write before a kill may be incomplete, and a record's value in it may look like a batch.
+        let (end, is_last) = (self.scan.end(), matches!(self.rules.ending, Ending::Unknown { .. }));
+        let is_torn =
+            |header: &BatchHeader| is_last && header.base_offset == from && damaged + header.size_bytes() as u64 > end;
+        let torn = self.header_at(damaged)?.filter(is_torn);
         let mut position = at_least.unwrap_or(damaged + BATCH_HEADER_BYTES as u64);
         while self.scan.bytes_at(position, BATCH_HEADER_BYTES)?.len() == BATCH_HEADER_BYTES {
-            if let Some(located) = self.valid_at(position, from)? {
+            if let Some(located) = self.valid_at(position, from)?
+                && torn.map_or(Ok(true), |torn| self.has_crc(damaged..position, torn.crc))?
+            {
                 return Ok(Some(located));
             }
             position += 1;
         }
         Ok(None)
+    }
+
+    /// Whether these bytes, taken as one batch, have the CRC `crc`.
+    fn has_crc(&mut self, bytes: Range<u64>, crc: u32) -> Result<bool, LogError> {
+        Ok(types::crc32c(self.bytes(bytes)?.get(CRC_COVERS_FROM..).unwrap_or_default()) == crc)
     }
 
     fn skips_batches(&mut self, damaged: u64, next: &Located, from: Offset) -> Result<bool, LogError> {

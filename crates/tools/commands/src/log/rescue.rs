@@ -47,7 +47,7 @@ pub struct RescueArgs {
     #[arg(long = "as", value_name = "NEW_NAME", conflicts_with_all = ["all", "replace"])]
     new_name: Option<String>,
     /// Only the logs with this topic id, as `klamm log list` shows it
-    #[arg(long, allow_hyphen_values = true, conflicts_with_all = ["all", "replace"])]
+    #[arg(long, allow_hyphen_values = true, conflicts_with = "all")]
     id: Option<String>,
     /// If the name is taken, set that topic aside too. Each partition then gets the longer log. Stop the clients first
     #[arg(long)]
@@ -106,7 +106,10 @@ impl RescueArgs {
         }
         let mut rescued = Vec::new();
         for rescue in rescues {
-            let what = format!("rescuing {} was interrupted, and can be repeated", rescue.source);
+            let what = format!(
+                "rescuing {} was interrupted: repeat the command, without --replace",
+                rescue.source
+            );
             rescued.push(carry_out(&mut brokers, rescue).await.context(what)?);
         }
         if !rescued.is_empty() || failures.is_empty() {
@@ -165,16 +168,14 @@ impl RescueArgs {
             call_about(brokers, candidates.iter().map(|empty| &empty.log), Call::Discard).await?;
             return Ok(None);
         }
-        if !self.replace {
-            ensure!(
-                !existing.contains(name),
-                "the topic {name} exists: give another name with --as, or give --replace"
-            );
-            ensure!(
-                !is_ambiguous(&candidates),
-                "the logs have several topic ids: choose one from `klamm log list` with --id"
-            );
-        }
+        ensure!(
+            self.replace || !existing.contains(name),
+            "the topic {name} exists: give another name with --as, or give --replace"
+        );
+        ensure!(
+            !is_ambiguous(&candidates),
+            "the logs have several topic ids: choose one from `klamm log list` with --id"
+        );
         let waiting = logs
             .iter()
             .find(|log| log.topic != source && !existing.contains(&log.topic));

@@ -6,8 +6,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::TOPIC_REPLACED;
 use metadata::proto::{LogSummary, RescuedPartition};
+use metadata::{LEADER_LACKED, TOPIC_REPLACED};
 
 use super::set_aside::AsideLog;
 
@@ -39,8 +39,17 @@ impl Candidate {
     }
 
     /// Logs with the same origin were replicas of each other. Only their leader epochs can be compared.
-    fn origin(&self) -> (&str, &str) {
-        (self.log.id_text(), &self.log.reason)
+    fn origin(&self) -> (&str, bool) {
+        (self.log.id_text(), self.was_served())
+    }
+
+    /// Whether the log belonged to the topic that `--replace` has set aside.
+    fn was_served(&self) -> bool {
+        self.log.reason == TOPIC_REPLACED
+    }
+
+    fn is_end_copy(&self) -> bool {
+        self.log.reason.starts_with(LEADER_LACKED)
     }
 
     /// Whether this log lacks the first records of `other`. A follower sets such an end of its log aside if its leader
@@ -62,7 +71,9 @@ impl Candidate {
 /// Whether a partition has records under several topic ids. These may be different topics with one name.
 pub(super) fn is_ambiguous(candidates: &[Candidate]) -> bool {
     let mut ids = BTreeMap::new();
-    let mut with_records = candidates.iter().filter(|candidate| candidate.end() > 0);
+    let mut with_records = candidates
+        .iter()
+        .filter(|candidate| candidate.end() > 0 && !candidate.was_served());
     with_records.any(|Candidate { log, .. }| *ids.entry(log.partition).or_insert(log.id_text()) != log.id_text())
 }
 
@@ -99,12 +110,13 @@ pub(super) fn plan(candidates: &[Candidate]) -> Plan<'_> {
 /// The logs that become replicas of a partition, the leader first, and at most one for each broker.
 fn choose<'a>(copies: &[&'a Candidate], index: i32) -> Vec<&'a Candidate> {
     let mut by_origin: BTreeMap<_, Vec<&Candidate>> = BTreeMap::new();
-    let is_served = |copy: &&&Candidate| copy.log.reason == TOPIC_REPLACED;
-    let served = copies.iter().filter(is_served).max_by_key(|copy| copy.end());
-    for copy in copies
-        .iter()
-        .filter(|copy| is_served(copy) || !served.is_some_and(|served| copy.starts_within(served)))
-    {
+    let is_fragment = |copy: &Candidate| {
+        copy.is_end_copy()
+            && copies
+                .iter()
+                .any(|whole| !whole.is_end_copy() && copy.starts_within(whole))
+    };
+    for copy in copies.iter().filter(|copy| !is_fragment(copy)) {
         by_origin.entry(copy.origin()).or_default().push(*copy);
     }
     for related in by_origin.values_mut() {
@@ -177,7 +189,16 @@ mod tests {
         let mut copies = [copy(0, 1, &[(0, 0)], 50), copy(0, 2, &[(0, 50)], 60)];
         copies[0].log.reason = TOPIC_REPLACED.to_owned();
         copies[1].summary.log_start_offset = 50;
-        assert_eq!(plan(&copies).partitions[0].holders, [1]);
+        assert_eq!(
+            plan(&copies).partitions[0].holders,
+            [2],
+            "retention has moved the start of a whole log"
+        );
+        copies[1].log.reason = format!("{LEADER_LACKED} (broker 1, offsets 50 to 59)");
+        for reason in [TOPIC_REPLACED, "the metadata is lost"] {
+            copies[0].log.reason = reason.to_owned();
+            assert_eq!(plan(&copies).partitions[0].holders, [1]);
+        }
     }
 
     #[test]

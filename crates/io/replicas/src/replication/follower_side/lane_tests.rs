@@ -263,7 +263,7 @@ async fn a_follower_without_room_for_the_copy_keeps_its_log_and_says_why() {
         .set_capacity(Some(follower.disk.size_bytes() + (10 << 20)));
     follower.follow(&leader).await;
     assert_eq!(follower.offsets(), (0, 30));
-    assert!(stuck(&follower)[0].contains("lacked the committed offsets 10 to 29"));
+    assert!(stuck(&follower)[0].contains("offsets 10 to 29"));
     follower.disk.set_capacity(None);
     follower.follow(&leader).await;
     assert_eq!((follower.offsets(), set_aside(&follower)), ((0, 11), vec![(10, 30)]));

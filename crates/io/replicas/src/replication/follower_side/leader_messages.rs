@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use metadata::LEADER_LACKED;
 use partition::PushRefusal;
 use rpc::proto::leader_to_follower::Message as FromLeader;
 use rpc::proto::{Lane, LeaderToFollower, Push};
@@ -88,7 +89,7 @@ impl LaneTask {
             }
             Err(PushError::LeaderLacks(lost)) => {
                 let (leader, first, last) = (self.leader, lost.start, lost.end.0 - 1);
-                let reason = format!("the leader, broker {leader}, lacked the committed offsets {first} to {last}");
+                let reason = format!("{LEADER_LACKED} (broker {leader}, offsets {first} to {last})");
                 let waits = format!("{reason}, and setting them aside takes time or lacks disk space");
                 self.fetcher.keep_lost_records(partition, lost.start, reason);
                 self.back_off(id, waits, tx).await

@@ -6,6 +6,8 @@ use bytes::Bytes;
 use metadata::PartitionRegistration;
 use partition::Acks;
 use records::{Batch, BatchBuilder, NewRecord, Tail, batches};
+use rpc::proto::ReplicationHello;
+use rpc::proto::leader_to_follower::Message as FromLeader;
 use rpc::{PeerIdentity, ReplicationService};
 use storage::testing::MemoryFileSystem;
 use storage::{CleaningStep, CompactionConfig};

@@ -7,6 +7,7 @@ use records::{Batch, BatchBuilder, EndTransactionMarker, NewRecord, Tail, batche
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
 use super::fixture::{DIRECTORY, NOW, batch, fill, open, read_all, request, small_segments, unclean};
+use super::transactions::{Entry, consume, write};
 use crate::testing::MemoryFileSystem;
 use crate::{Damage, FileSystem, Log, LogError, OpenInput, OpenMode, RepairStep, read_file};
 
@@ -363,4 +364,64 @@ fn a_repair_restores_a_directory_that_was_removed_under_the_running_log() {
     heal(&mut log, Some(&good));
     log.flush_now().unwrap();
     assert_equal(&open(&disk, &small_segments(), unclean(Offset(0))), &good, "reopened");
+}
+
+#[test]
+fn a_batch_in_the_value_of_a_torn_batch_is_not_taken_for_a_record() {
+    let write = |log: &mut Log| {
+        fill(log, 2, 0);
+        let value = [&batch(7, 0, 1, 5, 0)[..], &[0; 100]].concat();
+        let outer = BatchBuilder::new().base_offset(Offset(6)).leader_epoch(LeaderEpoch(0));
+        let outer = outer.with(NewRecord::new(NOW, Bytes::new(), value)).finish().unwrap();
+        log.append(&[outer], NOW).unwrap();
+    };
+    let (_, log) = harmed(write, While::Killed, |disk| {
+        let file = disk.open(&segment_path(Offset(0)), OpenMode::READ_WRITE).unwrap();
+        file.set_len(file.len().unwrap() - 50).unwrap();
+    });
+    assert_eq!(log.log_end_offset(), Offset(6));
+}
+
+#[test]
+fn a_log_that_starts_anew_lower_is_not_taken_for_incomplete() {
+    let write = |log: &mut Log| {
+        plain(log);
+        drop(log.truncate_fully_and_start_at(Offset(0), NOW).unwrap());
+        fill(log, 1, 5);
+    };
+    assert!(!harmed(write, While::Killed, |_| {}).1.was_incomplete());
+}
+
+#[test]
+fn an_abort_that_arrives_while_its_only_batch_is_damaged_is_known_after_the_repair() {
+    let begin = |log: &mut Log| {
+        write(log, &[Entry::Put(1, 1), Entry::Put(2, 2), Entry::Commit(2)]);
+        log.flush_now().unwrap();
+        log.write_active_checksums().unwrap();
+    };
+    let (good, disk) = (whole(begin), harmed(begin, While::Running, |_| {}).0);
+    flip(&disk, &good, 0, (64, 0));
+    let mut log = open(&disk, &small_segments(), unclean(Offset(3)));
+    write(&mut log, &[Entry::Abort(1)]);
+    heal(&mut log, Some(&good));
+    log.on_high_watermark(Offset(4));
+    assert_eq!(consume(&log, Offset(0)), [(2, Offset(1))]);
+}
+
+#[test]
+fn missing_records_at_a_log_start_inside_a_batch_begin_with_that_batch() {
+    let good = whole(plain);
+    let (disk, _) = harmed(plain, While::Running, |disk| {
+        disk.remove_file(&segment_path(Offset(0))).unwrap()
+    });
+    let input = OpenInput {
+        log_start_offset: Offset(4),
+        high_watermark: good.log_end_offset(),
+        ..unclean(good.log_end_offset())
+    };
+    let mut log = open(&disk, &small_segments(), input);
+    log.extend_lost_start(Offset(3), NOW).unwrap();
+    heal(&mut log, Some(&good));
+    assert_eq!(log.log_start_offset(), Offset(4));
+    assert_eq!(read_all(&log, Offset(4), 5000), read_all(&good, Offset(4), 5000));
 }
