@@ -38,6 +38,10 @@ impl LogManager {
         let directory = self.open_directory(at)?;
         let file_system = directory.shared_file_system();
         let place = directory.partition_path(partition);
+        // A power cut may have left the directory of a new log here, without its topic id.
+        if directory.has_partition(partition)? && directory.topic_id_in(&place)?.is_none() {
+            self.clear_place(at, partition, None)?;
+        }
         if file_system.exists(&place).unwrap_or(true) {
             return Err(LogManagerError::Occupied { path: place });
         }
