@@ -68,7 +68,7 @@ impl Partition {
             let view = state.view();
             view.check_leader(leader_epoch)?;
             let found = self
-                .noting_damage(found)?
+                .noting_damage(state.log.check_lookup(&lookup).and(found))?
                 .filter(|(_, offset)| *offset < view.visible_end(isolation));
             let visible = view.offset_for_time(found.map(|(_, offset)| offset))?;
             return Ok(found

@@ -9,10 +9,12 @@
 //! also decodes the last of these batches that it skipped, because a later record in that batch may match. So the
 //! result is exact if the records are in the order of their timestamps.
 
+use std::cell::Cell;
+
 use records::Batch;
 use types::{Offset, TimestampMs};
 
-use crate::file_names::TIME_INDEX;
+use crate::file_names::{LOG, TIME_INDEX};
 use crate::log::Log;
 use crate::log::partition_log::ContentVersion;
 use crate::log::read::FileRead;
@@ -33,6 +35,8 @@ pub struct TimeLookup {
     closed: Vec<ClosedSegment>,
     active: ActiveTimes,
     log_start_offset: Offset,
+    /// The last segment that was skipped because its file is missing.
+    skipped: Cell<Option<Offset>>,
 }
 
 /// A snapshot of the active segment, so that a search by timestamp can run outside the log's lock.
@@ -72,6 +76,7 @@ impl Log {
                 time_index: active.time_index.clone(),
             },
             log_start_offset: self.log_start_offset,
+            skipped: Cell::new(None),
         }
     }
 
@@ -80,6 +85,21 @@ impl Log {
     #[must_use]
     pub fn is_as_in(&self, lookup: &TimeLookup) -> bool {
         lookup.version == self.content_version() && lookup.files.directory() == self.directory()
+    }
+
+    /// Checks that a finished lookup has only skipped segments that retention has deleted.
+    ///
+    /// # Errors
+    /// `Corrupt` if the log still has a segment whose file is missing.
+    pub fn check_lookup(&self, lookup: &TimeLookup) -> Result<(), LogError> {
+        match lookup.skipped.get().filter(|base| self.segment_at(*base).is_some()) {
+            Some(base_offset) => Err(LogError::Corrupt {
+                path: self.files.path(base_offset, LOG),
+                position: 0,
+                reason: "the segment's file is missing".to_owned(),
+            }),
+            None => Ok(()),
+        }
     }
 }
 
@@ -124,6 +144,17 @@ impl TimeLookup {
         Ok(Some(largest))
     }
 
+    /// Turns a missing file into `None`, because retention may delete a segment during the lookup.
+    fn unless_gone<T>(&self, segment: Offset, result: Result<T, LogError>) -> Result<Option<T>, LogError> {
+        match result {
+            Err(error) if error.is_not_found() => {
+                self.skipped.set(self.skipped.get().max(Some(segment)));
+                Ok(None)
+            }
+            result => result.map(Some),
+        }
+    }
+
     /// The largest timestamp in any batch header.
     fn largest(&self) -> Result<Option<TimestampMs>, LogError> {
         if !self.active.is_proven || self.closed.iter().any(|segment| segment.checksums.is_none()) {
@@ -145,7 +176,9 @@ impl TimeLookup {
         let active = (self.active.base_offset, self.active.size_bytes);
         let mut largest = None;
         for (base_offset, size_bytes) in closed.chain([active]) {
-            let Some(mut scan) = unless_gone(SegmentScan::open(&self.files, base_offset, size_bytes))? else {
+            let Some(mut scan) =
+                self.unless_gone(base_offset, SegmentScan::open(&self.files, base_offset, size_bytes))?
+            else {
                 continue;
             };
             while let Some(located) = scan.next_checked()? {
@@ -166,11 +199,12 @@ impl TimeLookup {
             if end <= self.log_start_offset {
                 continue;
             }
-            if let Some(Some(found)) = unless_gone(self.search_closed(segment, timestamp))? {
+            if let Some(Some(found)) = self.unless_gone(segment.base_offset, self.search_closed(segment, timestamp))? {
                 return Ok(Some(found));
             }
         }
-        Ok(unless_gone(self.search_active(timestamp))?.flatten())
+        let found = self.unless_gone(self.active.base_offset, self.search_active(timestamp))?;
+        Ok(found.flatten())
     }
 
     fn search_active(&self, timestamp: TimestampMs) -> Result<Option<FoundRecord>, LogError> {
@@ -275,13 +309,4 @@ impl TimeLookup {
 
 fn before(timestamp: TimestampMs) -> i64 {
     timestamp.0.saturating_sub(1)
-}
-
-/// Turns the error for a missing segment file into `None`. Retention has removed that segment during the search, so its
-/// records are no longer in the log.
-fn unless_gone<T>(result: Result<T, LogError>) -> Result<Option<T>, LogError> {
-    match result {
-        Err(error) if error.is_not_found() => Ok(None),
-        result => result.map(Some),
-    }
 }

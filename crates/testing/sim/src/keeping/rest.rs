@@ -188,10 +188,7 @@ impl World {
             let disk = Snapshot::of(&self.hosts[&view.node].disk);
             for id in view.replicas.keys() {
                 let name = self.keeping.ledger.lock().name(*id);
-                if !disk
-                    .log(&name)
-                    .is_some_and(|log| has_topic_id(&disk, &log.directory, *id))
-                {
+                if disk.log(&name).and_then(|log| disk.topic_id(&log.directory)) != Some(id.topic_id) {
                     let why = format!("{name} on node {} has a damaged partition.metadata", view.node);
                     return Err(Violation::new("HEAL", why));
                 }

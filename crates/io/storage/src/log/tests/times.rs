@@ -124,6 +124,7 @@ fn a_look_up_finds_nothing_in_a_deleted_active_segment() {
     assert_eq!(retire(&mut log, 3 * HOUR), 1);
     assert_eq!(lookup.find(TimestampMs(HOUR)).unwrap(), None);
     assert_eq!(lookup.find_largest().unwrap(), None);
+    log.check_lookup(&lookup).unwrap();
 }
 
 #[test]
