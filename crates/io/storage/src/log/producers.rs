@@ -169,16 +169,9 @@ impl LogProducers {
                 let content = read_file(files.fs(), &path).during("read", &path)?.unwrap_or_default();
                 match decode_snapshot(&content) {
                     Ok(entries) if !is_snapshot_usable(&entries, offset, committed) => continue,
-                    Ok(mut entries) => {
-                        if offset < first_base_offset {
-                            // The snapshot is older than the first segment, so its open transactions may have ended in
-                            // segments that are now deleted. Treat them as ended. Replaying the log reopens each
-                            // transaction that still has records.
-                            for entry in &mut entries {
-                                entry.current_txn_first_offset = None;
-                            }
-                        }
-
+                    // The deleted segments may have ended this snapshot's transactions, and continued its sequences.
+                    Ok(_) if offset < first_base_offset => return Ok(None),
+                    Ok(entries) => {
                         self.states.load(entries, now);
                         return Ok(Some(offset));
                     }
