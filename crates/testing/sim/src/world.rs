@@ -70,7 +70,8 @@ pub(crate) struct Host {
     pub(crate) release: Release,
     /// Whether the node has the broker role as well as the controller role, from its next start.
     pub(crate) has_broker: bool,
-    boot_id: u64,
+    /// Changes with each power cut.
+    pub(crate) boot_id: u64,
     /// The number of processes that the host has started.
     pub(crate) lives: u64,
     pub(crate) running: Option<Node>,

@@ -5,7 +5,6 @@
 //! another replica is a keeper. The one exception damages different batches on all replicas, which then have no keeper.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use types::{BrokerId, TopicIdPartition};
 
@@ -130,7 +129,7 @@ impl World {
                 .pieces_from(replica.high_watermark)
                 .iter()
                 .any(|it| it.batch.is_none());
-            let is_sound = !is_unread && has_topic_id(&disk, &log.directory, id);
+            let is_sound = !is_unread && disk.topic_id(&log.directory) == Some(id.topic_id);
             ledger.audit(&disk, replica).ok().filter(|_| is_sound)
         };
         partition.isr.contains(&BrokerId(node))
@@ -140,9 +139,4 @@ impl World {
                 !others.is_empty() && others.iter().all(|other| ledger.compare(&own, other).is_ok())
             })
     }
-}
-
-/// Whether the directory's `partition.metadata` is undamaged.
-pub(super) fn has_topic_id(disk: &Snapshot, directory: &Path, id: TopicIdPartition) -> bool {
-    disk.read(&directory.join("partition.metadata")) == format!("version: 0\ntopic_id: {}\n", id.topic_id)
 }

@@ -34,7 +34,7 @@ const SETTINGS: &str = "log.dirs=/data,/more\n\
 pub(crate) struct Keeping {
     pub(super) ledger: SharedLedger,
     pub(super) copies: Copies,
-    /// The hosts whose files were harmed or restored. Only they may set logs aside.
+    /// The hosts whose files were harmed or restored. They may set logs aside.
     pub(super) damaged_hosts: BTreeSet<NodeId>,
     /// The hosts whose metadata files were harmed. They may exit, and the operator then empties their metadata log.
     pub(super) damaged_voters: BTreeSet<NodeId>,

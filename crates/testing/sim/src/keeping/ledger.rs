@@ -7,7 +7,7 @@ use bytes::Bytes;
 use metadata::MetadataImage;
 use parking_lot::Mutex;
 use records::{NewRecord, Record, RecordHeader};
-use types::{Offset, TimestampMs, TopicId, TopicIdPartition};
+use types::{ErrorCode, Offset, TimestampMs, TopicId, TopicIdPartition};
 
 use super::proofs::Proofs;
 use crate::fabric::NodeId;
@@ -96,6 +96,8 @@ pub(super) struct Ledger {
     pub(super) group_offsets: BTreeMap<TopicIdPartition, Vec<i64>>,
     /// The new id of each rescued topic. The ledger goes on using the old one.
     pub(super) rescued: BTreeMap<TopicId, TopicId>,
+    /// The last error that a producer has retried.
+    pub(super) last_refusal: Option<(TopicIdPartition, ErrorCode)>,
     pub(super) acked: u64,
     pub(super) consumed: usize,
 }

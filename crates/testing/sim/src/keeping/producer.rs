@@ -115,7 +115,8 @@ impl Producer {
                     _,
                 )) if self.transaction.is_some() => return false,
                 Some((code, _)) if !is_retriable(code) => self.router.odd(format!("Produce to {id} got {code}")),
-                _ => {}
+                Some((code, _)) => self.ledger.lock().last_refusal = Some((id, code)),
+                None => {}
             }
             self.router.client.rest(20..150).await;
         }

@@ -10,7 +10,6 @@ use rand::Rng;
 use storage::FileSystem;
 use types::BrokerId;
 
-use super::copies::has_topic_id;
 use super::damage::metadata_directory;
 use super::ledger::all_partitions;
 use super::offsets::Committer;
@@ -139,7 +138,9 @@ impl World {
             }
         }
         if self.writing() > 0 {
-            return Err(Violation::new("LIVE", "a client's request doesn't succeed".to_owned()));
+            let last = ledger.last_refusal.map(|(id, code)| (ledger.name(id), code));
+            let why = format!("a client's request doesn't succeed; the last refused batch: {last:?}");
+            return Err(Violation::new("LIVE", why));
         }
         two_votes(views).map_or(Ok(()), |votes| Err(unrest(format!("a node keeps two votes, {votes}"))))
     }
@@ -170,7 +171,8 @@ impl World {
             if let Some(log) = logs.iter().find(|log| !hosted.contains(log) && has_records(log)) {
                 return Err(unrest(format!("node {node} has no replica for {log:?}")));
             }
-            let may_set_aside = self.keeping.damaged_hosts.contains(&node);
+            // A power cut may keep the first records of a new log, and lose its topic id.
+            let may_set_aside = self.keeping.damaged_hosts.contains(&node) || host.boot_id > 0;
             let mut findings = self.findings(node).into_iter();
             if let Some(finding) = findings.find(|it| !may_set_aside || it.kind() != FindingKind::LogSetAside) {
                 return Err(unrest(format!("node {node} still reports {finding:?}")));

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use records::Batch;
 use storage::testing::MemoryFileSystem;
 use storage::{FileSystem, OpenMode};
-use types::Offset;
+use types::{Offset, TopicId};
 
 /// `log.dirs`. The first one also holds the metadata log.
 pub(super) const LOG_DIRS: [&str; 2] = ["/data", "/more"];
@@ -65,12 +65,19 @@ impl Snapshot {
         read.unwrap_or_default().into()
     }
 
+    /// The topic id in a directory's `partition.metadata`.
+    pub(super) fn topic_id(&self, directory: &Path) -> Option<TopicId> {
+        let content = self.read(&directory.join("partition.metadata"));
+        let id = str::from_utf8(&content).ok()?.strip_prefix("version: 0\ntopic_id:")?;
+        TopicId::parse(id.trim())
+    }
+
     /// The log in the partition directory of this name. A directory that a move has left doesn't count. Of two
     /// directories, a power cut has left one without its topic id.
     pub(super) fn log(&self, name: &str) -> Option<StoredLog> {
         let directories = LOG_DIRS.iter().map(|root| Path::new(root).join(name));
         let has_left = |directory: &Path| self.0.exists(&directory.join("klamm.left")).unwrap_or(false);
-        let has_id = |directory: &PathBuf| self.read(&directory.join("partition.metadata")).len();
+        let has_id = |directory: &PathBuf| self.topic_id(directory).is_some();
         let directory = directories
             .filter(|it| self.is_directory(it) && !has_left(it))
             .max_by_key(has_id)?;

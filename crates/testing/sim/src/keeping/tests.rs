@@ -39,3 +39,18 @@ fn keeping_seeds() {
         "seeds {broken:?}: run one again with KLAMM_SIM_SEED=… cargo test -p sim one_keeping_seed"
     );
 }
+
+/// Each of these seeds has found a fault. A change in timing may give a seed other events.
+#[test]
+fn seeds_that_found_faults_keep_the_promises() {
+    start_log();
+    for seed in [
+        16,  // A clean replica left the ISR before the others turned out to be unclean.
+        61,  // A directory without a topic id blocked a move.
+        106, // The leader kept putting a damaged replica back into the ISR.
+        188, // A search by time skipped a missing segment.
+        205, // An old snapshot gave a producer a wrong sequence.
+    ] {
+        assert_kept(seed, &run(Scenario::with_keeping(seed), 60));
+    }
+}
