@@ -303,6 +303,10 @@ impl Log {
         {
             self.epochs.assign(epoch, start);
         }
+        // Offsets without a recorded epoch would pass CHECK-3 with any epoch. The repair corrects a wrong guess.
+        if let Some(epoch) = next.filter(|_| self.latest_epoch().is_none()) {
+            self.epochs.assign(epoch, start);
+        }
         self.segments.active_mut().size_bytes = damage.bytes.end;
         self.log_end_offset = end;
         Ok(true)
