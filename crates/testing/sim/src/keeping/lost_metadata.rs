@@ -74,8 +74,12 @@ impl World {
         ledger.proofs.on_lost_metadata();
         for (id, log) in &ledger.logs {
             let mut lost = ledger.lacking(*id, Offset::ZERO..log.end(), |_, number| stored.contains(&number));
-            if let Some((offset, _)) = lost.next().filter(|_| !ledger.proofs.may_be_gone(id.topic_id)) {
-                let why = format!("{}: no disk has the record at {offset}", ledger.name(*id));
+            if let Some((offset, number)) = lost.next().filter(|_| !ledger.proofs.may_be_gone(id.topic_id)) {
+                let why = format!(
+                    "{}: no disk has the record at {offset}: {:?}",
+                    ledger.name(*id),
+                    ledger.sent[number]
+                );
                 return Err(Violation::new("KEEP", why));
             }
         }

@@ -88,12 +88,16 @@ impl World {
 
     /// Follows the advice of a node that has exited because of damaged metadata. Returns false for any other exit.
     pub(crate) fn empty_damaged_metadata(&mut self, node: NodeId, failure: &str) -> bool {
-        if !self.keeping.damaged_voters.contains(&node) || !failure.contains("empty the metadata log directory") {
+        // A node that meets the damage while it runs gives the advice at its next start.
+        let has_advice = failure.contains("empty the metadata log directory");
+        if !self.keeping.damaged_voters.contains(&node) || !(has_advice || failure.contains("metadata log segment")) {
             return false;
         }
-        self.note(format_args!("node {node} gets an empty metadata log after: {failure}"));
+        self.note(format_args!("node {node} ends with its metadata: {failure}"));
         self.end(node, End::Kill, 100);
-        self.empty_metadata(node);
+        if has_advice {
+            self.empty_metadata(node);
+        }
         true
     }
 

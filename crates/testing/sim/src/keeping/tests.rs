@@ -28,6 +28,7 @@ fn keeping_seeds() {
     let first = number("KLAMM_SIM_FIRST").unwrap_or(1);
     let mut broken = Vec::new();
     for seed in first..first + number("KLAMM_SIM_SEEDS").unwrap_or(15) {
+        println!("running seed {seed}");
         if let Some(violation) = run(Scenario::with_keeping(seed), 1).violation {
             let why = violation.why.lines().next().unwrap_or_default();
             println!("seed {seed} breaks {}: {why}", violation.id);
@@ -50,6 +51,7 @@ fn seeds_that_found_faults_keep_the_promises() {
         106, // The leader kept putting a damaged replica back into the ISR.
         188, // A search by time skipped a missing segment.
         205, // An old snapshot gave a producer a wrong sequence.
+        534, // The first batch of a log kept its damaged leader epoch.
     ] {
         assert_kept(seed, &run(Scenario::with_keeping(seed), 60));
     }
