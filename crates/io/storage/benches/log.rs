@@ -35,6 +35,7 @@ fn open(folder: &std::path::Path, tail_cache_bytes: usize) -> Log {
         recovery_point: Offset(0),
         clean_shutdown: true,
         distrusts_cache: false,
+        kept_writes: false,
         log_start_offset: Offset(0),
         high_watermark: Offset::ZERO,
         now: TimestampMs(1),

@@ -15,19 +15,7 @@ mod repair;
 mod reports;
 mod scrub;
 mod skip;
-
-use std::sync::Arc;
-
-use config::ServerConfig;
-
-use crate::manager::ReplicaManager;
+mod tasks;
 
 pub(crate) use reports::DamageReports;
-
-/// Starts the healer, and a scrub for each log directory. They run until the async runtime shuts down.
-pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig) {
-    tokio::spawn(healer::run(Arc::clone(replicas)));
-    for directory in 0..replicas.logs().directory_count() {
-        tokio::spawn(scrub::run(Arc::clone(replicas), directory, config.log.scrub_interval));
-    }
-}
+pub(crate) use tasks::start;

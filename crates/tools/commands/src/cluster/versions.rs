@@ -180,7 +180,7 @@ mod tests {
             };
             versions.gain()
         };
-        assert!(gain(2).starts_with("Level 3 enables the repair"));
+        assert!(gain(2).starts_with("Level 3 enables a list"));
         assert!(gain(1).starts_with("Level 2 enables transactions") && gain(1).ends_with(&gain(2)));
     }
 }

@@ -1,0 +1,16 @@
+//! Starts the tasks that find and repair damage.
+
+use std::sync::Arc;
+
+use config::ServerConfig;
+
+use super::{healer, scrub};
+use crate::manager::ReplicaManager;
+
+/// Starts the healer, and a scrub for each log directory. They run until the async runtime shuts down.
+pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig) {
+    tokio::spawn(healer::run(Arc::clone(replicas)));
+    for directory in 0..replicas.logs().directory_count() {
+        tokio::spawn(scrub::run(Arc::clone(replicas), directory, config.log.scrub_interval));
+    }
+}
