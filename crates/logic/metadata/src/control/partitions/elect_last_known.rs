@@ -101,6 +101,10 @@ fn farthest(
         .filter(|replica| partition.last_known_elr.contains(replica));
     members
         .filter_map(|member| reports.get(member).map(|report| (*member, *report)))
-        .max_by_key(|(_, report)| (report.last_epoch, report.log_end_offset))
+        // An epoch that the partition has never had comes from a damaged batch, whose CRC doesn't cover it.
+        .max_by_key(|(_, report)| {
+            let is_plausible = report.last_epoch <= partition.leader_epoch.0;
+            (is_plausible, report.last_epoch, report.log_end_offset)
+        })
         .map(|(member, _)| member)
 }

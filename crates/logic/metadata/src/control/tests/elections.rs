@@ -117,6 +117,6 @@ fn the_longest_log_leads_once_all_replicas_have_reported() {
         !cluster.report(id, &[(1, 0, 12), (2, 1, 10)]),
         "broker 3 may have left the ISR after the others had lost records"
     );
-    assert!(cluster.report(id, &[(1, 0, 12), (2, 1, 10), (3, 0, 99)]));
+    assert!(cluster.report(id, &[(1, 0, 12), (2, 1, 10), (3, 9, 99)]));
     assert_eq!(cluster.state(id), (2, vec![2], vec![], vec![]));
 }
