@@ -179,7 +179,13 @@ impl World {
         };
         let runs = self.hosts[&node].running.is_some();
         // A running broker goes on writing to the harmed log, which must not get the only copy of a record.
-        if !self.may_harm(node, id) || (runs && (has_single_copies || self.keeping.lowered_min_isr.contains(&name))) {
+        let may_be_alone = has_single_copies
+            || self.keeping.lowered_min_isr.contains(&name)
+            || self
+                .hosts
+                .keys()
+                .any(|other| *other != node && self.is_harmed(*other, id));
+        if !self.may_harm(node, id) || (runs && may_be_alone) {
             return None;
         }
         let directory = disk.log(&name)?.directory;
