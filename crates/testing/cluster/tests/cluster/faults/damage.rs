@@ -20,7 +20,8 @@ fn filled(nodes: usize, scrub_interval_ms: &str) -> Cluster {
     let topic = TopicSpec::new(TOPIC, 1, nodes.try_into().unwrap()).config("segment.bytes", "1048576");
     cluster.create_topic(&topic).unwrap();
     for _ in 0..8 {
-        let count = (RECORDS / 8).to_string();
+        // The command writes one more record, to warm up.
+        let count = (RECORDS / 8 - 1).to_string();
         let arguments = [
             "bench", "produce", "--topic", TOPIC, "--count", &count, "--size", "10000",
         ];
@@ -121,7 +122,7 @@ fn the_last_copy_is_kept_and_named_until_an_operator_skips_it() {
         Ok((text.contains(&named) && text.contains("no replica has a good copy")).then_some(text))
     });
     assert!(described.unwrap().contains("klamm log skip t/0"));
-    let metrics = cluster.node(1).unwrap().http_get("/metrics").unwrap().1;
+    let metrics = cluster.node(1).unwrap().http_get("metrics").unwrap().1;
     assert!(metrics.contains("\nklamm_log_damaged_ranges 1\n"), "{metrics}");
 
     let skipped = cluster.klamm_json(&["log", "skip", "t/0"]).unwrap();
