@@ -6,7 +6,9 @@
 use records::BatchHeader;
 use types::Offset;
 
+use crate::log_error::LogError;
 use crate::segment::checked_scan::BatchRules;
+use crate::segment::gap_check::Gaps;
 use crate::segment::scan::CRC_COVERS_FROM;
 
 /// The valid batches at the start of a buffer.
@@ -30,8 +32,13 @@ pub(super) struct ReadBytes<'a> {
 }
 
 impl ReadBytes<'_> {
-    /// Takes batches until one exceeds a limit, or is in doubt.
-    pub(super) fn valid_batches(&self, rules: &BatchRules) -> Option<ValidBatches> {
+    /// Takes batches until one exceeds a limit, or is in doubt. `admits` decides about a batch beside a gap, and gets
+    /// its position in the buffer (CHECK-4).
+    pub(super) fn valid_batches(
+        &self,
+        rules: &BatchRules,
+        mut admits: impl FnMut(u64, &BatchHeader, Gaps) -> Result<bool, LogError>,
+    ) -> Result<Option<ValidBatches>, LogError> {
         let (mut valid, mut position, mut previous_end) = (None, 0, self.previous_end);
         while let Some(header) = self.header_at(position) {
             let end = position.saturating_add(header.size_bytes());
@@ -48,13 +55,29 @@ impl ReadBytes<'_> {
             if !is_wanted || !is_valid() {
                 break;
             }
+            let gaps = self.gaps_of(&header, end, previous_end, rules);
+            if gaps.exist() && !admits(position as u64, &header, gaps)? {
+                break;
+            }
             (position, previous_end) = (end, Some(header.next_offset()));
             valid = Some(ValidBatches {
                 size_bytes: end,
                 next_offset: header.next_offset(),
             });
         }
-        valid
+        Ok(valid)
+    }
+
+    /// The gaps around the batch that ends at byte `end`.
+    fn gaps_of(&self, header: &BatchHeader, end: usize, previous_end: Option<Offset>, rules: &BatchRules) -> Gaps {
+        let after = if self.ends_segment && end == self.buffer.len() {
+            rules.missing_after(header.next_offset()).is_some()
+        } else {
+            self.header_at(end)
+                .is_some_and(|next| next.base_offset > header.next_offset())
+        };
+        let before = previous_end.is_some_and(|previous_end| header.base_offset > previous_end);
+        Gaps { before, after }
     }
 
     /// Checks the base offset of the batch that ends at byte `end` (CHECK-1).

@@ -17,6 +17,7 @@ use crate::log::partition_log::ContentVersion;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
 use crate::segment::checked_scan::{BatchRules, CheckedScan, Damage, Ending, Piece};
+use crate::segment::gap_check::GapCheck;
 use crate::segment::scan::SegmentScan;
 
 /// The bytes of one write to a file with damaged bytes.
@@ -140,11 +141,23 @@ impl SegmentCheck {
 impl Log {
     /// What the batches of the segment at `base_offset` must agree with. The segment ends at `end`.
     pub(super) fn batch_rules(&self, base_offset: Offset, end: Offset) -> BatchRules {
+        let gap_check = match self.segments.closed_with(base_offset) {
+            Some((closed, _)) => {
+                let index = closed.checksums.map(|known| known.index);
+                Some(GapCheck::of_closed(&self.files, base_offset, index))
+            }
+            // The check copies the newest index entries, which a read of a log without gaps shouldn't pay for.
+            None => self
+                .damage
+                .has_gaps
+                .then(|| GapCheck::of_active(&self.files, self.segments.active())),
+        };
         BatchRules {
             segment: base_offset,
             ending: Ending::At(end),
             epochs: self.epochs.within(base_offset..end).to_vec(),
             epochs_end: Offset(i64::MAX),
+            gap_check: gap_check.map(Box::new),
         }
     }
 

@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use records::BATCH_HEADER_BYTES;
+use records::{BATCH_HEADER_BYTES, BatchHeader};
 use types::Offset;
 
 use crate::file_names::{INDEX, LOG};
@@ -189,7 +189,7 @@ impl FileRead {
         if self.cache.is_outdated() {
             // The file may be another one than the read was prepared for, with another end.
             rules.epochs_end = self.next_segment.unwrap_or(self.request.up_to);
-            rules.ending = Ending::ANYWHERE;
+            (rules.ending, rules.gap_check) = (Ending::ANYWHERE, None);
         }
         Ok(CheckedScan::new(scan, rules))
     }
@@ -238,7 +238,7 @@ impl FileRead {
         SegmentScan::new(Arc::clone(&self.file), self.path(), position, self.size_bytes, expected)
     }
 
-    /// The first batch that ends at or after the requested offset.
+    /// The first batch that ends at or after the requested offset. `None` if the search can't vouch for it.
     fn locate(&self) -> Result<Option<Located>, LogError> {
         let from = self.request.from;
         if let Some(position) = self.cache.position(self.segment, from) {
@@ -325,7 +325,18 @@ impl FileRead {
             previous_end,
             ends_segment: buffer.len() == left,
         };
-        let Some(valid) = read.valid_batches(rules) else {
+        let mut gap_check = None;
+        let admits = |position: u64, header: &BatchHeader, gaps| {
+            if self.cached_only {
+                return Err(io::Error::from(io::ErrorKind::WouldBlock))
+                    .during("open", &self.files.path(self.segment, INDEX));
+            }
+            let check = gap_check.get_or_insert_with(|| rules.gap_check.clone());
+            check
+                .as_mut()
+                .map_or(Ok(true), |check| check.admits(first.position + position, header, gaps))
+        };
+        let Some(valid) = read.valid_batches(rules, admits)? else {
             return Ok(None);
         };
         buffer.truncate(valid.size_bytes);
@@ -342,13 +353,15 @@ fn relative(segment: Offset, offset: Offset) -> i64 {
     offset.0.saturating_sub(segment.0)
 }
 
+/// The first batch that ends at `offset` or above. `None` if it follows a gap, because it may have moved (CHECK-4).
 fn first_ending_at(scan: &mut SegmentScan, offset: Offset) -> Result<Option<Located>, LogError> {
-    while let Some(located) = scan.next_header()? {
-        if located.header.last_offset() >= offset {
-            return Ok(Some(located));
+    loop {
+        let expected = scan.expected();
+        match scan.next_header()? {
+            Some(located) if located.header.last_offset() < offset => {}
+            found => return Ok(found.filter(|located| located.header.base_offset == expected)),
         }
     }
-    Ok(None)
 }
 
 impl Log {

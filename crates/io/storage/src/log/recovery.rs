@@ -70,6 +70,7 @@ impl Recovery<'_> {
                 Some(_) if self.input.clean_shutdown => Offset(i64::MAX),
                 Some(_) => self.input.recovery_point,
             },
+            gap_check: None,
         }
     }
 }

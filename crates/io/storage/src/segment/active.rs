@@ -2,6 +2,7 @@
 //!
 //! - SEG-1: `size_bytes` is the end of the last whole batch. Bytes of a failed write may follow; they are never read.
 //! - SEG-2: an index entry points at the start of a batch, and has that batch's last offset.
+//! - SEG-3: a batch that follows an offset gap has an index entry, as evidence for its base offset (CHECK-4).
 //!
 //! Appends, recovery and truncation use this module. It doesn't depend on the log's other segments.
 
@@ -277,7 +278,8 @@ impl ActiveSegment {
         if larger(self.max_record_timestamp) && header.record_count > 0 {
             self.max_record_timestamp = Some((timestamp, header.last_offset()));
         }
-        if self.bytes_since_index_entry > u64::from(config.index_interval_bytes) {
+        let follows_gap = header.base_offset > self.last_batch.next_offset;
+        if follows_gap || self.bytes_since_index_entry > u64::from(config.index_interval_bytes) {
             let relative_offset = self.relative(header.last_offset());
             let position = u32::try_from(self.size_bytes).unwrap_or(u32::MAX);
             self.offset_index.append(

@@ -4,13 +4,13 @@
 //! the batch unreadable. The other two fields are compared with the rest of the log:
 //!
 //! - CHECK-1: a batch that starts where the previous one ends has the right offsets. Only compaction leaves a gap before
-//!   a batch. Such a batch must not overlap the next one.
+//!   a batch. Such a batch must not overlap the next one, unless the index shows that the next one is wrong.
 //! - CHECK-2: the last batch of a segment ends where the segment ends (CLEAN-2). Otherwise records or whole segments are
 //!   missing.
 //! - CHECK-3: a batch has the leader epoch that the log has recorded for its offsets. During recovery the newest epochs
 //!   aren't recorded yet, and only have to ascend.
 //!
-//! These rules miss one fault: in a compacted log, a batch whose base offset has moved within the gaps around it.
+//! CHECK-4, about a batch that has moved within the gaps around it, is described in `gap_check`.
 
 use std::ops::Range;
 
@@ -20,6 +20,7 @@ use types::{LeaderEpoch, Offset};
 
 use crate::log::EpochEntry;
 use crate::log_error::LogError;
+use crate::segment::gap_check::{GapCheck, Gaps};
 use crate::segment::salvage::declared_size;
 use crate::segment::scan::{CRC_COVERS_FROM, Located, SegmentScan};
 
@@ -69,6 +70,8 @@ pub(crate) struct BatchRules {
     /// The leader epochs of the offsets below `epochs_end`.
     pub(crate) epochs: Vec<EpochEntry>,
     pub(crate) epochs_end: Offset,
+    /// `None` if the reader doesn't know the segment's index.
+    pub(crate) gap_check: Option<Box<GapCheck>>,
 }
 
 impl BatchRules {
@@ -79,6 +82,7 @@ impl BatchRules {
             ending: Ending::ANYWHERE,
             epochs: Vec::new(),
             epochs_end: Offset(i64::MAX),
+            gap_check: None,
         }
     }
 
@@ -108,7 +112,7 @@ impl BatchRules {
     }
 
     /// The segment's end offset, if the segment lacks records from `reached` on (CHECK-2).
-    fn missing_after(&self, reached: Offset) -> Option<Offset> {
+    pub(crate) fn missing_after(&self, reached: Offset) -> Option<Offset> {
         match self.ending {
             Ending::At(end) => are_missing(reached..end).then_some(end),
             Ending::Unknown { .. } => None,
@@ -291,7 +295,38 @@ impl CheckedScan {
             Err(LogError::Corrupt { reason, .. }) => return Ok(Err(reason.into())),
             Err(error) => return Err(error),
         };
-        Ok(self.objection_to(&located, from)?.map_or(Ok(located), Err))
+        if let Some(objection) = self.objection_to(&located, from)? {
+            return Ok(Err(objection));
+        }
+        if self.has_moved(&located, from)? {
+            let reason = format!(
+                "a batch starts at offset {}, which its index contradicts",
+                located.header.base_offset
+            );
+            return Ok(Err(reason.into()));
+        }
+        Ok(Ok(located))
+    }
+
+    fn is_confirmed(&mut self, located: &Located) -> Result<bool, LogError> {
+        let check = self.rules.gap_check.as_mut();
+        check.map_or(Ok(false), |check| check.confirms(located.position, &located.header))
+    }
+
+    /// Whether the batch is beside a gap, and not where the index has it (CHECK-4).
+    fn has_moved(&mut self, located: &Located, from: Offset) -> Result<bool, LogError> {
+        let (header, end) = (&located.header, end_of(located));
+        let after = if end >= self.scan.end() {
+            self.rules.missing_after(header.next_offset()).is_some()
+        } else {
+            self.header_at(end)?
+                .is_some_and(|next| next.base_offset > header.next_offset())
+        };
+        let before = header.base_offset > from && !self.is_behind_damage;
+        match &mut self.rules.gap_check {
+            Some(check) => Ok(!check.admits(located.position, header, Gaps { before, after })?),
+            None => Ok(false),
+        }
     }
 
     /// Compares the fields outside the CRC with the rest of the log.
@@ -323,7 +358,7 @@ impl CheckedScan {
             return Ok(None);
         };
         let both = Some(after + next.size_bytes() as u64);
-        if follows_gap && next.base_offset < header.next_offset() {
+        if follows_gap && next.base_offset < header.next_offset() && !self.is_confirmed(located)? {
             let is_next_in_place = next.base_offset == from.plus(i64::from(header.last_offset_delta) + 1);
             return Ok(Some(Objection {
                 reason: wrong_offset(),

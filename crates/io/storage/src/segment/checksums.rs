@@ -77,6 +77,12 @@ impl LastBatch {
         }
     }
 
+    /// Whether `header` is that of this batch. Its base offset may be damaged: a batch that replaces another has a new
+    /// leader epoch or other records.
+    fn is(&self, header: &records::BatchHeader) -> bool {
+        (header.leader_epoch, header.crc) == (self.leader_epoch, self.crc)
+    }
+
     /// The value for a segment without batches.
     pub(crate) fn none(base_offset: Offset) -> Self {
         Self {
@@ -181,7 +187,7 @@ impl SegmentChecksums {
         let file = files.open_log(base)?;
         let scan = || SegmentScan::new(file.clone(), files.path(base, LOG), position, length, base);
         match scan().next_header() {
-            Ok(Some(found)) if LastBatch::new(position, &found.header) == self.last_batch => return Ok(true),
+            Ok(Some(found)) if self.last_batch.is(&found.header) => return Ok(true),
             Err(error) if !error.is_damage() => return Err(error),
             _ => {}
         }

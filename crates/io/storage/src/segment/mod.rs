@@ -9,6 +9,7 @@ mod active;
 pub(crate) mod checked_scan;
 pub(crate) mod checksums;
 mod closed;
+pub(crate) mod gap_check;
 mod index_entry;
 pub(crate) mod rebuild;
 pub(crate) mod salvage;

@@ -98,7 +98,7 @@ impl SegmentScan {
     }
 
     /// The lowest valid base offset of the next batch.
-    pub(super) fn expected(&self) -> Offset {
+    pub(crate) fn expected(&self) -> Offset {
         self.expected
     }
 

@@ -140,6 +140,10 @@ impl<E: IndexEntry> SparseIndex<E> {
         }
     }
 
+    pub(crate) fn pending(&self) -> &[E] {
+        &self.pending
+    }
+
     pub(crate) fn pending_bytes(&self) -> Vec<u8> {
         encode_all(&self.pending)
     }
@@ -223,15 +227,17 @@ pub(crate) fn lookup_file<E: IndexEntry>(
         Err(error) => return Err(error).during("open", path),
     };
     let in_file = file.len().during("stat", path)? / E::BYTES as u64;
-    search(
-        file.as_ref(),
-        entries.map_or(in_file, |entries| entries.min(in_file)),
-        key,
-    )
-    .during("read", path)
+    let entries = entries.map_or(in_file, |entries| entries.min(in_file));
+    let (_, found) = search(file.as_ref(), entries, |entry: E| entry.key() <= key).during("read", path)?;
+    Ok(found)
 }
 
-fn search<E: IndexEntry>(file: &dyn File, entries: u64, key: i64) -> io::Result<Option<E>> {
+/// Counts the leading entries of an index file for which `is_before` holds. Also returns the last of them.
+pub(super) fn search<E: IndexEntry>(
+    file: &dyn File,
+    entries: u64,
+    is_before: impl Fn(E) -> bool,
+) -> io::Result<(u64, Option<E>)> {
     let mut buffer = [0_u8; 16];
     let mut entry_at = |at: u64| -> io::Result<Option<E>> {
         let Some(slot) = buffer.get_mut(..E::BYTES) else {
@@ -245,12 +251,12 @@ fn search<E: IndexEntry>(file: &dyn File, entries: u64, key: i64) -> io::Result<
     while low < high {
         let middle = low + (high - low) / 2;
         match entry_at(middle)? {
-            Some(entry) if entry.key() <= key => {
+            Some(entry) if is_before(entry) => {
                 found = Some(entry);
                 low = middle + 1;
             }
             _ => high = middle,
         }
     }
-    Ok(found)
+    Ok((low, found))
 }

@@ -33,6 +33,8 @@ use crate::log_config::{CompactionConfig, LogConfig};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::checked_scan::{BatchRules, CheckedScan, Ending};
+use crate::segment::checksums::Checksum;
+use crate::segment::gap_check::GapCheck;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment, aborted_transactions};
 
@@ -73,6 +75,8 @@ pub(crate) struct Source {
     pub(crate) size_bytes: u64,
     pub(crate) created: TimestampMs,
     pub(crate) last_append: TimestampMs,
+    /// The checksum of the offset index, if the segment is proven.
+    pub(crate) index: Option<Checksum>,
 }
 
 #[derive(Debug)]
@@ -150,9 +154,11 @@ impl Cleaning {
 
     fn open(&self, segment: &Source) -> Result<CheckedScan, LogError> {
         let scan = SegmentScan::open(&self.files, segment.base_offset, segment.size_bytes)?;
+        let gap_check = GapCheck::of_closed(&self.files, segment.base_offset, segment.index);
         let rules = BatchRules {
             ending: Ending::At(segment.end),
             epochs: self.epochs.clone(),
+            gap_check: Some(Box::new(gap_check)),
             ..BatchRules::of_offsets_only(segment.base_offset)
         };
         Ok(CheckedScan::new(scan.sequential(), rules))

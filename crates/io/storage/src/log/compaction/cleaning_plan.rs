@@ -150,6 +150,7 @@ impl Log {
                 size_bytes: segment.size_bytes,
                 created: segment.created,
                 last_append: segment.last_append,
+                index: segment.checksums.map(|known| known.index),
             });
         }
         segments

@@ -13,7 +13,7 @@ use crate::{Damage, FileSystem, Log, LogError, OpenInput, OpenMode, RepairStep, 
 
 /// When the damage happens.
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum While {
+pub(super) enum While {
     Running,
     Stopped,
     Killed,
@@ -22,7 +22,11 @@ enum While {
 const TIMES: [While; 3] = [While::Running, While::Stopped, While::Killed];
 
 /// Writes a log, and lets `harm` damage its disk.
-fn harmed(write: impl Fn(&mut Log), time: While, harm: impl FnOnce(&MemoryFileSystem)) -> (MemoryFileSystem, Log) {
+pub(super) fn harmed(
+    write: impl Fn(&mut Log),
+    time: While,
+    harm: impl FnOnce(&MemoryFileSystem),
+) -> (MemoryFileSystem, Log) {
     let disk = MemoryFileSystem::new();
     let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
     write(&mut log);
@@ -45,7 +49,7 @@ fn harmed(write: impl Fn(&mut Log), time: While, harm: impl FnOnce(&MemoryFileSy
     (disk, log)
 }
 
-fn whole(write: impl Fn(&mut Log)) -> Log {
+pub(super) fn whole(write: impl Fn(&mut Log)) -> Log {
     harmed(write, While::Running, |_| {}).1
 }
 
@@ -61,7 +65,7 @@ fn segment_path(base_offset: Offset) -> PathBuf {
 }
 
 /// Flips a bit of the batch with this index.
-fn flip(disk: &MemoryFileSystem, good: &Log, index: usize, (byte, bit): (u64, u8)) {
+pub(super) fn flip(disk: &MemoryFileSystem, good: &Log, index: usize, (byte, bit): (u64, u8)) {
     let all = read_all(good, Offset(0), 5000);
     let mut position = all[..index].iter().map(|batch| batch.len() as u64).sum::<u64>() + byte;
     for segment in good.segments() {
@@ -94,7 +98,7 @@ pub(super) fn scrub(log: &mut Log) -> Vec<Damage> {
 }
 
 /// Repairs all damage from `good`, or skips it.
-fn heal(log: &mut Log, good: Option<&Log>) {
+pub(super) fn heal(log: &mut Log, good: Option<&Log>) {
     while let Some(damage) = scrub(log).first() {
         log.prepare_repair(damage, NOW).unwrap();
         log.flush_now().unwrap();
@@ -111,8 +115,10 @@ fn heal(log: &mut Log, good: Option<&Log>) {
                     None => repair.skip(&damage, NOW).unwrap(),
                     Some(good) => {
                         let read = good.read(request(repair.reached().0, 1)).unwrap();
-                        let end = read.next_offset;
-                        repair.fill(&[Batch::parse(&read.into_bytes()).unwrap()], end).unwrap();
+                        let end = read.next_offset.min(damage.offsets.end);
+                        let mut copies = vec![Batch::parse(&read.into_bytes()).unwrap()];
+                        copies.retain(|copy| copy.header.base_offset < end);
+                        repair.fill(&copies, end).unwrap();
                     }
                 }
             }
@@ -124,7 +130,7 @@ fn heal(log: &mut Log, good: Option<&Log>) {
 }
 
 /// Reads from every offset. Each read fails, or returns what the undamaged log does. Returns the failed offsets.
-fn failing_offsets(log: &Log, good: &Log, case: &str) -> Vec<i64> {
+pub(super) fn failing_offsets(log: &Log, good: &Log, case: &str) -> Vec<i64> {
     let fails = |from: &i64| {
         let expected = good.read(request(*from, 5000)).unwrap().into_bytes();
         match log.read(request(*from, 5000)) {

@@ -11,6 +11,7 @@ mod derived;
 mod fixture;
 mod flushes;
 mod full;
+mod gaps;
 mod healing;
 mod model;
 mod open_files;

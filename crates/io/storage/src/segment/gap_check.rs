@@ -1,0 +1,142 @@
+//! Checks the base offset of a batch beside an offset gap. Its neighbours can't, because it has room to move.
+//!
+//! - CHECK-4: a batch that follows a gap has an entry in the offset index (SEG-3). A batch beside a gap agrees with its
+//!   entry. The index counts as evidence only if it has the right checksum.
+//!
+//! A log without gaps never opens its index for this check.
+
+use std::io;
+use std::ops::Range;
+
+use records::BatchHeader;
+use types::Offset;
+
+use crate::file_names::INDEX;
+use crate::file_system::OpenMode;
+use crate::log_error::{LogError, StorageContext};
+use crate::log_files::LogFiles;
+use crate::segment::checksums::Checksum;
+use crate::segment::sparse_index::{decode_all, search};
+use crate::segment::{ActiveSegment, IndexEntry, OffsetEntry};
+
+/// The number of index entries that are read at once.
+const WINDOW_ENTRIES: usize = 2048;
+
+/// Which sides of a batch have an offset gap.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Gaps {
+    pub(crate) before: bool,
+    pub(crate) after: bool,
+}
+
+impl Gaps {
+    pub(crate) fn exist(self) -> bool {
+        self.before || self.after
+    }
+}
+
+/// Compares batches with the offset index of their segment.
+#[derive(Debug, Clone)]
+pub(crate) struct GapCheck {
+    files: LogFiles,
+    segment: Offset,
+    /// The checksum of the entries in the index file. `None` if the index is no evidence.
+    written: Option<Checksum>,
+    /// The entries after those in the file.
+    pending: Vec<OffsetEntry>,
+    /// The file's entries for the segment's bytes in `covered`.
+    window: Vec<OffsetEntry>,
+    covered: Range<u64>,
+}
+
+impl GapCheck {
+    /// A check for a closed segment whose index has the checksum `written`, if that is known.
+    pub(crate) fn of_closed(files: &LogFiles, segment: Offset, written: Option<Checksum>) -> Self {
+        Self {
+            files: files.clone(),
+            segment,
+            written,
+            pending: Vec::new(),
+            window: Vec::new(),
+            covered: 0..0,
+        }
+    }
+
+    pub(crate) fn of_active(files: &LogFiles, active: &ActiveSegment) -> Self {
+        let written = active.is_proven.then(|| active.offset_index.written_checksum());
+        Self {
+            pending: active.offset_index.pending().to_vec(),
+            ..Self::of_closed(files, active.base_offset, written)
+        }
+    }
+
+    /// Whether the batch at `position` may have the offsets in its `header`. Blocks on the disk if it has gaps.
+    ///
+    /// # Errors
+    /// `Storage` if the disk fails.
+    pub(crate) fn admits(&mut self, position: u64, header: &BatchHeader, gaps: Gaps) -> Result<bool, LogError> {
+        let Some(written) = self.written.filter(|_| gaps.exist()) else {
+            return Ok(true);
+        };
+        let path = self.files.path(self.segment, INDEX);
+        if !self.covered.contains(&position) {
+            match self.move_window(position, written) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => self.window.clear(),
+                moved => moved.during("read", &path)?,
+            }
+        }
+        if self.agrees(position, header, gaps) {
+            return Ok(true);
+        }
+        // The batch or the index is damaged. The index's checksum tells which.
+        let Some(content) = written.read(self.files.fs(), &path)? else {
+            self.files.suspects().add(self.segment);
+            self.written = None;
+            return Ok(true);
+        };
+        (self.window, self.covered) = (decode_all(&content), 0..u64::MAX);
+        Ok(self.agrees(position, header, gaps))
+    }
+
+    /// Whether the index has an entry for the batch at `position`, with the offsets in its `header`.
+    ///
+    /// # Errors
+    /// `Storage` if the disk fails.
+    pub(crate) fn confirms(&mut self, position: u64, header: &BatchHeader) -> Result<bool, LogError> {
+        let gaps = Gaps {
+            before: true,
+            after: false,
+        };
+        Ok(self.admits(position, header, gaps)? && self.written.is_some())
+    }
+
+    fn agrees(&self, position: u64, header: &BatchHeader, gaps: Gaps) -> bool {
+        let entry = [&self.window, &self.pending].into_iter().find_map(|entries| {
+            let at = entries.binary_search_by_key(&position, |entry| u64::from(entry.position));
+            entries.get(at.ok()?)
+        });
+        entry.map_or(!gaps.before, |entry| {
+            self.segment.plus(entry.key()) == header.last_offset()
+        })
+    }
+
+    /// Reads the entries for the batches from `position` on.
+    fn move_window(&mut self, position: u64, written: Checksum) -> io::Result<()> {
+        let entries = written.bytes / OffsetEntry::BYTES as u64;
+        if entries == 0 {
+            return Ok(());
+        }
+        let path = self.files.path(self.segment, INDEX);
+        let file = self.files.fs().open(&path, OpenMode::READ)?;
+        let is_before = |entry: OffsetEntry| u64::from(entry.position) < position;
+        let (first, _) = search(file.as_ref(), entries, is_before)?;
+        let count = usize::try_from(entries - first).map_or(WINDOW_ENTRIES, |left| left.min(WINDOW_ENTRIES));
+        let mut bytes = vec![0; count * OffsetEntry::BYTES];
+        let read = file.read_at(&mut bytes, first * OffsetEntry::BYTES as u64)?;
+        bytes.truncate(read);
+        self.window = decode_all(&bytes);
+        let last = self.window.last().filter(|_| count == WINDOW_ENTRIES);
+        self.covered = position..last.map_or(u64::MAX, |last| u64::from(last.position) + 1);
+        Ok(())
+    }
+}
