@@ -1,5 +1,6 @@
 //! Measures the leader's check of a produced batch (VALID), and its compression for a topic's `compression.type`. The
 //! throughput counts uncompressed bytes and records. Run the benchmark with `cargo bench -p records`.
+// A benchmark has no public items, and may panic on its own input.
 #![allow(missing_docs, clippy::unwrap_used)]
 
 use divan::counter::{BytesCount, ItemsCount};

@@ -102,7 +102,7 @@ fn idle_connections_leave_descriptors_for_logs_and_other_nodes() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "too slow for every commit; `.ci/run release processes` runs it"]
 fn ten_thousand_written_partitions_need_only_1024_descriptors() {
     const PARTITIONS: i32 = 10_000;
     let mut cluster = start(1, 1024);
