@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use config::security::TlsConfig;
 use rustls::ClientConfig;
-use rustls::client::{Resumption, UnbufferedClientConnection};
+use rustls::client::Resumption;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 
-use crate::handshake::{Handshake, Lane, NODE_ALPN, ServerVerifier};
+use crate::handshake::{self, Lane, NODE_ALPN, ServerVerifier};
 use crate::reload::Reloadable;
 use crate::setup::Setup;
 use crate::{HandshakeError, Stream, TlsError};
@@ -42,17 +42,20 @@ impl Client {
     ///
     /// With TLS 1.3, this call can succeed although the server rejects the client's certificate. The rejection then
     /// arrives as an I/O error on the stream: see [`HandshakeError::inside`].
-    pub async fn connect(&self, host: &str, mut tcp: TcpStream) -> Result<Stream, HandshakeError> {
+    pub async fn connect(&self, host: &str, tcp: TcpStream) -> Result<Stream, HandshakeError> {
         let host = host.trim_matches(['[', ']']).to_owned();
         let (setup, is_node) = (self.setup.current(), self.is_node);
         let verifier = Arc::new(ServerVerifier::new(Arc::clone(&setup), host.clone()));
-        let begin = {
+        // If `host` isn't a valid name, pass a placeholder IP address, so that rustls sends no SNI. The certificate is
+        // still checked against `host`.
+        let name = ServerName::try_from(host).unwrap_or_else(|_| IpAddr::from(Ipv4Addr::UNSPECIFIED).into());
+        let config = {
             let verifier = Arc::clone(&verifier);
-            move || connection(&setup, verifier, host, is_node)
+            move || client_config(&setup, verifier, is_node)
         };
         let lane = if is_node { Lane::Nodes } else { Lane::Caller };
-        match Handshake::run(&mut tcp, lane, Vec::new(), begin).await {
-            Ok(handshake) => handshake.into_stream(tcp),
+        match handshake::connect(tcp, lane, name, config).await {
+            Ok(tls) => Ok(Stream::encrypted(tls)),
             Err(error) => Err(verifier.refusal().unwrap_or(error)),
         }
     }
@@ -63,24 +66,15 @@ impl Client {
     }
 }
 
-fn connection(
-    setup: &Setup,
-    verifier: Arc<ServerVerifier>,
-    host: String,
-    is_node: bool,
-) -> Result<UnbufferedClientConnection, rustls::Error> {
+fn client_config(setup: &Setup, verifier: Arc<ServerVerifier>, is_node: bool) -> Result<ClientConfig, rustls::Error> {
     let mut config = ClientConfig::builder_with_provider(Arc::clone(&setup.suites.provider))
         .with_protocol_versions(&setup.suites.versions)?
         .dangerous()
         .with_custom_certificate_verifier(verifier)
         .with_client_cert_resolver(setup.keystore.clone());
-    config.enable_secret_extraction = true;
     config.resumption = Resumption::disabled();
     if is_node {
         config.alpn_protocols = vec![NODE_ALPN.to_vec()];
     }
-    // If `host` isn't a valid name, pass a placeholder IP address, so that rustls sends no SNI. The certificate is
-    // still checked against `host`.
-    let name = ServerName::try_from(host).unwrap_or_else(|_| IpAddr::from(Ipv4Addr::UNSPECIFIED).into());
-    UnbufferedClientConnection::new(Arc::new(config), name)
+    Ok(config)
 }

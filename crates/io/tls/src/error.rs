@@ -107,6 +107,10 @@ impl HandshakeError {
                 "the peer's TLS settings are incompatible ({why:?}); \
                  compare ssl.enabled.protocols and ssl.cipher.suites"
             )),
+            Error::PeerMisbehaved(rustls::PeerMisbehaved::ServerNameMustContainOneHostName) => Self::refusal(
+                "the client's server name (SNI) isn't a valid host name, for example because its last label has only \
+                 digits; connect by another name or by the IP address",
+            ),
             other => Self::refusal(format!("the TLS handshake failed: {other}")),
         }
     }

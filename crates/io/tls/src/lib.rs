@@ -1,7 +1,7 @@
 //! TLS with Java's keystores and Java's rules for certificates.
 //!
-//! [`Server`] and [`Client`] load the `stores`, run the `handshake` with rustls, and check the peer's certificate
-//! (`trust`). The result is a [`Stream`]. Nothing here is initialised before its first use.
+//! [`Server`] and [`Client`] load the `stores`, run the `handshake` with tokio-rustls, and check the peer's
+//! certificate (`trust`). The result is a [`Stream`]. Nothing here is initialised before its first use.
 //!
 //! * TLS-1: a session ticket is valid only until the keystore or truststore is reloaded. Nodes neither get nor use
 //!   tickets.
@@ -14,7 +14,10 @@ mod client;
 mod der;
 mod distinguished_name;
 mod error;
+pub mod fuzzing;
 mod handshake;
+mod p521;
+pub mod panics;
 mod principal_mapping;
 mod reload;
 mod server;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use config::security::{ClientAuth, TlsConfig};
 use rustls::ServerConfig;
 use rustls::pki_types::UnixTime;
-use rustls::server::{NoServerSessionStorage, UnbufferedServerConnection};
+use rustls::server::NoServerSessionStorage;
 use tokio::net::TcpStream;
 
-use crate::handshake::{ClientVerifier, Handshake, Hello, Lane, NODE_ALPN};
+use crate::handshake::{self, ClientVerifier, Hello, Lane, NODE_ALPN};
 use crate::reload::Reloadable;
 use crate::setup::Setup;
 use crate::stores::Sources;
@@ -58,16 +58,18 @@ impl Server {
         let lane = if announces_node { Lane::Nodes } else { Lane::Clients };
         let setup = self.0.current();
         let verifier = Arc::new(ClientVerifier::new(Arc::clone(&setup), announces_node));
-        let begin = {
+        let config = {
             let verifier = Arc::clone(&verifier);
-            move || connection(&setup, verifier, announces_node)
+            move || server_config(&setup, verifier, announces_node)
         };
-        let handshake = match Handshake::run(&mut tcp, lane, received, begin).await {
-            Ok(handshake) => handshake,
+        let tls = match handshake::accept(tcp, lane, received, config).await {
+            Ok(tls) => tls,
             Err(error) if verifier.client_auth() == ClientAuth::None => return Err(error),
             Err(error) => return Err(verifier.verdict().and_then(Result::err).unwrap_or(error)),
         };
-        let verdict = match (verifier.verdict(), handshake.peer_certificates()) {
+        let chain = tls.get_ref().1.peer_certificates().map(<[_]>::to_vec);
+        let stream = Stream::encrypted(tls);
+        let verdict = match (verifier.verdict(), chain.filter(|chain| !chain.is_empty())) {
             (None, Some(chain)) => Some(Ok(verifier.resume(chain, UnixTime::now(), lane).await?)),
             (verdict, _) => verdict,
         };
@@ -77,7 +79,7 @@ impl Server {
             None => (None, false, None),
         };
         Ok(Accepted {
-            stream: handshake.into_stream(tcp)?,
+            stream,
             principal,
             is_node,
             node_refusal,
@@ -112,17 +114,16 @@ impl Server {
     }
 }
 
-fn connection(
+fn server_config(
     setup: &Setup,
     verifier: Arc<ClientVerifier>,
     announces_node: bool,
-) -> Result<UnbufferedServerConnection, rustls::Error> {
+) -> Result<ServerConfig, rustls::Error> {
     let mut config = ServerConfig::builder_with_provider(Arc::clone(&setup.suites.provider))
         .with_protocol_versions(&setup.suites.versions)?
         .with_client_cert_verifier(verifier)
         .with_cert_resolver(setup.keystore.clone());
     config.ignore_client_order = true;
-    config.enable_secret_extraction = true;
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     if announces_node {
@@ -131,5 +132,5 @@ fn connection(
         config.ticketer = ticketer;
         config.send_tls13_tickets = 1;
     }
-    UnbufferedServerConnection::new(Arc::new(config))
+    Ok(config)
 }

@@ -9,6 +9,7 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
 use crate::TlsError;
+use crate::p521::P521;
 
 /// The cipher suites in order of preference. AES-128-GCM comes first because it is the fastest.
 static PREFERRED: [SupportedCipherSuite; 9] = [
@@ -49,11 +50,11 @@ impl Suites {
             let problem = format!("no suite belongs to a TLS version in {}", config.protocols.key);
             return Err(TlsError::new(&config.cipher_suites.key, problem));
         }
+        let mut provider = default_provider();
+        provider.cipher_suites = cipher_suites;
+        provider.kx_groups.push(&P521);
         Ok(Self {
-            provider: Arc::new(CryptoProvider {
-                cipher_suites,
-                ..default_provider()
-            }),
+            provider: Arc::new(provider),
             versions,
             warnings,
         })

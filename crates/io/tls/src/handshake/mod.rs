@@ -1,12 +1,13 @@
-//! Runs the handshake of rustls over a socket.
+//! Runs the handshake of tokio-rustls over a socket.
 
-mod driver;
 mod hello;
 mod lane;
+mod sides;
 mod socket;
 mod verifiers;
 
-pub(crate) use driver::Handshake;
 pub(crate) use hello::{Hello, NODE_ALPN};
 pub(crate) use lane::Lane;
+pub(crate) use sides::{accept, connect};
+pub(crate) use socket::check_size;
 pub(crate) use verifiers::{ClientVerifier, ServerVerifier};

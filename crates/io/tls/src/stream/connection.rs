@@ -4,16 +4,14 @@ use std::fmt;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
-use rustls::ExtractedSecrets;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+use tokio_rustls::TlsStream;
 
-use super::KeySchedule;
-use super::reader::Reader;
-use super::record::Cipher;
-use super::writer::Writer;
+use super::Socket;
+use super::encrypted::Encrypted;
 
 /// A TCP connection with or without TLS.
 ///
@@ -21,81 +19,54 @@ use super::writer::Writer;
 ///
 /// If the peer closes the connection without a TLS `close_notify`, that is treated as a normal end of the stream. This
 /// is safe, because Kafka's frames and HTTP/2 carry their own lengths, so a truncated message is still detected.
-pub struct Stream {
-    tcp: TcpStream,
-    pub(super) tls: Option<Box<Tls>>,
-}
+pub struct Stream(Transport);
 
-pub(super) struct Tls {
-    keys: KeySchedule,
-    reader: Reader,
-    pub(super) writer: Writer,
+enum Transport {
+    Plain(TcpStream),
+    Tls(Box<Encrypted>),
 }
 
 impl Stream {
     /// A connection without TLS. All calls go straight to the socket.
     #[must_use]
     pub fn plain(tcp: TcpStream) -> Self {
-        Self { tcp, tls: None }
+        Self(Transport::Plain(tcp))
     }
 
-    /// Wraps a connection after its TLS handshake. `received` has the bytes that were read beyond the handshake.
-    pub(crate) fn encrypted(
-        tcp: TcpStream,
-        secrets: ExtractedSecrets,
-        keys: KeySchedule,
-        received: &[u8],
-    ) -> io::Result<Self> {
-        let reader = Reader::new(Cipher::new(keys.version(), secrets.rx)?, received);
-        let writer = Writer::new(Cipher::new(keys.version(), secrets.tx)?);
-        Ok(Self {
-            tcp,
-            tls: Some(Box::new(Tls { keys, reader, writer })),
-        })
+    /// Wraps a connection after its TLS handshake.
+    pub(crate) fn encrypted(tls: TlsStream<Socket>) -> Self {
+        Self(Transport::Tls(Box::new(Encrypted::new(tls))))
     }
 
     /// The socket, for its addresses and options. With TLS, received data may be waiting in this stream's buffer while
     /// the socket is empty.
     #[must_use]
     pub fn tcp(&self) -> &TcpStream {
-        &self.tcp
+        match &self.0 {
+            Transport::Plain(tcp) => tcp,
+            Transport::Tls(tls) => tls.tcp(),
+        }
     }
 
     /// Waits for the next byte without consuming it. `None` if the peer has closed. It is cancel-safe.
     pub async fn peek_byte(&mut self) -> io::Result<Option<u8>> {
-        if let Some(tls) = &mut self.tls {
-            return poll_fn(|cx| tls.reader.poll_peek(cx, &mut self.tcp, &mut tls.keys)).await;
+        match &mut self.0 {
+            Transport::Plain(tcp) => {
+                let mut byte = [0];
+                let count = tcp.peek(&mut byte).await?;
+                Ok((count > 0).then_some(byte[0]))
+            }
+            Transport::Tls(tls) => poll_fn(|cx| tls.poll_peek(cx)).await,
         }
-        let mut byte = [0];
-        let count = self.tcp.peek(&mut byte).await?;
-        Ok((count > 0).then_some(byte[0]))
-    }
-}
-
-impl Tls {
-    fn poll_write(
-        &mut self,
-        cx: &mut Context<'_>,
-        tcp: &mut TcpStream,
-        slices: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        self.reader.check()?;
-        if std::mem::take(&mut self.reader.wants_key_update) {
-            self.writer.bytes_left_for_key = 0;
-        }
-        let result = ready!(self.writer.poll_write(cx, tcp, &mut self.keys, slices));
-        self.reader.note_write();
-        Poll::Ready(result.map_err(|error| self.reader.explain(error, tcp, &mut self.keys)))
     }
 }
 
 impl AsyncRead for Stream {
     #[inline]
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, out: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let Self { tcp, tls } = self.get_mut();
-        match tls {
-            None => Pin::new(tcp).poll_read(cx, out),
-            Some(tls) => tls.reader.poll_read(cx, tcp, &mut tls.keys, out),
+        match &mut self.get_mut().0 {
+            Transport::Plain(tcp) => Pin::new(tcp).poll_read(cx, out),
+            Transport::Tls(tls) => tls.poll_read(cx, out),
         }
     }
 }
@@ -103,10 +74,9 @@ impl AsyncRead for Stream {
 impl AsyncWrite for Stream {
     #[inline]
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        let Self { tcp, tls } = self.get_mut();
-        match tls {
-            None => Pin::new(tcp).poll_write(cx, bytes),
-            Some(tls) => tls.poll_write(cx, tcp, &[IoSlice::new(bytes)]),
+        match &mut self.get_mut().0 {
+            Transport::Plain(tcp) => Pin::new(tcp).poll_write(cx, bytes),
+            Transport::Tls(tls) => tls.writing(|tls| tls.poll_write(cx, bytes)),
         }
     }
 
@@ -116,10 +86,9 @@ impl AsyncWrite for Stream {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let Self { tcp, tls } = self.get_mut();
-        match tls {
-            None => Pin::new(tcp).poll_write_vectored(cx, slices),
-            Some(tls) => tls.poll_write(cx, tcp, slices),
+        match &mut self.get_mut().0 {
+            Transport::Plain(tcp) => Pin::new(tcp).poll_write_vectored(cx, slices),
+            Transport::Tls(tls) => tls.writing(|tls| tls.poll_write_vectored(cx, slices)),
         }
     }
 
@@ -129,28 +98,16 @@ impl AsyncWrite for Stream {
 
     #[inline]
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Self { tcp, tls } = self.get_mut();
-        match tls {
-            None => Poll::Ready(Ok(())),
-            Some(tls) => tls.writer.poll_flush(cx, tcp),
+        match &mut self.get_mut().0 {
+            Transport::Plain(_) => Poll::Ready(Ok(())),
+            Transport::Tls(tls) => tls.writing(|tls| tls.poll_flush(cx)),
         }
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Self { tcp, tls } = self.get_mut();
-        if let Some(tls) = tls {
-            ready!(tls.writer.poll_close(cx, tcp))?;
-        }
-        Pin::new(tcp).poll_shutdown(cx)
-    }
-}
-
-impl Drop for Stream {
-    fn drop(&mut self) {
-        if let Some(tls) = &mut self.tls
-            && tls.reader.check().is_ok()
-        {
-            tls.writer.try_close(&self.tcp);
+        match &mut self.get_mut().0 {
+            Transport::Plain(tcp) => Pin::new(tcp).poll_shutdown(cx),
+            Transport::Tls(tls) => tls.writing(|tls| tls.poll_shutdown(cx)),
         }
     }
 }
@@ -158,8 +115,8 @@ impl Drop for Stream {
 impl fmt::Debug for Stream {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Stream")
-            .field("tcp", &self.tcp)
-            .field("tls", &self.tls.as_ref().map(|tls| tls.keys.version()))
+            .field("tcp", self.tcp())
+            .field("is_encrypted", &matches!(self.0, Transport::Tls(_)))
             .finish()
     }
 }

@@ -1,16 +1,18 @@
-//! Tests the stream's records against those of rustls, and against a peer that breaks the rules.
+//! Tests the stream against a plain rustls client, and against a peer that breaks the rules.
 
 use std::io::IoSlice;
+use std::sync::Arc;
 
+use aws_lc_rs::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use config::security::TlsConfig;
-use rustls::ContentType::{self, Alert, ApplicationData, ChangeCipherSpec, Handshake};
+use rustls::ContentType::{self, Alert, ApplicationData, Handshake};
+use rustls::{AlertDescription, ClientConnection, ConnectionTrafficSecrets};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 
-use super::record::{Cipher, MAX_PLAINTEXT, MAX_RECORD};
 use crate::tests::support::{fails, list, meet_rustls, peer, rustls_client, sockets};
-use crate::{Server, Stream};
+use crate::{Client, Server, Stream};
 
 const SUITES: [&str; 6] = [
     "TLS_AES_128_GCM_SHA256",
@@ -36,65 +38,104 @@ async fn pair(suite: &str, fragment: Option<usize>) -> (Stream, TlsStream<TcpStr
     (accepted.stream, theirs)
 }
 
-/// Encrypts these records with the peer's key, and returns them with the peer's socket.
-fn seal_all<'a>(
-    theirs: TlsStream<TcpStream>,
-    records: impl Iterator<Item = (ContentType, &'a [u8])>,
-) -> (TcpStream, Vec<u8>) {
-    let (tcp, keys) = theirs.into_inner();
-    let mut cipher = Cipher::new(
-        keys.protocol_version().unwrap(),
-        keys.dangerous_extract_secrets().unwrap().tx,
-    )
-    .unwrap();
-    let mut bytes = Vec::new();
-    for (kind, content) in records {
-        cipher.seal(kind, content, &mut bytes).unwrap();
+/// One direction of a connection with AES-128-GCM. Unlike rustls, it also encrypts records that break the rules.
+struct Direction {
+    key: LessSafeKey,
+    iv: [u8; 12],
+    sequence: u64,
+    is_tls13: bool,
+}
+
+impl Direction {
+    fn new(suite: &str, (sequence, secrets): (u64, ConnectionTrafficSecrets)) -> Self {
+        let ConnectionTrafficSecrets::Aes128Gcm { key, iv } = secrets else {
+            panic!("{suite} has another cipher");
+        };
+        Self {
+            key: LessSafeKey::new(UnboundKey::new(&AES_128_GCM, key.as_ref()).unwrap()),
+            iv: iv.as_ref().try_into().unwrap(),
+            sequence,
+            is_tls13: suite == TLS13,
+        }
     }
-    (tcp, bytes)
+
+    /// The nonce and the additional data of the next record, which has `length` bytes before encryption.
+    fn next(&mut self, kind: u8, length: usize) -> ([u8; 12], Vec<u8>) {
+        let (mut nonce, sequence) = (self.iv, self.sequence.to_be_bytes());
+        self.sequence += 1;
+        nonce[4..]
+            .iter_mut()
+            .zip(sequence)
+            .for_each(|(byte, mask)| *byte ^= mask);
+        if self.is_tls13 {
+            (nonce, header(kind, length + 16))
+        } else {
+            (nonce, [&sequence[..], &header(kind, length)].concat())
+        }
+    }
+
+    fn seal(&mut self, kind: ContentType, content: &[u8]) -> Vec<u8> {
+        let (mut kind, mut body) = (u8::from(kind), content.to_vec());
+        if self.is_tls13 {
+            body.push(std::mem::replace(&mut kind, ApplicationData.into()));
+        }
+        let (nonce, aad) = self.next(kind, body.len());
+        self.key
+            .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(aad), &mut body)
+            .unwrap();
+        let explicit = if self.is_tls13 { &[][..] } else { &nonce[4..] };
+        [&header(kind, explicit.len() + body.len())[..], explicit, &body].concat()
+    }
+
+    /// Reads a record, which must be an alert.
+    async fn read_alert(&mut self, tcp: &mut TcpStream) -> AlertDescription {
+        let mut head = [0; 5];
+        tcp.read_exact(&mut head).await.unwrap();
+        let mut body = vec![0; u16::from_be_bytes([head[3], head[4]]).into()];
+        tcp.read_exact(&mut body).await.unwrap();
+        let (explicit, sealed) = body.split_at_mut(if self.is_tls13 { 0 } else { 8 });
+        let (mut nonce, aad) = self.next(head[0], sealed.len() - 16);
+        nonce[12 - explicit.len()..].copy_from_slice(explicit);
+        let nonce = Nonce::assume_unique_for_key(nonce);
+        let content = self.key.open_in_place(nonce, Aad::from(aad), sealed).unwrap();
+        assert_eq!(*content.get(2).unwrap_or(&head[0]), u8::from(Alert));
+        content[1].into()
+    }
 }
 
-/// Encrypts `records` as the peer, lets `damage` change the encrypted bytes, sends them, and closes the peer's socket.
-/// Returns the text that the stream under test reads, which must be the same with a small and a large read buffer. If
-/// reading fails, the error's message ends with the text that was read before the failure.
-async fn receive(
-    suite: &str,
-    records: &[(ContentType, &[u8])],
-    damage: impl Fn(&mut Vec<u8>),
-) -> std::io::Result<String> {
-    let small = receive_with_room(8, suite, records, &damage).await;
-    let large = receive_with_room(1 << 20, suite, records, &damage).await;
-    assert_eq!(format!("{small:?}"), format!("{large:?}"));
-    large
+fn header(kind: u8, length: usize) -> Vec<u8> {
+    [[kind, 3, 3].as_slice(), &(length as u16).to_be_bytes()].concat()
 }
 
-async fn receive_with_room(
-    room: usize,
-    suite: &str,
-    records: &[(ContentType, &[u8])],
-    damage: impl FnOnce(&mut Vec<u8>),
-) -> std::io::Result<String> {
-    let (mut ours, theirs) = pair(suite, None).await;
-    let (mut tcp, mut bytes) = seal_all(theirs, records.iter().copied());
-    damage(&mut bytes);
+/// Sends the bytes that `records` builds after a handshake. Returns the stream under test, and the peer's socket with
+/// the key for reading it.
+async fn send(suite: &str, records: impl FnOnce(&mut Direction) -> Vec<u8>) -> (Stream, TcpStream, Direction) {
+    let (ours, theirs) = pair(suite, None).await;
+    let (mut tcp, connection) = theirs.into_inner();
+    let secrets = connection.dangerous_extract_secrets().unwrap();
+    let bytes = records(&mut Direction::new(suite, secrets.tx));
     tcp.write_all(&bytes).await.unwrap();
-    drop(tcp);
-    let mut text = Vec::with_capacity(room);
-    let mut result = Ok(1);
-    while let Ok(1..) = result {
-        result = ours.read_buf(&mut text).await;
-    }
-    if result.is_err() {
-        assert!(
-            ours.peek_byte().await.is_err() && ours.write_u8(0).await.is_err(),
-            "an error is final"
-        );
-    }
-    let text = String::from_utf8(text).unwrap();
-    match result {
-        Ok(_) => Ok(text),
-        Err(error) => Err(std::io::Error::other(format!("{error}, after [{text}]"))),
-    }
+    (ours, tcp, Direction::new(suite, secrets.rx))
+}
+
+/// The alert that the peer gets for the bytes of `records`, which must end the connection.
+async fn fatal_alert(suite: &str, records: impl FnOnce(&mut Direction) -> Vec<u8>) -> AlertDescription {
+    let (mut ours, mut tcp, mut reading) = send(suite, records).await;
+    fails(ours.read_to_end(&mut Vec::new()).await, "TLS failed");
+    assert!(
+        ours.peek_byte().await.is_err() && ours.write_u8(0).await.is_err(),
+        "an error is final"
+    );
+    drop(ours);
+    reading.read_alert(&mut tcp).await
+}
+
+/// The first record of a client that connects to `host`.
+fn client_hello(host: &'static str) -> Vec<u8> {
+    let mut connection = ClientConnection::new(Arc::new(rustls_client()), host.try_into().unwrap()).unwrap();
+    let mut hello = Vec::new();
+    connection.write_tls(&mut hello).unwrap();
+    hello
 }
 
 #[tokio::test]
@@ -134,128 +175,107 @@ async fn each_suite_carries_slices_of_any_size_through_a_full_socket() {
 }
 
 #[tokio::test]
-async fn reads_of_any_size_continue_a_record_that_arrives_in_pieces() {
-    let data: Vec<u8> = (0..200_000).map(|at| (at % 251) as u8).collect();
-    for (suite, piece) in [(TLS13, 3), (TLS13, 9_001), (TLS12, 50_001)] {
-        let data = &data[..data.len().min(piece * 7_000)];
-        let (mut ours, theirs) = pair(suite, None).await;
-        let (mut tcp, bytes) = seal_all(theirs, data.chunks(MAX_PLAINTEXT).map(|part| (ApplicationData, part)));
-        let send = async move {
-            for part in bytes.chunks(piece) {
-                tcp.write_all(part).await.unwrap();
-                tokio::task::yield_now().await;
-            }
+async fn keys_are_updated_on_request() {
+    let (mut ours, mut theirs) = pair(TLS13, None).await;
+    for round in 0..40 {
+        theirs.get_mut().1.refresh_traffic_keys().unwrap();
+        theirs.write_u8(round).await.unwrap();
+        assert_eq!(ours.read_u8().await.unwrap(), round);
+        ours.write_u8(round).await.unwrap();
+        assert_eq!(theirs.read_u8().await.unwrap(), round);
+    }
+    let (records_with_last_key, _) = theirs.into_inner().1.dangerous_extract_secrets().unwrap().rx;
+    assert_eq!(records_with_last_key, 1);
+}
+
+#[tokio::test]
+async fn each_violation_gets_its_alert() {
+    use AlertDescription::{BadRecordMac, DecodeError, RecordOverflow, UnexpectedMessage};
+    for suite in [TLS13, TLS12] {
+        let damaged = |peer: &mut Direction| {
+            let mut record = peer.seal(ApplicationData, b"x");
+            *record.last_mut().unwrap() ^= 1;
+            record
         };
-        let read = async {
-            let mut received = Vec::new();
-            for room in [70_000, 5, 2 * MAX_RECORD, 20_000].into_iter().cycle() {
-                received.reserve(room);
-                if (&mut ours).take(room as u64).read_buf(&mut received).await.unwrap() == 0 {
-                    break;
-                }
-            }
-            received
+        assert_eq!(fatal_alert(suite, damaged).await, BadRecordMac);
+        let repeated = |peer: &mut Direction| peer.seal(ApplicationData, b"x").repeat(2);
+        assert_eq!(fatal_alert(suite, repeated).await, BadRecordMac);
+        let too_long = |peer: &mut Direction| peer.seal(ApplicationData, &[1; 16_385]);
+        assert_eq!(fatal_alert(suite, too_long).await, RecordOverflow);
+        let server_hello_done = |peer: &mut Direction| peer.seal(Handshake, &[14, 0, 0, 0]);
+        assert_eq!(fatal_alert(suite, server_hello_done).await, UnexpectedMessage);
+        // docs/differences.md lists this alert.
+        assert_eq!(fatal_alert(suite, |_| header(23, 65_000)).await, DecodeError);
+    }
+}
+
+#[tokio::test]
+async fn a_renegotiation_is_declined_without_a_write() {
+    let hello = client_hello("localhost");
+    let (mut ours, mut tcp, mut reading) = send(TLS12, |peer| peer.seal(Handshake, &hello[5..])).await;
+    tokio::select! {
+        read = ours.read_u8() => panic!("the connection must stay open: {read:?}"),
+        alert = reading.read_alert(&mut tcp) => assert_eq!(alert, AlertDescription::NoRenegotiation),
+    }
+}
+
+#[tokio::test]
+async fn a_stream_ends_with_or_without_close_notify() {
+    // Java sends the warning user_canceled before its close_notify.
+    for alerts in [&[][..], &[0], &[90, 0]] {
+        let records = |peer: &mut Direction| {
+            let mut bytes = peer.seal(ApplicationData, b"a");
+            bytes.extend(alerts.iter().flat_map(|&alert| peer.seal(Alert, &[1, alert])));
+            bytes
         };
-        assert!(tokio::join!(send, read).1 == data, "{suite}, pieces of {piece}");
+        let (mut ours, tcp, _) = send(TLS13, records).await;
+        drop(tcp);
+        let mut text = String::new();
+        ours.read_to_string(&mut text).await.unwrap();
+        assert_eq!((text.as_str(), ours.peek_byte().await.unwrap()), ("a", None));
     }
 }
 
 #[tokio::test]
-async fn keys_are_updated_on_request_and_at_their_limit() {
-    for is_requested in [true, false] {
-        let (mut ours, mut theirs) = pair(TLS13, None).await;
-        for round in 0..3 {
-            if is_requested {
-                theirs.get_mut().1.refresh_traffic_keys().unwrap();
-            } else {
-                ours.tls.as_mut().unwrap().writer.bytes_left_for_key = 0;
-            }
-            theirs.write_u8(round).await.unwrap();
-            let mut received = Vec::with_capacity(1 + usize::from(round) * MAX_RECORD);
-            ours.read_buf(&mut received).await.unwrap();
-            assert_eq!(received, [round]);
-            ours.write_u8(round).await.unwrap();
-            assert_eq!(theirs.read_u8().await.unwrap(), round);
-        }
-        let (records_with_last_key, _) = theirs.into_inner().1.dangerous_extract_secrets().unwrap().rx;
-        assert_eq!(records_with_last_key, 1);
-    }
-    let (mut ours, _theirs) = pair(TLS12, None).await;
-    ours.tls.as_mut().unwrap().writer.bytes_left_for_key = 1;
-    ours.write_u8(0).await.unwrap();
-    fails(ours.write_u8(0).await, "TLS 1.2 can't update its key");
+async fn a_flood_of_records_without_data_ends_the_connection() {
+    let records = |peer: &mut Direction| (0..65).flat_map(|_| peer.seal(ApplicationData, b"")).collect();
+    let (mut ours, _tcp, _) = send(TLS13, records).await;
+    fails(ours.read_u8().await, "TooManyEmptyFragments");
 }
 
 #[tokio::test]
-async fn a_changed_repeated_or_missing_record_yields_no_data() {
-    let record = (ApplicationData, &b"x"[..]);
-    for (suite, length) in [(TLS13, 23), (TLS12, 30)] {
-        assert_eq!(
-            receive(suite, &[record], |bytes| assert_eq!(bytes.len(), length))
-                .await
-                .unwrap(),
-            "x"
-        );
-        for at in 0..length {
-            // Flipping a bit normally causes an error. But if it increases the length in the header, the record looks
-            // incomplete, and the reader just reaches the end of the stream.
-            match receive(suite, &[record], |bytes| bytes[at] ^= 1).await {
-                Ok(text) => assert_eq!(text, "", "{at}"),
-                failed => drop(fails(failed, "after []")),
-            }
-        }
-        fails(
-            receive(suite, &[record], |bytes| bytes.extend_from_within(..)).await,
-            "can't be decrypted, after [x]",
-        );
-        fails(
-            receive(suite, &[record; 2], |bytes| drop(bytes.drain(..length))).await,
-            "can't be decrypted, after []",
-        );
-        fails(
-            receive(suite, &[], |bytes| bytes.extend([23, 3, 3, 0, 0])).await,
-            "can't be decrypted",
-        );
-        fails(
-            receive(suite, &[], |bytes| bytes.extend([21, 3, 3, 0, 2, 1, 0])).await,
-            "can't be decrypted",
-        );
-        fails(
-            receive(suite, &[], |bytes| bytes.extend([23, 3, 3, 255, 0])).await,
-            "malformed",
-        );
-    }
+async fn only_a_handshake_has_a_size_limit() {
+    let (near, mut far) = sockets().await;
+    let mut socket = super::Socket::new(near, vec![0; 200 << 10]);
+    far.shutdown().await.unwrap();
+    fails(
+        socket
+            .read_exact(&mut vec![0; 128 << 10])
+            .await
+            .and(socket.read_u8().await),
+        "handshake exceeds",
+    );
+    socket.handshake_bytes = None;
+    assert_eq!(socket.read_to_end(&mut Vec::new()).await.unwrap(), 72 << 10);
 }
 
 #[tokio::test]
-async fn records_without_data_follow_the_rules() {
-    let receive13 = async |records: &[(ContentType, &[u8])]| receive(TLS13, records, |_| {}).await;
-    // TLS 1.3 appends the record's type to its content. This record's type is 0, which the reader strips as padding. So
-    // the reader takes the last non-zero byte, 0x17 (application data), for the type.
-    let padded = (ContentType::Unknown(0), &b"a\x17\0"[..]);
-    let javas_close = [padded, (Alert, &[1, 90]), (Alert, &[1, 0]), (ApplicationData, b"b")];
-    assert_eq!(receive13(&javas_close).await.unwrap(), "a");
-    fails(receive13(&[(ApplicationData, &b""[..]); 65]).await, "too many");
-    fails(
-        receive13(&[(ApplicationData, &[1; MAX_PLAINTEXT + 1])]).await,
-        "can't be decrypted",
-    );
-    fails(receive13(&[(ChangeCipherSpec, &[1])]).await, "unexpected");
-    fails(
-        receive13(&[(Handshake, &[24, 0]), (ApplicationData, b"a")]).await,
-        "incomplete",
-    );
-    fails(
-        receive13(&[(Handshake, &[24, 0]), (Handshake, &[0, 1, 2])]).await,
-        "unexpected",
-    );
-    fails(receive13(&[(Handshake, &[24, 0, 0, 1, 0, 24])]).await, "unexpected");
-    fails(receive13(&[(Handshake, &[4, 0, 0, 0])]).await, "unexpected");
-    fails(receive13(&[(Handshake, &[4, 9, 0, 0])]).await, "too large");
-    fails(
-        receive(TLS12, &[(Handshake, &[1, 0, 0, 0])], |_| {}).await,
-        "renegotiation",
-    );
+async fn a_server_name_that_ends_in_digits_is_refused_with_its_cause() {
+    let mut hello = client_hello("kafka.a1");
+    let at = hello.windows(8).position(|bytes| bytes == b"kafka.a1").unwrap();
+    hello[at + 6] = b'1';
+    let (near, mut far) = sockets().await;
+    far.write_all(&hello).await.unwrap();
+    far.shutdown().await.unwrap();
+    fails(Server::new(&peer("root-v3")).unwrap().accept(near).await, "(SNI)");
+}
+
+#[tokio::test]
+async fn a_client_suspects_a_silent_listener_of_lacking_tls() {
+    let (mut near, far) = sockets().await;
+    near.shutdown().await.unwrap();
+    let client = Client::new(&peer("root-v3")).unwrap();
+    assert!(!fails(client.connect("localhost", far).await, "uses SSL or SASL_SSL").is_refusal());
 }
 
 #[tokio::test]

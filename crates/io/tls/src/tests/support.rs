@@ -148,8 +148,8 @@ async fn echo_once(server: &Arc<Server>, tcp: TcpStream) -> Result<Accepted, Han
     Ok(accepted)
 }
 
-/// The configuration of a plain rustls client. It uses rustls's own certificate verifier, record layer and session
-/// cache instead of Klamm's.
+/// The configuration of a plain rustls client. It uses rustls's own certificate verifier and session cache
+/// instead of Klamm's.
 pub(crate) fn rustls_client() -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(der("root"));
