@@ -84,13 +84,13 @@ impl ServerArguments {
 pub(crate) fn run(arguments: &ServerArguments) -> ExitCode {
     logging::start(arguments.log_format, &arguments.log);
     // A panic in any task aborts the process. Otherwise the node would keep running without that task, for example
-    // without its Raft task.
+    // without its Raft task. Only a panic in a login is spared, because a stranger's bytes may have caused it.
     let report = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
+    login::set_panic_hook(move |panic| {
         tracing::error!(%panic, effect = "the process aborts", "a task panicked");
         report(panic);
         std::process::abort();
-    }));
+    });
     match serve(arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -41,6 +41,8 @@ pub(crate) enum Failure {
     Changed(&'static str),
     #[error("the login took too long")]
     TooSlow,
+    #[error(transparent)]
+    Panicked(#[from] tls::panics::Panicked),
 }
 
 impl Failure {

@@ -24,6 +24,7 @@ use parking_lot::Mutex;
 use rpc::{NodeLogin, PeerAddress};
 use sasl::scram::{ClientFirst, ScramClient, ScramCredential, ScramMechanism, ScramPassword};
 use tls::Stream;
+use tls::panics::contain;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
@@ -54,7 +55,8 @@ pub(crate) struct Greeter {
 #[async_trait]
 impl NodeLogin for Greeter {
     async fn log_in(&self, to: &PeerAddress, tcp: TcpStream) -> io::Result<Stream> {
-        timeout(DEADLINE, self.greet(&to.host, tcp)).await?.map_err(|error| {
+        let greeted = timeout(DEADLINE, contain(self.greet(&to.host, tcp))).await?;
+        greeted.map_err(io::Error::other)?.map_err(|error| {
             let mut warned_at = self.warned_at.lock();
             if error.is_refusal() && warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
                 *warned_at = Some(Instant::now());

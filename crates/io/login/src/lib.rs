@@ -12,6 +12,7 @@
 //! - LOGIN-2: logins in progress are limited in number, time and memory.
 //! - LOGIN-3: a client learns only that its credentials are wrong. The details go to the node's log.
 //! - LOGIN-4: no request is served after the session has ended, or after its SCRAM user or token was deleted.
+//! - LOGIN-5: a panic during a login closes only its connection.
 
 mod credentials;
 mod exchange;
@@ -22,6 +23,7 @@ mod mechanisms;
 mod metrics;
 mod node_security;
 mod nodes;
+mod panics;
 mod pending;
 mod reload;
 mod session;
@@ -34,4 +36,5 @@ pub use listener::{Authenticated, SecuredListener};
 pub use metrics::LoginMetrics;
 pub use node_security::{NodeSecurity, SecurityError};
 pub use nodes::begins_like_a_node;
+pub use panics::set_panic_hook;
 pub use session::Session;

@@ -8,6 +8,7 @@ use access::Principal;
 use bytes::Bytes;
 use sasl::Mechanism;
 use tls::Stream;
+use tls::panics::contain;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use types::{Clock, ErrorCode};
@@ -103,9 +104,7 @@ impl SecuredListener {
         // `readable` wouldn't, because tokio treats a newly accepted socket as readable until the first read.
         timeout(DEADLINE, tcp.peek(&mut [0])).await.ok()?.ok()?;
         let mut attempt = Attempt::default();
-        // The login's future is boxed, so that its memory is freed after the login. Unboxed, it would enlarge the
-        // connection's task, which lives much longer.
-        let login = async { Box::pin(self.log_in(tcp, images, api_versions, &mut attempt)).await };
+        let login = async { contain(self.log_in(tcp, images, api_versions, &mut attempt)).await? };
         let outcome = self.pending.run(peer.ip(), login).await;
         self.report(peer, &attempt, outcome)
     }

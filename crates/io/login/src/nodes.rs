@@ -15,6 +15,7 @@ use rpc::Permission;
 use sasl::scram::ScramCredential;
 use thiserror::Error;
 use tls::Stream;
+use tls::panics::contain;
 use tokio::time::{sleep, timeout};
 
 use crate::credentials::Images;
@@ -65,8 +66,8 @@ impl NodeSecurity {
         address: SocketAddr,
         images: &Images,
     ) -> Option<(Stream, Option<Permission>)> {
-        let verdict = timeout(greeting::DEADLINE, self.rules.judge(&mut peer, address.ip(), images)).await;
-        if let Err(refusal) = verdict.ok()?? {
+        let judging = contain(self.rules.judge(&mut peer, address.ip(), images));
+        if let Err(refusal) = timeout(greeting::DEADLINE, judging).await.ok()?.ok()?? {
             self.metrics.count_login(listener, "node", "failure");
             tracing::info!(%address, %listener, reason = refusal.to_string(),
                 "refused an inter-node connection");

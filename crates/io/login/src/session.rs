@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sasl::Mechanism;
+use tls::panics::contain;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, timeout};
 use wire::FrameReader;
@@ -72,6 +73,7 @@ impl Session {
         let login = self
             .listener
             .authenticate(&mut exchange, handshake, &self.images, Some(self), &mut attempt);
+        let login = async { contain(login).await? };
         let outcome = timeout(DEADLINE, login).await.unwrap_or(Err(Failure::TooSlow));
         reader.replace_limit(request_max_bytes);
         self.listener.report(peer, &attempt, outcome)

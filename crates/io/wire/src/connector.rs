@@ -160,7 +160,9 @@ impl Connector {
     /// See [`ConnectError`].
     pub async fn reauthenticate(&self, stream: &mut Stream, client_id: &str) -> Result<Option<Instant>, ConnectError> {
         match &self.sasl {
-            Some(sasl) => Box::pin(sasl.log_in(stream, client_id)).await,
+            Some(sasl) => tls::panics::contain(sasl.log_in(stream, client_id))
+                .await
+                .map_err(io::Error::other)?,
             None => Ok(None),
         }
     }

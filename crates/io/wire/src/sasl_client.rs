@@ -65,8 +65,9 @@ pub async fn prove_password(
     password: Arc<Mutex<ScramPassword>>,
     challenge: Bytes,
 ) -> Result<(String, ExpectedSignature), ConnectError> {
-    let proving = tokio::task::spawn_blocking(move || client.prove(&mut password.lock(), &challenge));
-    Ok(proving.await.map_err(io::Error::from)??)
+    let prove = move || client.prove(&mut password.lock(), &challenge);
+    let proving = tokio::task::spawn_blocking(move || tls::panics::catch(prove));
+    Ok(proving.await.map_err(io::Error::from)?.map_err(io::Error::other)??)
 }
 
 impl SaslClient {
