@@ -39,6 +39,7 @@ section_logic() {
   check '3,000 seeds with damage and administration' cargo xtask sim --release --keeping --seeds 3000
   check '400 seeds with transactions' cargo xtask sim --release --transactions --seeds 400
   check 'all fuzzing' env KLAMM_FUZZ_INPUTS=2000000 cargo test --locked --package wire --test fuzz
+  check 'fuzzing before a login' env KLAMM_FUZZ_INPUTS=100000 cargo test --locked --package tls --package oauth --package login --test fuzz
 }
 
 # The cluster tests, the memory of an idle node, all short chaos runs, and the long one with flipped bits.
