@@ -35,6 +35,7 @@ section_build() {
 # The simulation and the fuzzer at length. They run no binary.
 section_logic() {
   install_compiler
+  check 'keystores with many rounds' cargo test --locked --package tls --lib the_stores_of_nss -- --ignored
   check '3,000 seeds' cargo xtask sim --release --ordinary --seeds 3000
   check '3,000 seeds with damage and administration' cargo xtask sim --release --keeping --seeds 3000
   check '400 seeds with transactions' cargo xtask sim --release --transactions --seeds 400

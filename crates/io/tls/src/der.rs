@@ -1,7 +1,9 @@
 //! Encodes ASN.1 values in DER, the binary format of certificates and keys.
 
+pub(crate) const INTEGER: u8 = 0x02;
 pub(crate) const BIT_STRING: u8 = 0x03;
 pub(crate) const OCTET_STRING: u8 = 0x04;
+pub(crate) const OBJECT_IDENTIFIER: u8 = 0x06;
 pub(crate) const SEQUENCE: u8 = 0x30;
 pub(crate) const EXPLICIT: u8 = 0xa0;
 

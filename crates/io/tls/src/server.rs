@@ -26,8 +26,8 @@ pub struct Accepted {
     /// The user name that `ssl.principal.mapping.rules` derives from the certificate's subject. `None` means that the
     /// peer is ANONYMOUS.
     pub principal: Option<String>,
-    /// Whether the peer announced itself as a Klamm node and has a trusted certificate. A node is accepted even if its
-    /// certificate allows only server authentication, but a Kafka client isn't. So such a peer must not be served as a
+    /// Whether the peer announced itself as a Klamm node and has a trusted certificate. If this listener's certificate
+    /// is for servers only, a node's may be, too, but a Kafka client's may not. So such a peer must not be served as a
     /// Kafka client.
     pub is_node: bool,
     /// Why the peer's certificate isn't trusted, if the peer announced itself as a Klamm node. With

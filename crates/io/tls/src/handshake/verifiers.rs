@@ -24,16 +24,15 @@ type Verdict = Result<Option<String>, HandshakeError>;
 #[derive(Debug)]
 pub(crate) struct ClientVerifier {
     setup: Arc<Setup>,
-    purpose: Purpose,
+    announces_node: bool,
     verdict: OnceLock<Verdict>,
 }
 
 impl ClientVerifier {
     pub(crate) fn new(setup: Arc<Setup>, announces_node: bool) -> Self {
-        let purpose = if announces_node { Purpose::Node } else { Purpose::Client };
         Self {
             setup,
-            purpose,
+            announces_node,
             verdict: OnceLock::new(),
         }
     }
@@ -62,7 +61,10 @@ impl ClientVerifier {
     }
 
     fn identify(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<Option<String>, Distrust> {
-        self.setup.truststore().verify(chain, self.purpose, now)?;
+        // Otherwise each web server with a certificate from the same authority could act as a node.
+        let is_waived = self.announces_node && self.setup.keystore.is_for_servers_only();
+        let purpose = if is_waived { Purpose::Node } else { Purpose::Client };
+        self.setup.truststore().verify(chain, purpose, now)?;
         if self.client_auth() == ClientAuth::None {
             return Ok(None);
         }
@@ -83,7 +85,7 @@ impl ClientVerifier {
 
 impl ClientCertVerifier for ClientVerifier {
     fn offer_client_auth(&self) -> bool {
-        self.purpose == Purpose::Node || self.client_auth() != ClientAuth::None
+        self.announces_node || self.client_auth() != ClientAuth::None
     }
 
     fn client_auth_mandatory(&self) -> bool {

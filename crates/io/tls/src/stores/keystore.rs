@@ -13,6 +13,7 @@ use rustls::sign::CertifiedKey;
 use super::source::{KeyEntry, Source};
 use crate::TlsError;
 use crate::certificate::{Certificate, date};
+use crate::trust::{Purpose, check_host, check_usage, keys};
 
 /// A warning is reported for a certificate that expires within this time, which is two weeks.
 const WARNING_SECONDS: u64 = 14 * 24 * 60 * 60;
@@ -23,19 +24,35 @@ pub(crate) struct Keystore {
     /// The configuration key and the file, for error messages.
     pub(crate) name: String,
     keys: Vec<Arc<CertifiedKey>>,
+    /// For each key that can't be used, the reason.
+    left_out: Vec<String>,
 }
 
 impl Keystore {
+    /// Loads the keys that can be used. As in Java, other keys beside them do no harm.
     pub(crate) fn load(source: &Source<'_>, key_password: Option<&Secret>) -> Result<Self, TlsError> {
-        let keys: Result<Vec<_>, _> = source.keys(key_password)?.into_iter().map(certified).collect();
-        let keys = keys.map_err(|problem| source.error(problem))?;
+        let (mut keys, mut left_out) = (Vec::new(), Vec::new());
+        for entry in source.keys(key_password)? {
+            match certified(entry) {
+                Ok(key) => keys.push(key),
+                Err(problem) => left_out.push(problem),
+            }
+        }
         if keys.is_empty() {
-            return Err(source.error("the keystore has no private key; it needs the key and its certificate chain"));
+            let no_key = "the keystore has no private key; it needs the key and its certificate chain";
+            return Err(source.error(left_out.first().map_or(no_key, String::as_str)));
         }
         Ok(Self {
             name: source.name.clone(),
             keys,
+            left_out,
         })
+    }
+
+    /// Whether the keystore has keys, and none of their certificates may be shown by a client.
+    pub(crate) fn is_for_servers_only(&self) -> bool {
+        let leaves = self.leaves();
+        !leaves.is_empty() && leaves.iter().all(|leaf| check_usage(leaf, Purpose::Client).is_err())
     }
 
     pub(crate) fn chains(&self) -> impl Iterator<Item = &[CertificateDer<'static>]> {
@@ -68,6 +85,11 @@ impl Keystore {
         self.chains()
             .flat_map(parsed)
             .filter_map(problem)
+            .chain(
+                self.left_out
+                    .iter()
+                    .map(|problem| format!("a key is left out: {problem}")),
+            )
             .map(|problem| format!("{}: {problem}", self.name))
             .collect()
     }
@@ -94,23 +116,39 @@ fn certified(KeyEntry { key, mut chain }: KeyEntry) -> Result<Arc<CertifiedKey>,
     let first = certificates
         .first()
         .ok_or("the keystore has a key, but no certificate for it")?;
-    let key = any_supported_type(&key).map_err(|_| {
-        format!("the key of {first} isn't supported; use RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519")
-    })?;
+    // The certificate tells more about a key that isn't supported than the library's error does.
+    let explained = |problem: String| keys::check_for_handshakes(first).err().unwrap_or(problem);
+    let key = any_supported_type(&key)
+        .map_err(|_| explained(format!("the key of {first} isn't supported; {}", keys::SUPPORTED)))?;
     let leaf = certificates
         .iter()
         .position(|certificate| key.public_key().as_deref() == Some(certificate.x509.public_key().raw))
-        .ok_or_else(|| format!("the private key doesn't match {first}"))?;
+        .ok_or_else(|| explained(format!("the private key doesn't match {first}")))?;
     chain[..=leaf].rotate_right(1);
     Ok(Arc::new(CertifiedKey::new(chain, key)))
 }
 
+/// What speaks against showing a key's certificate, the gravest first: a wrong usage, its dates, and another host. The
+/// key with the smallest result is chosen, as by Java's key manager `PKIX`.
+fn flaws(key: &CertifiedKey, purpose: Purpose, host: Option<&str>) -> [bool; 3] {
+    parsed(&key.cert).next().map_or([true; 3], |leaf| {
+        [
+            check_usage(&leaf, purpose).is_err(),
+            leaf.check_dates(UnixTime::now()).is_err(),
+            host.is_some_and(|host| check_host(&leaf, host).is_err()),
+        ]
+    })
+}
+
 impl ResolvesServerCert for Keystore {
-    /// Selects a server key that fits the client's signature schemes. If none fits, it returns the first key, so that
-    /// rustls reports the mismatch.
+    /// Selects a server key that fits the client's signature schemes, and prefers one for the host that the client
+    /// names (SNI). If none fits, it returns the first key, so that rustls reports the mismatch.
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        if let [only] = &self.keys[..] {
+            return Some(Arc::clone(only));
+        }
         self.usable(hello.signature_schemes())
-            .next()
+            .min_by_key(|key| flaws(key, Purpose::Server, hello.server_name()))
             .or(self.keys.first())
             .cloned()
     }
@@ -122,7 +160,9 @@ impl ResolvesClientCert for Keystore {
     fn resolve(&self, issuers: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         let is_trusted =
             |key: &CertifiedKey| parsed(&key.cert).any(|link| issuers.contains(&link.x509.issuer().as_raw()));
-        self.usable(schemes).min_by_key(|key| !is_trusted(key)).cloned()
+        self.usable(schemes)
+            .min_by_key(|key| (!is_trusted(key), flaws(key, Purpose::Client, None)))
+            .cloned()
     }
 
     fn has_certs(&self) -> bool {

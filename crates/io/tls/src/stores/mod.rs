@@ -1,10 +1,14 @@
-//! Reads keystores and truststores: JKS, PKCS12 and PEM.
+//! Reads keystores and truststores: JKS, PKCS12, PEM, and certificates in DER.
 
+mod ber;
 mod jks;
 mod keystore;
+mod pbe;
 mod pem;
+mod pfx;
 mod pkcs12;
 mod source;
 
+pub(crate) use ber::Value;
 pub(crate) use keystore::Keystore;
 pub(crate) use source::{Source, Sources};

@@ -2,14 +2,18 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use pkcs8::EncryptedPrivateKeyInfoRef;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::pkcs12;
+use super::ber::Value;
+use super::pbe;
 use super::source::KeyEntry;
 
 const DASHES: &str = "-----";
 const CONVERT: &str = "convert it with `openssl pkcs8 -topk8 -v2 aes-256-cbc`";
+
+/// The error for a bundle of certificates in PKCS#7, which is usually a file `.p7b`.
+pub(super) const PKCS7: &str =
+    "the store is PKCS#7, which Kafka can't read either; convert it with `openssl pkcs7 -print_certs`";
 
 struct Block {
     label: String,
@@ -26,20 +30,41 @@ impl Block {
     }
 }
 
+/// The certificates of a truststore. A `TRUSTED CERTIFICATE` keeps OpenSSL's trust settings after its own bytes.
 pub(super) fn certificates(bytes: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let is_certificate = |block: &&Block| matches!(block.label.as_str(), "CERTIFICATE" | "X509 CERTIFICATE");
-    blocks(bytes)?
+    let is_certificate = |block: &&Block| {
+        matches!(
+            block.label.as_str(),
+            "CERTIFICATE" | "X509 CERTIFICATE" | "TRUSTED CERTIFICATE"
+        )
+    };
+    let blocks = blocks(bytes)?;
+    if blocks.iter().all(|block| block.label == "PKCS7") {
+        return Err(PKCS7.to_owned());
+    }
+    blocks
         .iter()
         .filter(is_certificate)
         .map(|block| Ok(block.decode()?.into()))
         .collect()
 }
 
+/// The certificates of a keystore, without trust settings.
+fn chain(bytes: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+    let bare = |entry: &CertificateDer<'_>| {
+        Value::first(entry)
+            .map_or(&entry[..], |value| value.raw)
+            .to_vec()
+            .into()
+    };
+    Ok(certificates(bytes)?.iter().map(bare).collect())
+}
+
 pub(super) fn keys(bytes: &[u8], password: Option<&str>) -> Result<Vec<KeyEntry>, String> {
     let entry = |block| {
         Ok(KeyEntry {
             key: key(block, password)?,
-            chain: certificates(bytes)?,
+            chain: chain(bytes)?,
         })
     };
     blocks(bytes)?
@@ -60,10 +85,7 @@ fn key(block: Block, password: Option<&str>) -> Result<PrivateKeyDer<'static>, S
         return PrivateKeyDer::try_from(der).map_err(|_| "the key is not PKCS#8, PKCS#1 or SEC1".to_owned());
     }
     let password = password.ok_or("the key is encrypted; set ssl.key.password")?;
-    let key = match EncryptedPrivateKeyInfoRef::try_from(der.as_slice()) {
-        Ok(encrypted) => encrypted.decrypt(password).ok().map(|key| key.as_bytes().to_vec()),
-        Err(_) => pkcs12::decrypt_key(&der, password),
-    };
+    let key = Value::first(&der).and_then(|encrypted| pbe::decrypt_key(encrypted, password));
     key.map(|key| PrivateKeyDer::Pkcs8(key.into())).ok_or_else(|| {
         format!("can't decrypt the key; check ssl.key.password, and if the key uses DES or RC4, {CONVERT}")
     })

@@ -8,8 +8,10 @@ use std::io::Read as _;
 use config::security::{Secret, Setting, Store, TlsConfig};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
+use super::ber::Value;
 use super::{jks, pem, pkcs12};
 use crate::TlsError;
+use crate::der::{INTEGER, OBJECT_IDENTIFIER, SEQUENCE};
 
 /// The size limit for a keystore or truststore file. The certificates of all public authorities together take about 200
 /// KiB.
@@ -58,6 +60,8 @@ enum Format {
     Jks,
     Pkcs12,
     Pem,
+    /// Certificates or a private key, without a store around them.
+    Der,
 }
 
 impl<'a> Source<'a> {
@@ -97,8 +101,13 @@ impl<'a> Source<'a> {
         let key_password = key_password.map(Secret::expose).or(self.password);
         let keys = match self.format()? {
             Format::Jks => jks::keys(&self.bytes, self.password, key_password),
-            Format::Pkcs12 => pkcs12::keys(&self.bytes, self.password),
+            Format::Pkcs12 => pkcs12::keys(&self.bytes, self.password, key_password),
             Format::Pem => pem::keys(&self.bytes, key_password),
+            Format::Der => Err(
+                "the file is a certificate or a key in DER, but a keystore needs both; convert them to \
+                 PEM, and put them into one file"
+                    .to_owned(),
+            ),
         };
         keys.map_err(|problem| self.error(problem))
     }
@@ -110,6 +119,9 @@ impl<'a> Source<'a> {
             Format::Jks => jks::trusted_certificates(&self.bytes, self.password),
             Format::Pkcs12 => pkcs12::trusted_certificates(&self.bytes, self.password),
             Format::Pem => pem::certificates(&self.bytes),
+            Format::Der => Value::all(&self.bytes)
+                .map(|all| all.iter().map(|value| value.raw.to_vec().into()).collect())
+                .ok_or_else(|| "a certificate in DER is incomplete, or is followed by other data".to_owned()),
         };
         certificates.map_err(|problem| self.error(problem))
     }
@@ -122,8 +134,18 @@ impl<'a> Source<'a> {
                 Err(self
                     .error("JCEKS isn't supported; convert it with `keytool -importkeystore -deststoretype PKCS12`"))
             }
-            [0x30, 0x80..=0x84, ..] | [0x30, _, 0x02, ..] => Ok(Format::Pkcs12),
+            [0x30, 0x80..=0x84, ..] | [0x30, _, 0x02, ..] => self.binary_format(),
             _ => Ok(Format::Pem),
+        }
+    }
+
+    /// Tells the formats in ASN.1 apart by their first field. PKCS12 has the version 3, and a key has 0 or 1.
+    fn binary_format(&self) -> Result<Format, TlsError> {
+        let field = Value::first(&self.bytes).and_then(|file| Value::first(file.content));
+        match field.map(|field| (field.tag, field.content)) {
+            Some((SEQUENCE, _) | (INTEGER, [0 | 1])) => Ok(Format::Der),
+            Some((OBJECT_IDENTIFIER, _)) => Err(self.error(pem::PKCS7)),
+            _ => Ok(Format::Pkcs12),
         }
     }
 }

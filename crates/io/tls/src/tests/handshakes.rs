@@ -151,15 +151,15 @@ async fn a_node_needs_the_alpn_name_and_a_trusted_certificate() {
             exchange(&server, &client.unwrap()).await.0
         };
         for (client_auth, client, expected) in [
-            (ClientAuth::None, Client::for_node(&peer("server-only")), (true, None)),
+            (ClientAuth::None, Client::for_node(&peer("client-only")), (true, None)),
             (ClientAuth::None, Client::for_node(&trusting("root")), (false, None)),
             (ClientAuth::None, Client::new(&peer("root-v3")), (false, None)),
             (Requested, Client::new(&trusting("root")), (false, None)),
             (Requested, Client::new(&peer("root-v3")), (false, Some("CN=root-v3"))),
             (
                 Required,
-                Client::for_node(&peer("server-only")),
-                (true, Some("CN=server-only")),
+                Client::for_node(&peer("client-only")),
+                (true, Some("CN=client-only")),
             ),
         ] {
             let accepted = accept(client_auth, client).await.unwrap();

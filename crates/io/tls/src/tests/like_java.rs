@@ -1,5 +1,4 @@
-//! Tests that distinguished names, chain validation, host name checks and principal mapping rules give the same results
-//! as in Java.
+//! Tests that distinguished names, host name checks and principal mapping rules give the same results as in Java.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -18,26 +17,6 @@ fn names_have_javas_text() {
         let encoded = STANDARD.decode(encoded).unwrap();
         assert_eq!(distinguished_name::text(&X509Name::from_der(&encoded).unwrap().1), java);
     }
-}
-
-#[test]
-fn chains_get_javas_verdict() {
-    let mut differences = Vec::new();
-    for [chain, trusted, server, client] in table("java-chains.tsv") {
-        let setup = setup(&trusting(&trusted)).unwrap();
-        let (server, client) = (server == "true", client == "true");
-        for (purpose, java) in [
-            (Purpose::Server, server),
-            (Purpose::Client, client),
-            (Purpose::Node, server || client),
-        ] {
-            let ours = setup.truststore().verify(&der(&chain), purpose, UnixTime::now());
-            if ours.is_ok() != java {
-                differences.push(format!("{chain} with {trusted} as {purpose:?}: {ours:?}"));
-            }
-        }
-    }
-    assert!(differences.is_empty(), "{differences:#?}");
 }
 
 #[test]

@@ -1,10 +1,9 @@
-//! Searches for a chain from a leaf certificate to a trusted one (RFC 5280, section 6, without policies and
-//! revocation).
+//! Searches for a chain from a leaf certificate to a trusted one (RFC 5280, section 6, without revocation).
 
 use rustls::CertificateError;
 use rustls::pki_types::UnixTime;
 
-use super::{Distrust, name_constraints, signatures, usage};
+use super::{Distrust, name_constraints, policies, signatures, usage};
 use crate::certificate::Certificate;
 
 /// The most signatures that one search checks. It bounds the work for certificates that have signed each other.
@@ -44,7 +43,8 @@ impl<'a> Search<'a> {
             let result = self
                 .check_link(&path, anchor, signatures)
                 .and_then(|()| Ok(name_constraints::check(anchor, &path)?))
-                .and_then(|()| Ok(usage::check_anchor(anchor)?));
+                .and_then(|()| Ok(usage::check_anchor(anchor)?))
+                .and_then(|()| Ok(policies::check(&path)?));
             let Err(failure) = result else { return Ok(()) };
             first_failure.get_or_insert(failure);
         }
@@ -87,12 +87,13 @@ impl<'a> Search<'a> {
             return Err(format!("the chain of {} has too many possible paths", path[0]).into());
         }
         let top = path[path.len() - 1];
-        if !signatures::has_signed(issuer, top, self.allows_sha1) {
+        signatures::check_algorithm(issuer, top, self.allows_sha1)?;
+        if !signatures::has_signed(issuer, top) {
             return Err(Distrust {
                 alert: CertificateError::UnknownIssuer,
                 reason: format!(
-                    "{top} isn't trusted by {}: its signature is from another authority with the same name, or uses \
-                     MD5, DSA or RSA below 2048 bits",
+                    "{top} isn't trusted by {}: it is damaged, or its signature is from another authority with the \
+                     same name",
                     self.truststore
                 ),
             });

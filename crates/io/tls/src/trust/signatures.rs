@@ -9,8 +9,11 @@ use rustls::pki_types::{SignatureVerificationAlgorithm, SubjectPublicKeyInfoDer}
 use rustls::{CertificateError, DigitallySignedStruct, Error};
 use webpki::RawPublicKeyEntity;
 use x509_parser::asn1_rs::{Any, FromDer as _};
-use x509_parser::oid_registry::OID_PKCS1_SHA1WITHRSA;
+use x509_parser::objects::{oid_registry, oid2sn};
+use x509_parser::oid_registry::{OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA};
 
+use super::keys;
+use super::pss::Pss;
 use crate::certificate::Certificate;
 use crate::der::{BIT_STRING, SEQUENCE, der};
 
@@ -44,7 +47,42 @@ pub(crate) fn verify_tls12(
     }
 }
 
-pub(super) fn has_signed(issuer: &Certificate<'_>, certificate: &Certificate<'_>, allows_sha1: bool) -> bool {
+/// Checks that the issuer's key and the algorithm of the certificate's signature are supported.
+pub(super) fn check_algorithm(
+    issuer: &Certificate<'_>,
+    certificate: &Certificate<'_>,
+    allows_sha1: bool,
+) -> Result<(), String> {
+    keys::check_for_certificates(issuer)?;
+    let algorithm = &certificate.x509.signature_algorithm;
+    let pss = Pss::parse(algorithm);
+    if is_sha1_with_rsa(certificate) || pss.as_ref().is_some_and(Pss::uses_sha1) {
+        let refusal = || format!("{certificate} is signed with SHA-1, which the system's authorities may not use");
+        return allows_sha1.then_some(()).ok_or_else(refusal);
+    }
+    let id = algorithm_id(certificate.der).unwrap_or_default();
+    if pss.is_some()
+        || ALGORITHMS
+            .all
+            .iter()
+            .any(|known| known.signature_alg_id().as_ref() == id)
+    {
+        return Ok(());
+    }
+    let oid = &algorithm.algorithm;
+    let name = oid2sn(oid, oid_registry()).map_or_else(|_| oid.to_id_string(), str::to_owned);
+    Err(format!(
+        "{certificate} is signed with the algorithm {name}, which isn't supported; sign it with SHA-256, SHA-384 or \
+         SHA-512"
+    ))
+}
+
+fn is_sha1_with_rsa(certificate: &Certificate<'_>) -> bool {
+    [OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA].contains(&certificate.x509.signature_algorithm.algorithm)
+}
+
+/// Verifies a signature that has passed [`check_algorithm`].
+pub(super) fn has_signed(issuer: &Certificate<'_>, certificate: &Certificate<'_>) -> bool {
     let x509 = &certificate.x509;
     let (signed, signature) = (x509.tbs_certificate.as_ref(), &x509.signature_value.data);
     let id = algorithm_id(certificate.der).unwrap_or_default();
@@ -57,8 +95,11 @@ pub(super) fn has_signed(issuer: &Certificate<'_>, certificate: &Certificate<'_>
     if certificate.der != strict || x509.signature_algorithm != x509.tbs_certificate.signature {
         return false;
     }
-    if x509.signature_algorithm.algorithm == OID_PKCS1_SHA1WITHRSA {
-        return allows_sha1 && x509.verify_signature(Some(issuer.x509.public_key())).is_ok();
+    if is_sha1_with_rsa(certificate) {
+        return x509.verify_signature(Some(issuer.x509.public_key())).is_ok();
+    }
+    if let Some(pss) = Pss::parse(&x509.signature_algorithm) {
+        return pss.is_valid(issuer, signed, signature);
     }
     let mut algorithms = ALGORITHMS
         .all

@@ -2,12 +2,13 @@
 
 use std::sync::LazyLock;
 
-use rustls::DistinguishedName;
 use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::{CertificateError, DistinguishedName};
 use webpki::{EndEntityCert, KeyUsage, VerifiedPath};
 
+use super::openssl_trust::Uses;
 use super::path::Search;
-use super::{Distrust, Purpose, name_constraints, signatures, usage};
+use super::{Distrust, Purpose, keys, name_constraints, policies, signatures, usage};
 use crate::TlsError;
 use crate::certificate::Certificate;
 use crate::distinguished_name::canonical;
@@ -19,12 +20,15 @@ const MAX_CHAIN: usize = 10;
 /// because Java refuses handshake messages above 32 KiB.
 const MAX_HINT_BYTES: usize = 24 << 10;
 
+/// How to get a truststore, for error messages.
+const SET_A_TRUSTSTORE: &str = "ssl.truststore.location (for an OAuth provider, as an option in sasl.jaas.config)";
+
 /// The trusted certificates. As in Java, the validity period of a trusted certificate isn't checked.
 #[derive(Debug)]
 pub(crate) struct Truststore {
     name: String,
-    /// Each certificate with its subject, normalised for comparisons.
-    certificates: Vec<(Vec<String>, CertificateDer<'static>)>,
+    /// Each certificate with its subject, normalised for comparisons, and the peers for which it is trusted.
+    certificates: Vec<(Vec<String>, CertificateDer<'static>, Uses)>,
     hints: Vec<DistinguishedName>,
     /// Whether SHA-1 signatures are accepted. Java allows them only in chains of private authorities.
     allows_sha1: bool,
@@ -34,7 +38,7 @@ impl Truststore {
     pub(crate) fn load(source: &Source<'_>) -> Result<Self, TlsError> {
         let mut store = Self::empty(&source.name, true);
         for der in source.trusted_certificates()? {
-            store.add(der).map_err(|problem| source.error(problem))?;
+            store.add(&der).map_err(|problem| source.error(problem))?;
         }
         if store.certificates.is_empty() {
             return Err(source.error("the truststore has no certificate"));
@@ -48,16 +52,23 @@ impl Truststore {
     /// The certificate authorities that the operating system trusts. They are read once, when the first certificate is
     /// checked.
     pub(crate) fn system() -> &'static Self {
-        static SYSTEM: LazyLock<Truststore> = LazyLock::new(|| {
-            let mut store = Truststore::empty("the system's authorities (ssl.truststore.location isn't set)", false);
-            for der in rustls_native_certs::load_native_certs().certs {
-                // Skip a malformed CA certificate, so that the other ones stay usable.
-                let _ = store.add(der);
-            }
-            store.hints = Vec::new();
-            store
-        });
+        static SYSTEM: LazyLock<Truststore> =
+            LazyLock::new(|| Truststore::of_system(&rustls_native_certs::load_native_certs().certs));
         &SYSTEM
+    }
+
+    /// The store for these authorities of the operating system. It may be empty.
+    pub(crate) fn of_system(authorities: &[CertificateDer<'_>]) -> Self {
+        let mut store = Self::empty(
+            &format!("the system's authorities, which apply without {SET_A_TRUSTSTORE}"),
+            false,
+        );
+        for der in authorities {
+            // Skip a malformed CA certificate, so that the other ones stay usable.
+            let _ = store.add(der);
+        }
+        store.hints = Vec::new();
+        store
     }
 
     fn empty(name: &str, allows_sha1: bool) -> Self {
@@ -69,11 +80,12 @@ impl Truststore {
         }
     }
 
-    fn add(&mut self, der: CertificateDer<'static>) -> Result<(), String> {
-        let certificate = Certificate::parse(&der)?;
+    fn add(&mut self, entry: &[u8]) -> Result<(), String> {
+        let (der, uses) = Uses::split(entry).ok_or("a certificate is malformed")?;
+        let certificate = Certificate::parse(der)?;
         let subject = certificate.x509.subject();
         self.hints.push(subject.as_raw().to_vec().into());
-        self.certificates.push((canonical(subject), der.clone()));
+        self.certificates.push((canonical(subject), der.to_vec().into(), uses));
         Ok(())
     }
 
@@ -88,24 +100,32 @@ impl Truststore {
         if !(1..=MAX_CHAIN).contains(&chain.len()) {
             return Err(format!("the chain has {} certificates, expected 1 to {MAX_CHAIN}", chain.len()).into());
         }
-        if self.certificates.iter().any(|(_, trusted)| *trusted == chain[0]) {
-            return Ok(());
+        if self.certificates.is_empty() {
+            return Err(Distrust {
+                alert: CertificateError::UnknownIssuer,
+                reason: format!(
+                    "no certificate is trusted, because this system has no certificate authorities; install the \
+                     package ca-certificates, or set {SET_A_TRUSTSTORE}"
+                ),
+            });
         }
         let sent = chain
             .iter()
             .map(|der| Certificate::parse(der))
             .collect::<Result<Vec<_>, _>>()?;
+        keys::check_for_handshakes(&sent[0])?;
+        let trusted = self.certificates.iter().filter(|(_, _, uses)| uses.allow(purpose));
+        if trusted.clone().any(|(_, der, _)| *der == chain[0]) {
+            return Ok(());
+        }
         usage::check_leaf(&sent[0], purpose)?;
         let issuers: Vec<_> = sent
             .iter()
             .map(|certificate| canonical(certificate.x509.issuer()))
             .collect();
-        let anchors = self
-            .certificates
-            .iter()
-            .filter(|(subject, _)| issuers.contains(subject));
-        let anchors = anchors
-            .map(|(_, der)| Certificate::parse(der))
+        let anchors = trusted
+            .filter(|(subject, _, _)| issuers.contains(subject))
+            .map(|(_, der, _)| Certificate::parse(der))
             .collect::<Result<Vec<_>, _>>()?;
         if anchors.iter().any(|anchor| webpki_accepts(chain, anchor, purpose, now)) {
             return Ok(());
@@ -147,17 +167,21 @@ fn webpki_accepts(chain: &[CertificateDer<'_>], anchor: &Certificate<'_>, purpos
     .is_ok()
 }
 
-/// Adds the checks that Java has and webpki lacks: the key usage of issuers, the CA flag of the trusted root, and name
-/// constraints for a host in the CN.
+/// Adds the checks that Java has and webpki lacks: the key usage of issuers, the CA flag of the trusted root, name
+/// constraints for a host in the CN, and policies.
 fn check_beyond_webpki(path: &VerifiedPath<'_>, anchor: &Certificate<'_>) -> Result<(), String> {
-    let leaf = path.end_entity().der();
-    let leaf = Certificate::parse(&leaf)?;
-    for issuer in path.intermediate_certificates() {
-        let issuer = issuer.der();
-        let issuer = Certificate::parse(&issuer)?;
-        usage::check_issuer(&issuer)?;
-        name_constraints::check(&issuer, &[&leaf])?;
+    let mut chain = vec![path.end_entity().der()];
+    chain.extend(path.intermediate_certificates().map(|issuer| issuer.der()));
+    let chain = chain
+        .iter()
+        .map(|der| Certificate::parse(der))
+        .collect::<Result<Vec<_>, _>>()?;
+    let chain: Vec<_> = chain.iter().collect();
+    for (depth, issuer) in chain.iter().enumerate().skip(1) {
+        usage::check_issuer(issuer)?;
+        name_constraints::check(issuer, &chain[..depth])?;
     }
     usage::check_anchor(anchor)?;
-    name_constraints::check(anchor, &[&leaf])
+    name_constraints::check(anchor, &chain)?;
+    policies::check(&chain)
 }

@@ -11,13 +11,13 @@ use crate::certificate::Certificate;
 pub(crate) enum Purpose {
     Server,
     Client,
-    /// A node that calls another node. It may present a server certificate, because public authorities issue no client
-    /// certificates.
+    /// A node that calls a node whose own certificate is for servers only, as those of public authorities are. It may
+    /// present such a certificate, too.
     Node,
 }
 
 impl Purpose {
-    fn is_allowed(self, for_servers: bool, for_clients: bool) -> bool {
+    pub(super) fn is_allowed(self, for_servers: bool, for_clients: bool) -> bool {
         match self {
             Self::Server => for_servers,
             Self::Client => for_clients,
@@ -28,6 +28,11 @@ impl Purpose {
 
 pub(super) fn check_leaf(leaf: &Certificate<'_>, purpose: Purpose) -> Result<(), Distrust> {
     check_extensions(leaf)?;
+    check_usage(leaf, purpose)
+}
+
+/// Checks that the key usages of a certificate allow this role.
+pub(crate) fn check_usage(leaf: &Certificate<'_>, purpose: Purpose) -> Result<(), Distrust> {
     let role = if purpose == Purpose::Client { "client" } else { "server" };
     for extension in leaf.x509.extensions() {
         let missing = match extension.parsed_extension() {
@@ -102,6 +107,9 @@ pub(super) fn check_extensions(certificate: &Certificate<'_>) -> Result<(), Stri
                     | Known::SubjectAlternativeName(_)
                     | Known::NameConstraints(_)
                     | Known::CertificatePolicies(_)
+                    | Known::PolicyConstraints(_)
+                    | Known::PolicyMappings(_)
+                    | Known::InhibitAnyPolicy(_)
             )
         });
     unknown.map_or(Ok(()), |extension| {
