@@ -93,9 +93,23 @@ fn warn_of_listener(reader: &mut Reader<'_>, name: &str, listener: &ListenerSecu
         return;
     };
     if tls.client_auth != ClientAuth::None && tls.truststore.is_none() {
+        refuse_empty_truststore(reader, name);
         let message =
             format!("it isn't set, so the listener {name} accepts client certificates of all public authorities");
         reader.doubtful("ssl.truststore.location", message);
+    }
+}
+
+/// Refuses a truststore that is set to nothing, which is usually a variable that wasn't set. Kafka doesn't start with
+/// it either. The listener `name` checks its clients' certificates, and has no truststore.
+fn refuse_empty_truststore(reader: &mut Reader<'_>, name: &str) {
+    let own = format!("listener.name.{}.", name.to_lowercase());
+    let mut keys = [own.as_str(), ""]
+        .into_iter()
+        .flat_map(|prefix| ["location", "certificates"].map(|key| format!("{prefix}ssl.truststore.{key}")));
+    if let Some(key) = keys.find(|key| reader.use_key(key).is_some()) {
+        let expected = format!("the listener {name} checks clients' certificates, so its truststore can't be empty");
+        reader.invalid(&key, "", expected);
     }
 }
 

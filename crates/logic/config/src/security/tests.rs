@@ -207,6 +207,8 @@ fn check_messages(starts: bool, table: &str) {
 fn each_mistake_names_its_key() {
     let table = "
         OUT:SSL | ssl.keystore.location= | ssl.keystore.location: the listener OUT
+        OUT:SSL | ssl.client.auth=required & ssl.truststore.location= | its truststore can't be empty
+        OUT:SSL | ssl.client.auth=requested & ssl.truststore.location=/t & listener.name.out.ssl.truststore.location= | be empty
         OUT:SSL | ssl.keystore.type=PKCS11 | ssl.keystore.type: must be
         OUT:SSL | ssl.keystore.key=-----BEGIN X----- & MIIgeheim/+ & -----END X----- | ssl.keystore.key: expected PEM
         OUT:SSL | ssl.truststore.location=/t & ssl.truststore.certificates=-----END X | is set, too
