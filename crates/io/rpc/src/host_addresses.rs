@@ -22,49 +22,38 @@ pub(crate) fn literal(by_host: &[(String, usize)]) -> HashMap<IpAddr, usize> {
     known.collect()
 }
 
-/// Resolves the host names in the background, until all are found or the limits change.
+/// Resolves the host names in the background, until all are found or the limits change. Each name has its own task, so
+/// a hanging lookup doesn't delay the limits of other hosts.
 pub(crate) fn look_up(connections: &Arc<ConnectionLimits>, by_host: &[(String, usize)]) {
-    let mut names: Vec<(String, usize)> = by_host.to_vec();
-    names.retain(|(host, _)| address(host).is_none());
-    if names.is_empty() {
-        return;
-    }
-    let (connections, by_host) = (Arc::downgrade(connections), by_host.to_vec());
-    tokio::spawn(async move {
-        let mut is_first = true;
-        loop {
-            let (mut found, mut missing) = (HashMap::new(), Vec::new());
-            for (host, limit) in names {
+    let all: Arc<[(String, usize)]> = by_host.into();
+    for (host, limit) in by_host.iter().filter(|(host, _)| address(host).is_none()).cloned() {
+        let (connections, all) = (Arc::downgrade(connections), Arc::clone(&all));
+        tokio::spawn(async move {
+            let mut is_first = true;
+            loop {
                 let answer = lookup_host((host.as_str(), 0)).await.map(Vec::from_iter);
-                match answer {
-                    Ok(addresses) => {
-                        let addresses = addresses.iter().map(|address| address.ip().to_canonical());
-                        found.extend(addresses.map(|address| (address, limit)));
-                    }
-                    Err(error) => {
-                        if is_first {
-                            tracing::warn!(
-                                host,
-                                %error,
-                                effect = "the host's limit doesn't apply yet",
-                                hint = "use the host's IP address",
-                                "can't resolve a host in max.connections.per.ip.overrides"
-                            );
-                        }
-                        missing.push((host, limit));
-                    }
+                if is_first && let Err(error) = &answer {
+                    tracing::warn!(
+                        host,
+                        %error,
+                        effect = "the host's limit doesn't apply yet",
+                        hint = "use the host's IP address",
+                        "can't resolve a host in max.connections.per.ip.overrides"
+                    );
                 }
+                let addresses = answer.iter().flatten();
+                let found = addresses.map(|address| (address.ip().to_canonical(), limit)).collect();
+                let is_current = connections
+                    .upgrade()
+                    .is_some_and(|connections| connections.add_addresses(&all, &found));
+                if answer.is_ok() || !is_current {
+                    return;
+                }
+                is_first = false;
+                sleep(AGAIN).await;
             }
-            let is_current = connections
-                .upgrade()
-                .is_some_and(|connections| connections.add_addresses(&by_host, &found));
-            if missing.is_empty() || !is_current {
-                return;
-            }
-            (names, is_first) = (missing, false);
-            sleep(AGAIN).await;
-        }
-    });
+        });
+    }
 }
 
 fn address(host: &str) -> Option<IpAddr> {

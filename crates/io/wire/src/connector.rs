@@ -1,12 +1,14 @@
 //! Opens connections: TCP, then TLS and SASL if the settings ask for them. The caller sets the deadline.
 
 use std::io;
+use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::sync::Arc;
 
 use config::security::{ClientSecurity, TlsConfig};
 use thiserror::Error;
 use tls::{HandshakeError, Stream, TlsError};
 use tokio::net::TcpStream;
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::FrameError;
@@ -85,6 +87,19 @@ impl From<FrameError> for ConnectError {
     }
 }
 
+/// Resolves `host:port` on a thread of its own. A runtime waits for its blocking threads when it ends, so a hanging
+/// lookup there would delay the exit of a command that another bootstrap server has answered.
+async fn resolve(address: &str) -> io::Result<Vec<SocketAddr>> {
+    if let Ok(literal) = address.parse() {
+        return Ok(vec![literal]);
+    }
+    let (address, (answer, answered)) = (address.to_owned(), oneshot::channel());
+    std::thread::Builder::new()
+        .name("lookup".to_owned())
+        .spawn(move || drop(answer.send(address.to_socket_addrs().map(Vec::from_iter))))?;
+    answered.await.map_err(io::Error::other)?
+}
+
 impl Connector {
     /// Creates a connector, and loads the client's keystore and truststore. Blocks on file I/O.
     ///
@@ -129,7 +144,7 @@ impl Connector {
     /// # Errors
     /// See [`ConnectError`].
     pub async fn open(&self, address: &str, client_id: &str) -> Result<Opened, ConnectError> {
-        let tcp = TcpStream::connect(address).await?;
+        let tcp = TcpStream::connect(resolve(address).await?.as_slice()).await?;
         // Without TCP_NODELAY, a small request may wait for the acknowledgement of the previous one. A failure to set
         // the option is ignored, because it only adds latency.
         let _ = tcp.set_nodelay(true);

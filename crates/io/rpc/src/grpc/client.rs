@@ -12,6 +12,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
 use super::dialer::{Dialer, NodeLogin};
+use super::name_lookups::NameLookups;
 use super::replication::open_stream;
 use super::settings::{
     CONNECTION_WINDOW_BYTES, FRAME_BYTES, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MESSAGE_BYTES, STREAM_WINDOW_BYTES,
@@ -47,6 +48,7 @@ pub struct GrpcNetwork {
     channels: Arc<Mutex<HashMap<(PeerAddress, Purpose), Channel>>>,
     to_controllers: Option<Arc<dyn NodeLogin>>,
     to_brokers: Option<Arc<dyn NodeLogin>>,
+    names: NameLookups,
 }
 
 impl GrpcNetwork {
@@ -58,6 +60,7 @@ impl GrpcNetwork {
             channels: Arc::default(),
             to_controllers,
             to_brokers,
+            names: NameLookups::default(),
         }
     }
 
@@ -80,7 +83,11 @@ impl GrpcNetwork {
             Purpose::Raft | Purpose::Control => self.to_controllers.clone(),
             Purpose::Tail | Purpose::CatchUp | Purpose::Transactions => self.to_brokers.clone(),
         };
-        let channel = endpoint.connect_with_connector_lazy(Dialer { to: to.clone(), login });
+        let channel = endpoint.connect_with_connector_lazy(Dialer {
+            to: to.clone(),
+            login,
+            names: self.names.clone(),
+        });
         // Peers can advertise any number of addresses, so the cache needs a limit. Clearing the cache doesn't close
         // connections that are in use.
         if channels.len() >= MAX_CHANNELS {
@@ -230,7 +237,10 @@ impl Network for GrpcNetwork {
     }
 
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome {
-        let connect = tokio::net::TcpStream::connect((to.host.as_str(), to.port));
+        let connect = async {
+            let addresses = self.names.resolve(&to.host, to.port).await?;
+            tokio::net::TcpStream::connect(addresses.as_slice()).await
+        };
         match tokio::time::timeout(deadline, connect).await {
             Ok(Ok(_)) => DialOutcome::Accepted,
             Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused => DialOutcome::Refused,

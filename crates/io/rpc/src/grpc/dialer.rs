@@ -13,6 +13,7 @@ use tokio::net::TcpStream;
 use tonic::codegen::http::Uri;
 use tonic::codegen::{BoxFuture, Service, StdError};
 
+use super::name_lookups::NameLookups;
 use super::settings::CONNECT_TIMEOUT;
 use crate::PeerAddress;
 
@@ -26,6 +27,7 @@ pub trait NodeLogin: Debug + Send + Sync + 'static {
 pub(super) struct Dialer {
     pub(super) to: PeerAddress,
     pub(super) login: Option<Arc<dyn NodeLogin>>,
+    pub(super) names: NameLookups,
 }
 
 impl Service<Uri> for Dialer {
@@ -39,7 +41,7 @@ impl Service<Uri> for Dialer {
 
     fn call(&mut self, uri: Uri) -> Self::Future {
         // The connector tries all IP addresses of the host within the timeout.
-        let mut connector = HttpConnector::new();
+        let mut connector = HttpConnector::new_with_resolver(self.names.clone());
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
         connector.set_nodelay(true);
         let (to, login) = (self.to.clone(), self.login.clone());

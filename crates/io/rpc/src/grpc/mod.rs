@@ -3,6 +3,7 @@
 mod client;
 mod counted;
 mod dialer;
+mod name_lookups;
 mod push_body;
 mod push_stream;
 mod replication;
