@@ -170,6 +170,7 @@ fn session_request(body: FetchRequest, version: i16, user: &str) -> SessionReque
     let target = |name: &TopicName, id: TopicId, partition: i32| FetchTarget {
         name: name.clone(),
         id,
+        by_id: by_ids,
         partition: PartitionIndex(partition),
     };
     let blank = TopicName::new("");
@@ -348,8 +349,8 @@ impl Reader<'_> {
         let image = self.broker.shared.image.load();
         let topic = fetch_response::find_topic(&image, target);
         let name = topic.map_or(&target.name, |topic| &topic.name);
-        // An empty name stands for an unknown topic id. There is no topic to check a permission on.
-        if !name.as_str().is_empty() {
+        // An unknown topic id has no name to check a permission on.
+        if topic.is_ok() || !target.by_id {
             self.access.check(Operation::Read, Resource::topic(name.as_str()))?;
         }
         let id = fetch_response::find_partition(topic?, target)?;

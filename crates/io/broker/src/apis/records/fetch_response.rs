@@ -12,7 +12,7 @@ const CURRENT_LEADER_SINCE: i16 = 16;
 
 /// Finds the topic of a requested partition by its name or id.
 pub(crate) fn find_topic<'a>(image: &'a MetadataImage, target: &FetchTarget) -> Result<&'a TopicImage, ErrorCode> {
-    let (topic, error) = if target.name.as_str().is_empty() {
+    let (topic, error) = if target.by_id {
         (image.topic_by_id(target.id), ErrorCode::UnknownTopicId)
     } else {
         (image.topic(target.name.as_str()), ErrorCode::UnknownTopicOrPartition)

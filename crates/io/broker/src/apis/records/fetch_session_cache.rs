@@ -39,6 +39,8 @@ const FINAL_EPOCH: i32 = -1;
 pub(crate) struct FetchTarget {
     pub(crate) name: TopicName,
     pub(crate) id: TopicId,
+    /// Whether `id` identifies the topic. The fields can't show this, because a client may send an empty name or id.
+    pub(crate) by_id: bool,
     pub(crate) partition: PartitionIndex,
 }
 

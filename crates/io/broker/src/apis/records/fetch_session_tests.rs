@@ -6,6 +6,7 @@ fn target(partition: i32) -> FetchTarget {
     FetchTarget {
         name: TopicName::new("t"),
         id: TopicId::ZERO,
+        by_id: false,
         partition: PartitionIndex(partition),
     }
 }

@@ -81,6 +81,23 @@ async fn what_was_produced_is_fetched_in_every_version() {
 }
 
 #[tokio::test]
+async fn an_empty_topic_name_is_a_name_and_an_empty_id_is_an_id() {
+    let (open, secured) = (LoneBroker::with_topics(&["a"]).await, LoneBroker::secured(&["a"]).await);
+    let partitions = vec![AskedPartition::default()];
+    let request = fetch(vec![AskedTopic::default().with_partitions(partitions)]);
+    for (lone, version, expected) in [
+        (&open, 4, ErrorCode::UnknownTopicOrPartition),
+        (&open, 12, ErrorCode::UnknownTopicOrPartition),
+        (&open, 13, ErrorCode::UnknownTopicId),
+        (&secured, 4, ErrorCode::TopicAuthorizationFailed),
+        (&secured, 13, ErrorCode::UnknownTopicId),
+    ] {
+        let response = lone.ask(version, &request).await;
+        assert_eq!(first(&response).error_code, expected.code(), "v{version}");
+    }
+}
+
+#[tokio::test]
 async fn a_waiting_fetch_is_woken_by_an_append() {
     let lone = LoneBroker::with_topics(&["a"]).await;
     let mut waiting = lone.send(12, &fetch(vec![fetch_topic(12, "a", 0, 0)]));

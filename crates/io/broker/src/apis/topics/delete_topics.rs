@@ -91,7 +91,7 @@ fn check<'a>(
             None if topic.topic_id.is_nil() => invalid("Neither topic name nor id were specified."),
             Some(_) if is_duplicate => invalid("Duplicate topic name."),
             None if is_duplicate => invalid("Duplicate topic id."),
-            Some(name) if name.is_empty() => Some(unknown_name(topic)),
+            Some(name) if name.is_empty() => denial(image, access, topic).or_else(|| Some(unknown_name(topic))),
             _ => denial(image, access, topic),
         };
         match refusal {
