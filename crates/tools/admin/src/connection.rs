@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use wire::protocol::Request;
 use wire::{Client, ClientError, Connector};
 
+use super::bootstrap_servers::addresses;
 use super::command_config::{self, CommandConfig};
 use super::error_advice::CONNECT_ADVICE;
 use super::relay::{self, LibrdkafkaClient, OnRefusal};
@@ -121,9 +122,7 @@ impl Connection {
             .filter(|text| !text.trim().is_empty())
             .or_else(|| self.command_config.as_ref()?.bootstrap.clone())
             .unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned());
-        // Strip a prefix such as `SASL_SSL://`, which Kafka's Java clients ignore too.
-        let bare = servers.split(',').filter_map(|server| server.rsplit("://").next());
-        bare.collect::<Vec<_>>().join(",")
+        addresses(&servers).join(",")
     }
 
     /// The time limit for one response.
@@ -146,8 +145,7 @@ impl Connection {
     /// Connects to all bootstrap servers at the same time and keeps the first that responds. So an unresponsive server
     /// doesn't delay the command.
     pub async fn connect(&self) -> Result<Cluster> {
-        let bootstrap = self.bootstrap();
-        let addresses = addresses(&bootstrap);
+        let addresses = addresses(&self.bootstrap());
         let timeout = self.timeout();
         let mut attempts = JoinSet::new();
         for address in addresses {
@@ -170,7 +168,7 @@ impl Connection {
             }
         }
         match failures.as_slice() {
-            [] => bail!("no address in --bootstrap-server {bootstrap:?}; give host:port, as in {DEFAULT_BOOTSTRAP}"),
+            [] => bail!("no address in --bootstrap-server; give host:port, as in {DEFAULT_BOOTSTRAP}"),
             [one] => bail!("{one}\n{CONNECT_ADVICE}"),
             many => bail!(
                 "none of the bootstrap servers answered:\n  {}\n{CONNECT_ADVICE}",
@@ -178,28 +176,6 @@ impl Connection {
             ),
         }
     }
-}
-
-/// Splits a comma-separated list of addresses, and adds port 9092 to those without a port.
-fn addresses(bootstrap: &str) -> Vec<String> {
-    let with_port = |address: &str| {
-        let port = address.rsplit_once(':').map(|(_, port)| port);
-        // An IPv6 address such as "::1" contains colons. So in an IPv6 address, the last number is a port only if it
-        // follows a closing bracket.
-        let has_port = port.is_some_and(|port| port.parse::<u16>().is_ok())
-            && (address.matches(':').count() == 1 || address.contains("]:"));
-        match (has_port, address.contains(':') && !address.starts_with('[')) {
-            (true, _) => address.to_owned(),
-            (false, true) => format!("[{address}]:9092"),
-            (false, false) => format!("{address}:9092"),
-        }
-    };
-    bootstrap
-        .split(',')
-        .map(str::trim)
-        .filter(|address| !address.is_empty())
-        .map(with_port)
-        .collect()
 }
 
 /// Formats an address as `--bootstrap-server` expects it. An IPv6 address is put in brackets.
@@ -227,19 +203,5 @@ impl Cluster {
     /// The newest version of the request `R` that both the client and the broker support.
     pub fn version_of<R: Request>(&self) -> Option<i16> {
         self.client.version_of::<R>(i16::MAX)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn addresses_without_a_port_get_kafkas_default() {
-        assert_eq!(
-            addresses("a:1, b ,,[::1]:2,::1"),
-            ["a:1", "b:9092", "[::1]:2", "[::1]:9092"]
-        );
-        assert!(addresses(" , ").is_empty());
     }
 }

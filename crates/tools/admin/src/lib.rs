@@ -12,6 +12,7 @@
 //! This crate talks to nodes only through Kafka's protocol.
 
 pub mod acls;
+mod bootstrap_servers;
 pub mod brokers;
 pub mod client_properties;
 pub mod clients;

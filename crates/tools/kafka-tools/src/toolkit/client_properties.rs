@@ -9,6 +9,8 @@ use admin::connection::Connection;
 use admin::output::note;
 use anyhow::{Context as _, Result};
 use rdkafka::config::ClientConfig;
+use rdkafka::error::KafkaError;
+use rdkafka::types::RDKafkaConfRes;
 
 use super::options::Options;
 
@@ -55,7 +57,7 @@ pub(crate) fn connection(bootstrap: &str, timeout: Duration, properties: &[(Stri
 }
 
 /// Sets the properties that librdkafka knows, except the bootstrap, TLS and SASL properties that [`connection`]
-/// handles. Prints a warning for each Java property that is ignored.
+/// handles. Prints a warning for each property that is ignored, and fails on an invalid value.
 pub(crate) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) -> Result<()> {
     for (key, value) in properties {
         if command_config::reads(key) {
@@ -71,10 +73,13 @@ pub(crate) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) 
                 note(&format!("warning: {key} has no effect in this tool and is ignored"));
             }
             Err(_) if config::shown_key(key) != key => {
-                anyhow::bail!(
-                    "a client property has an unknown key that looks like part of a value. If a value continues over \
-                     several lines, end each line but the last with a backslash"
-                )
+                note(
+                    "warning: a client property is ignored, because its key looks like part of a value. If a value \
+                     continues over several lines, end each line but the last with a backslash",
+                );
+            }
+            Err(KafkaError::ClientConfig(RDKafkaConfRes::RD_KAFKA_CONF_UNKNOWN, ..)) => {
+                note(&format!("warning: the unknown property {key} is ignored"));
             }
             Err(error) => return Err(error).with_context(|| format!("{key}={value} can't be set")),
         }
@@ -124,11 +129,11 @@ mod tests {
     }
 
     #[test]
-    fn properties_of_java_alone_are_left_out_and_unknown_ones_refused() {
+    fn unknown_properties_are_left_out_and_invalid_values_refused() {
         assert_eq!(applied("linger.ms", "7").unwrap().as_deref(), Some("7"));
         assert_eq!(applied("max.poll.records", "7").unwrap(), None);
         applied("linger.ms", "soon").unwrap_err();
-        applied("no.such.thing", "1").unwrap_err();
+        assert_eq!(applied("no.such.thing", "1").unwrap(), None);
         assert_eq!(applied("sasl.jaas.config", "x").unwrap(), None);
     }
 }
