@@ -11,6 +11,7 @@ mod error_text;
 mod first_users_file;
 mod http;
 mod http_listener;
+mod kafka_format;
 mod listening;
 mod logging;
 #[cfg(test)]

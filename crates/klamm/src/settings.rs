@@ -10,6 +10,7 @@ use config::{
 };
 
 use crate::first_users_file;
+use crate::kafka_format::KafkaFormat;
 
 /// Environment variables that name a file whose content is the value of a configuration key. Containers get their
 /// secrets as such files.
@@ -121,6 +122,12 @@ impl Settings {
         config
             .security
             .add_first_users(first_users_file::read(&config.metadata_log_dir)?);
+        if config.roles.controller
+            && let Some(format) = KafkaFormat::read(&config.metadata_log_dir)?
+        {
+            config.security.add_first_users(format.users);
+            config.quorum.first_features = Some(format.features);
+        }
         Ok(config)
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use config::QuotaConfig;
 use metadata::control::{ConfigRules, ControlDefaults};
 use metadata::proto::control_request::Request;
-use metadata::proto::{BootstrapRequest, RebalanceLeadersRequest};
+use metadata::proto::{BootstrapRequest, FeatureLevel, RebalanceLeadersRequest};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use types::{BrokerId, Clock};
 
@@ -36,6 +36,8 @@ pub struct ControllerConfig {
     pub mutation_windows: QuotaConfig,
     /// The SCRAM users of a new cluster.
     pub first_users: FirstUsers,
+    /// The features that a new cluster has below their highest level.
+    pub first_features: Vec<FeatureLevel>,
     /// `delegation.token.expiry.check.interval.ms`, if delegation tokens are configured on this node.
     pub token_check_interval: Option<Duration>,
     /// The wall clock.
@@ -145,6 +147,7 @@ impl Controller {
                     cluster_id: cluster_id.0,
                     level,
                     first_users: self.config.first_users.to_records(),
+                    first_features: self.config.first_features.clone(),
                 });
                 match self.submit(request).await {
                     Ok(_) => return,

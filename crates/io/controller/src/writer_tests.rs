@@ -65,6 +65,7 @@ async fn quorum(disk: &MemoryFileSystem) -> MetadataQuorum {
 fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
     let config = ControllerConfig {
         first_users: crate::FirstUsers::new(&[], types::Uuid::nil),
+        first_features: Vec::new(),
         token_check_interval: None,
         session_timeout: Duration::from_secs(2),
         heartbeat_interval: Duration::from_millis(250),
@@ -106,6 +107,7 @@ async fn crowd(quorum: &MetadataQuorum, writer: &WriterHandle) {
         cluster_id: "castle".to_owned(),
         level: 1,
         first_users: Vec::new(),
+        first_features: Vec::new(),
     };
     ask(writer, Request::Bootstrap(bootstrap)).await.unwrap();
     for id in 1..=3_u8 {

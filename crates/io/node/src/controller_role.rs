@@ -7,6 +7,7 @@ use config::ServerConfig;
 use controller::raft::{MetadataQuorum, QuorumConfig};
 use controller::{Controller, ControllerConfig, FirstUsers, RpcRaftTransport};
 use metadata::control::{ControlDefaults, KafkaConfigRules};
+use metadata::features::first_levels;
 use rpc::{PeerIdentity, Services};
 use storage::FileSystem;
 
@@ -103,6 +104,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
             .then_some(config.replication.leader_imbalance_check_interval),
         mutation_windows: config.controller_quotas,
         first_users: FirstUsers::new(&security.first_users, || ids.new_uuid()),
+        first_features: config.quorum.first_features.iter().flat_map(first_levels).collect(),
         token_check_interval: security.tokens.as_ref().map(|tokens| tokens.expiry_check_interval),
         clock: Arc::clone(&environment.clock),
         seed: environment.entropy.controller_seed(),

@@ -69,6 +69,9 @@ pub(crate) fn check_signed(jwt: &Jwt<'_>, config: &JwksConfig, now_ms: i64) -> R
     {
         return unexpected("iss", "issuer", issuer);
     }
+    if config.audiences.is_empty() && !config.accepts_any_audience && !jwt.claims["aud"].is_null() {
+        return unexpected("aud", "audience", "not set");
+    }
     let audiences = jwt.strings("aud");
     if !config.audiences.is_empty()
         && !config

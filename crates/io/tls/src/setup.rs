@@ -33,13 +33,20 @@ impl Setup {
             .keystore
             .as_ref()
             .map(|source| Keystore::load(source, config.key_password.as_ref()));
+        let truststore = sources.truststore.as_ref().map(|source| {
+            if config.is_truststore_unused {
+                Truststore::load_unused(source, config.has_truststore_password())
+            } else {
+                Truststore::load(source)
+            }
+        });
         Ok(Self {
             config: config.clone(),
             fingerprint: sources.fingerprint(),
             suites: Suites::new(config)?,
             mapping: PrincipalMapping::parse(&rules.value).map_err(|problem| TlsError::new(&rules.key, problem))?,
             keystore: Arc::new(keystore.transpose()?.unwrap_or_default()),
-            truststore: sources.truststore.as_ref().map(Truststore::load).transpose()?,
+            truststore: truststore.transpose()?,
             ticketer: OnceLock::new(),
         })
     }

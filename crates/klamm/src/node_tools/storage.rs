@@ -17,6 +17,7 @@ use storage::{MetaProperties, RealFileSystem, create_dir_durably, write_file_ato
 use types::{DirectoryId, random_uuid};
 
 use crate::first_users_file;
+use crate::kafka_format::KafkaFormat;
 use crate::settings::Settings;
 
 /// Formats a node's log directories, or shows their ids.
@@ -118,6 +119,7 @@ impl Format {
         if is_blank {
             create_dir_durably(&RealFileSystem, directory)
                 .with_context(|| format!("can't write {}", directory.display()))?;
+            KafkaFormat::remove(directory)?;
             first_users_file::write(directory, &users)?;
         }
         match users.len() {

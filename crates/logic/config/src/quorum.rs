@@ -4,6 +4,8 @@
 //! addresses at which a node can ask for the current voters (KIP-853). One of the two keys is required. Later changes
 //! to the voter set are stored in the metadata log, not in the configuration.
 
+use std::collections::BTreeMap;
+
 use types::BrokerId;
 
 use crate::listeners::Endpoint;
@@ -31,6 +33,9 @@ pub struct QuorumConfig {
     pub auto_join: bool,
     /// A metadata snapshot is written after this many bytes of new metadata records.
     pub snapshot_after_bytes: u64,
+    /// The feature levels of a new cluster, if Apache Kafka's tool has formatted the metadata directory. No key sets
+    /// them.
+    pub first_features: Option<BTreeMap<String, u16>>,
 }
 
 impl QuorumConfig {
@@ -41,7 +46,7 @@ impl QuorumConfig {
         let voters = Self::read_voters(reader);
         let mut bootstrap_servers = Vec::new();
         for text in reader.list(Self::SERVERS) {
-            match Endpoint::parse(text).filter(|endpoint| endpoint.port != 0 && !endpoint.host.is_empty()) {
+            match parse_address(text).filter(|endpoint| endpoint.port != 0) {
                 Some(endpoint) => bootstrap_servers.push(endpoint),
                 None => reader.invalid(Self::SERVERS, text, "expected host:port, as in localhost:9093"),
             }
@@ -67,6 +72,7 @@ impl QuorumConfig {
             bootstrap_servers,
             auto_join: reader.boolean("controller.quorum.auto.join.enable"),
             snapshot_after_bytes: u64::try_from(bytes).unwrap_or(1).max(1),
+            first_features: None,
         }
     }
 
@@ -75,30 +81,47 @@ impl QuorumConfig {
         for text in reader.list(Self::VOTERS) {
             let parsed = text.split_once('@').and_then(|(id, address)| {
                 let id = id.trim().parse::<i32>().ok().filter(|id| *id >= 0)?;
-                let endpoint = Endpoint::parse(address)?;
-                (!endpoint.host.is_empty()).then_some(QuorumVoter {
+                Some(QuorumVoter {
                     id: BrokerId(id),
-                    endpoint,
+                    endpoint: parse_address(address)?,
                 })
             });
             match parsed {
                 None => reader.invalid(Self::VOTERS, text, "expected id@host:port, as in 1@localhost:9093"),
-                Some(voter) if voter.endpoint.is_unroutable() => {
-                    reader.invalid(
-                        Self::VOTERS,
-                        text,
-                        "other nodes can't connect to 0.0.0.0; use a name or an address",
-                    );
-                }
                 Some(voter) if voters.iter().any(|other| other.id == voter.id) => {
                     reader.invalid(Self::VOTERS, text, format!("the id {} occurs twice", voter.id));
                 }
                 Some(voter) => voters.push(voter),
             }
         }
+        // A connection to 0.0.0.0 reaches this machine. So that address works only if all voters run here.
+        let is_here = |voter: &QuorumVoter| voter.endpoint.is_unroutable() || voter.endpoint.is_loopback();
+        let are_all_here = voters.iter().all(is_here);
+        for voter in voters.iter_mut().filter(|voter| voter.endpoint.is_unroutable()) {
+            if are_all_here {
+                let loopback = if voter.endpoint.host == "::" {
+                    "::1"
+                } else {
+                    "127.0.0.1"
+                };
+                loopback.clone_into(&mut voter.endpoint.host);
+            } else {
+                let expected = "other nodes can't connect to 0.0.0.0; use a name or an address";
+                reader.invalid(Self::VOTERS, voter.to_string(), expected);
+            }
+        }
         voters.sort_unstable_by_key(|voter| voter.id);
         voters
     }
+}
+
+/// Parses a controller's address. An empty host is this machine, as in Java.
+fn parse_address(text: &str) -> Option<Endpoint> {
+    let mut endpoint = Endpoint::parse(text)?;
+    if endpoint.host.is_empty() {
+        endpoint.host.push_str("localhost");
+    }
+    Some(endpoint)
 }
 
 /// Checks that `controller.quorum.voters` lists this node if and only if it is a controller.

@@ -28,7 +28,11 @@ impl<'a> Reader<'a> {
         for (key, text) in properties.iter() {
             match broker_key(key) {
                 Some(row) => {
-                    reader.errors.extend(row.validate(text).err());
+                    // Kafka ignores the case of this value if it is set for one listener.
+                    let lowered = key.ends_with(".ssl.client.auth").then(|| text.to_ascii_lowercase());
+                    reader
+                        .errors
+                        .extend(row.validate(lowered.as_deref().unwrap_or(text)).err());
                     if value::is_quoted(text) {
                         reader.doubtful(key, "the quotes are part of the value: leave them out");
                     }

@@ -52,7 +52,12 @@ const CHECKED_HERE: &[&str] = &[
 
 /// Keys that have no effect, although this test finds their name or field in the sources. For example, a secured node
 /// reads the two `*.policy.class.name` keys only to refuse them.
-const SAME_NAME: &[&str] = &["alter.config.policy.class.name", "create.topic.policy.class.name"];
+const SAME_NAME: &[&str] = &[
+    "alter.config.policy.class.name",
+    "create.topic.policy.class.name",
+    "sasl.oauthbearer.assertion.claim.iss",
+    "sasl.oauthbearer.assertion.file",
+];
 
 /// Valid test values for keys that don't accept the usual test value `x`.
 const VALUES: &[(&str, &str)] = &[

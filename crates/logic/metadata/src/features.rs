@@ -2,8 +2,11 @@
 //!
 //! Clients use every feature that a broker advertises, so the list has only the features that Klamm supports.
 
+use std::collections::BTreeMap;
+
 use crate::image::MetadataImage;
 use crate::levels::Level;
+use crate::proto::FeatureLevel;
 
 /// The feature that enables consumer groups (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
@@ -71,6 +74,21 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
 #[must_use]
 pub fn serves_consumer_groups(image: &MetadataImage) -> bool {
     KafkaFeature::named(GROUP_VERSION).is_some_and(|feature| feature.level(image) > 0)
+}
+
+/// The levels of a new cluster whose directory Kafka's tool has formatted with the levels `formatted`. That tool leaves
+/// out features with level 0. A feature at its highest level needs no record, and one with a fixed level gets none.
+#[must_use]
+pub fn first_levels(formatted: &BTreeMap<String, u16>) -> Vec<FeatureLevel> {
+    let settable = KAFKA_FEATURES.iter().filter(|feature| feature.settable);
+    let lowered = settable.filter_map(|feature| {
+        let level = formatted.get(feature.name).copied().unwrap_or(0);
+        (level < feature.max).then(|| FeatureLevel {
+            name: feature.name.to_owned(),
+            level: level.into(),
+        })
+    });
+    lowered.collect()
 }
 
 impl KafkaFeature {

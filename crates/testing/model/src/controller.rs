@@ -135,6 +135,7 @@ pub(crate) fn form(min_isr: usize) -> Result<Arc<View>, Violation> {
         cluster_id: "castle".to_owned(),
         level: 1,
         first_users: Vec::new(),
+        first_features: Vec::new(),
     };
     let mut view = ask(Arc::new(View::new(MetadataImage::new())), Request::Bootstrap(bootstrap))?;
     for id in (1..=3).map(BrokerId) {

@@ -21,6 +21,7 @@ fn config(url: &str, tls: &TlsConfig) -> JwksConfig {
         tls: tls.clone(),
         refresh: Duration::MAX,
         audiences: vec!["other".into(), "kafka".into()],
+        accepts_any_audience: false,
         issuer: Some("issuer".into()),
         subject_claim: "sub".into(),
         scope_claim: "scope".into(),
@@ -177,6 +178,31 @@ async fn an_unknown_kid_reads_the_keys_once_in_an_interval() {
     fails(validate(&a, 2).await, "kid \"a\"");
     validate(&c, 2).await.unwrap();
     assert_eq!(provider.count(), 4);
+}
+
+#[tokio::test]
+async fn without_an_expected_audience_a_token_for_another_service_needs_the_waiver() {
+    let (provider, key) = (Provider::start("http").await, Signer::new("a"));
+    provider.publish(&[&key]);
+    for (accepts_any_audience, audience, is_valid) in [
+        (false, json!(null), true),
+        (false, json!("shop"), false),
+        (true, json!("shop"), true),
+    ] {
+        let config = JwksConfig {
+            audiences: Vec::new(),
+            accepts_any_audience,
+            ..config(&provider.url, &provider.trust)
+        };
+        let validator = start_with(config, PATIENT).await.unwrap();
+        let mut claims = claims();
+        claims["aud"] = audience;
+        assert_eq!(
+            validator.validate(&key.sign(&claims), NOW_MS).await.is_ok(),
+            is_valid,
+            "{claims}"
+        );
+    }
 }
 
 #[tokio::test]

@@ -54,6 +54,21 @@ async fn a_self_signed_keystore_of_keytool_is_its_own_truststore() {
 }
 
 #[test]
+fn an_unused_truststore_may_be_empty_or_lack_its_password() {
+    let starts = |truststore, is_truststore_unused| {
+        let config = TlsConfig {
+            truststore,
+            is_truststore_unused,
+            ..peer("root-v3")
+        };
+        Server::new(&config).is_ok()
+    };
+    assert!(starts(inline(String::new()), true) && !starts(inline(String::new()), false));
+    assert!(starts(file("trust.p12", None), true));
+    assert!(!starts(file("trust.p12", Some("wrong")), true));
+}
+
+#[test]
 fn a_truststore_needs_a_password_only_if_it_is_encrypted() {
     let check = |name, password| {
         check_trusts_itself(&TlsConfig {

@@ -35,6 +35,17 @@ pub(crate) struct Truststore {
 }
 
 impl Truststore {
+    /// Loads the truststore of a listener that checks no certificate. As in Java, the store may be empty or lack its
+    /// password, and then trusts nobody. A wrong password is still an error.
+    pub(crate) fn load_unused(source: &Source<'_>, has_password: bool) -> Result<Self, TlsError> {
+        match Self::load(source) {
+            Err(_) if !has_password || source.trusted_certificates().is_ok_and(|all| all.is_empty()) => {
+                Ok(Self::empty(&source.name, true))
+            }
+            loaded => loaded,
+        }
+    }
+
     pub(crate) fn load(source: &Source<'_>) -> Result<Self, TlsError> {
         let mut store = Self::empty(&source.name, true);
         for der in source.trusted_certificates()? {

@@ -9,6 +9,7 @@ use super::view::View;
 use crate::broker_keys::broker_key;
 use crate::defaults::BrokerDefaults;
 use crate::error::{ConfigError, ConfigErrors};
+use crate::key::Support;
 use crate::listeners::{Listener, Listeners, SecurityProtocol};
 use crate::reader::Reader;
 use crate::server::ProcessRoles;
@@ -81,6 +82,8 @@ pub(crate) fn check_change(now: &BrokerDefaults, next: &BrokerDefaults) -> Resul
                 "listeners with TLS or SASL can't be added, changed or removed at run time: change the node's file and restart it"
             }
             _ if running.0.is_empty() || !is_security_key(key) => continue,
+            // Such a key has no effect in the node's file either, so no protection is lost. The broker logs a warning.
+            _ if broker_key(key).is_some_and(|row| row.support == Support::Accepts) => continue,
             _ if needs_restart(key) => {
                 "only a listener's keystore and truststore change at run time: set it in the node's file and restart the node"
             }

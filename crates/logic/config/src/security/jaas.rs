@@ -93,7 +93,7 @@ impl Jaas {
         options.filter(|(name, _)| name.starts_with(start)).collect()
     }
 
-    /// Reports an error that says which login module and `options` the mechanism needs.
+    /// Reports which login module and `options` the mechanism needs.
     pub(super) fn report_missing(&self, view: &mut View<'_, '_>, mechanism: Mechanism, options: &str) {
         let needs = format!(
             "{} needs `{} required {options};`",
@@ -106,6 +106,9 @@ impl Jaas {
                 "{needs} in this key, or in the section {section} of the file in KAFKA_OPTS=-D{FILE_PROPERTY}=FILE"
             );
             view.reader.missing(&view.own_key(JAAS_KEY), expected);
+        } else if view.is_login_optional {
+            let message = format!("this broker can't log in to other brokers: {needs}");
+            view.reader.doubtful(&self.origin, message);
         } else {
             view.invalid_secret(&self.origin, needs);
         }

@@ -26,8 +26,10 @@ pub struct JwksConfig {
     pub tls: TlsConfig,
     /// How often the identity provider's signing keys are reloaded.
     pub refresh: Duration,
-    /// A token must have one of these audiences. If the list is empty, the audience isn't checked.
+    /// A token must have one of these audiences. If the list is empty, it must have none, as in Kafka.
     pub audiences: Vec<String>,
+    /// `sasl.oauthbearer.allow.unverified.audience`: whether an empty list of `audiences` allows every audience.
+    pub accepts_any_audience: bool,
     /// A token must have this issuer. With `None`, the issuer isn't checked.
     pub issuer: Option<String>,
     /// The name of the token claim that holds the user's name.

@@ -30,7 +30,18 @@ const CLIENT_KEYS: &[&str] = &[
     "ssl.key.pem",
 ];
 
-/// librdkafka keys for which Klamm supports only one value, each with that value.
+/// librdkafka keys that restrict TLS in a way that Klamm can't. They end a client that uses TLS.
+const TLS_PROTECTIONS: &[&str] = &[
+    "ssl.crl.location",
+    "ssl.curves.list",
+    "ssl.engine.location",
+    "ssl.providers",
+    "ssl.sigalgs.list",
+];
+/// librdkafka keys that name the authorities of the identity provider. They end a client that uses OAUTHBEARER.
+const OAUTH_PROTECTIONS: &[&str] = &["https.ca.location", "https.ca.pem"];
+
+/// librdkafka keys for which Klamm supports only one value, each with that value. The other values protect less.
 const FIXED: [(&str, &str); 3] = [
     ("enable.ssl.certificate.verification", "true"),
     ("enable.sasl.oauthbearer.unsecure.jwt", "false"),
@@ -53,7 +64,7 @@ impl ClientSecurity {
     /// - the files in librdkafka's `ssl.key.location` and `ssl.certificate.location`
     ///
     /// # Errors
-    /// All keys that are wrong, missing or not supported.
+    /// All keys that are wrong or missing, or that ask for a protection which Klamm lacks.
     pub fn with_sources(
         properties: &Properties,
         sources: &dyn ProviderSources,
@@ -68,18 +79,16 @@ impl ClientSecurity {
             protocol
         });
         let security = Self::read(view, protocol.unwrap_or_default(), "sasl.mechanism");
-        // Unused security keys aren't errors for a PLAINTEXT client, because properties files often contain leftover
-        // settings. The exception is an unknown `security.*` key, which may be a misspelt `security.protocol`.
-        let is_plaintext = protocol.is_none_or(|it| it == SecurityProtocol::Plaintext);
-        for (key, supported) in FIXED.iter().filter(|_| !is_plaintext) {
-            if let Some(given) = view
+        for (key, supported) in FIXED.iter().filter(|_| security != Self::default()) {
+            if view
                 .given(key)
-                .filter(|given| !given.value.eq_ignore_ascii_case(supported))
+                .is_some_and(|given| !given.value.eq_ignore_ascii_case(supported))
             {
-                view.invalid(&given, format!("only {supported} is supported"));
+                view.reader
+                    .doubtful(key, format!("only {supported} is supported, and is used"));
             }
         }
-        check_unused(view, is_plaintext);
+        check_unused(view, &security);
         let (security, warnings) = reader.finish(security);
         Ok((security?, warnings))
     }
@@ -97,9 +106,9 @@ impl ClientSecurity {
     }
 }
 
-/// Adds an error or a warning for each security key that is set but wasn't used. An unknown key is an error, because
-/// ignoring it could drop a protection that the user asked for, such as `ssl.crl.location`.
-fn check_unused(view: &mut View<'_, '_>, is_plaintext: bool) {
+/// Names each security key that is set but wasn't used. It is an error only if ignoring the key would drop a protection.
+fn check_unused(view: &mut View<'_, '_>, security: &ClientSecurity) {
+    let has_oauth = matches!(security.sasl, Some(SaslLogin::OAuthBearer(_)));
     let mut idle = Vec::new();
     for (key, value) in view
         .reader
@@ -109,10 +118,24 @@ fn check_unused(view: &mut View<'_, '_>, is_plaintext: bool) {
     {
         match broker_key(key) {
             Some(row) if is_default(row, value) => {}
-            None if !CLIENT_KEYS.contains(&key) && (!is_plaintext || key.starts_with("security.")) => {
+            None if security.tls.is_some() && TLS_PROTECTIONS.contains(&key) => {
+                view.invalid_secret(
+                    key,
+                    "Klamm doesn't have this protection: leave the key out to connect without it",
+                );
+            }
+            None if has_oauth && OAUTH_PROTECTIONS.contains(&key) => {
+                view.invalid_secret(
+                    key,
+                    "use the option ssl.truststore.location in sasl.jaas.config instead",
+                );
+            }
+            None if !CLIENT_KEYS.contains(&key) && FIXED.iter().all(|(fixed, _)| *fixed != key) => {
                 let known = CLIENT_KEYS.iter().copied().chain(broker_keys().map(|row| row.name));
-                let hint = nearest(key, known).map(|near| format!("; the nearest supported key is {near}"));
-                view.invalid_secret(key, format!("this key isn't supported{}", hint.unwrap_or_default()));
+                view.reader.warnings.push(Warning::UnknownKey {
+                    key: key.to_owned(),
+                    nearest: nearest(key, known).map(str::to_owned),
+                });
             }
             Some(_) | None => idle.push(key),
         }

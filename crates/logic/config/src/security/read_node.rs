@@ -1,6 +1,8 @@
 //! Reads the security settings of a node. Keys that no listener uses aren't checked, and only cause a warning.
 
+use super::java::system_property;
 use super::read_sasl::enabled_mechanisms;
+use super::read_tls::JAVA_TRUSTSTORE;
 use super::view::View;
 use super::{
     AuthorizerConfig, ClientSecurity, ClusterSecret, ListenerSecurity, SecurityConfig, TlsConfig, TokenConfig, review,
@@ -42,18 +44,37 @@ impl SecurityConfig {
         }
         if let Some(listener) = listeners.broker.iter().find(|own| own.name == listeners.inter_broker) {
             let key = "sasl.mechanism.inter.broker.protocol";
+            let controllers = node.quorum.voters.len().max(node.quorum.bootstrap_servers.len());
+            view.is_login_optional = node.roles.controller && controllers == 1;
             config.to_brokers = config.to_nodes(view, &listener.name, listener.protocol, key);
+            view.is_login_optional = false;
         }
         if let Some(name) = listeners.controller_names.first() {
             let key = "sasl.mechanism.controller.protocol";
             config.to_controllers = config.to_nodes(view, name, listeners.controller_protocol, key);
         }
         config.read_first_users(view);
+        config.refuse_java_truststore(view);
         if !config.listeners.is_empty() || config.authorizer.is_some() || config.cluster_secret.is_some() {
             refuse_false_protection(view);
         }
         review::warn(reader, &config, node);
         config
+    }
+
+    /// Without `ssl.truststore.*`, Kafka trusts only Java's default truststore. A node would trust the system's CA
+    /// certificates instead. So that property is refused if the node checks certificates without a truststore.
+    fn refuse_java_truststore(&self, view: &mut View<'_, '_>) {
+        let incoming = self.listeners.values().map(|listener| &listener.tls);
+        let mut all = incoming
+            .chain([&self.to_brokers.tls, &self.to_controllers.tls])
+            .flatten();
+        if let Some(path) = system_property(view.sources, JAVA_TRUSTSTORE)
+            && all.any(|tls| tls.truststore.is_none() && !tls.is_truststore_unused)
+        {
+            let expected = "a node doesn't read Java's default truststore: name the file in ssl.truststore.location";
+            view.reader.invalid(&format!("-D{JAVA_TRUSTSTORE}"), path, expected);
+        }
     }
 
     /// Reads the TLS and SASL settings with which this node connects to a listener of other nodes.

@@ -19,6 +19,8 @@ const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
 const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
 const ALLOWED_URLS: &str = "org.apache.kafka.sasl.oauthbearer.allowed.urls";
 
+const NO_ASSERTIONS: &str = "assertions aren't supported: use a client secret, or a file: URL with a token";
+
 const VALIDATORS: &[&str] = &["oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator"];
 const RETRIEVERS: &[&str] = &[
     "oauthbearer.DefaultJwtRetriever",
@@ -28,22 +30,24 @@ const RETRIEVERS: &[&str] = &[
 
 impl OAuthValidation {
     /// Reads how a listener validates OAuth tokens. `handler` is the configured class of the server's callback handler.
-    /// Returns `None` after reporting an error.
+    /// Returns `None` after reporting an error, or if the settings ask for neither signed nor unsigned tokens.
     pub(super) fn read(view: &mut View<'_, '_>, jaas: &Jaas, handler: Option<&str>) -> Option<Self> {
         let validator = view.class("sasl.oauthbearer.jwt.validator.class", VALIDATORS);
         if let Some(url) = url(view, JWKS_URL) {
             return Some(Self::Jwks(Box::new(jwks(view, jaas, url))));
         }
+        if handler.is_some_and(|class| class.ends_with(".OAuthBearerValidatorCallbackHandler")) {
+            let expected = "OAUTHBEARER needs the URL of the identity provider's keys";
+            view.reader.missing(JWKS_URL, expected);
+            return None;
+        }
         // Don't fall back to unsigned tokens if any setting suggests that the operator wants signed ones. An
         // `unsecuredLoginStringClaim_` option in JAAS doesn't override that. Setups with signed tokens often have this
         // option only because a Kafka broker must be able to log in on each of its listeners.
-        let wants_signatures = handler.is_some_and(|class| !class.contains("Unsecured"))
-            || validator.is_some()
-            || view.given(AUDIENCE).or(view.given(ISSUER)).is_some();
-        if wants_signatures || !has_unsecured_claims(jaas) {
-            let expected =
-                format!("OAUTHBEARER needs the URL of the identity provider's keys, {AUDIENCE} and {ISSUER}");
-            view.reader.missing(JWKS_URL, expected);
+        let wants_signatures = validator.is_some() || view.given(AUDIENCE).or(view.given(ISSUER)).is_some();
+        let wants_unsigned = handler.is_some_and(|class| class.contains("Unsecured"))
+            || !jaas.options(OAuthBearer, "unsecured").is_empty();
+        if wants_signatures || !wants_unsigned {
             return None;
         }
         let message = format!("unsigned tokens are accepted, so a client can log in as any user: set {JWKS_URL}");
@@ -56,16 +60,29 @@ fn has_unsecured_claims(jaas: &Jaas) -> bool {
     !jaas.options(OAuthBearer, "unsecuredLoginStringClaim_").is_empty()
 }
 
-fn jwks(view: &mut View<'_, '_>, jaas: &Jaas, url: Setting<&str>) -> JwksConfig {
-    for (key, waiver) in [
-        (AUDIENCE, "sasl.oauthbearer.allow.unverified.audience"),
-        (ISSUER, "sasl.oauthbearer.allow.unverified.issuer"),
-    ] {
-        if !view.get(waiver, Reader::boolean) && view.given(key).is_none() {
-            let expected = format!("without it, tokens for other services are accepted: set it, or set {waiver}=true");
-            view.reader.missing(key, expected);
+/// Whether `waiver` allows leaving out the expected claim in `key`. If neither is set, the node warns of the `effect`
+/// and starts, like Kafka 4.3. A waiver that is set to false demands the key, as in Kafka 4.4.
+fn is_waived(view: &mut View<'_, '_>, key: &str, waiver: &str, effect: &str) -> bool {
+    let is_waived = view.get(waiver, Reader::boolean);
+    if !is_waived && view.given(key).is_none() {
+        if view.given(waiver).is_some() {
+            view.reader.missing(key, format!("{waiver}=false needs it"));
+        } else {
+            let message = format!("it isn't set, so {effect}: set it, or set {waiver}=true");
+            view.reader.doubtful(key, message);
         }
     }
+    is_waived
+}
+
+fn jwks(view: &mut View<'_, '_>, jaas: &Jaas, url: Setting<&str>) -> JwksConfig {
+    let issuer_risk = "tokens of every issuer that uses these keys are accepted";
+    is_waived(view, ISSUER, "sasl.oauthbearer.allow.unverified.issuer", issuer_risk);
+    let (waiver, effect) = (
+        "sasl.oauthbearer.allow.unverified.audience",
+        "only tokens without an audience are accepted",
+    );
+    let accepts_any_audience = is_waived(view, AUDIENCE, waiver, effect);
     let skew = view.get("sasl.oauthbearer.clock.skew.seconds", Reader::size);
     let mut text = |key| view.get(key, Reader::text).map(str::to_owned);
     JwksConfig {
@@ -76,21 +93,23 @@ fn jwks(view: &mut View<'_, '_>, jaas: &Jaas, url: Setting<&str>) -> JwksConfig 
         url: url.map(str::to_owned),
         refresh: view.get("sasl.oauthbearer.jwks.endpoint.refresh.ms", Reader::milliseconds),
         audiences: view.list(AUDIENCE).value,
+        accepts_any_audience,
         clock_skew: Duration::from_secs(skew.unwrap_or_default().into()),
     }
 }
 
 impl OAuthLogin {
-    /// Reads how a client or a node gets its OAuth token. Returns `None` after reporting an error.
+    /// Reads how a client or a node gets its OAuth token. Returns `None` after reporting why it gets none.
     pub(super) fn read(view: &mut View<'_, '_>, jaas: &Jaas) -> Option<Self> {
-        view.class("sasl.oauthbearer.jwt.retriever.class", RETRIEVERS);
-        if let Some(key) = view.key_starting_with("sasl.oauthbearer.assertion.") {
-            view.invalid_secret(
-                key,
-                "assertions aren't supported: use a client secret, or a file: URL with a token",
-            );
+        let key = "sasl.oauthbearer.jwt.retriever.class";
+        if let Some(given) = view
+            .given(key)
+            .filter(|given| given.value.ends_with(".JwtBearerJwtRetriever"))
+        {
+            view.invalid(&given, NO_ASSERTIONS);
             return None;
         }
+        view.class(key, RETRIEVERS);
         let source = if let Some(url) = url(view, TOKEN_URL) {
             let source = match url.value.strip_prefix("file:") {
                 Some(path) => TokenSource::File(path.strip_prefix("//").unwrap_or(path).into()),
@@ -104,7 +123,12 @@ impl OAuthLogin {
             }
         } else {
             let expected = "a login with OAUTHBEARER needs the identity provider's URL, or a file: URL with a token";
-            view.reader.missing(TOKEN_URL, expected);
+            if view.is_login_optional {
+                let message = format!("this broker can't log in to other brokers: {expected}");
+                view.reader.doubtful(TOKEN_URL, message);
+            } else {
+                view.reader.missing(TOKEN_URL, expected);
+            }
             return None;
         };
         Some(Self {
@@ -131,6 +155,12 @@ fn extensions(view: &mut View<'_, '_>, jaas: &Jaas) -> Vec<(String, String)> {
 }
 
 fn endpoint(view: &mut View<'_, '_>, jaas: &Jaas, url: &str) -> Option<TokenSource> {
+    // As in Kafka, either key selects a login with an assertion. Without them, the other assertion keys have no effect.
+    let assertion = view.given("sasl.oauthbearer.assertion.file");
+    if let Some(given) = assertion.or_else(|| view.given("sasl.oauthbearer.assertion.claim.iss")) {
+        view.invalid_secret(&given.key, NO_ASSERTIONS);
+        return None;
+    }
     let mut options = jaas.options(OAuthBearer, "");
     let encodes = view.of_client("sasl.oauthbearer.header.urlencode");
     let encodes = encodes.is_some_and(|given| given.value.eq_ignore_ascii_case("true"));

@@ -12,6 +12,10 @@ use crate::value;
 
 const SUPPORTED: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER";
 
+/// Kafka accepts unsigned tokens in this case, so that anyone can log in as any user. Klamm does it only on request.
+const WITHOUT_KEYS: &str = "OAUTHBEARER isn't served without sasl.oauthbearer.jwks.endpoint.url. To accept unsigned \
+    tokens in tests, add unsecuredLoginStringClaim_sub=\"NAME\" to the login module, and set no expected audience or issuer";
+
 /// Kafka's built-in classes that Klamm accepts in `sasl.server.callback.handler.class`.
 const SERVER_HANDLERS: &[&str] = &[
     "authenticator.SaslServerCallbackHandler",
@@ -57,15 +61,27 @@ pub(super) fn enabled_mechanisms(view: &mut View<'_, '_>) -> Vec<EnabledMechanis
         report_default(view, key);
         return Vec::new();
     };
-    let (names, mut enabled) = (value::list(given.value), Vec::new());
-    for name in &names {
+    let (mut enabled, mut left_out) = (Vec::new(), Vec::new());
+    let errors = view.reader.errors.len();
+    for name in value::list(given.value) {
         match Mechanism::named(name) {
-            Some(mechanism) => enabled.extend(enable(&mut view.of_mechanism(mechanism), mechanism)),
-            None if *name == "GSSAPI" && names.len() > 1 => {
-                let message = "GSSAPI (Kerberos) isn't supported: clients must use one of the other mechanisms";
-                view.reader.doubtful(&given.key, message);
-            }
-            None => view.invalid(&given, format!("{name} isn't supported: use {SUPPORTED}")),
+            Some(mechanism) => match enable(&mut view.of_mechanism(mechanism), mechanism) {
+                None if mechanism == Mechanism::OAuthBearer => left_out.push(WITHOUT_KEYS.to_owned()),
+                found => enabled.extend(found),
+            },
+            None if name == "GSSAPI" => left_out.push(format!("GSSAPI isn't supported (Kerberos): use {SUPPORTED}")),
+            None => left_out.push(format!("{name} isn't supported: use {SUPPORTED}")),
+        }
+    }
+    if view.reader.errors.len() > errors {
+        return enabled;
+    }
+    // A mechanism that isn't served lets nobody in, so the others still work. A listener needs at least one.
+    if enabled.is_empty() {
+        view.invalid(&given, left_out.join("; "));
+    } else {
+        for reason in left_out {
+            view.reader.doubtful(&given.key, reason);
         }
     }
     enabled
@@ -113,7 +129,7 @@ fn plain_users(view: &mut View<'_, '_>, jaas: &Jaas) -> BTreeMap<String, Secret>
 }
 
 impl SaslLogin {
-    /// Reads the login for the SASL mechanism that `key` selects. Returns `None` after reporting an error.
+    /// Reads the login for the SASL mechanism that `key` selects. Returns `None` after reporting why there is none.
     pub(super) fn read(view: &mut View<'_, '_>, key: &str) -> Option<Self> {
         let Some(given) = view.given(key).or_else(|| view.of_client("sasl.mechanisms")) else {
             report_default(view, key);

@@ -11,13 +11,20 @@ use crate::listeners::{Listener, SecurityProtocol};
 use crate::reader::Reader;
 
 /// Keys that select a Java implementation of some part of TLS, each with the values that match Klamm's behavior.
-const IMPLEMENTATIONS: [(&str, &[&str]); 5] = [
-    ("ssl.keystore.type", &["JKS", "PKCS12", "PEM"]),
-    ("ssl.truststore.type", &["JKS", "PKCS12", "PEM"]),
+const IMPLEMENTATIONS: [(&str, &[&str]); 3] = [
     ("ssl.keymanager.algorithm", &["SunX509", "NewSunX509", "PKIX"]),
-    ("ssl.trustmanager.algorithm", &["PKIX", "SunPKIX", "SunX509", "X509"]),
+    (
+        "ssl.trustmanager.algorithm",
+        &["PKIX", "SunPKIX", "SunX509", "X509", "X.509"],
+    ),
     ("ssl.provider", &["SunJSSE"]),
 ];
+
+/// The types of stores that are files. The file's content shows its format. Java also reads JKS under the last two.
+const STORE_TYPES: &[&str] = &["JKS", "PKCS12", "PEM", "JCEKS", "CaseExactJKS"];
+
+/// The system property with Java's default truststore.
+pub(super) const JAVA_TRUSTSTORE: &str = "javax.net.ssl.trustStore";
 
 impl TlsConfig {
     /// The settings for outgoing connections.
@@ -40,15 +47,28 @@ impl TlsConfig {
             skips_host_check: skips_host_check(view),
             ..Self::default()
         };
-        check_java_options(view, &config);
+        for (key, store) in [
+            ("ssl.keystore.type", &config.keystore),
+            ("ssl.truststore.type", &config.truststore),
+        ] {
+            // As in Kafka, the type of a store that isn't set doesn't matter.
+            if let Some(given) = view.given(key).filter(|_| store.is_some())
+                && !STORE_TYPES.iter().any(|name| name.eq_ignore_ascii_case(given.value))
+            {
+                view.invalid(&given, "must be JKS or PKCS12 or PEM");
+            }
+        }
+        check_java_options(view);
         config
     }
 
     /// The settings for a listener's incoming connections.
     pub(super) fn read_server(view: &mut View<'_, '_>, listener: &Listener) -> Self {
         let rules = view.given("ssl.principal.mapping.rules").unwrap_or_default();
+        let client_auth = client_auth(view, listener.protocol);
         let config = Self {
-            client_auth: client_auth(view, listener.protocol),
+            client_auth,
+            is_truststore_unused: client_auth == ClientAuth::None && !serves_nodes(view.reader, &listener.name),
             principal_mapping_rules: rules.map(str::to_owned),
             allows_dn_changes: view.get("ssl.allow.dn.changes", Reader::boolean),
             allows_san_changes: view.get("ssl.allow.san.changes", Reader::boolean),
@@ -65,6 +85,15 @@ impl TlsConfig {
     }
 }
 
+/// Whether other nodes connect to this listener. It then checks their certificates, whatever `ssl.client.auth` says.
+fn serves_nodes(reader: &Reader<'_>, listener: &str) -> bool {
+    let inter_broker = reader
+        .given("inter.broker.listener.name")
+        .or_else(|| reader.text("security.inter.broker.protocol"));
+    let mut names = reader.list("controller.listener.names").into_iter().chain(inter_broker);
+    names.any(|name| name.eq_ignore_ascii_case(listener))
+}
+
 /// Reads `ssl.client.auth`. As in Kafka, a SASL_SSL listener honors the key only in the form
 /// `listener.name.NAME.ssl.client.auth` (KIP-684).
 fn client_auth(view: &mut View<'_, '_>, protocol: SecurityProtocol) -> ClientAuth {
@@ -78,7 +107,7 @@ fn client_auth(view: &mut View<'_, '_>, protocol: SecurityProtocol) -> ClientAut
         let message = format!("it has no effect on SASL_SSL, as in Kafka: set {}", view.own_key(key));
         view.reader.doubtful(key, message);
     }
-    match given.map(|given| given.value) {
+    match given.map(|given| given.value.to_ascii_lowercase()).as_deref() {
         None | Some("none") => ClientAuth::None,
         Some("requested") => ClientAuth::Requested,
         Some(_) => ClientAuth::Required,
@@ -93,7 +122,8 @@ fn skips_host_check(view: &mut View<'_, '_>) -> bool {
     // turning it off.
     let skips = written.value.is_empty() || view.listener.is_none() && written.value.eq_ignore_ascii_case("none");
     if !skips && !written.value.eq_ignore_ascii_case("https") {
-        view.invalid(&written, "must be https, or empty to skip the check of host names");
+        let message = "host names are checked as with https: only an empty value skips the check";
+        view.reader.doubtful(&written.key, message);
     }
     skips
 }
@@ -125,18 +155,25 @@ fn truststore(view: &mut View<'_, '_>) -> Option<Setting<Store>> {
     let location = view.given("ssl.truststore.location");
     // The value `probe` isn't a path. It tells librdkafka to use the system's CA certificates.
     let location = location.or_else(|| view.of_client("ssl.ca.location").filter(|given| given.value != "probe"));
-    store(view, inline, location, "ssl.truststore.password")
+    store(view, inline, location, "ssl.truststore.password").or_else(|| java_truststore(view))
+}
+
+/// Java's default truststore, from `KAFKA_OPTS`. Listeners don't use it, because they reload their stores from the
+/// node's properties alone.
+fn java_truststore(view: &View<'_, '_>) -> Option<Setting<Store>> {
+    let path = system_property(view.sources, JAVA_TRUSTSTORE).filter(|_| view.listener.is_none())?;
+    let password = system_property(view.sources, "javax.net.ssl.trustStorePassword");
+    Some(Setting {
+        key: format!("-D{JAVA_TRUSTSTORE}"),
+        value: Store::File {
+            path: path.into(),
+            password: password.map(Secret::new),
+        },
+    })
 }
 
 /// Checks `KAFKA_OPTS` for Java options that restrict TLS, and reports those that Klamm can't apply.
-fn check_java_options(view: &mut View<'_, '_>, config: &TlsConfig) {
-    // Without `ssl.truststore.*`, Kafka trusts only the file in this Java property. Klamm would trust the system's CA
-    // certificates instead, so the property is refused.
-    let key = "javax.net.ssl.trustStore";
-    if let Some(path) = system_property(view.sources, key).filter(|_| config.truststore.is_none()) {
-        let expected = "Klamm doesn't read Java's default truststore: name the file in ssl.truststore.location";
-        view.reader.invalid(&format!("-D{key}"), path, expected);
-    }
+fn check_java_options(view: &mut View<'_, '_>) {
     let key = "com.sun.net.ssl.checkRevocation";
     if let Some(value) = system_property(view.sources, key).filter(|value| value.eq_ignore_ascii_case("true")) {
         let expected = "Klamm doesn't check whether a certificate is revoked: remove the option from KAFKA_OPTS";

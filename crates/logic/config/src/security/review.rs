@@ -37,7 +37,10 @@ pub(super) fn warn(reader: &mut Reader<'_>, config: &SecurityConfig, node: &Serv
         warn_of_connection(reader, config, name, &config.to_controllers);
         warn_of_principal(reader, config, name, &config.to_controllers, has_peers);
     }
-    if node.roles.broker {
+    // A broker without credentials for its SASL listener already has a warning.
+    let inter_broker = config.listeners.get(&node.listeners.inter_broker);
+    let lacks_login = inter_broker.is_some_and(|own| !own.mechanisms.is_empty()) && config.to_brokers.sasl.is_none();
+    if node.roles.broker && !lacks_login {
         warn_of_connection(reader, config, &node.listeners.inter_broker, &config.to_brokers);
         warn_of_principal(reader, config, &node.listeners.inter_broker, &config.to_brokers, false);
     }

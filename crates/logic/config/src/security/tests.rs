@@ -8,6 +8,8 @@ use crate::describe::describe_broker;
 use crate::sources::providers::NoSources;
 use crate::{BrokerScope, Properties, ProviderSources, ServerConfig, stored_without_effect};
 
+mod accepted;
+
 const NODE: &str = "process.roles=broker,controller\nnode.id=1\nlog.dirs=/a\ncontroller.quorum.voters=1@c:3\n\
     listeners=OUT://:1,IN://:2,C://:3\ncontroller.listener.names=C\ninter.broker.listener.name=IN\n";
 const KEYSTORE: &str = "ssl.keystore.location=/k\nssl.keystore.password=geheim\n";
@@ -212,7 +214,6 @@ fn each_mistake_names_its_key() {
         OUT:SSL | ssl.keystore.type=PKCS11 | ssl.keystore.type: must be
         OUT:SSL | ssl.keystore.key=-----BEGIN X----- & MIIgeheim/+ & -----END X----- | ssl.keystore.key: expected PEM
         OUT:SSL | ssl.truststore.location=/t & ssl.truststore.certificates=-----END X | is set, too
-        OUT:SSL | ssl.endpoint.identification.algorithm=no | must be https
         OUT:SSL | listener.name.out.ssl.engine.factory.class=a.B | out.ssl.engine.factory.class: Java
         OUT:SSL | listener.security.protocol.map= & listeners=SSL://:1,C://:3 | which security protocol C has
         OUT:SSL | process.roles=broker & listeners=OUT://:1 & controller.listener.names=D | which security protocol D has
@@ -222,9 +223,11 @@ fn each_mistake_names_its_key() {
         OUT:SASL_SSL | sasl.enabled.mechanisms=PLAIN & listener.name.out.plain.sasl.jaas.config=a.B required; | Java class
         OUT:SASL_SSL | sasl.enabled.mechanisms=PLAIN & listener.name.out.plain.sasl.jaas.config=<plain> a= & 'geheim'; | column
         OUT:SASL_SSL | sasl.enabled.mechanisms=SCRAM-SHA-256 & sasl.server.callback.handler.class=a.B | handler.class: Java
-        OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER | jwks.endpoint.url: OAUTHBEARER needs
+        OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER | unsecuredLoginStringClaim_sub
+        OUT:SASL_SSL | sasl.enabled.mechanisms=GSSAPI,GSSAPI,NTLM | NTLM isn't supported
         OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER & sasl.oauthbearer.jwks.endpoint.url=https://a | allowed.urls
-        OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER & sasl.oauthbearer.jwks.endpoint.url=https://a/keys | expected.issuer
+        OUT:SASL_SSL | sasl.enabled.mechanisms=OAUTHBEARER & sasl.oauthbearer.jwks.endpoint.url=https://a/keys & \
+            sasl.oauthbearer.allow.unverified.issuer=false | expected.issuer
         C:SASL_SSL | sasl.enabled.mechanisms=SCRAM-SHA-256 | sasl.mechanism.controller.protocol: the default
         C:SASL_SSL | sasl.enabled.mechanisms=SCRAM-SHA-256 & sasl.mechanism.controller.protocol=SCRAM-SHA-256 | username=
         C:SASL_SSL | sasl.enabled.mechanisms=SCRAM-SHA-256 & sasl.mechanism.controller.protocol=PLAIN & \
@@ -349,13 +352,10 @@ fn a_client_reads_librdkafkas_certificates() {
 fn a_client_refuses_keys_that_it_cannot_honor() {
     for line in [
         "security.protocol=TLS",
-        "security.protocl=SSL",
         "ssl.crl.location=/a",
         "ssl.key.location=/missing",
-        "sasl.pasword=geheim",
         "sasl.mechanism=GSSAPI",
         "sasl.client.callback.handler.class=a.B",
-        "enable.ssl.certificate.verification=false",
     ] {
         let error = client(&format!("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n{line}")).unwrap_err();
         assert!(error.contains(line.split_once('=').unwrap().0), "{error}");
@@ -384,7 +384,7 @@ fn a_secured_node_refuses_settings_that_only_look_like_protection() {
 fn a_plaintext_client_may_have_leftovers_of_tls_and_sasl() {
     let read = |lines| ClientSecurity::with_sources(&Properties::parse(lines), &URLS);
     assert!(read("enable.ssl.certificate.verification=false\nsasl.kerberos.principal=x").is_ok());
-    assert!(read("security.protocl=SSL").is_err());
+    assert!(read("ssl.crl.location=/a").is_ok());
 }
 
 #[test]
@@ -396,10 +396,18 @@ fn javas_options_that_restrict_tls_are_refused_or_named() {
     let (config, said) = node_on(&Options("-Djava.security.properties=/p"), "OUT:SSL", KEYSTORE);
     assert!(config.is_some() && said.contains("java.security.properties"), "{said}");
     let truststore = Options("-Djavax.net.ssl.trustStore=/java");
-    let (config, said) = node_on(&truststore, "OUT:SSL", KEYSTORE);
+    assert!(node_on(&truststore, "OUT:SSL", KEYSTORE).0.is_some());
+    let asking = format!("{KEYSTORE}ssl.client.auth=requested");
+    assert!(node_on(&truststore, "OUT:SSL", &asking).0.is_none());
+    let (client, _) = ClientSecurity::with_sources(&Properties::parse("security.protocol=SSL"), &truststore).unwrap();
+    assert_eq!(
+        client.tls.unwrap().truststore.unwrap().key,
+        "-Djavax.net.ssl.trustStore"
+    );
+    let (config, said) = node_on(&truststore, "IN:SSL", KEYSTORE);
     assert!(config.is_none() && said.contains("javax.net.ssl.trustStore"), "{said}");
     let own = format!("{KEYSTORE}ssl.truststore.location=/own");
-    assert!(node_on(&truststore, "OUT:SSL", &own).0.is_some());
+    assert!(node_on(&truststore, "IN:SSL", &own).0.is_some());
 }
 
 #[test]

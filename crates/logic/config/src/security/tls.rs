@@ -67,6 +67,8 @@ pub struct TlsConfig {
     pub skips_host_check: bool,
     /// Whether a listener asks clients for certificates.
     pub client_auth: ClientAuth,
+    /// Whether this is a listener that checks no certificate: it asks clients for none, and no node connects to it.
+    pub is_truststore_unused: bool,
     /// `ssl.principal.mapping.rules`. An empty value means the rule `DEFAULT`.
     pub principal_mapping_rules: Setting<String>,
     /// `ssl.allow.dn.changes`: whether a reloaded certificate may have another subject.
@@ -74,4 +76,13 @@ pub struct TlsConfig {
     /// `ssl.allow.san.changes`: whether a reloaded certificate may lack subject alternative names that the old
     /// certificate had.
     pub allows_san_changes: bool,
+}
+
+impl TlsConfig {
+    /// Whether the truststore is a file whose password is set.
+    #[must_use]
+    pub fn has_truststore_password(&self) -> bool {
+        let store = self.truststore.as_ref().map(|setting| &setting.value);
+        matches!(store, Some(Store::File { password: Some(_), .. }))
+    }
 }

@@ -17,6 +17,9 @@ pub(super) struct View<'r, 'a> {
     pub(super) sources: &'r dyn ProviderSources,
     /// The listener's name in lower case. `None` for a client, and for the keys of the whole node.
     pub(super) listener: Option<String>,
+    /// Whether a login module without credentials only causes a warning. This holds for the inter-broker listener of a
+    /// cluster's only controller, which may never have another broker to log in to.
+    pub(super) is_login_optional: bool,
     /// The prefixes under which keys are looked up. The most specific one is last.
     prefixes: Vec<String>,
 }
@@ -27,6 +30,7 @@ impl<'r, 'a> View<'r, 'a> {
             reader,
             sources,
             listener: None,
+            is_login_optional: false,
             prefixes: vec![String::new()],
         }
     }
@@ -36,6 +40,7 @@ impl<'r, 'a> View<'r, 'a> {
             reader: self.reader,
             sources: self.sources,
             listener: self.listener.clone(),
+            is_login_optional: self.is_login_optional,
             prefixes: self.prefixes.iter().cloned().chain([prefix]).collect(),
         }
     }
@@ -85,13 +90,6 @@ impl<'r, 'a> View<'r, 'a> {
     /// The value of a key that only librdkafka or Java's client has. Always `None` in the view of a listener.
     pub(super) fn of_client(&mut self, key: &str) -> Option<Setting<&'a str>> {
         self.listener.is_none().then(|| self.given(key))?
-    }
-
-    /// Finds a configured key that begins with `start`, after any of this view's listener or mechanism prefixes.
-    pub(super) fn key_starting_with(&self, start: &str) -> Option<&'a str> {
-        let starts: Vec<String> = self.prefixes.iter().map(|prefix| format!("{prefix}{start}")).collect();
-        let mut keys = self.reader.keys().filter(|key| self.reader.given(key).is_some());
-        keys.find(|key| starts.iter().any(|start| key.starts_with(start)))
     }
 
     pub(super) fn secret(&mut self, key: &str) -> Option<Secret> {

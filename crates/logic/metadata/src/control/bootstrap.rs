@@ -53,6 +53,7 @@ pub fn bootstrap(
     if Level(request.level) >= Level::SECURITY {
         records.extend(request.first_users.iter().cloned().map(Into::into));
     }
+    records.extend(request.first_features.iter().cloned().map(Into::into));
     Ok(Decision {
         records,
         response: BootstrapResponse {

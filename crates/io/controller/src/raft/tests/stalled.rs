@@ -21,6 +21,7 @@ impl Clock for NoClock {
 fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
     let config = ControllerConfig {
         first_users: crate::FirstUsers::new(&[], types::Uuid::nil),
+        first_features: Vec::new(),
         token_check_interval: None,
         session_timeout: Duration::from_secs(2),
         heartbeat_interval: Duration::from_millis(250),
@@ -56,6 +57,7 @@ async fn a_change_in_flight_at_a_controller_that_stalls_is_answered_truly() {
             cluster_id: "castle".to_owned(),
             level: 1,
             first_users: Vec::new(),
+            first_features: Vec::new(),
         });
         let (answer, ()) = tokio::join!(writer.submit(ControlRequest::from(change)), async {
             tokio::time::sleep(Duration::from_micros(delay_us)).await;

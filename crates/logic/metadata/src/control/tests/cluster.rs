@@ -50,6 +50,7 @@ impl Cluster {
             cluster_id: "castle".to_owned(),
             level: level.0,
             first_users: Vec::new(),
+            first_features: Vec::new(),
         }));
         assert_eq!(answer.error_code, 0, "{}", answer.error_message);
         cluster

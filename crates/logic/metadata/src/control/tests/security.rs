@@ -171,10 +171,32 @@ fn only_a_new_cluster_gets_the_first_users() {
             cluster_id: "castle".to_owned(),
             level,
             first_users: vec![user("ann", 1, 4096)],
+            first_features: Vec::new(),
         };
         ask(&mut cluster, Request::Bootstrap(request)).unwrap();
         assert_eq!(cluster.image.scram_users().count(), users);
     }
+}
+
+#[test]
+fn a_new_cluster_gets_the_formatted_levels_of_the_features_that_can_be_set() {
+    use crate::features::{GROUP_VERSION, KafkaFeature, TRANSACTION_VERSION, first_levels};
+
+    let mut cluster = Cluster::new(1);
+    cluster.image = MetadataImage::new();
+    let formatted = [(TRANSACTION_VERSION, 1), ("metadata.version", 30), ("share.version", 1)];
+    let request = BootstrapRequest {
+        cluster_id: "castle".to_owned(),
+        level: 2,
+        first_users: Vec::new(),
+        first_features: first_levels(&formatted.map(|(name, level)| (name.to_owned(), level)).into()),
+    };
+    ask(&mut cluster, Request::Bootstrap(request)).unwrap();
+    let level = |name| KafkaFeature::named(name).unwrap().level(&cluster.image);
+    assert_eq!(
+        [GROUP_VERSION, TRANSACTION_VERSION, "metadata.version"].map(level),
+        [0, 1, 33]
+    );
 }
 
 #[test]
