@@ -1,5 +1,6 @@
 //! Connects to the first bootstrap server that responds.
 
+use std::io::ErrorKind;
 use std::path::Path;
 use std::time::Duration;
 
@@ -153,6 +154,7 @@ impl Connection {
             attempts.spawn(async move { Client::connect_with(&connector, &address, CLIENT_ID, timeout).await });
         }
         let mut failures = Vec::new();
+        let mut advice = format!("\n{CONNECT_ADVICE}");
         while let Some(attempt) = attempts.join_next().await {
             match attempt {
                 Ok(Ok(client)) => {
@@ -163,18 +165,35 @@ impl Connection {
                 }
                 // As in Kafka's Java client, the first refused login or certificate ends the command.
                 Ok(Err(ClientError::Security(error))) if error.is_refusal() => bail!("{error}"),
-                Ok(Err(error)) => failures.push(error.to_string()),
+                Ok(Err(error)) => {
+                    if has_answered(&error) {
+                        advice.clear();
+                    }
+                    failures.push(error.to_string());
+                }
                 Err(error) => failures.push(error.to_string()),
             }
         }
         match failures.as_slice() {
             [] => bail!("no address in --bootstrap-server; give host:port, as in {DEFAULT_BOOTSTRAP}"),
-            [one] => bail!("{one}\n{CONNECT_ADVICE}"),
+            [one] => bail!("{one}{advice}"),
             many => bail!(
-                "none of the bootstrap servers answered:\n  {}\n{CONNECT_ADVICE}",
+                "none of the bootstrap servers answered:\n  {}{advice}",
                 many.join("\n  ")
             ),
         }
+    }
+}
+
+/// Whether a server has accepted the connection. The advice to start a cluster would mislead then.
+fn has_answered(error: &ClientError) -> bool {
+    match error {
+        ClientError::Connect { source, .. } => matches!(
+            source.kind(),
+            ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe | ErrorKind::InvalidData
+        ),
+        ClientError::Timeout { .. } => false,
+        _ => true,
     }
 }
 
@@ -203,5 +222,25 @@ impl Cluster {
     /// The newest version of the request `R` that both the client and the broker support.
     pub fn version_of<R: Request>(&self) -> Option<i16> {
         self.client.version_of::<R>(i16::MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_that_closes_the_connection_brings_no_advice_to_start_one() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let connection = Connection::to(listener.local_addr().unwrap().to_string(), Duration::from_secs(60));
+        let server = std::thread::spawn(move || drop(listener.accept()));
+        let runtime = crate::program::runtime().unwrap();
+        let error = runtime.block_on(connection.connect()).unwrap_err().to_string();
+        assert!(!error.contains(CONNECT_ADVICE), "{error}");
+        server.join().unwrap();
+        assert!(!has_answered(&ClientError::Connect {
+            address: String::new(),
+            source: ErrorKind::ConnectionRefused.into(),
+        }));
     }
 }

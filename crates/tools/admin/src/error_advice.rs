@@ -5,6 +5,8 @@ use std::fmt;
 use anyhow::Error;
 use types::ErrorCode;
 
+use crate::printable::printable;
+
 /// The advice that is added to the error message if no broker responds.
 pub const CONNECT_ADVICE: &str =
     "start a cluster with `klamm dev`, or name one with --bootstrap-server or KLAMM_BOOTSTRAP";
@@ -53,10 +55,13 @@ pub fn refusal(what: &str, code: i16, message: Option<&str>) -> Option<Error> {
     if ErrorCode::from_code(code).is_none() {
         return None;
     }
+    // A broker's message may have several lines. It may also repeat a name from `what`, whose line feeds aren't its own.
+    let has_odd_name = printable(what) != what;
+    let shown = |text| if has_odd_name { printable(text) } else { text.into() }.into_owned();
     Some(Error::new(Refusal {
-        what: what.to_owned(),
+        what: printable(what).into_owned(),
         code,
-        message: message.filter(|text| !text.is_empty()).map(str::to_owned),
+        message: message.filter(|text| !text.is_empty()).map(shown),
     }))
 }
 
@@ -135,5 +140,7 @@ mod tests {
         assert!(text.contains("--if-not-exists"));
         assert!(refusal("x", 0, None).is_none());
         assert!(refusal("x", 999, None).unwrap().to_string().contains("error 999"));
+        let odd = refusal("deleting group a\nb", 69, Some("Group a\nb not found.")).unwrap();
+        assert_eq!(odd.to_string().lines().count(), 1);
     }
 }

@@ -5,7 +5,7 @@
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `clients`: librdkafka's producers and consumers.
 //! * `command_config`, `relay`, `local_security`: TLS and SASL for commands, librdkafka and local clusters.
-//! * `output`, `progress`, `explain`: tables, JSON, notes and errors.
+//! * `output`, `progress`, `explain`, `printable`: tables, JSON, notes and errors, with control characters escaped.
 //! * `duration`, `size`, `pair`, `text_files`, `client_properties`: parsers for the values that users enter.
 //! * `program`, `stop_signal`, `file_limit`: the tool's own process, with its signals and limits.
 //!
@@ -30,6 +30,7 @@ pub mod message_fields;
 pub mod output;
 pub mod pair;
 pub mod partitions;
+pub mod printable;
 pub mod program;
 pub mod progress;
 pub mod quorum;

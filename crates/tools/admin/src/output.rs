@@ -8,6 +8,7 @@ use comfy_table::{ContentArrangement, Table, presets};
 use serde::Serialize;
 
 use crate::explain::explain;
+use crate::printable::{printable, printable_lines};
 
 /// The format in which a command prints its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -42,15 +43,15 @@ impl Output {
     }
 }
 
-/// Writes a line to standard output.
+/// Writes text and a line feed to standard output. Control characters other than line feeds and tabs are escaped.
 pub fn write_line(text: &str) -> Result<()> {
     let mut out = io::stdout().lock();
-    writeln!(out, "{text}")?;
+    writeln!(out, "{}", printable_lines(text))?;
     out.flush()?;
     Ok(())
 }
 
-/// Writes to standard output without adding a line feed.
+/// Writes exactly these bytes to standard output.
 pub fn write_bytes(bytes: impl AsRef<[u8]>) -> Result<()> {
     let mut out = io::stdout().lock();
     out.write_all(bytes.as_ref())?;
@@ -59,16 +60,16 @@ pub fn write_bytes(bytes: impl AsRef<[u8]>) -> Result<()> {
 
 /// Writes an error to standard error.
 pub fn report_error(error: &anyhow::Error) {
-    // A write error is ignored, because there is no other place to report it.
-    let _ = writeln!(io::stderr(), "error: {}", explain(error));
+    note(&format!("error: {}", explain(error)));
 }
 
-/// Writes a message to standard error.
+/// Writes a message to standard error. Control characters other than line feeds and tabs are escaped.
 pub fn note(text: &str) {
-    let _ = writeln!(io::stderr(), "{text}");
+    // A write error is ignored, because there is no other place to report it.
+    let _ = writeln!(io::stderr(), "{}", printable_lines(text));
 }
 
-/// A table with a header and no borders, so that `cut` and `grep` can process it.
+/// A table with a header and no borders, so that `cut` and `grep` can process it. Each row is one line.
 pub fn table<R, C>(header: &[&str], rows: R) -> String
 where
     R: IntoIterator<Item = C>,
@@ -80,7 +81,8 @@ where
         .set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(header.iter().map(|name| name.to_uppercase()).collect::<Vec<_>>());
     for row in rows {
-        table.add_row(row.into_iter().collect::<Vec<_>>());
+        let cells = row.into_iter().map(|cell| printable(&cell).into_owned());
+        table.add_row(cells.collect::<Vec<_>>());
     }
     for column in table.column_iter_mut() {
         column.set_padding((0, 2));
@@ -112,5 +114,11 @@ mod tests {
         assert_eq!(text, "TOPIC   PARTITIONS\norders  3");
         assert_eq!(join_ids(&[]), "-");
         assert_eq!(join_ids(&[3, 1]), "3,1");
+    }
+
+    #[test]
+    fn a_cell_cannot_add_a_row() {
+        let text = table(&["group", "n"], [["a\nb\u{7}".to_owned(), "1".to_owned()]]);
+        assert_eq!(text, "GROUP       N\na\\nb\\u0007  1");
     }
 }

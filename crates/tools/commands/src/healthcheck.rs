@@ -42,7 +42,8 @@ impl HealthcheckArgs {
         let timeout = Duration::from_millis(u64::from(self.timeout.max(1)));
         let (status, body) = url.get(timeout).with_context(|| {
             format!(
-                "{} doesn't answer: check that the node runs and that klamm.http.listener has this address",
+                "{} doesn't answer: check that the node runs and that klamm.http.listener has this address, \
+                 or give --url. `klamm dev` prints its address at the start",
                 self.url
             )
         })?;

@@ -6,6 +6,7 @@ use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs, config_resources, describe_each};
 use admin::connection::Connection;
 use admin::output::write_line;
+use admin::printable::printable;
 use anyhow::{Context as _, Result, bail};
 use types::{TopicId, random_uuid};
 
@@ -66,6 +67,7 @@ async fn act(options: &Options, connection: &Connection) -> Result<()> {
     let mut names = names.context("can't list client metrics: the cluster lacks ListConfigResources")?;
     names.sort();
     if options.has("list") {
+        let names: Vec<_> = names.iter().map(|name| printable(name)).collect();
         return write_line(&names.join("\n"));
     }
     if let Some(name) = options.value("name")? {
@@ -81,12 +83,12 @@ async fn act(options: &Options, connection: &Connection) -> Result<()> {
         .map(|name| ConfigResource::new(ResourceType::ClientMetrics, name))
         .collect();
     for (name, configs) in names.iter().zip(describe_each(&mut brokers, &resources).await?) {
-        write_line(&format!("Client metrics configs for {name} are:"))?;
+        write_line(&format!("Client metrics configs for {} are:", printable(name)))?;
         for config in configs {
             write_line(&format!(
                 "  {}={}",
                 config.key,
-                config.value.as_deref().unwrap_or("null")
+                printable(config.value.as_deref().unwrap_or("null"))
             ))?;
         }
     }

@@ -12,6 +12,9 @@ use super::ports::free_ports;
 /// The file in the cluster's data folder that stores the nodes' ports.
 const FILE: &str = "ports.json";
 
+/// The port that `klamm healthcheck` asks by default.
+const USUAL_HTTP_PORT: u16 = 9_644;
+
 /// The addresses of all nodes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Layout {
@@ -46,7 +49,8 @@ pub enum PortChoice {
     /// Consecutive client ports from this port on. The controller ports are 1,000 higher, and the HTTP ports 2,000
     /// higher. The start fails if any of them is in use.
     From(u16),
-    /// The same ports as `From` if they are all free. Otherwise any free ports.
+    /// The same ports as `From` if they are all free, but with HTTP ports from 9644 on if those are free. Otherwise any
+    /// free ports.
     Preferred(u16),
     /// Any free ports.
     Free,
@@ -117,7 +121,7 @@ fn new_places(count: u16, choice: PortChoice) -> anyhow::Result<Vec<NodePlace>> 
         PortChoice::From(port) | PortChoice::Preferred(port) => port,
         PortChoice::Free => return free_places(count),
     };
-    let fixed: Vec<NodePlace> = (0..count)
+    let mut fixed: Vec<NodePlace> = (0..count)
         .map(|at| {
             NodePlace::new(
                 wanted.saturating_add(at),
@@ -126,6 +130,12 @@ fn new_places(count: u16, choice: PortChoice) -> anyhow::Result<Vec<NodePlace>> 
             )
         })
         .collect();
+    let usual = USUAL_HTTP_PORT..USUAL_HTTP_PORT.saturating_add(count);
+    if matches!(choice, PortChoice::Preferred(_)) && usual.clone().all(is_free) {
+        for (place, port) in fixed.iter_mut().zip(usual) {
+            place.http = port;
+        }
+    }
     if fixed.iter().flat_map(NodePlace::ports).all(is_free) {
         return Ok(fixed);
     }

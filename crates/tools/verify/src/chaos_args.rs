@@ -35,7 +35,7 @@ pub(super) struct ChaosArgs {
     #[arg(long, value_name = "PATH", value_parser = parse_other_binary)]
     pub(super) other_binary: Option<PathBuf>,
     /// Property for every node of the test cluster; can be repeated
-    #[arg(long = "override", value_name = "KEY=VALUE", requires = "nodes")]
+    #[arg(long = "override", value_name = "KEY=VALUE", conflicts_with = "bootstrap_server")]
     pub(super) overrides: Vec<String>,
     /// Directory for data and logs of the test cluster [default: OUT/cluster, with the data deleted after a
     /// successful run]

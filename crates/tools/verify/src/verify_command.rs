@@ -310,7 +310,12 @@ impl VerifyArgs {
             !(elsewhere && chaos.secure),
             "--secure starts a test cluster: for the cluster that you have named, give --command-config instead"
         );
-        if elsewhere || (chaos.nodes.is_none() && !chaos.secure && chaos.chaos.is_empty()) {
+        ensure!(
+            !elsewhere || chaos.overrides.is_empty() || chaos.nodes.is_some(),
+            "--override is for a test cluster: it can't change the cluster that you have named"
+        );
+        let is_wanted = chaos.nodes.is_some() || chaos.secure || !chaos.chaos.is_empty() || !chaos.overrides.is_empty();
+        if elsewhere || !is_wanted {
             return Ok(TestCluster::default());
         }
         let count = chaos.nodes.unwrap_or(OWN_NODES);
@@ -381,6 +386,7 @@ impl VerifyArgs {
         }
         Ok(Some(Injector {
             nodes,
+            is_test_cluster: own.cluster.is_some(),
             schedule: Schedule::new(seed, &chaos.chaos, chaos.overlap),
             state,
             probe: Probe::new(admin.clone())?,

@@ -1,14 +1,11 @@
-//! The committed offsets of a group, the start and end offsets of partitions, and the age of a group's next record.
+//! The committed offsets of a group, and the start and end offsets of partitions.
 
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context as _, Result};
-use records::BatchHeader;
-use wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use anyhow::Result;
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
-use wire::messages::{BrokerId, FetchRequest, ListOffsetsRequest, OffsetFetchRequest};
+use wire::messages::{BrokerId, ListOffsetsRequest, OffsetFetchRequest};
 
 use super::coordinator::at_coordinator;
 use super::retry::retrying;
@@ -29,9 +26,8 @@ pub const EARLIEST: i64 = -2;
 pub const LATEST: i64 = -1;
 /// The newest OffsetFetch version to send. Newer versions identify topics by id only.
 const OFFSET_FETCH_VERSION_MAX: i16 = 9;
-const FETCH_VERSION_MAX: i16 = 12;
 /// The replica id in requests that come from a client instead of a follower.
-const NO_REPLICA: BrokerId = BrokerId(-1);
+pub(super) const NO_REPLICA: BrokerId = BrokerId(-1);
 
 /// An offset that a group has committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -135,32 +131,4 @@ pub async fn offsets_at(
         }
     }
     Ok(found)
-}
-
-/// The age of the record at `offset` in milliseconds, measured from the first timestamp of its batch. For a group's
-/// committed offset, this is the group's lag in time.
-pub async fn age_ms(brokers: &mut Brokers, leader: i32, place: &TopicPartition, offset: i64) -> Result<Option<u64>> {
-    let partition = FetchPartition::default()
-        .with_partition(place.1)
-        .with_fetch_offset(offset)
-        .with_partition_max_bytes(1);
-    let topic = FetchTopic::default()
-        .with_topic(topic_name(&place.0))
-        .with_partitions(vec![partition]);
-    let request = FetchRequest::default()
-        .with_replica_id(NO_REPLICA)
-        .with_max_wait_ms(0)
-        .with_max_bytes(1)
-        .with_topics(vec![topic]);
-    let response = brokers.call_up_to(leader, &request, FETCH_VERSION_MAX).await?;
-    let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
-    let partition =
-        partition.with_context(|| format!("the Fetch response has no entry for {}-{}", place.0, place.1))?;
-    let header = partition
-        .records
-        .as_ref()
-        .and_then(|bytes| BatchHeader::parse(bytes).ok());
-    let written = header.and_then(|header| u64::try_from(header.base_timestamp.0).ok());
-    let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis();
-    Ok(written.map(|written| u64::try_from(now).unwrap_or(u64::MAX).saturating_sub(written)))
 }

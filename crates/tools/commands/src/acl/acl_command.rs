@@ -14,7 +14,7 @@ use super::select::Selection;
 pub enum AclCommand {
     /// List all ACLs, or only those that match the given filters.
     List(Selection),
-    /// Allow operations, as in: klamm acl allow alice read --topic orders --group billing
+    /// Allow operations, as in: klamm acl allow alice --consumer --topic orders --group billing
     Allow(AddArgs),
     /// Deny operations, even if another ACL allows them.
     Deny(AddArgs),

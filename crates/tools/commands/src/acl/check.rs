@@ -10,6 +10,7 @@ use access::{
 use admin::acls::{check_operation, describe_acls, parse_operation};
 use admin::connection::Connection;
 use admin::output::Output;
+use admin::printable::printable;
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
@@ -74,10 +75,11 @@ impl CheckArgs {
         self.output.write(&answer, Answer::render)?;
         ensure!(
             answer.allowed,
-            "{} may not {} {} {name}",
-            principal(&self.user),
+            "{} may not {} {} {}",
+            printable(&principal(&self.user)),
             self.operation.name(),
-            resource_type.name()
+            resource_type.name(),
+            printable(name)
         );
         Ok(())
     }

@@ -4,6 +4,7 @@ mod acl_command;
 mod add;
 mod check;
 mod names;
+mod roles;
 mod rows;
 mod select;
 

@@ -2,6 +2,7 @@
 
 use access::{Acl, PatternType};
 use admin::output::{Output, table};
+use admin::printable::printable;
 use anyhow::Result;
 use serde_json::{Value, json};
 
@@ -15,7 +16,7 @@ pub(super) fn write_acls(output: &Output, acls: &[Acl]) -> Result<()> {
 
 /// Formats the ACL as one line of text.
 pub(super) fn sentence(acl: &Acl) -> String {
-    let [permission, principal, operation, resource, name, host] = cells(acl);
+    let [permission, principal, operation, resource, name, host] = cells(acl).map(|cell| printable(&cell).into_owned());
     format!("{permission} {principal} {operation} on {resource} {name} from host {host}")
 }
 

@@ -163,9 +163,8 @@ impl Advisor<'_> {
                 kind: CareKind::BrokerDown,
                 problem: format!("broker {id} is down, or cut off from the controllers"),
                 next: format!(
-                    "start node {id}; if it is gone for good, {}, then {}",
-                    self.command(&format!("cluster drain --broker {id}")),
-                    self.command(&format!("kafka-cluster unregister --id {id}"))
+                    "start node {id}; if it is gone for good, {}",
+                    self.next_for_lost_broker(id)
                 ),
             });
         }
@@ -183,6 +182,20 @@ impl Advisor<'_> {
                 "start node {id} if it is down; otherwise correct its advertised.listeners and restart it, or repair the network path to it"
             ),
         })
+    }
+
+    /// Advises a drain only if enough brokers are left for all replicas of a partition.
+    fn next_for_lost_broker(&self, id: i32) -> String {
+        let alive = self.cluster.nodes.iter().filter(|node| node.fenced == Some(false));
+        let needed = self.cluster.partitions.highest_factors.get(&id);
+        if needed.is_some_and(|needed| *needed > alive.count()) {
+            return replacement(id);
+        }
+        format!(
+            "{}, then {}",
+            self.command(&format!("cluster drain --broker {id}")),
+            self.command(&format!("kafka-cluster unregister --id {id}"))
+        )
     }
 
     /// Finds addresses that several brokers advertise. Connections to such an address reach only one of the brokers.
@@ -243,7 +256,8 @@ impl Advisor<'_> {
                     kind: CareKind::VoterSilent,
                     problem: format!("voter {id} of the metadata quorum doesn't answer"),
                     next: format!(
-                        "start node {id}; if it is gone for good, {}",
+                        "start node {id}; if it is gone for good, {}, or run {}",
+                        replacement(id),
                         self.command(&format!("quorum remove {id}"))
                     ),
                 });
@@ -292,6 +306,10 @@ impl Advisor<'_> {
             },
         })
     }
+}
+
+fn replacement(id: i32) -> String {
+    format!("start a new node with node.id={id} and empty disks")
 }
 
 /// Formats the number of partitions, with the names of the first few.

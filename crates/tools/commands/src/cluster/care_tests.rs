@@ -79,6 +79,19 @@ fn partitions_under_min_isr_come_first_and_name_the_node_to_start() {
 }
 
 #[test]
+fn a_drain_is_advised_only_if_the_other_brokers_can_take_the_replicas() {
+    let mut cluster = whole();
+    cluster.nodes[2].fenced = Some(true);
+    cluster.partitions.highest_factors.insert(3, 2);
+    assert!(only(&cluster).next.contains("cluster drain --broker 3"));
+    cluster.partitions.highest_factors.insert(3, 3);
+    assert_eq!(
+        only(&cluster).next,
+        "start node 3; if it is gone for good, start a new node with node.id=3 and empty disks"
+    );
+}
+
+#[test]
 fn offline_partitions_are_named() {
     let mut cluster = whole();
     cluster.partitions.offline = (0..7).map(|index| format!("t-{index}")).collect();

@@ -110,6 +110,9 @@ pub(super) struct PartitionHealth {
     /// Nodes whose replicas are out of sync.
     #[serde(skip)]
     pub(super) lagging_nodes: BTreeSet<i32>,
+    /// For each broker, the highest replication factor among its partitions.
+    #[serde(skip)]
+    pub(super) highest_factors: BTreeMap<i32, usize>,
     #[serde(skip)]
     pub(super) topic_names: BTreeSet<String>,
 }
@@ -299,6 +302,10 @@ impl PartitionHealth {
                 let is_under_replicated = partition.is_under_replicated(moving);
                 // Brokers cap `min.insync.replicas` at the partition's number of replicas.
                 let is_under_min_isr = partition.isr.len() < min_isr.min(partition.replicas.len());
+                for id in &partition.replicas {
+                    let highest = health.highest_factors.entry(*id).or_default();
+                    *highest = partition.replication_factor(moving).max(*highest);
+                }
                 if moving.is_some() {
                     health.moving.push(name());
                 }

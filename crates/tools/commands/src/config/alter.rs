@@ -4,6 +4,7 @@ use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigOperation, ResourceType, alter_configs};
 use admin::connection::Connection;
 use admin::output::Output;
+use admin::printable::printable;
 use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
@@ -71,7 +72,7 @@ impl AlterArgs {
         alter_configs(&mut brokers, &[(resource, changes)], self.dry_run).await?;
         self.output.write(&result, |result| {
             let done = if result.altered { "altered" } else { "would alter" };
-            format!("{done} {title}: {}", result.changes.join(", "))
+            printable(&format!("{done} {title}: {}", result.changes.join(", "))).into_owned()
         })
     }
 

@@ -4,6 +4,7 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::delete_group;
 use admin::output::Output;
+use admin::printable::printable;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
@@ -33,7 +34,8 @@ impl DeleteArgs {
             delete_group(&mut brokers, name).await?;
         }
         let result = DeletedGroups { deleted: self.names };
-        self.output
-            .write(&result, |result| format!("deleted {}", result.deleted.join(", ")))
+        self.output.write(&result, |result| {
+            format!("deleted {}", printable(&result.deleted.join(", ")))
+        })
     }
 }

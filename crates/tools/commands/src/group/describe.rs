@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{
-    CommittedOffset, GroupMember, LATEST, TopicPartition, age_ms, committed_offsets, current_leaders, listed_groups,
-    members_of, offsets_at,
+    Backlog, CommittedOffset, GroupMember, LATEST, TopicPartition, backlog, committed_offsets, current_leaders,
+    listed_groups, members_of, offsets_at,
 };
 use admin::output::{Output, or_dash, table};
+use admin::printable::printable;
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
@@ -44,7 +45,7 @@ struct DescribedPartition {
     /// The offset of the next record that the group reads.
     committed: Option<i64>,
     end: Option<i64>,
-    /// The consumer lag: the end offset minus the committed offset.
+    /// The consumer lag: the end offset minus the committed offset, or 0 if only transaction markers are left.
     lag: Option<i64>,
     /// The age of the group's next unread record in milliseconds, or 0 if there is none.
     lag_ms: Option<u64>,
@@ -59,7 +60,7 @@ impl DescribeArgs {
         let mut groups = listed_groups(&mut brokers).await?;
         for name in &self.names {
             let known = groups.iter().any(|group| group.group == *name);
-            ensure!(known, "no group {name}; see `klamm group list`");
+            ensure!(known, "no group {}; see `klamm group list`", printable(name));
         }
         groups.retain(|group| self.names.is_empty() || self.names.contains(&group.group));
         let leaders = current_leaders(&mut brokers).await?;
@@ -104,10 +105,15 @@ async fn partitions(
         let offset = committed.get(&place).map(|committed| committed.offset);
         let end = ends.get(&place).and_then(|found| found.ok().flatten());
         let lag = offset.zip(end).map(|(offset, end)| (end - offset).max(0));
-        let lag_ms = match (lag, offset, leaders.get(&place)) {
-            (Some(0), _, _) => Some(0),
-            (Some(_), Some(offset), Some(leader)) => age_ms(brokers, *leader, &place, offset).await?,
-            _ => None,
+        let left = match (offset, end, leaders.get(&place)) {
+            _ if lag == Some(0) => Backlog::Empty,
+            (Some(offset), Some(end), Some(leader)) => backlog(brokers, *leader, &place, offset..end).await?,
+            _ => Backlog::Unknown,
+        };
+        let (lag, lag_ms) = match left {
+            Backlog::Empty => (Some(0), Some(0)),
+            Backlog::Age(ms) => (lag, Some(ms)),
+            Backlog::Unknown => (lag, None),
         };
         described.push(DescribedPartition {
             topic: place.0,
@@ -127,7 +133,7 @@ async fn partitions(
 fn text(group: &DescribedGroup) -> String {
     let head = format!(
         "group {}: {} ({}), {} members, coordinator {}",
-        group.group,
+        printable(&group.group),
         group.state,
         group.kind,
         group.members.len(),

@@ -1,9 +1,11 @@
 //! `klamm topic delete`.
 
+use std::io::{self, IsTerminal as _};
+
 use admin::connection::Connection;
 use admin::error_advice::refusal;
-use admin::output::{Output, table};
-use admin::topics::delete_topics;
+use admin::output::{Output, note, table};
+use admin::topics::{delete_topics, deletion_warning};
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
@@ -18,6 +20,9 @@ pub struct DeleteArgs {
     /// Succeed if a topic doesn't exist
     #[arg(long)]
     if_exists: bool,
+    /// Don't ask on a terminal before an internal topic is deleted
+    #[arg(short, long)]
+    yes: bool,
     #[command(flatten)]
     connection: Connection,
     #[command(flatten)]
@@ -33,6 +38,7 @@ struct DeletedTopic {
 
 impl DeleteArgs {
     pub(crate) async fn run(self) -> Result<()> {
+        self.confirm_internal_topics()?;
         let mut cluster = self.connection.connect().await?;
         let responses = delete_topics(&mut cluster, &self.names, self.connection.timeout_ms()).await?;
         let mut results = Vec::new();
@@ -66,6 +72,26 @@ impl DeleteArgs {
             })?;
         }
         ensure!(failures.is_empty(), failures.join("\n"));
+        Ok(())
+    }
+
+    /// Says what is lost with each internal topic. Asks only on a terminal, so that scripts keep working.
+    fn confirm_internal_topics(&self) -> Result<()> {
+        let warnings: Vec<String> = self.names.iter().filter_map(|name| deletion_warning(name)).collect();
+        if warnings.is_empty() {
+            return Ok(());
+        }
+        note(&warnings.join("\n"));
+        if self.yes || !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+            return Ok(());
+        }
+        note("Delete anyway? (y/n)");
+        let mut answer = String::new();
+        io::stdin().read_line(&mut answer)?;
+        ensure!(
+            matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"),
+            "no topic was deleted"
+        );
         Ok(())
     }
 }

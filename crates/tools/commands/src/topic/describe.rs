@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use admin::connection::Connection;
 use admin::output::{Output, join_ids, note, table};
 use admin::partitions::reassignments_by_place;
+use admin::printable::printable;
 use admin::quorum::describe_quorum;
 use admin::topics::{TopicDescription, add_configs, describe_topics};
 use anyhow::Result;
@@ -84,7 +85,7 @@ fn render(topic: &TopicDescription) -> String {
         topic.topic_id.as_deref().unwrap_or("-"),
         topic.partition_count,
         topic.replication_factor,
-        configs.join(",")
+        printable(&configs.join(","))
     );
     let rows = topic.partitions.iter().map(|partition| {
         [

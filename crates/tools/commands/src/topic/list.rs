@@ -26,16 +26,18 @@ impl ListArgs {
             if topics.is_empty() {
                 return "no topics yet; create one with `klamm topic create NAME`".to_owned();
             }
-            table(
-                &["topic", "partitions", "replicas"],
-                topics.iter().map(|topic| {
-                    [
-                        topic.topic.clone(),
-                        topic.partitions.to_string(),
-                        topic.replication_factor.to_string(),
-                    ]
-                }),
-            )
+            // The last column appears only if it marks a topic.
+            let columns = 3 + usize::from(topics.iter().any(|topic| topic.internal));
+            let rows = topics.iter().map(|topic| {
+                let cells = [
+                    topic.topic.clone(),
+                    topic.partitions.to_string(),
+                    topic.replication_factor.to_string(),
+                    if topic.internal { "yes" } else { "no" }.to_owned(),
+                ];
+                cells.into_iter().take(columns)
+            });
+            table(&["topic", "partitions", "replicas", "internal"][..columns], rows)
         })
     }
 }

@@ -3,6 +3,7 @@
 use std::io::{self, BufRead, IsTerminal as _};
 
 use admin::clients::InputLines;
+use admin::printable::printable;
 use anyhow::{Context as _, Result, ensure};
 use sasl::Secret;
 
@@ -19,7 +20,7 @@ pub(super) fn read_password(user: &str) -> Result<Secret> {
             .map(Secret::new)
             .context("can't read the password")
     };
-    let password = ask(&format!("New password for {user}: "))?;
+    let password = ask(&format!("New password for {}: ", printable(user)))?;
     ensure!(password == ask("The same password again: ")?, "the passwords differ");
     Ok(password)
 }

@@ -2,6 +2,7 @@
 
 use admin::connection::{Cluster, Connection};
 use admin::output::{Output, table};
+use admin::printable::printable;
 use admin::users::{Change, Credentials, DEFAULT_ITERATIONS, alter_user, describe_users};
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand};
@@ -130,9 +131,9 @@ impl PasswordArgs {
         }
         alter_user(cluster, &self.name, &changes).await?;
         let user = User::new(self.name, credentials);
-        self.common
-            .output
-            .write(&user, |user| format!("{done} {} for {}", user.name, user.mechanisms()))
+        self.common.output.write(&user, |user| {
+            format!("{done} {} for {}", printable(&user.name), user.mechanisms())
+        })
     }
 }
 
@@ -145,7 +146,7 @@ impl DeleteArgs {
         let result = json!({ "deleted": [self.name] });
         self.common
             .output
-            .write(&result, |_| format!("deleted user {}", self.name))
+            .write(&result, |_| format!("deleted user {}", printable(&self.name)))
     }
 }
 

@@ -7,6 +7,7 @@ use access::{Acl, AclFilter};
 use admin::acls::{create_acls, delete_acls, describe_acls};
 use admin::connection::Connection;
 use admin::output::write_line;
+use admin::printable::printable;
 use anyhow::{Result, ensure};
 
 use super::targets::{Entry, Pattern, patterns, targets};
@@ -115,7 +116,7 @@ async fn list(options: &Options, connection: &Connection) -> Result<()> {
         return print_current(&acls);
     }
     for principal in principals.iter().map(ToString::to_string) {
-        write_line(&format!("ACLs for principal `{principal}`"))?;
+        write_line(&format!("ACLs for principal `{}`", printable(&principal)))?;
         let own: Vec<Acl> = acls.iter().filter(|acl| acl.principal == principal).cloned().collect();
         print_current(&own)?;
     }

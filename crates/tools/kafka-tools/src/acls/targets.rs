@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use access::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, Resource, ResourceType, WILDCARD};
 use admin::acls::{check_operation, parse_operation};
+use admin::printable::printable;
 use anyhow::{Result, ensure};
 
 use crate::toolkit::options::{Options, UsageError};
@@ -41,7 +42,7 @@ const LITERAL: PatternFilter = PatternFilter::Only(PatternType::Literal);
 
 /// Java's `ResourcePatternFilter`.
 #[derive(Debug, PartialEq, Eq, derive_more::Display)]
-#[display("ResourcePattern(resourceType={}, name={name}, patternType={})", kind.name(), name_of(*matching))]
+#[display("ResourcePattern(resourceType={}, name={}, patternType={})", kind.name(), printable(name), name_of(*matching))]
 pub(super) struct Pattern {
     kind: ResourceType,
     name: String,
@@ -50,7 +51,7 @@ pub(super) struct Pattern {
 
 /// Java's `AccessControlEntry`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
-#[display("(principal={principal}, host={host}, operation={}, permissionType={})", operation.name(), permission.name())]
+#[display("(principal={}, host={}, operation={}, permissionType={})", printable(principal), printable(host), operation.name(), permission.name())]
 pub(super) struct Entry {
     principal: String,
     host: String,

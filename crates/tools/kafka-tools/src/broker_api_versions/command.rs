@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use admin::brokers::Brokers;
 use admin::output::write_line;
+use admin::printable::printable;
 use anyhow::Result;
 use wire::ApiRange;
 
@@ -24,7 +25,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         .filter_map(|broker| Some((broker.node_id.0, broker.rack.as_ref()?.to_string())))
         .collect();
     for broker in brokers.ids() {
-        let rack = racks.get(&broker).map_or("null", String::as_str);
+        let rack = printable(racks.get(&broker).map_or("null", String::as_str));
         let address = brokers.address(broker).unwrap_or_default();
         let name = format!("{address} (id: {broker} rack: {rack} isFenced: false)");
         let text = match brokers.ranges(broker).await {

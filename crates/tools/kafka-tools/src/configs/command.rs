@@ -13,6 +13,7 @@ use crate::toolkit::kafka_words::exception_of;
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 use admin::error_advice::Refusal;
 use admin::output::{note, write_line};
+use admin::printable::printable;
 use admin::text_files::read_properties;
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
@@ -108,7 +109,7 @@ async fn execute(options: &Options, entities: &Entities) -> Result<()> {
         Some(resource_type) => resources::alter(resource_type, name, &added, &deleted, &connection).await?,
         None => quotas::alter(entities, &added, &deleted, &connection).await?,
     }
-    write_line(&match name {
+    write_line(&match printable(name).as_ref() {
         "" => format!("Completed updating default config for {} in the cluster.", kind.name()),
         name => format!("Completed updating config for {} {name}.", kind.singular()),
     })

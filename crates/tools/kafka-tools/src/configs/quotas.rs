@@ -6,6 +6,7 @@ use admin::connection::{Cluster, Connection};
 use admin::error_advice::accepted;
 use admin::message_fields::str_bytes;
 use admin::output::write_line;
+use admin::printable::printable;
 use anyhow::{Result, bail};
 use wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use wire::messages::describe_client_quotas_request::ComponentData;
@@ -45,7 +46,7 @@ pub(super) async fn describe(entities: &Entities, connection: &Connection) -> Re
             let name = entity.get(*kind)?;
             let kind = if *kind == "user" { "user-principal" } else { kind };
             Some(match name {
-                Some(name) => format!("{kind} '{name}'"),
+                Some(name) => format!("{kind} '{}'", printable(name)),
                 None => format!("the default {kind}"),
             })
         });

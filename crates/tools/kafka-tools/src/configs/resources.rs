@@ -9,6 +9,7 @@ use admin::configs::{
 use admin::connection::Connection;
 use admin::groups::listed_groups;
 use admin::output::write_line;
+use admin::printable::printable;
 use anyhow::Result;
 
 use super::entities::Entities;
@@ -53,7 +54,7 @@ pub(super) async fn describe(
         .collect();
     for (resource, configs) in resources.iter().zip(describe_each(&mut brokers, &resources).await?) {
         let name = resource.name();
-        write_line(&match name {
+        write_line(&match printable(name).as_ref() {
             "" => format!("Default configs for {} in the cluster are:", kind.name()),
             name => format!(
                 "{} configs for {singular} {name} are:",
@@ -62,7 +63,7 @@ pub(super) async fn describe(
         })?;
         for config in configs {
             if all || config.source == resource.own_source() {
-                write_line(&line(&config))?;
+                write_line(&printable(&line(&config)))?;
             }
         }
     }

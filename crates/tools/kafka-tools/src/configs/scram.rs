@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use admin::connection::{Cluster, Connection};
 use admin::output::write_line;
+use admin::printable::printable;
 use admin::users::{Change, DEFAULT_ITERATIONS, alter_user, describe_users};
 use anyhow::{Context as _, Result, ensure};
 use sasl::Secret;
@@ -20,7 +21,8 @@ pub(super) async fn describe(cluster: &mut Cluster, name: Option<&str>) -> Resul
             .map(|(mechanism, iterations)| format!("{}=iterations={iterations}", mechanism.name()))
             .collect();
         write_line(&format!(
-            "SCRAM credential configs for user-principal '{user}' are {}",
+            "SCRAM credential configs for user-principal '{}' are {}",
+            printable(&user),
             texts.join(", ")
         ))?;
     }

@@ -8,6 +8,7 @@ use admin::groups::{TopicPartition, at_coordinator, delete_group, ensure_coordin
 use admin::message_fields::{by_topic, group_id, topic_name};
 use admin::output::{or_dash, write_line};
 use admin::partitions::leaders;
+use admin::printable::printable;
 use anyhow::Result;
 use types::ErrorCode;
 use wire::messages::OffsetDeleteRequest;
@@ -24,8 +25,8 @@ pub(super) async fn delete_groups(groups: &[String], brokers: &mut Brokers) -> R
     let mut failed = Vec::new();
     for group in groups {
         match delete_group(brokers, group).await {
-            Ok(()) => deleted.push(format!("'{group}'")),
-            Err(error) => failed.push((group, exception_of(&error))),
+            Ok(()) => deleted.push(format!("'{}'", printable(group))),
+            Err(error) => failed.push((printable(group), exception_of(&error))),
         }
     }
     let deleted = deleted.join(", ");

@@ -8,6 +8,7 @@ use admin::error_advice::{Refusal, accepted};
 use admin::groups::{at_coordinator, classic_assignment};
 use admin::message_fields::group_id;
 use admin::output::note;
+use admin::printable::printable;
 use anyhow::{Result, anyhow, bail};
 use types::ErrorCode;
 use wire::messages::consumer_group_describe_response::{Assignment, Member as ConsumerMember};
@@ -77,8 +78,9 @@ async fn by_either_protocol(brokers: &mut Brokers, coordinator: i32, group: &str
     accepted(&what, found.error_code, found.error_message.as_deref())?;
     if !matches!(found.protocol_type.as_str(), "" | "consumer") {
         bail!(
-            "java.lang.IllegalArgumentException: GroupId {group} is not a consumer group ({}).",
-            found.protocol_type.as_str()
+            "java.lang.IllegalArgumentException: GroupId {} is not a consumer group ({}).",
+            printable(group),
+            printable(&found.protocol_type)
         );
     }
     let members = found.members.into_iter().map(|member| Member {
@@ -155,7 +157,7 @@ fn member(member: ConsumerMember) -> Member {
 
 /// Prints a note about the group's state. Returns whether the caller should print the group's table rows.
 pub(super) fn announce(group: &DescribedGroup, rows: usize) -> Result<bool> {
-    let name = &group.group;
+    let name = printable(&group.group);
     match group.state.as_str() {
         "Dead" => print_error(&format!("Consumer group '{name}' does not exist."))?,
         "Empty" => note(&format!("\nConsumer group '{name}' has no active members.")),

@@ -3,6 +3,7 @@
 use admin::brokers::Brokers;
 use admin::groups::{ListedGroup, listed_groups};
 use admin::output::write_line;
+use admin::printable::printable;
 use anyhow::Result;
 
 use crate::toolkit::columns::{padded, width};
@@ -31,7 +32,7 @@ pub(super) async fn list(options: &Options, brokers: &mut Brokers) -> Result<()>
         .filter(|group| types.is_empty() || types.iter().any(|kind| kind.eq_ignore_ascii_case(&group.kind)))
         .collect();
     if !with_type && !with_state {
-        return groups.iter().try_for_each(|group| write_line(&group.group));
+        return groups.iter().try_for_each(|group| write_line(&printable(&group.group)));
     }
     let group_width = width(15, groups.iter().map(|group| group.group.as_str())) + 10;
     let line = |group: &str, kind: &str, state: &str| {

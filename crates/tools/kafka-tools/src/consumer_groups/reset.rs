@@ -11,6 +11,7 @@ use admin::groups::{
     EARLIEST, FoundOffsets, LATEST, TopicPartition, commit_offsets, committed_offsets, current_leaders, offsets_at,
 };
 use admin::output::{note, write_line};
+use admin::printable::printable;
 use anyhow::{Result, bail};
 use types::ErrorCode;
 
@@ -50,7 +51,8 @@ pub(super) async fn reset_offsets(options: &Options, connection: &Connection) ->
             reset.group(group).await?
         } else {
             print_error(&format!(
-                "Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}."
+                "Assignments can only be reset if the group '{}' is inactive, but the current state is {state}.",
+                printable(group)
             ))?;
             Offsets::new()
         };
@@ -157,7 +159,7 @@ impl Reset<'_> {
             let named: Vec<&str> = options.values("group").collect();
             let mut plan = read_plan(Path::new(file), &named)?;
             let Some(wanted) = plan.remove(group) else {
-                print_error(&format!("No reset plan for group {group} found"))?;
+                print_error(&format!("No reset plan for group {} found", printable(group)))?;
                 return Ok(Offsets::new());
             };
             return self.within(wanted).await;

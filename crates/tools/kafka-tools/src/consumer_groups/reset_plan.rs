@@ -7,14 +7,14 @@ use std::str::FromStr;
 
 use admin::groups::TopicPartition;
 use admin::output::note;
+use admin::printable::printable;
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, bail};
 
+use crate::toolkit::csv::{cell, is_formula, rows, unguarded};
+
 /// The new offsets of each group.
 pub(super) type Plan = BTreeMap<String, BTreeMap<TopicPartition, i64>>;
-
-/// The CSV library of Kafka's tool quotes any cell longer than this, even if the cell doesn't need quotes.
-const UNQUOTED_MAX: usize = 24;
 
 /// Reads the CSV file of `--from-file`. A line may omit the group if the command line names exactly one group.
 pub(super) fn read_plan(path: &Path, groups: &[&str]) -> Result<Plan> {
@@ -29,17 +29,27 @@ pub(super) fn read_plan(path: &Path, groups: &[&str]) -> Result<Plan> {
 /// separators, empty rows, and empty trailing cells.
 fn parse_plan(text: &str, groups: &[&str]) -> Result<Plan> {
     let mut plan = Plan::new();
-    let text = text.replace("\r\n", "\n");
-    for (at, line) in text.split(['\n', '\r']).enumerate() {
-        let mut cells = cells(line);
-        while cells.last().is_some_and(String::is_empty) {
-            cells.pop();
-        }
-        if cells.is_empty() || (plan.is_empty() && is_header(&cells)) {
+    let rows = rows(text)?;
+    // A file with a bare formula comes from Kafka's tool, which guards no names. Its apostrophes belong to the names.
+    let is_name = |cell: &&String| cell.parse::<f64>().is_err();
+    let is_exact = rows
+        .iter()
+        .flat_map(|row| &row.cells)
+        .filter(is_name)
+        .any(|cell| is_formula(cell));
+    let name = |cell: &String| {
+        let is_meant = |name: &String| groups.contains(&name.as_str()) || !groups.contains(&cell.as_str());
+        let name = unguarded(cell).filter(|name| !is_exact && is_meant(name));
+        name.unwrap_or_else(|| cell.clone())
+    };
+    for row in &rows {
+        if row.cells.is_empty() || (plan.is_empty() && is_header(&row.cells)) {
             continue;
         }
+        let cells: Vec<String> = row.cells.iter().map(name).collect();
         let cells: Vec<&str> = cells.iter().map(String::as_str).collect();
-        add(&mut plan, &cells, groups).with_context(|| format!("line {} ({})", at + 1, line.trim()))?;
+        add(&mut plan, &cells, groups)
+            .with_context(|| format!("line {} ({})", row.line, printable(row.text.trim())))?;
     }
     Ok(plan)
 }
@@ -63,6 +73,7 @@ fn add(plan: &mut Plan, cells: &[&str], groups: &[&str]) -> Result<()> {
 /// Parses a whole number. The spreadsheet notation `1.23457E+11` is rejected, because a number in that form has lost
 /// digits.
 fn number<T: FromStr>(text: &str, what: &str) -> Result<T> {
+    let text = printable(text.trim());
     match text.parse() {
         Ok(number) => Ok(number),
         Err(_) if text.parse::<f64>().is_ok_and(f64::is_finite) => {
@@ -78,43 +89,15 @@ fn is_header(cells: &[String]) -> bool {
     name(cells.next(), "offset") && name(cells.next(), "partition")
 }
 
-/// Splits a line into cells. Inside a quoted cell, a separator is plain text, and a doubled quote stands for one quote.
-fn cells(line: &str) -> Vec<String> {
-    // Detect the separator from the line. That is safe, because topic names contain none of these characters.
-    let separator = [',', ';', '\t'].into_iter().find(|separator| line.contains(*separator));
-    let mut cells = vec![String::new()];
-    let (mut is_quoted, mut letters) = (false, line.chars().peekable());
-    while let Some(letter) = letters.next() {
-        match letter {
-            '"' if !is_quoted => is_quoted = true,
-            '"' if letters.next_if_eq(&'"').is_none() => is_quoted = false,
-            _ if Some(letter) == separator && !is_quoted => cells.push(String::new()),
-            _ => {
-                if let Some(cell) = cells.last_mut() {
-                    cell.push(letter);
-                }
-            }
-        }
-    }
-    cells.into_iter().map(|cell| cell.trim().to_owned()).collect()
-}
-
 /// Formats the plan as CSV. Every line ends with a line feed.
 pub(super) fn write_plan(plan: &Plan, with_group: bool) -> String {
-    let quoted = |text: &str| {
-        if text.len() > UNQUOTED_MAX || text.chars().any(|letter| letter <= ',') {
-            format!("\"{}\"", text.replace('"', "\"\""))
-        } else {
-            text.to_owned()
-        }
-    };
     let mut text = String::new();
     for (group, offsets) in plan {
         for ((topic, partition), offset) in offsets {
             if with_group {
-                text.push_str(&format!("{},", quoted(group)));
+                text.push_str(&format!("{},", cell(group)));
             }
-            text.push_str(&format!("{},{partition},{offset}\n", quoted(topic)));
+            text.push_str(&format!("{},{partition},{offset}\n", cell(topic)));
         }
     }
     text
@@ -135,6 +118,23 @@ mod tests {
         let text = write_plan(&plan, true);
         assert_eq!(text, format!("g,\"{long}\",0,5\ng,b,1,6\n"));
         assert_eq!(parse_plan(&text, &["g", "h"]).unwrap(), plan);
+    }
+
+    #[test]
+    fn odd_names_are_read_from_our_export_and_from_kafkas() {
+        let plan = |groups: &[&str]| -> Plan {
+            let offsets = BTreeMap::from([(("t".to_owned(), 0), 1)]);
+            groups
+                .iter()
+                .map(|group| ((*group).to_owned(), offsets.clone()))
+                .collect()
+        };
+        let odd = plan(&["=1", "'=1", "a\r\nb", " a "]);
+        assert_eq!(parse_plan(&write_plan(&odd, true), &[]).unwrap(), odd);
+        let kafkas = "=1,t,0,1\n\"'=1\",t,0,1\n\"a\r\nb\",t,0,1\n\" a \",t,0,1\n";
+        assert_eq!(parse_plan(kafkas, &[]).unwrap(), odd);
+        assert_eq!(parse_plan("'=1,t,0,1", &["'=1"]).unwrap(), plan(&["'=1"]));
+        assert_eq!(parse_plan("'=1,t,0,1", &["=1"]).unwrap(), plan(&["=1"]));
     }
 
     #[test]
@@ -171,6 +171,7 @@ mod tests {
                 "line 1 (Offsets of May): expected topic,partition,offset",
             ),
             ("a,0,1\na,0,2\n", "line 2 (a,0,2): a-0 has another offset"),
+            ("\"g\nh\",a,0,1\n\"a,0,1", "line 3 has a quote that is never closed"),
             ("a,x,1", "the partition is x"),
         ] {
             let error = format!("{:#}", parse_plan(text, &["g"]).unwrap_err());

@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
+use admin::printable::printable;
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use records::{Batch, BatchHeader, ControlRecordType, EndTransactionMarker, NO_SEQUENCE, Record, TimestampType};
@@ -137,7 +138,7 @@ fn write_metadata(header: &BatchHeader, record: &Record, out: &mut impl Write) -
         record.timestamp.0,
         size(&record.key),
         size(&record.value),
-        keys.collect::<Vec<_>>().join(","),
+        printable(&keys.collect::<Vec<_>>().join(",")),
     )?;
     if !header.is_control() {
         return Ok(());

@@ -1,5 +1,6 @@
 //! Turns the key and value of a record into text.
 
+use admin::printable::printable;
 use anyhow::{Context as _, Result, bail};
 use records::Record;
 
@@ -53,7 +54,9 @@ impl Decoder {
                     .with_context(|| format!("the record at offset {offset} has no key"))?;
                 let (key, value) = decode(offset, key, record.value.as_deref())
                     .unwrap_or_else(|error| (format!("Error at offset {offset}, skipping. {error}"), None));
-                Ok((Some(key), value))
+                // JSON leaves some control characters as they are.
+                let shown = |json: String| printable(&json).into_owned();
+                Ok((Some(shown(key)), value.map(shown)))
             }
         }
     }

@@ -1,8 +1,12 @@
-//! Lines of padded columns, like Java's `%-15s`.
+//! Lines of padded columns, like Java's `%-15s`. Control characters in cells are escaped.
+
+use admin::printable::printable;
 
 /// Joins the cells with one space, each padded on the right to its width.
 pub(crate) fn padded<'a>(cells: impl IntoIterator<Item = (&'a str, usize)>) -> String {
-    let cells = cells.into_iter().map(|(text, width)| format!("{text:width$}"));
+    let cells = cells
+        .into_iter()
+        .map(|(text, width)| format!("{:width$}", printable(text)));
     cells.collect::<Vec<_>>().join(" ")
 }
 
@@ -12,7 +16,10 @@ pub(crate) fn tabbed<const N: usize>(rows: &[[String; N]]) -> String {
         .map(|column| width(0, rows.iter().filter_map(|row| row.get(column)).map(String::as_str)))
         .collect();
     let lines = rows.iter().map(|row| {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}\t"));
+        let cells = row
+            .iter()
+            .zip(&widths)
+            .map(|(cell, width)| format!("{:width$}\t", printable(cell)));
         cells.collect::<String>()
     });
     lines.collect::<Vec<_>>().join("\n")
@@ -20,7 +27,7 @@ pub(crate) fn tabbed<const N: usize>(rows: &[[String; N]]) -> String {
 
 /// The width of the widest text, at least `least`.
 pub(crate) fn width<'a>(least: usize, texts: impl IntoIterator<Item = &'a str>) -> usize {
-    let widths = texts.into_iter().map(|text| text.chars().count());
+    let widths = texts.into_iter().map(|text| printable(text).chars().count());
     widths.max().map_or(least, |widest| widest.max(least))
 }
 
@@ -43,6 +50,8 @@ mod tests {
         assert_eq!(padded([("a", 3), ("long", 2), ("z", 0)]), "a   long z");
         assert_eq!(width(5, ["ä", "longest"]), 7);
         assert_eq!(width(5, []), 5);
+        assert_eq!(padded([("a\n", 4), ("b", 0)]), "a\\n  b");
+        assert_eq!(tabbed(&[["\t".to_owned()], ["a".to_owned()]]), "\\t\t\na \t");
         assert_eq!(or_dash(Some(3)), "3");
         assert_eq!(or_dash::<i64>(None), "-");
         assert_eq!(joined(&[3, 1]), "3,1");

@@ -2,11 +2,12 @@
 //!
 //! * `options`, `principals`, `topic_filter`: the command line and the formats of its values.
 //! * `connect`, `client_properties`: the connection to a cluster, for admin requests and for librdkafka.
-//! * `columns`, `json_text`, `kafka_words`: tables, JSON and error messages, as Kafka's tools print them.
+//! * `columns`, `csv`, `json_text`, `kafka_words`: tables, CSV, JSON and error messages, as Kafka's tools print them.
 
 pub(super) mod client_properties;
 pub(super) mod columns;
 pub(super) mod connect;
+pub(super) mod csv;
 pub(super) mod json_text;
 pub(super) mod kafka_words;
 pub(super) mod options;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use admin::connection::Connection;
 use admin::error_advice::accepted;
 use admin::message_fields::topic_name;
-use admin::output::write_line;
-use admin::topics::{creatable_topic, delete_topics, describe_topics};
+use admin::output::{note, write_line};
+use admin::topics::{creatable_topic, delete_topics, deletion_warning, describe_topics};
 use anyhow::{Context as _, Result, bail};
 use config::topic_keys::topic_key;
 use types::ErrorCode;
@@ -144,6 +144,9 @@ pub(super) async fn delete(options: &Options, connection: &Connection) -> Result
     let names = existing(&mut cluster, options).await?;
     if names.is_empty() {
         return Ok(());
+    }
+    for warning in names.iter().filter_map(|name| deletion_warning(name)) {
+        note(&warning);
     }
     for topic in delete_topics(&mut cluster, &names, connection.timeout_ms()).await? {
         accepted("deleting a topic", topic.error_code, topic.error_message.as_deref())?;

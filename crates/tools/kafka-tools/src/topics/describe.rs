@@ -8,6 +8,7 @@ use admin::connection::Connection;
 use admin::groups::TopicPartition;
 use admin::output::write_line;
 use admin::partitions::{Reassignment, list_reassignments};
+use admin::printable::printable;
 use admin::topics::{PartitionDescription, TopicDescription, describe_topics, list_topics};
 use anyhow::{Context as _, Result, bail};
 use types::TopicId;
@@ -137,7 +138,7 @@ fn lines(
             topic.topic,
             id.unwrap_or_default(),
             topic.partitions.len(),
-            own.join(",")
+            printable(&own.join(","))
         ));
     }
     if shown.overrides {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use admin::cluster_state::ClusterState;
 use admin::duration::deadline_in;
-use anyhow::{Result, anyhow};
+use anyhow::{Result, anyhow, bail};
 use history::Event;
 
 use super::damage::{Damaged, inflict};
@@ -29,6 +29,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The settings of the injector.
 pub(crate) struct Injector {
     pub(crate) nodes: Box<dyn Nodes>,
+    /// Whether the run has started the nodes. If not, the user's commands or Docker Compose inject the faults.
+    pub(crate) is_test_cluster: bool,
     pub(crate) schedule: Schedule,
     pub(crate) state: ClusterState,
     pub(crate) probe: Probe,
@@ -47,7 +49,7 @@ pub(crate) struct Injector {
 #[derive(Debug)]
 pub(crate) struct Injecting {
     stop: Arc<AtomicBool>,
-    thread: JoinHandle<()>,
+    thread: JoinHandle<Result<()>>,
 }
 
 impl Injecting {
@@ -56,12 +58,12 @@ impl Injecting {
         self.thread.is_finished()
     }
 
-    /// Stops the injector. A running fault is undone first.
+    /// Stops the injector. A running fault is undone first. An error means that the run is invalid.
     pub(crate) fn finish(self) -> Result<()> {
         self.stop.store(true, Ordering::Relaxed);
         self.thread
             .join()
-            .map_err(|_| anyhow!("the thread that injects faults panicked"))
+            .map_err(|_| anyhow!("the thread that injects faults panicked"))?
     }
 }
 
@@ -76,31 +78,39 @@ impl Injector {
         Ok(Injecting { stop, thread })
     }
 
-    fn run(mut self, stop: &AtomicBool) {
+    fn run(mut self, stop: &AtomicBool) -> Result<()> {
         let mut count = 0;
         while self.faults.is_none_or(|faults| count < faults) {
             if wait(self.every, stop) {
-                return;
+                return Ok(());
             }
             let placement = Placement::of(&self.plan, &self.state);
             let partition = self.schedule.partition(self.plan.partitions);
             let Some(fault) = self.draw(partition, placement.coordinator(count)) else {
-                return;
+                return Ok(());
             };
             let damaged = match self.inject(count, &fault, partition, placement, stop) {
                 Ok(damaged) => damaged,
                 Err(error) => {
                     let what = format!("fault {count} ({}) couldn't be injected: {error:#}", fault.name);
+                    if !self.is_test_cluster {
+                        bail!(
+                            "the run is invalid, and says nothing about the cluster: {what}\n\
+                             correct the command, start any node that is down, and delete the topics {}*",
+                            self.plan.topic
+                        );
+                    }
                     self.recorder.record(Event::Stalled { what });
-                    return;
+                    return Ok(());
                 }
             };
             let is_repaired = damaged.is_none_or(|damaged| self.is_repaired(count, &damaged, stop));
             if !is_repaired || !self.has_recovered(count, &fault, stop) {
-                return;
+                return Ok(());
             }
             count += 1;
         }
+        Ok(())
     }
 
     fn draw(&mut self, partition: u32, transaction_coordinator: Option<i32>) -> Option<Fault> {
@@ -132,10 +142,12 @@ impl Injector {
         });
         let mut began = Instant::now();
         let (mut outcome, mut damaged) = (Ok(()), None);
+        let mut has_skipped = false;
         for step in &fault.steps {
             let early = wait(step.at.saturating_sub(began.elapsed()), stop);
             let undoes = step.action.undoes();
             if !undoes && (early || outcome.is_err()) {
+                has_skipped = true;
                 continue;
             }
             if !step.at.is_zero() {
@@ -154,7 +166,7 @@ impl Injector {
             match acted {
                 // Ignore a failed undo step after a stop request, because the step that it undoes may have been
                 // skipped.
-                Err(_) if early && undoes => {}
+                Err(_) if early && undoes && (has_skipped || self.is_test_cluster) => {}
                 Err(error) if outcome.is_ok() => outcome = Err(error),
                 Ok(()) | Err(_) => {}
             }

@@ -2,6 +2,7 @@
 
 mod certificates;
 mod closed;
+mod guide;
 mod secure_commands;
 mod secured;
 mod securing;

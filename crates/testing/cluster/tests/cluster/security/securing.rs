@@ -1,6 +1,6 @@
 //! A running PLAINTEXT cluster gets TLS, SCRAM and an authorizer under load, in the six steps of `docs/security.md`.
 //!
-//! Unlike in the guide, the listener `CLIENTS` stays open. The workload and its checks need it, because their
+//! Unlike in the guide, the clients' PLAINTEXT listener stays open. The workload and its checks need it, because their
 //! librdkafka is built without TLS.
 
 use std::collections::BTreeMap;

@@ -1,6 +1,7 @@
 //! The commands and metrics for operators and developers.
 
 mod bench;
+mod careful_commands;
 mod dev;
 mod idle_memory;
 mod metrics;

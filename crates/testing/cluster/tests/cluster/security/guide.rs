@@ -1,0 +1,203 @@
+//! Runs the settings and commands of `docs/security.md` as they are written, on top of `deploy/server.properties`.
+//! Only hosts, ports and directories are replaced.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::os::unix::fs::symlink;
+use std::process::Command;
+
+use anyhow::ensure;
+use cluster::{Cluster, ClusterBuilder, klamm_binary, wait_until};
+use processes::free_ports;
+use tempfile::TempDir;
+use tls::Authority;
+
+const PAGE: &str = include_str!("../../../../../../docs/security.md");
+const SHIPPED: &str = include_str!("../../../../../../deploy/server.properties");
+const SECONDS: u64 = 60;
+
+/// Three nodes, and the operator's shell.
+struct Reader {
+    cluster: Cluster,
+    /// The operator's directory. It also stands for `/etc/klamm`.
+    folder: TempDir,
+    /// The real port for each node and port of the page.
+    ports: BTreeMap<(i32, u16), u16>,
+    /// The `export` lines so far.
+    exports: String,
+}
+
+#[test]
+fn a_new_cluster_starts_with_the_lines_of_the_guide() {
+    let mut reader = Reader::new();
+    let section = section("A new cluster");
+    reader.write_files(section);
+    reader.start();
+    reader.run_commands(section);
+    reader.run("klamm topic create orders --partitions 1");
+}
+
+#[test]
+#[ignore = "too slow for every commit; `.ci/run release processes` runs it"]
+fn an_open_cluster_is_closed_by_the_steps_of_the_guide() {
+    let mut reader = Reader::new();
+    reader.start();
+    // The admin's file is in the first section. The nodes' lines there aren't for this cluster.
+    let files = blocks(section("A new cluster"), "properties");
+    reader.write_client_file(files.last().unwrap());
+    let (mut rest, mut number) = (section("From open to closed, without downtime"), 0);
+    while !rest.is_empty() {
+        number += 1;
+        let (step, later) = rest.split_at(rest.find(&format!("\n{number}. ")).unwrap_or(rest.len()));
+        reader.write_files(step);
+        if step.contains(". **Roll") {
+            reader.roll();
+        }
+        reader.run_commands(step);
+        if number == 1 {
+            reader.run("klamm topic create orders other --partitions 1");
+        }
+        rest = later;
+    }
+    assert_eq!(number, 7, "an introduction and six steps");
+    let admin = fs::read_to_string(reader.folder.path().join("admin.properties")).unwrap();
+    let app = admin.replace("admin", "app").replace("ADMIN", "APP");
+    fs::write(reader.folder.path().join("app.properties"), app).unwrap();
+    reader.run("klamm produce orders paid --command-config app.properties");
+    let read = reader.run("klamm consume orders -g billing --from-beginning -n 1 --command-config app.properties");
+    assert_eq!(read, "paid\n");
+    reader.run("klamm produce other no --command-config app.properties 2>&1 | grep -i authoriz");
+}
+
+fn section(title: &str) -> &'static str {
+    let (_, rest) = PAGE.split_once(&format!("\n## {title}\n")).unwrap();
+    rest.split("\n## ").next().unwrap()
+}
+
+/// The code blocks in this language.
+fn blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
+    let code = text.split("```").skip(1).step_by(2);
+    code.filter_map(|block| block.strip_prefix(language)).collect()
+}
+
+impl Reader {
+    fn new() -> Self {
+        let cluster = ClusterBuilder::new(3).prepare_only().unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let authority = Authority::new("guide").unwrap();
+        let keystore = authority.issue("node", &["127.0.0.1"]).unwrap();
+        fs::write(folder.path().join("node.pem"), keystore).unwrap();
+        fs::write(folder.path().join("ca.pem"), authority.certificate_pem()).unwrap();
+        symlink(klamm_binary().unwrap(), folder.path().join("klamm")).unwrap();
+        let mut ports = BTreeMap::new();
+        for (node, more) in cluster.nodes().iter().zip(free_ports(9).unwrap().chunks(3)) {
+            let own = node.ports();
+            let real = [own.client, own.controller, more[0], more[1], more[2], own.http];
+            let written = [9092, 9093, 9094, 9095, 9096, 9644].map(|port| (node.id(), port));
+            ports.extend(written.into_iter().zip(real));
+        }
+        let reader = Self {
+            cluster,
+            folder,
+            ports,
+            exports: String::new(),
+        };
+        for node in reader.cluster.nodes() {
+            let text = reader.for_node(SHIPPED, node.id());
+            let text = text.replace("/var/lib/klamm", node.log_dir().to_str().unwrap());
+            // The second line only saves time.
+            let own = format!("node.id={}\noffsets.topic.num.partitions=1", node.id());
+            fs::write(node.properties_path(), text.replace("node.id=1", &own)).unwrap();
+        }
+        reader
+    }
+
+    /// Replaces the page's hosts, ports and directory.
+    fn localized(&self, text: &str) -> String {
+        let text = text.replace("/etc/klamm", self.folder.path().to_str().unwrap());
+        self.ports.iter().fold(text, |text, ((id, written), real)| {
+            text.replace(
+                &format!("kafka-{id}.example.org:{written}"),
+                &format!("127.0.0.1:{real}"),
+            )
+        })
+    }
+
+    /// Puts the node's own host into its listeners.
+    fn for_node(&self, text: &str, id: i32) -> String {
+        let host = format!("kafka-{id}.example.org");
+        let text = text
+            .replace("://kafka-1.example.org:", "://:")
+            .replace("://:", &format!("://{host}:"))
+            .replace("=127.0.0.1:", &format!("={host}:"));
+        self.localized(&text)
+    }
+
+    /// Appends each block of properties to the nodes' files, unless it is the admin's file.
+    fn write_files(&self, text: &str) {
+        for block in blocks(text, "properties") {
+            if block.contains("# admin.properties") {
+                self.write_client_file(block);
+                continue;
+            }
+            for node in self.cluster.nodes() {
+                let before = fs::read_to_string(node.properties_path()).unwrap();
+                fs::write(node.properties_path(), before + &self.for_node(block, node.id())).unwrap();
+            }
+        }
+    }
+
+    fn write_client_file(&self, block: &str) {
+        fs::write(self.folder.path().join("admin.properties"), self.localized(block)).unwrap();
+    }
+
+    fn run_commands(&mut self, text: &str) {
+        for line in blocks(text, "sh").concat().lines().map(str::trim) {
+            if line.starts_with("export ") {
+                self.exports += &format!("{}\n", self.localized(line));
+            } else if !line.is_empty() {
+                self.run(line);
+            }
+        }
+    }
+
+    /// Repeats a command until it succeeds, and returns its output. The password of `app` is `APP-PASSWORD`.
+    fn run(&self, line: &str) -> String {
+        let user = line.strip_prefix("klamm user create ").unwrap_or_default();
+        let password = format!("{}-PASSWORD", user.split(' ').next().unwrap().to_uppercase());
+        let input = self.folder.path().join("input");
+        fs::write(&input, password).unwrap();
+        let script = format!("PATH=$PWD:$PATH\n{}timeout 30 {}", self.exports, self.localized(line));
+        let succeeded = wait_until(line, SECONDS, || {
+            let mut command = Command::new("sh");
+            command.args(["-c", &script]).current_dir(&self.folder);
+            let output = command.stdin(File::open(&input)?).output()?;
+            ensure!(output.status.success(), "{output:?}");
+            Ok(Some(String::from_utf8(output.stdout)?))
+        });
+        succeeded.unwrap_or_else(|error| panic!("{error:#}\n{}", self.cluster.log_tails()))
+    }
+
+    fn start(&mut self) {
+        self.cluster.start_all().unwrap();
+        self.wait_until_ready();
+    }
+
+    fn roll(&mut self) {
+        for id in 1..=3 {
+            self.run(&format!("klamm cluster safe-to-stop {id}"));
+            self.cluster.terminate(id).unwrap();
+            self.cluster.restart(id).unwrap();
+            self.wait_until_ready();
+        }
+        self.run("klamm cluster describe");
+    }
+
+    fn wait_until_ready(&self) {
+        for node in self.cluster.nodes() {
+            let ready = node.wait_until_ready(SECONDS);
+            let log = node.log();
+            assert!(ready.is_ok() && !log.contains("ssl.client.auth"), "{ready:?}\n{log}");
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Finds the next record that a group has to read, for its lag in time.
+
+use std::ops::Range;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use anyhow::{Context as _, Result};
+use bytes::Bytes;
+use records::BatchHeader;
+use wire::messages::FetchRequest;
+use wire::messages::fetch_request::{FetchPartition, FetchTopic};
+
+use super::offsets::{NO_REPLICA, TopicPartition};
+use crate::brokers::Brokers;
+use crate::message_fields::topic_name;
+
+const FETCH_VERSION_MAX: i16 = 12;
+/// The size of one fetch. It holds about 50 transaction markers.
+const FETCH_BYTES: i32 = 4_096;
+/// The maximum number of fetches for one partition.
+const FETCHES_MAX: usize = 8;
+
+/// What lies between a group's committed offset and the end of a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Backlog {
+    /// No record. Transaction markers have offsets, but consumers don't get them.
+    Empty,
+    /// The oldest record has this age in milliseconds, measured from the first timestamp of its batch.
+    Age(u64),
+    /// The leader has returned no record with a timestamp.
+    Unknown,
+}
+
+/// Reads from the start of `offsets` up to the first batch with records.
+pub async fn backlog(
+    brokers: &mut Brokers,
+    leader: i32,
+    place: &TopicPartition,
+    mut offsets: Range<i64>,
+) -> Result<Backlog> {
+    for _ in 0..FETCHES_MAX {
+        let start = offsets.start;
+        let bytes = fetch(brokers, leader, place, start).await?;
+        let mut rest = bytes.as_ref();
+        while !offsets.is_empty()
+            && let Ok(header) = BatchHeader::parse(rest)
+        {
+            if !header.is_control() && header.record_count > 0 {
+                let now = u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?;
+                let written = u64::try_from(header.base_timestamp.0);
+                return Ok(written.map_or(Backlog::Unknown, |written| Backlog::Age(now.saturating_sub(written))));
+            }
+            offsets.start = header.next_offset().0;
+            rest = rest.get(header.size_bytes()..).unwrap_or_default();
+        }
+        if offsets.is_empty() {
+            return Ok(Backlog::Empty);
+        }
+        if offsets.start == start {
+            break;
+        }
+    }
+    Ok(Backlog::Unknown)
+}
+
+async fn fetch(brokers: &mut Brokers, leader: i32, place: &TopicPartition, offset: i64) -> Result<Bytes> {
+    let partition = FetchPartition::default()
+        .with_partition(place.1)
+        .with_fetch_offset(offset)
+        .with_partition_max_bytes(FETCH_BYTES);
+    let topic = FetchTopic::default()
+        .with_topic(topic_name(&place.0))
+        .with_partitions(vec![partition]);
+    let request = FetchRequest::default()
+        .with_replica_id(NO_REPLICA)
+        .with_max_wait_ms(0)
+        .with_max_bytes(FETCH_BYTES)
+        .with_topics(vec![topic]);
+    let response = brokers.call_up_to(leader, &request, FETCH_VERSION_MAX).await?;
+    let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
+    let partition =
+        partition.with_context(|| format!("the Fetch response has no entry for {}-{}", place.0, place.1))?;
+    Ok(partition.records.unwrap_or_default())
+}

@@ -1,0 +1,159 @@
+//! Reads and writes CSV text that may pass through a spreadsheet.
+//!
+//! Clients choose names such as group ids. A spreadsheet would compute the name `=1+1`, and a terminal would obey an
+//! escape sequence. Such a name is *guarded*: it gets an apostrophe in front, and its control characters are written as
+//! `\uXXXX`. Other names are written as by Kafka's tool.
+
+use admin::printable::is_hidden;
+use anyhow::{Result, ensure};
+
+/// The CSV library of Kafka's tool quotes any cell longer than this, even if the cell doesn't need quotes.
+const UNQUOTED_MAX: usize = 24;
+/// A spreadsheet computes a cell that starts with one of these. Some also accept the full-width forms.
+const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
+
+/// A row of CSV text.
+#[derive(Debug)]
+pub(crate) struct Row<'a> {
+    /// The number of the row's first line, from 1.
+    pub(crate) line: usize,
+    pub(crate) text: &'a str,
+    /// The cells without their quotes. Empty cells at the end are left out.
+    pub(crate) cells: Vec<String>,
+}
+
+/// Formats a name as a cell.
+pub(crate) fn cell(name: &str) -> String {
+    let text = guarded(name);
+    // Many spreadsheets split rows at semicolons, so a formula could start after one.
+    let needs_quotes = text.len() > UNQUOTED_MAX
+        || text.chars().any(|letter| letter <= ',')
+        || text.trim() != text
+        || text.split(';').any(is_formula);
+    if needs_quotes {
+        format!("\"{}\"", text.replace('"', "\"\""))
+    } else {
+        text
+    }
+}
+
+/// Whether a spreadsheet would compute this text.
+pub(crate) fn is_formula(text: &str) -> bool {
+    text.trim_start().starts_with(FORMULA_STARTS)
+}
+
+/// The name for which [`cell`] writes this text. `None` if the text isn't a guarded name.
+pub(crate) fn unguarded(text: &str) -> Option<String> {
+    let mut parts = text.strip_prefix('\'')?.split("\\u");
+    let mut name = parts.next()?.to_owned();
+    for part in parts {
+        let (digits, rest) = part.split_at_checked(4)?;
+        name.push(char::from_u32(u32::from_str_radix(digits, 16).ok()?)?);
+        name.push_str(rest);
+    }
+    (guarded(&name) == text).then_some(name)
+}
+
+/// Splits the text into rows. Commas, semicolons or tabs separate the cells. Inside quotes, separators and line ends
+/// are plain text, and a doubled quote stands for one quote.
+pub(crate) fn rows(text: &str) -> Result<Vec<Row<'_>>> {
+    let (mut rows, mut rest, mut line) = (Vec::new(), text, 1);
+    while !rest.is_empty() {
+        let end = unquoted(rest).find(|(_, letter)| matches!(letter, '\n' | '\r'));
+        let (text, after) = rest.split_at(end.map_or(rest.len(), |(at, _)| at));
+        ensure!(
+            text.matches('"').count().is_multiple_of(2),
+            "line {line} has a quote that is never closed"
+        );
+        let cells = cells(text);
+        rows.push(Row { line, text, cells });
+        line += 1 + text.matches('\n').count();
+        rest = after.strip_prefix("\r\n").or(after.get(1..)).unwrap_or_default();
+    }
+    Ok(rows)
+}
+
+fn guarded(name: &str) -> String {
+    // A name that looks like a guarded one is guarded, too. So each text stands for only one name.
+    let looks_guarded = name.starts_with('\'') && name.contains("\\u");
+    if !(is_formula(name.trim_start_matches('\'')) || name.contains(is_hidden) || looks_guarded) {
+        return name.to_owned();
+    }
+    let mut text = "'".to_owned();
+    for letter in name.replace("\\u", "\\u005cu").chars() {
+        if is_hidden(letter) {
+            text.push_str(&format!("\\u{:04x}", u32::from(letter)));
+        } else {
+            text.push(letter);
+        }
+    }
+    text
+}
+
+/// The characters outside of quotes, with their positions.
+fn unquoted(text: &str) -> impl Iterator<Item = (usize, char)> {
+    let mut is_quoted = false;
+    text.char_indices().filter(move |(_, letter)| {
+        is_quoted ^= *letter == '"';
+        !is_quoted
+    })
+}
+
+fn cells(row: &str) -> Vec<String> {
+    let is_used = |separator: &char| unquoted(row).any(|(_, letter)| letter == *separator);
+    let separator = [',', ';', '\t'].into_iter().find(is_used);
+    let ends = unquoted(row).filter(|(_, letter)| Some(*letter) == separator);
+    let (mut cells, mut start) = (Vec::new(), 0);
+    for end in ends.map(|(at, _)| at).chain([row.len()]) {
+        let text = row[start..end].trim();
+        let inner = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
+        cells.push(inner.map_or_else(|| text.to_owned(), |inner| inner.replace("\"\"", "\"")));
+        start = end + 1;
+    }
+    while cells.last().is_some_and(String::is_empty) {
+        cells.pop();
+    }
+    cells
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_names_that_a_spreadsheet_or_a_terminal_would_obey_are_guarded() {
+        for (name, text) in [
+            ("a-b=c", "a-b=c"),
+            ("a;b", "a;b"),
+            ("'a", "\"'a\""),
+            ("=1+1", "\"'=1+1\""),
+            ("-A1", "\"'-A1\""),
+            ("\t@A1", "\"'\t@A1\""),
+            ("'=1", "\"''=1\""),
+            ("a;=A1", "\"a;=A1\""),
+            ("a\u{1b}", "\"'a\\u001b\""),
+        ] {
+            assert_eq!(cell(name), text);
+        }
+    }
+
+    #[test]
+    fn every_short_name_is_read_as_it_was_written() {
+        let parts = [
+            "", "a", "'", "\"", "=", ",", ";", " ", "\n", "\r", "\u{1b}", "\\", "u001b", "\u{a0}",
+        ];
+        let longer = |names: Vec<String>| -> Vec<String> {
+            let names = names.iter().flat_map(|name| parts.map(|part| format!("{name}{part}")));
+            names.collect()
+        };
+        for name in longer(longer(longer(longer(vec![String::new()])))) {
+            let text = format!("{},1\n", cell(&name));
+            let [row] = &rows(&text).unwrap()[..] else {
+                panic!("{text:?}");
+            };
+            let read = unguarded(&row.cells[0]).unwrap_or_else(|| row.cells[0].clone());
+            assert_eq!((read, row.cells.len()), (name, 2));
+            assert!(!is_formula(&row.cells[0]) && !text.contains(is_hidden), "{text:?}");
+        }
+    }
+}
