@@ -15,11 +15,11 @@ use broker::BrokerContext;
 use config::ServerConfig;
 use controller::Controller;
 use controller::raft::MetadataQuorum;
-use login::LoginMetrics;
+use login::{FailedLogins, LoginMetrics};
 use metadata::{MetadataImage, StopPartition, StopRisks, StopVoter, risks_of_stopping};
 use rpc::proto::QuorumStatusReply;
 use tokio::sync::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use types::BrokerId;
 
 use crate::http_listener::HttpListener;
@@ -40,17 +40,19 @@ pub(crate) struct NodeHealth {
     config: Arc<ServerConfig>,
     broker: OnceLock<Arc<BrokerContext>>,
     controller: OnceLock<Arc<Controller>>,
+    failed_logins: FailedLogins,
     /// The state that the metrics keep between scrapes. A scrape holds this lock throughout, so concurrent scrapes run
     /// one at a time and occupy only one core.
     metrics: Arc<Mutex<NodeMetrics>>,
 }
 
 impl NodeHealth {
-    pub(crate) fn new(config: Arc<ServerConfig>, logins: LoginMetrics) -> Arc<Self> {
+    pub(crate) fn new(config: Arc<ServerConfig>, logins: LoginMetrics, failed_logins: FailedLogins) -> Arc<Self> {
         Arc::new(Self {
             config,
             broker: OnceLock::new(),
             controller: OnceLock::new(),
+            failed_logins,
             metrics: Arc::new(Mutex::new(NodeMetrics::new(logins))),
         })
     }
@@ -258,15 +260,24 @@ async fn ready(State(health): State<Arc<NodeHealth>>, uri: Uri) -> impl IntoResp
     let mut parameters = uri.query().unwrap_or_default().split('&');
     // Accept both `in-sync` and `in-sync=`, because some HTTP clients add `=` to a parameter without a value.
     let in_sync = parameters.any(|parameter| parameter.split('=').next() == Some("in-sync"));
-    if in_sync && let Some(broker) = health.broker.get() {
+    // A failed login alone leaves the node ready, or one wrong peer would make all other nodes unready. It counts once
+    // it may keep a replica out of its ISR.
+    let failed = health.failed_logins.lines(Instant::now());
+    if (in_sync || !failed.is_empty())
+        && let Some(broker) = health.broker.get()
+    {
         reasons.extend(out_of_sync(&broker.shared.image.load(), broker.shared.local));
     }
+    let failed: String = failed
+        .iter()
+        .map(|line| format!("failed to log in to the node at {line}\n"))
+        .collect();
     if reasons.is_empty() {
-        (StatusCode::OK, "ready\n".to_owned())
+        (StatusCode::OK, format!("ready\n{failed}"))
     } else {
         (
             StatusCode::SERVICE_UNAVAILABLE,
-            format!("not ready: {}\n", reasons.join("; ")),
+            format!("not ready: {}\n{failed}", reasons.join("; ")),
         )
     }
 }

@@ -30,6 +30,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 use wire::{ConnectError, Connector, FrameReader, prove_password, scram_nonce, write_bare_frame};
 
+use crate::failed_logins::FailedLogins;
 use crate::failure::Failure;
 
 /// The first bytes of a greeting. No Kafka request begins with them, because read as a request's size field they would
@@ -50,13 +51,23 @@ pub(crate) struct Greeter {
     pub(crate) connector: Connector,
     pub(crate) secret: Option<ClusterSecret>,
     pub(crate) warned_at: Mutex<Option<Instant>>,
+    pub(crate) failed: FailedLogins,
 }
 
 #[async_trait]
 impl NodeLogin for Greeter {
     async fn log_in(&self, to: &PeerAddress, tcp: TcpStream) -> io::Result<Stream> {
         let greeted = timeout(DEADLINE, contain(self.greet(&to.host, tcp))).await?;
-        greeted.map_err(io::Error::other)?.map_err(|error| {
+        let greeted = greeted.map_err(io::Error::other)?;
+        match &greeted {
+            Ok(_) => self.failed.on_success(&to.to_string()),
+            Err(error) if error.is_refusal() => {
+                self.failed
+                    .on_refusal(to.to_string(), &error.to_string(), Instant::now())
+            }
+            Err(_) => {}
+        }
+        greeted.map_err(|error| {
             let mut warned_at = self.warned_at.lock();
             if error.is_refusal() && warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
                 *warned_at = Some(Instant::now());

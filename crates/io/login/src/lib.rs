@@ -16,6 +16,7 @@
 
 mod credentials;
 mod exchange;
+mod failed_logins;
 mod failure;
 mod greeting;
 mod listener;
@@ -32,6 +33,7 @@ mod tests;
 
 pub use credentials::Images;
 pub use exchange::ApiVersions;
+pub use failed_logins::FailedLogins;
 pub use listener::{Authenticated, SecuredListener};
 pub use metrics::LoginMetrics;
 pub use node_security::{NodeSecurity, SecurityError};

@@ -14,6 +14,7 @@ use types::Clock;
 use wire::Connector;
 
 use crate::credentials::{ScramCredentials, derive};
+use crate::failed_logins::FailedLogins;
 use crate::greeting::{self, Greeter};
 use crate::listener::SecuredListener;
 use crate::mechanisms::Offer;
@@ -27,6 +28,8 @@ use crate::reload::Stores;
 pub struct NodeSecurity {
     /// The metrics of all listeners.
     pub metrics: LoginMetrics,
+    /// The nodes that refuse this node's login.
+    pub failed_logins: FailedLogins,
     /// Calls the internal services of other nodes.
     pub network: GrpcNetwork,
     /// Opens Kafka protocol connections to the inter-broker listeners of other brokers.
@@ -94,7 +97,8 @@ impl NodeSecurity {
         if let Some(settings) = &security.to_brokers.tls {
             tls::check_trusts_itself(settings)?;
         }
-        node.network = GrpcNetwork::with_logins(greeter(to_controllers, secret), greeter(to_brokers, secret));
+        let greeter = |connector| greeter(connector, secret, &node.failed_logins);
+        node.network = GrpcNetwork::with_logins(greeter(to_controllers), greeter(to_brokers));
         Ok(node)
     }
 
@@ -157,7 +161,7 @@ fn scram_credentials(config: &ServerConfig, listener: &str) -> ScramCredentials 
     }
 }
 
-fn greeter(connector: Connector, secret: Option<&ClusterSecret>) -> Option<Arc<dyn NodeLogin>> {
+fn greeter(connector: Connector, secret: Option<&ClusterSecret>, failed: &FailedLogins) -> Option<Arc<dyn NodeLogin>> {
     if connector.is_plaintext() && secret.is_none() {
         return None;
     }
@@ -165,5 +169,6 @@ fn greeter(connector: Connector, secret: Option<&ClusterSecret>) -> Option<Arc<d
         connector,
         secret: secret.cloned(),
         warned_at: Mutex::default(),
+        failed: failed.clone(),
     }))
 }

@@ -151,6 +151,7 @@ impl Node {
             connector: user(name),
             secret: config(settings).security.cluster_secret,
             warned_at: Mutex::default(),
+            failed: crate::FailedLogins::default(),
         };
         let ((near, far), to) = (socket_pair().await, PeerAddress::new("localhost", 2));
         let admit = async {

@@ -11,8 +11,8 @@ use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::FrameError;
 use crate::sasl_client::SaslClient;
+use crate::{FrameError, NotKafka};
 
 /// Opens connections with one set of credentials. The default is PLAINTEXT.
 #[derive(Debug, Clone, Default)]
@@ -46,7 +46,7 @@ pub enum ConnectError {
     #[error(transparent)]
     Tls(#[from] HandshakeError),
     /// The server's response couldn't be read during the login.
-    #[error("the login was interrupted ({0}). Check that the client's security.protocol matches the listener's")]
+    #[error("{}", interruption(.0))]
     Interrupted(FrameError),
     /// The server's SASL message is invalid.
     #[error("the login failed: {0}")]
@@ -67,6 +67,18 @@ impl ConnectError {
             Self::Interrupted(error) => matches!(error, FrameError::NotKafka(_)),
             Self::Io(_) => false,
         }
+    }
+}
+
+fn interruption(cause: &FrameError) -> String {
+    match cause {
+        // The text of `NotKafka` is for a server, whose peer has the wrong setting.
+        FrameError::NotKafka(NotKafka::Tls) => {
+            "the server's port is a TLS listener; set security.protocol=SASL_SSL on this client".to_owned()
+        }
+        _ => format!(
+            "the login was interrupted ({cause}). Check that the client's security.protocol matches the listener's"
+        ),
     }
 }
 

@@ -44,7 +44,10 @@ pub use fetch_response::{
 pub use frame::{FrameError, FrameReader, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 pub use kafka_protocol::messages;
 pub use kafka_protocol::protocol;
-pub use own_tags::{FINDINGS_TAG, SET_ASIDE_TAG, SKIP_DAMAGE_TAG, UNREACHABLE_BROKER_TAG, VERSIONS_TAG};
+pub use own_tags::{
+    FAILED_LOGINS_TAG, FINDINGS_TAG, NODE_LOGIN_TAG, SET_ASIDE_TAG, SKIP_DAMAGE_TAG, UNREACHABLE_BROKER_TAG,
+    VERSIONS_TAG,
+};
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};
 pub use response::{EncodeError, ResponseFrame, encode_response};
 pub use sasl_client::{prove_password, scram_nonce};

@@ -18,3 +18,11 @@ pub const SET_ASIDE_TAG: i32 = 10_010;
 /// In an AlterReplicaLogDirs request, this tag holds a `SkipDamageRequest` of `proto/controller.proto`. In the response,
 /// it holds the `SkipDamageResponse`.
 pub const SKIP_DAMAGE_TAG: i32 = 10_003;
+
+/// In a DescribeUserScramCredentials request, this tag asks whether the broker logs in to other nodes as one of the users.
+/// In a user's result, its value has one byte for each mechanism that the broker uses: the mechanism's code.
+pub const NODE_LOGIN_TAG: i32 = 10_020;
+
+/// In the response to a DescribeLogDirs request with [`FINDINGS_TAG`], this tag names the nodes that refuse the broker's
+/// login. Its value is UTF-8, with one line for each node.
+pub const FAILED_LOGINS_TAG: i32 = 10_021;

@@ -1,7 +1,7 @@
 //! The admin client that all tools share. It sends admin requests to any Kafka cluster and prints the results.
 //!
 //! * `connection`, `brokers`, `error_advice`: connect through bootstrap servers, send requests, explain errors.
-//! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`: requests by subject.
+//! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`: requests by subject.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `clients`: librdkafka's producers and consumers.
 //! * `command_config`, `relay`, `local_security`: TLS and SASL for commands, librdkafka and local clusters.
@@ -27,6 +27,7 @@ pub mod file_limit;
 pub mod groups;
 pub mod local_security;
 pub mod message_fields;
+pub mod node_users;
 pub mod output;
 pub mod pair;
 pub mod partitions;

@@ -33,6 +33,7 @@ pub(super) enum CareKind {
     QuorumLeaderless,
     BrokerDown,
     BrokerUnreachable,
+    NodeLoginFailed,
     AddressShared,
     LogDirOffline,
     LogDirFull,
@@ -60,6 +61,7 @@ pub(super) fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<C
         });
     }
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.broker(node)));
+    care.extend(cluster.nodes.iter().filter_map(|node| advisor.failed_logins(node)));
     care.extend(advisor.shared_addresses());
     care.extend(cluster.nodes.iter().flat_map(|node| advisor.log_dirs(node)));
     for node in &cluster.nodes {
@@ -180,6 +182,23 @@ impl Advisor<'_> {
             problem,
             next: format!(
                 "start node {id} if it is down; otherwise correct its advertised.listeners and restart it, or repair the network path to it"
+            ),
+        })
+    }
+
+    fn failed_logins(&self, node: &NodeDescription) -> Option<Care> {
+        (!node.failed_logins.is_empty()).then(|| Care {
+            kind: CareKind::NodeLoginFailed,
+            problem: format!(
+                "node {} fails to log in to other nodes: {}",
+                node.id,
+                node.failed_logins.join("; ")
+            ),
+            next: format!(
+                "the logs of these nodes have the cause; check the certificates and the JAAS password of node {}; \
+                 if its SCRAM user was deleted, {} with the old password repairs it",
+                node.id,
+                self.command("user create NAME")
             ),
         })
     }

@@ -79,6 +79,16 @@ fn partitions_under_min_isr_come_first_and_name_the_node_to_start() {
 }
 
 #[test]
+fn a_failed_login_between_nodes_is_named() {
+    let mut cluster = whole();
+    cluster.nodes[1].failed_logins = vec!["h1:9092: invalid credentials".to_owned()];
+    assert_eq!(
+        only(&cluster).problem,
+        "node 2 fails to log in to other nodes: h1:9092: invalid credentials"
+    );
+}
+
+#[test]
 fn a_drain_is_advised_only_if_the_other_brokers_can_take_the_replicas() {
     let mut cluster = whole();
     cluster.nodes[2].fenced = Some(true);

@@ -22,7 +22,7 @@ use wire::messages::DescribeClusterRequest;
 use wire::{Client, ClientError, FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
 
 use super::care::{Care, needs_care};
-use super::findings::findings_in;
+use super::findings::{failed_logins_in, findings_in};
 
 /// The first version of DescribeCluster that can include fenced brokers.
 const VERSION_WITH_FENCED: i16 = 2;
@@ -80,6 +80,9 @@ pub(super) struct NodeDescription {
     /// The problems that the broker has found in its logs.
     #[serde(skip)]
     pub(super) findings: Vec<Finding>,
+    /// The nodes that refuse this broker's login, each with the reason.
+    #[serde(skip)]
+    pub(super) failed_logins: Vec<String>,
 }
 
 /// The node's role and replication progress in the metadata quorum.
@@ -222,6 +225,7 @@ impl ClusterDescription {
             let log_dirs = match answer {
                 Ok(response) => {
                     node.findings = findings_in(&response);
+                    node.failed_logins = failed_logins_in(&response);
                     log_dirs_of(id, response)
                 }
                 Err(error @ (ClientError::Unsupported { .. } | ClientError::Decode { .. })) => Err(error.into()),

@@ -1,7 +1,8 @@
 //! The commands of `klamm user`.
 
 use admin::connection::{Cluster, Connection};
-use admin::output::{Output, table};
+use admin::node_users::harm_to_nodes;
+use admin::output::{Output, note, table};
 use admin::printable::printable;
 use admin::users::{Change, Credentials, DEFAULT_ITERATIONS, alter_user, describe_users};
 use anyhow::{Context as _, Result, ensure};
@@ -21,7 +22,7 @@ pub enum UserCommand {
     /// Create a user. The password is read from the terminal or from standard input.
     Create(PasswordArgs),
     /// Change a user's password. It is read from the terminal or from standard input.
-    Passwd(PasswordArgs),
+    Passwd(PasswdArgs),
     /// Delete a user's credentials. The user's ACLs, quotas and delegation tokens stay.
     Delete(DeleteArgs),
 }
@@ -50,11 +51,24 @@ pub struct PasswordArgs {
     common: Common,
 }
 
+/// `klamm user passwd`.
+#[derive(Debug, Args)]
+pub struct PasswdArgs {
+    #[command(flatten)]
+    password: PasswordArgs,
+    /// Change the password even if a node logs in with it
+    #[arg(long)]
+    force: bool,
+}
+
 /// `klamm user delete`.
 #[derive(Debug, Args)]
 pub struct DeleteArgs {
     /// The user's name, without "User:"
     name: String,
+    /// Delete the user even if a node logs in with it
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     common: Common,
 }
@@ -77,7 +91,7 @@ impl UserCommand {
         match self {
             Self::List(common) => runtime.block_on(list(&common)),
             Self::Create(args) => runtime.block_on(args.create()),
-            Self::Passwd(args) => runtime.block_on(args.passwd()),
+            Self::Passwd(args) => runtime.block_on(args.password.passwd(args.force)),
             Self::Delete(args) => runtime.block_on(args.run()),
         }
     }
@@ -111,9 +125,11 @@ impl PasswordArgs {
         self.set(&mut cluster, both.into(), "created user").await
     }
 
-    async fn passwd(self) -> Result<()> {
+    async fn passwd(self, force: bool) -> Result<()> {
         let mut cluster = self.common.connection.connect().await?;
         let held = credentials(&mut cluster, &self.name).await?;
+        let changed = self.mechanism.map_or(ScramMechanism::ALL.to_vec(), |only| vec![only]);
+        protect_nodes(&self.common.connection, &self.name, &changed, force).await?;
         self.set(&mut cluster, held, "changed the password of user").await
     }
 
@@ -141,6 +157,7 @@ impl DeleteArgs {
     async fn run(self) -> Result<()> {
         let mut cluster = self.common.connection.connect().await?;
         let held = credentials(&mut cluster, &self.name).await?;
+        protect_nodes(&self.common.connection, &self.name, &ScramMechanism::ALL, self.force).await?;
         let changes: Vec<_> = held.into_keys().map(|mechanism| (mechanism, Change::Delete)).collect();
         alter_user(&mut cluster, &self.name, &changes).await?;
         let result = json!({ "deleted": [self.name] });
@@ -166,6 +183,15 @@ impl User {
         let names: Vec<&str> = self.credentials.iter().map(|credential| credential.mechanism).collect();
         names.join(",")
     }
+}
+
+/// Refuses to change credentials with which a node logs in. With `force`, only warns.
+async fn protect_nodes(connection: &Connection, name: &str, changed: &[ScramMechanism], force: bool) -> Result<()> {
+    if let Some(harm) = harm_to_nodes(connection, name, changed).await? {
+        ensure!(force, "nothing was changed: {harm}, or add --force");
+        note(&format!("warning: {harm}"));
+    }
+    Ok(())
 }
 
 async fn credentials(cluster: &mut Cluster, name: &str) -> Result<Credentials> {

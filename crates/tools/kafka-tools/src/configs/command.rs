@@ -33,6 +33,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     value("add-config", "k1=v1,k2=[v1,v2]", "Configurations to set."),
     value("add-config-file", "file", "A file of configurations to set."),
     value("delete-config", "k1,k2", "Configurations to delete."),
+    flag("force", "Delete a SCRAM credential even if a node logs in with it."),
     value("topic", "topic", "The topic's name."),
     value("client", "client", "The client's id."),
     flag("client-defaults", "The defaults of all clients."),
@@ -107,7 +108,7 @@ async fn execute(options: &Options, entities: &Entities) -> Result<()> {
     let name = entities.name().unwrap_or_default();
     match kind.resource_type() {
         Some(resource_type) => resources::alter(resource_type, name, &added, &deleted, &connection).await?,
-        None => quotas::alter(entities, &added, &deleted, &connection).await?,
+        None => quotas::alter(entities, &added, &deleted, options.has("force"), &connection).await?,
     }
     write_line(&match printable(name).as_ref() {
         "" => format!("Completed updating default config for {} in the cluster.", kind.name()),

@@ -107,10 +107,11 @@ pub(super) async fn alter(
     entities: &Entities,
     added: &BTreeMap<String, String>,
     deleted: &[String],
+    force: bool,
     connection: &Connection,
 ) -> Result<()> {
     if entities.types == [EntityType::Users] && added.keys().chain(deleted).any(|key| scram::is_mechanism(key)) {
-        return scram::alter(entities.name().unwrap_or_default(), added, deleted, connection).await;
+        return scram::alter(entities.name().unwrap_or_default(), added, deleted, force, connection).await;
     }
     check(entities, added, deleted)?;
     let mut cluster = connection.connect().await?;

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use admin::connection::{Cluster, Connection};
-use admin::output::write_line;
+use admin::node_users::harm_to_nodes;
+use admin::output::{note, write_line};
 use admin::printable::printable;
 use admin::users::{Change, DEFAULT_ITERATIONS, alter_user, describe_users};
 use anyhow::{Context as _, Result, ensure};
@@ -33,6 +34,7 @@ pub(super) async fn alter(
     name: &str,
     added: &BTreeMap<String, String>,
     deleted: &[String],
+    force: bool,
     connection: &Connection,
 ) -> Result<()> {
     ensure!(
@@ -53,6 +55,16 @@ pub(super) async fn alter(
     for key in deleted {
         ensure!(!added.contains_key(key), "{key} can't be both added and deleted");
         changes.push((mechanism(key)?, Change::Delete));
+    }
+    for (mechanism, change) in &changes {
+        if let Some(harm) = harm_to_nodes(connection, name, &[*mechanism]).await? {
+            // Setting a password only warns, because deployment scripts set the same password again at each run.
+            ensure!(
+                force || *change != Change::Delete,
+                "Nothing was changed: {harm}, or add --force."
+            );
+            note(&format!("warning: {harm}"));
+        }
     }
     alter_user(&mut connection.connect().await?, name, &changes).await
 }

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use metadata::proto::{Findings, Message};
+use tokio::time::Instant;
 use types::{ErrorCode, TopicName};
-use wire::FINDINGS_TAG;
 use wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG};
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
@@ -26,6 +27,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let findings = broker.replicas.shared().findings.all();
         let encoded = Findings { findings }.encode_to_vec();
         response.unknown_tagged_fields.insert(FINDINGS_TAG, encoded.into());
+        let failed = broker.security.failed_logins.lines(Instant::now());
+        if !failed.is_empty() {
+            response
+                .unknown_tagged_fields
+                .insert(FAILED_LOGINS_TAG, failed.join("\n").into());
+        }
     }
     respond(&header, &response)
 }

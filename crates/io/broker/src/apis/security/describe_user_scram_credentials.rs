@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use config::security::{SaslLogin, SecurityConfig};
 use metadata::MetadataImage;
 use sasl::scram::ScramMechanism;
 use types::ErrorCode;
+use wire::NODE_LOGIN_TAG;
 use wire::messages::describe_user_scram_credentials_response::{CredentialInfo, DescribeUserScramCredentialsResult};
 use wire::messages::{DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse};
 
@@ -23,11 +25,32 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     if times_named.is_empty() {
         times_named.extend(image.scram_users().map(|user| (user, 1)));
     }
-    let results = times_named
-        .into_iter()
-        .map(|(user, times)| describe(&image, user, times));
+    let is_asked = body.unknown_tagged_fields.contains_key(&NODE_LOGIN_TAG);
+    let results = times_named.into_iter().map(|(user, times)| {
+        let mut result = describe(&image, user, times);
+        if is_asked {
+            let used = own_mechanisms(&broker.config.security, user);
+            result.unknown_tagged_fields.insert(NODE_LOGIN_TAG, used.into());
+        }
+        result
+    });
     let response = DescribeUserScramCredentialsResponse::default().with_results(results.collect());
     respond(&request.header, &response)
+}
+
+/// The codes of the mechanisms with which this node logs in to brokers or controllers as the user `name`.
+fn own_mechanisms(security: &SecurityConfig, name: &str) -> Vec<u8> {
+    let logins = [&security.to_brokers.sasl, &security.to_controllers.sasl];
+    let used = logins.into_iter().filter_map(|login| match login {
+        Some(SaslLogin::Scram {
+            mechanism,
+            user,
+            is_token: false,
+            ..
+        }) if user == name => Some(*mechanism as u8),
+        _ => None,
+    });
+    used.collect()
 }
 
 fn describe(image: &MetadataImage, user: &str, times_named: usize) -> DescribeUserScramCredentialsResult {

@@ -3,6 +3,7 @@
 mod certificates;
 mod closed;
 mod guide;
+mod node_user;
 mod secure_commands;
 mod secured;
 mod securing;
