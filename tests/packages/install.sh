@@ -79,6 +79,8 @@ test_helm() {
   install bin/klamm /usr/local/bin
   tar -xf "$PACKAGES"/klamm-chart-*.tgz
   helm lint --quiet --strict klamm --values "$here/values.yaml"
+  klamm links /usr/local/bin
+  /usr/bin/python3 "$here/chart_values.py"
   /usr/bin/python3 "$here/chart.py"
 }
 

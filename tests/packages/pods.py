@@ -1,8 +1,10 @@
 """Runs the pods of a rendered chart without Kubernetes. Each has its own address and mounts. /etc/hosts stands for DNS."""
 
+import base64
 import subprocess
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -19,12 +21,16 @@ def of_kind(manifests: list[Manifest], kind: str) -> dict[str, Manifest]:
     return {manifest["metadata"]["name"]: manifest for manifest in manifests if manifest["kind"] == kind}
 
 
+def secret(manifests: list[Manifest], name: str) -> dict[str, bytes]:
+    return {key: base64.b64decode(value) for key, value in of_kind(manifests, "Secret")[name]["data"].items()}
+
+
 def create_network() -> None:
     shell(f"ip link add pods type bridge; ip address add {HOST_IP}/24 dev pods; ip link set pods up")
 
 
 class Pod:
-    """One pod of a StatefulSet."""
+    """One pod of a StatefulSet or a Job."""
 
     last_number = 1
 
@@ -41,8 +47,8 @@ class Pod:
             ip -n {self.network} address add {self.address}/24 dev eth0
             ip -n {self.network} link set eth0 up
             ip -n {self.network} link set lo up""")
-        self._publish(manifests, owner["spec"]["serviceName"])
-        self._create_volumes(manifests)
+        self._publish(manifests, owner["spec"].get("serviceName", ""))
+        self.fill_volumes(manifests)
 
     def _publish(self, manifests: list[Manifest], subdomain: str) -> None:
         for name, service in of_kind(manifests, "Service").items():
@@ -50,22 +56,36 @@ class Pod:
                 host = f"{self.name}.{name}" if name == subdomain else name
                 shell(f"echo {self.address} {host}.{DOMAIN} >>/etc/hosts")
 
-    def _create_volumes(self, manifests: list[Manifest]) -> None:
-        group = self.template["spec"]["securityContext"]["fsGroup"]
-        for mount in self.container["volumeMounts"]:
-            shell(f"install -d -m 775 -g {group} {self.files / mount['name']}; mkdir -p {mount['mountPath']}")
-        for volume in self.template["spec"]["volumes"]:
+    def fill_volumes(self, manifests: list[Manifest]) -> None:
+        # The claim `data` isn't among the volumes of the template.
+        volumes: list[Manifest] = [{"name": "data"}, *self.template["spec"].get("volumes", [])]
+        for volume in volumes:
+            folder, files = self.files / volume["name"], {}
+            shell(f"install -d -m 777 {folder}")
             if "configMap" in volume:
-                for name, text in of_kind(manifests, "ConfigMap")[volume["configMap"]["name"]]["data"].items():
-                    (self.files / volume["name"] / name).write_text(text)
+                files = {name: text.encode() for name, text in of_kind(manifests, "ConfigMap")[volume["configMap"]["name"]]["data"].items()}
+            elif "secret" in volume:
+                files = secret(manifests, volume["secret"]["secretName"])
+            for name, content in files.items():
+                (folder / name).write_bytes(content)
 
     def start(self) -> None:
-        fields = {"metadata.name": self.name, "status.hostIP": HOST_IP}
-        environment = {entry["name"]: fields[entry["valueFrom"]["fieldRef"]["fieldPath"]] for entry in self.container["env"]}
+        fields = {
+            "metadata.name": self.name,
+            "status.hostIP": HOST_IP,
+            "metadata.labels['topology.kubernetes.io/zone']": f"zone-{self.name[-1]}",
+        }
+        environment = {
+            entry["name"]: entry.get("value") or fields[entry["valueFrom"]["fieldRef"]["fieldPath"]] for entry in self.container["env"]
+        }
         environment |= {"PATH": "/usr/local/bin:/usr/bin:/usr/sbin:/bin:/sbin", "RUST_LOG": "error,openraft=off"}
-        steps = [f"mount --bind {self.files / mount['name']} {mount['mountPath']}" for mount in self.container["volumeMounts"]]
+        # The pod has a root directory of its own, so that its mount points don't appear on this machine.
+        root = self.files / "root"
+        mounts = {path: path for path in ("/bin", "/dev", "/etc", "/lib", "/lib64", "/proc", "/sys", "/usr") if Path(path).exists()}
+        mounts |= {mount["mountPath"]: str(self.files / mount["name"]) for mount in self.container.get("volumeMounts", [])}
+        steps = [f"mkdir -p {root}{target}; mount --rbind {source} {root}{target}" for target, source in mounts.items()]
         user = self.container["securityContext"]
-        steps.append(f'exec setpriv --reuid {user["runAsUser"]} --regid {user["runAsGroup"]} --clear-groups "$@"')
+        steps.append(f'exec chroot {root} setpriv --reuid {user["runAsUser"]} --regid {user["runAsGroup"]} --clear-groups "$@"')
         command = ["ip", "netns", "exec", self.network, "bash", "-ec", ";".join(steps), "pod", *self.container["command"]]
         self.process = subprocess.Popen(command, env=environment, cwd="/")
 
@@ -81,3 +101,33 @@ class Pod:
     def stop(self) -> None:
         self.process.terminate()
         assert self.process.wait(self.template["spec"]["terminationGracePeriodSeconds"]) == 0, self.name
+
+
+def start_nodes(manifests: list[Manifest]) -> list[Pod]:
+    sets = of_kind(manifests, "StatefulSet").values()
+    pods = [Pod(manifests, owner, index) for owner in sets for index in range(owner["spec"]["replicas"])]
+    for pod in pods:
+        pod.start()
+        pod.wait_for("livenessProbe")
+    for pod in pods:
+        pod.wait_for("readinessProbe")
+    return pods
+
+
+def run_job(manifests: list[Manifest]) -> None:
+    [job] = of_kind(manifests, "Job").values()
+    pod = Pod(manifests, job, 0)
+    pod.start()
+    assert pod.process.wait(60) == 0, pod.name
+
+
+def roll(pods: list[Pod]) -> None:
+    for pod in reversed(pods):
+        pod.stop()
+        pod.start()
+        pod.wait_for("readinessProbe")
+
+
+def stop_nodes(pods: list[Pod]) -> None:
+    with ThreadPoolExecutor() as threads:
+        list(threads.map(Pod.stop, pods))

@@ -4,11 +4,12 @@ global:
   imageRegistry: registry.example.org
   imagePullSecrets: [registry]
   defaultStorageClass: fast
-heapOpts: -Xmx1g
+zookeeper: {enabled: false}
 kraft:
   clusterId: MkU3OEVBNTcwNTJENDM2Qg
 listeners:
   client: {protocol: PLAINTEXT}
+  external: {protocol: PLAINTEXT}
 extraConfig: |
   num.partitions=2
 overrideConfiguration:

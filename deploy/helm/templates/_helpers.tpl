@@ -62,3 +62,15 @@ securityContext: {{ ternary (omit . "enabled") (dict) .enabled | toJson }}
 {{- define "klamm.value" -}}
 {{- if kindIs "string" . }}{{ . }}{{ else if kindIs "slice" . }}{{ join "," . }}{{ else }}{{ toJson . }}{{ end -}}
 {{- end -}}
+
+{{/* A Secret as a document of its own. Takes data, which is a map of texts, and the arguments of klamm.metadata. */}}
+{{- define "klamm.secret" -}}
+---
+apiVersion: v1
+kind: Secret
+{{ include "klamm.metadata" . }}
+data:
+  {{- range $key, $text := .data }}
+  {{ quote $key }}: {{ b64enc $text | quote }}
+  {{- end }}
+{{- end -}}

@@ -1,4 +1,4 @@
-{{/* The files of a node. Both templates take a list of the root and the group's name. */}}
+{{/* The files of a node. Unless noted, a template takes a list of the root and the group's name. */}}
 
 {{- define "klamm.properties" -}}
 {{- $root := first . }}{{ $group := last . }}{{ $values := $root.Values -}}
@@ -10,7 +10,7 @@
 {{- if eq $group "controller" }}{{ $roles = append $roles "controller" }}{{ $used = append $used "controller" }}{{ end -}}
 {{- $listeners := list }}{{ $protocols := list }}{{ $voters := list -}}
 {{- range $kind, $listener := pick $values.listeners "client" "controller" "interbroker" "external" -}}
-  {{- $protocols = append $protocols (printf "%s:PLAINTEXT" .name) -}}
+  {{- $protocols = append $protocols (printf "%s:%s" .name (get $root.Klamm.protocols $kind | default "PLAINTEXT")) -}}
   {{- if has $kind $used }}{{ $listeners = append $listeners (printf "%s://:%v" .name .containerPort) }}{{ end -}}
 {{- end -}}
 {{- range until (int $values.controller.replicaCount) -}}
@@ -30,27 +30,63 @@
   "offsets.topic.replication.factor" $replicas
   "transaction.state.log.replication.factor" $replicas -}}
 {{- with $values.clusterId | default ($values.kraft).clusterId }}{{ $_ := set $settings "cluster.id" . }}{{ end -}}
-{{- $layers := list $settings -}}
-{{- range list $values (index $values $group) -}}
-  {{- $layers = concat $layers (list .extraConfig .extraConfigYaml .overrideConfiguration) -}}
+{{- if or $root.Klamm.hasZones (index $values $group).racks -}}
+  {{- $_ := set $settings "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" -}}
 {{- end -}}
 # If a key occurs twice, the later value applies.
-{{- range compact $layers }}
-{{- if kindIs "string" . }}
-{{ tpl . $root }}
+{{- include "klamm.lines" (list $root $settings) }}
+{{- include "klamm.securitySettings" $root }}
+{{- end -}}
+
+{{/* Takes a list of the root and settings, as a text or a map. */}}
+{{- define "klamm.lines" -}}
+{{- if kindIs "string" (last .) }}
+{{ tpl (last .) (first .) }}
 {{- else }}
-{{- range $key, $value := . }}
+{{- range $key, $value := last . }}
 {{ $key }}={{ include "klamm.value" $value }}
-{{- end }}
 {{- end }}
 {{- end }}
 {{- end -}}
 
+{{/* The settings from the values. They follow those of klamm.properties. */}}
+{{- define "klamm.ownSettings" -}}
+{{- $root := first . -}}
+{{- range list $root.Values (index $root.Values (last .)) -}}
+  {{- range compact (list .extraConfig .extraConfigYaml .overrideConfiguration .secretConfig) }}{{ include "klamm.lines" (list $root .) }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* For checks: the settings from the values, followed by those that extraEnvVars stands for. */}}
+{{- define "klamm.givenSettings" -}}
+{{- $values := (first .).Values -}}
+{{ include "klamm.ownSettings" . }}
+{{- range concat $values.extraEnvVars (index $values (last .)).extraEnvVars }}
+{{- if and .value (regexMatch "^(KAFKA|KLAMM)_" .name) }}
+{{ regexReplaceAll "^KAFKA_(CFG_)?" .name "" | lower | replace "_" "." }}={{ .value }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* Takes a list of a properties file's text and a key. */}}
+{{- define "klamm.lastValue" -}}
+{{- $start := printf `(?m)^[ \t]*%s([ \t]*[=:]|[ \t])` (regexQuoteMeta (last .)) -}}
+{{- $lines := regexFindAll (print $start ".*") (regexReplaceAll `\\\n[ \t]*` (first .) "") -1 -}}
+{{- with $lines }}{{ regexReplaceAll $start (last .) "" | trim }}{{ end -}}
+{{- end -}}
+
+{{/* Takes a list of the root, the group's name, and the pod's Secrets by folder. */}}
 {{- define "klamm.start" -}}
-{{- $root := first . }}{{ $group := last . }}{{ $values := $root.Values }}{{ $listeners := $values.listeners -}}
+{{- $root := first . }}{{ $group := index . 1 }}{{ $secrets := last . }}{{ $values := $root.Values }}{{ $listeners := $values.listeners -}}
+{{- $nodes := index $values $group }}{{ $state := $root.Klamm }}{{ $isAssembled := or $state.secured $secrets -}}
 set -eu
+# Bitnami's variables have a longer prefix.
+for name in "${!KAFKA_CFG_@}"; do
+  export "KAFKA_${name#KAFKA_CFG_}=${!name}"
+  unset "$name"
+done
 index=${POD_NAME##*-}
-host=$POD_NAME.{{ include "klamm.domain" . }}
+host=$POD_NAME.{{ include "klamm.domain" (list $root $group) }}
 advertised=
 {{- if or (eq $group "broker") (not $values.controller.controllerOnly) }}
 {{- range list $listeners.client $listeners.interbroker }}
@@ -71,8 +107,38 @@ advertised+=,{{ $listeners.external.name }}://${hosts[index]}:{{ $service.ports.
 {{- if eq $group "controller" }}
 advertised+=,{{ $listeners.controller.name }}://$host:{{ $listeners.controller.containerPort }}
 {{- end }}
+{{- $rack := "" }}
+{{- if $nodes.racks }}
+racks=({{ range $nodes.racks }} {{ toString . | squote }}{{ end }} )
+{{- $rack = "${racks[index]}" }}
+{{- else if and $state.hasZones (not $nodes.controllerOnly) }}
+{{- $rack = "${ZONE:?is empty, because the pod or its host lacks the label topology.kubernetes.io/zone}" }}
+{{- end }}
+{{- if $isAssembled }}
+pod={{ $group }}-$index
+source /etc/klamm/credentials.sh
+{
+  node_settings
+  cat /etc/klamm/server.properties
+  {{- range list "settings" "all-settings" "group-settings" }}
+  {{- if hasKey $secrets . }}
+  echo
+  cat /mnt/klamm/{{ . }}/server-secret.properties
+  {{- end }}
+  {{- end }}
+} >/shared/server.properties
+{{- end }}
+{{- if $state.tls }}
+if [ "$type" = PEM ]; then follow_pem "$key" "$certificate" & fi
+{{- end }}
+{{- if has "OAUTHBEARER" $state.mechanisms }}
+export KAFKA_OPTS=-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={{ squote $values.sasl.oauthbearer.jwksEndpointUrl }}" ${KAFKA_OPTS:-}"
+{{- end }}
 # The log directory is a folder in the volume, because the volume's root may contain lost+found.
-exec klamm server /etc/klamm/server.properties \
+exec klamm server {{ if $isAssembled }}/shared{{ else }}/etc/klamm{{ end }}/server.properties \
+  {{- with $rack }}
+  --override "broker.rack={{ . }}" \
+  {{- end }}
   --override "node.id=$(({{ int (index $values $group).minId }} + index))" \
   --override "advertised.listeners=${advertised#,}" \
   --override log.dirs=/var/lib/kafka/data/data \

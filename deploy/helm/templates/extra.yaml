@@ -1,3 +1,4 @@
+{{- include "klamm.prepare" . }}
 {{- range .Values.extraDeploy }}
 ---
 {{ tpl (kindIs "string" . | ternary . (toYaml .)) $ }}

@@ -1,3 +1,4 @@
+{{- include "klamm.prepare" . }}
 {{- $monitor := .Values.metrics.serviceMonitor }}
 {{- $labels := set (include "klamm.selector" . | fromYaml) "app.kubernetes.io/component" "metrics" }}
 {{- if or .Values.metrics.jmx.enabled .Values.metrics.kafka.enabled $monitor.enabled }}

@@ -1,4 +1,4 @@
-{{- include "klamm.checks" . }}
+{{- include "klamm.prepare" . }}
 {{- range $group := list "controller" "broker" }}
 {{- $nodes := index $.Values $group }}
 {{- if int $nodes.replicaCount }}
@@ -6,7 +6,30 @@
 {{- $metadata := include "klamm.metadata" (dict "root" $ "name" $name) }}
 {{- $selector := set (include "klamm.selector" $ | fromYaml) "app.kubernetes.io/component" $group }}
 {{- $properties := include "klamm.properties" (list $ $group) }}
-{{- $start := include "klamm.start" (list $ $group) }}
+{{- $own := include "klamm.ownSettings" (list $ $group) }}
+{{- $given := include "klamm.givenSettings" (list $ $group) }}
+{{- $superUsers := "" }}
+{{- if include "klamm.lastValue" (list $given "authorizer.class.name") }}
+  {{- $superUsers = include "klamm.superUsers" (list $ $given) }}{{ $own = print $own "\nsuper.users=" $superUsers }}
+{{- end }}
+{{- $secrets := include "klamm.credentialSecrets" $ | fromJson }}
+{{- range $folder, $secret := dict "all-settings" $.Values.existingSecretConfig "group-settings" $nodes.existingSecretConfig }}
+  {{- with $secret }}{{ $_ := set $secrets $folder (tpl . $) }}{{ end }}
+{{- end }}
+{{- /* If one of the given settings is a secret, all of them go into a Secret, so that they keep their order. */}}
+{{- if or $.Values.secretConfig $nodes.secretConfig (regexMatch `(?i)password|secret|jaas\.config|keystore\.key|bootstrap\.scram` $own) }}
+{{- $_ := set $secrets "settings" (print $name "-settings") }}
+{{ include "klamm.secret" (dict "root" $ "name" $secrets.settings "data" (dict "server-secret.properties" (print $own "\n"))) }}
+{{- else }}
+{{- $properties = print $properties $own }}
+{{- end }}
+{{- $start := include "klamm.start" (list $ $group $secrets) }}
+{{- $credentials := include "klamm.credentials" $ }}
+{{- $isAssembled := or $.Klamm.secured $secrets }}
+{{- /* A change of these needs new pods. */}}
+{{- $inputs := list $properties $own $start }}
+{{- if $.Klamm.secured }}{{ $inputs = concat $inputs (list $credentials $.Values.sasl $.Values.tls) }}{{ end }}
+{{- if $.Klamm.tls }}{{ $inputs = append $inputs (include "klamm.certificateNames" $) }}{{ end }}
 {{- $volume := $nodes.persistence }}
 ---
 apiVersion: v1
@@ -15,6 +38,10 @@ kind: ConfigMap
 data:
   server.properties: | {{- $properties | nindent 4 }}
   start.sh: | {{- $start | nindent 4 }}
+  credentials.sh: | {{- $credentials | nindent 4 }}
+  # The next upgrade compares its values with these.
+  between-nodes: {{ quote $.Klamm.betweenNodes }}
+  scram-users: {{ join "," $.Klamm.scramUsers | quote }}
 ---
 apiVersion: v1
 kind: Service
@@ -58,7 +85,7 @@ spec:
   template:
     metadata:
       labels: {{ merge (dict "klamm/broker" (toString (not $nodes.controllerOnly))) $selector $nodes.podLabels $.Values.commonLabels | toJson }}
-      annotations: {{ merge (dict "checksum/configuration" (print $properties $start | sha256sum)) $nodes.podAnnotations | toJson }}
+      annotations: {{ merge (dict "checksum/configuration" (toJson $inputs | sha256sum)) $nodes.podAnnotations | toJson }}
     spec:
       {{- include "klamm.pod" $ | nindent 6 }}
       {{- include "klamm.securityContext" $nodes.podSecurityContext | nindent 6 }}
@@ -86,9 +113,21 @@ spec:
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
-            {{- range concat $.Values.extraEnvVars $nodes.extraEnvVars }}
-            - {{ toJson . }}
+            {{- if $.Klamm.hasZones }}
+            - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
             {{- end }}
+            {{- range concat $.Values.extraEnvVars $nodes.extraEnvVars }}
+            {{- $isSuperUsers := and $superUsers .value (regexMatch "^KAFKA_(CFG_)?SUPER_USERS$" .name) }}
+            - {{ empty $isSuperUsers | ternary . (dict "name" .name "value" $superUsers) | toJson }}
+            {{- end }}
+          {{- $sources := list }}
+          {{- range list $.Values $nodes }}
+            {{- with .extraEnvVarsCM }}{{ $sources = append $sources (dict "configMapRef" (dict "name" (tpl . $))) }}{{ end }}
+            {{- with .extraEnvVarsSecret }}{{ $sources = append $sources (dict "secretRef" (dict "name" (tpl . $))) }}{{ end }}
+          {{- end }}
+          {{- with $sources }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           ports:
             - {name: http, containerPort: 9644}
             {{- range list "client" "interbroker" "controller" "external" }}
@@ -97,13 +136,21 @@ spec:
           # A node without a quorum is alive. A node is ready when its replicas are in sync, so a rolling update waits for them.
           {{- range $probe, $path := dict "startupProbe" "/healthz" "livenessProbe" "/healthz" "readinessProbe" "/readyz?in-sync" }}
           {{- if (index $nodes $probe).enabled }}
-          {{ $probe }}: {{ set (omit (index $nodes $probe) "enabled") "httpGet" (dict "path" $path "port" "http") | toJson }}
+          {{- $fields := set (omit (index $nodes $probe) "enabled") "httpGet" (dict "path" $path "port" "http") }}
+          {{- /* Before 1.34, a rolling update of parallel pods ignores minReadySeconds (kubernetes/kubernetes#119234). */}}
+          {{- if and (eq $probe "readinessProbe") (semverCompare "<1.34.0-0" $.Capabilities.KubeVersion.Version) }}
+            {{- $_ := set $fields "initialDelaySeconds" (max $fields.initialDelaySeconds $nodes.minReadySeconds) }}
+          {{- end }}
+          {{ $probe }}: {{ toJson $fields }}
           {{- end }}
           {{- end }}
           resources: {{ toJson $nodes.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: configuration, mountPath: /etc/klamm}
+            {{- if $isAssembled }}
+            {{- include "klamm.secretMounts" $secrets | nindent 12 }}
+            {{- end }}
             {{- range $nodes.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -112,6 +159,9 @@ spec:
         {{- end }}
       volumes:
         - {name: configuration, configMap: {name: {{ $name }}}}
+        {{- if $isAssembled }}
+        {{- include "klamm.secretVolumes" $secrets | nindent 8 }}
+        {{- end }}
         {{- range $nodes.extraVolumes }}
         - {{ toJson . }}
         {{- end }}

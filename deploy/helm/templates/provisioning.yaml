@@ -1,6 +1,27 @@
-{{- $job := .Values.provisioning }}
-{{- if and $job.enabled $job.topics }}
+{{- include "klamm.prepare" . }}
+{{- $state := .Klamm }}{{ $job := .Values.provisioning }}{{ $name := include "klamm.name" . }}
+{{- $topics := list }}{{ $scripts := dict }}
+{{- if $job.enabled }}
+  {{- $topics = $job.topics }}
+  {{- range $key, $text := dict "before.sh" $job.preScript "after.sh" (append ($job.extraProvisioningCommands | default list) $job.postScript | compact | join "\n") }}
+    {{- with $text }}{{ $_ := set $scripts $key (tpl . $) }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- /* A new cluster gets its SCRAM users from the nodes' settings. On existing volumes, only the job can change them. */}}
+{{- $removed := list }}
+{{- range get ($state.installed | default dict) "scram-users" | splitList "," | compact }}
+  {{- if not (has . $state.scramUsers) }}{{ $removed = append $removed . }}{{ end }}
+{{- end }}
+{{- if or $topics $scripts $state.scramUsers $removed }}
 {{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $hasFiles := or $state.secured $scripts }}
+{{- $secrets := include "klamm.credentialSecrets" . | fromJson }}
+{{- if $scripts }}
+{{- /* Commands may contain passwords. */}}
+{{- $_ := set $secrets "scripts" (print $name "-provisioning") }}
+{{ include "klamm.secret" (dict "root" . "suffix" "-provisioning" "data" $scripts) }}
+{{- end }}
+---
 apiVersion: batch/v1
 kind: Job
 {{ include "klamm.metadata" (dict "root" . "suffix" "-provisioning" "annotations" $hook) }}
@@ -8,7 +29,7 @@ spec:
   backoffLimit: 1
   template:
     metadata:
-      labels: {{ toJson .Values.commonLabels }}
+      labels: {{ merge (dict "klamm/provisioning" $name) .Values.commonLabels | toJson }}
     spec:
       {{- include "klamm.pod" . | nindent 6 }}
       {{- pick $job "nodeSelector" "tolerations" | toYaml | nindent 6 }}
@@ -19,22 +40,71 @@ spec:
           {{- include "klamm.securityContext" .Values.controller.containerSecurityContext | nindent 10 }}
           resources: {{ toJson $job.resources }}
           env:
-            - {name: KLAMM_BOOTSTRAP, value: {{ include "klamm.bootstrap" . | quote }}}
+            - {name: KLAMM_BOOTSTRAP, value: {{ include "klamm.adminBootstrap" . | quote }}}
+            {{- if $hasFiles }}
+            - {name: KLAMM_COMMAND_CONFIG, value: /shared/client.properties}
+            {{- end }}
+            {{- range $job.extraEnvVars }}
+            - {{ toJson . }}
+            {{- end }}
           command:
             - bash
-            - -c
+            - -ec
             - |
               # The brokers may still be starting.
-              create() {
-                until klamm topic create --if-not-exists "$@"; do
+              retry() {
+                until "$@"; do
                   [ "$SECONDS" -lt 240 ] || exit 1
                   sleep 1
                 done
               }
-              {{- range $job.topics }}
-              create {{ required "each entry of provisioning.topics needs a name" .name | squote }}
+              {{- if $hasFiles }}
+              pod={{ empty .Values.controller.controllerOnly | ternary "controller" "broker" }}-0
+              source /etc/klamm/credentials.sh
+              export KAFKA_SERVICE=$KLAMM_BOOTSTRAP CLIENT_CONF=$KLAMM_COMMAND_CONFIG
+              retry klamm cluster describe
+              {{- end }}
+              {{- if $state.scramUsers }}
+              set_password() {
+                printf '%s\n' "${passwords[$1]}" | klamm user passwd --mechanism "$2" -- "${users[$1]}" ||
+                  printf '%s\n' "${passwords[$1]}" | klamm user create --mechanism "$2" -- "${users[$1]}"
+              }
+              for index in "${!users[@]}"; do
+                {{- range $state.scramMechanisms }}
+                retry set_password "$index" {{ . }}
+                {{- end }}
+              done
+              {{- end }}
+              {{- if $removed }}
+              remove_user() {
+                local listed
+                listed=$(klamm user list --output json) || return
+                [[ $listed != *"\"$1\""* ]] || klamm user delete -- "$1"
+              }
+              {{- range $removed }}
+              retry remove_user {{ squote . }}
+              {{- end }}
+              {{- end }}
+              {{- if get $scripts "before.sh" }}
+              source /mnt/klamm/scripts/before.sh
+              {{- end }}
+              {{- range $topics }}
+              retry klamm topic create --if-not-exists {{ required "each entry of provisioning.topics needs a name" .name | squote }}
                 {{- with .partitions | default $job.numPartitions }} --partitions {{ int . }}{{ end }}
                 {{- with .replicationFactor | default $job.replicationFactor }} --replication-factor {{ int . }}{{ end }}
                 {{- range $key, $value := .config }} --config '{{ $key }}={{ include "klamm.value" $value }}'{{ end }}
               {{- end }}
+              {{- if get $scripts "after.sh" }}
+              source /mnt/klamm/scripts/after.sh
+              {{- end }}
+          {{- if $hasFiles }}
+          volumeMounts:
+            - {name: configuration, mountPath: /etc/klamm}
+            - {name: tmp, mountPath: /tmp}
+            {{- include "klamm.secretMounts" $secrets | nindent 12 }}
+      volumes:
+        - {name: configuration, configMap: {name: {{ $name }}-controller}}
+        - {name: tmp, emptyDir: {medium: Memory}}
+        {{- include "klamm.secretVolumes" $secrets | nindent 8 }}
+      {{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- include "klamm.prepare" . }}
 {{- with .Values.serviceAccount }}
 {{- if .create }}
 apiVersion: v1

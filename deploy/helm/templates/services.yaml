@@ -1,4 +1,5 @@
-{{- $service := .Values.service -}}
+{{- include "klamm.prepare" . }}
+{{- $service := .Values.service }}
 apiVersion: v1
 kind: Service
 {{ include "klamm.metadata" (dict "root" . "annotations" $service.annotations) }}
