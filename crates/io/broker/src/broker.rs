@@ -166,7 +166,7 @@ impl Broker {
             SharedAddressWatch::new(node) as _,
         ];
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
-        replicas.start_tasks(config, faults, queues.disk);
+        replicas.start_tasks(config, faults.clone(), queues.disk);
         tokio::spawn(Arc::clone(&controllers).compare_images());
         tokio::spawn(Arc::clone(&transaction_calls).replace_lost_markers());
         tokio::spawn(report_isr_changes(
@@ -211,6 +211,7 @@ impl Broker {
             transaction_calls,
             new_uuid: Arc::clone(new_uuid),
             security: Arc::clone(&environment.security),
+            faults,
         });
         let broker = Self {
             context,

@@ -8,8 +8,9 @@ use access::{Principal, Requester, StandardAuthorizer};
 use bytes::Bytes;
 use config::ServerConfig;
 use login::{Images, NodeSecurity};
+use metadata::proto::Origin;
 use parking_lot::Mutex;
-use replicas::{BrokerShared, ControllerClient, MetadataPublisher, ReplicaManager, SessionState};
+use replicas::{BrokerShared, ControllerClient, FaultSink, MetadataPublisher, ReplicaManager, SessionState};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use types::Uuid;
@@ -48,6 +49,8 @@ pub struct BrokerContext {
     pub(crate) transaction_calls: Arc<TransactionCalls>,
     /// The keystores, truststores and login mechanisms, loaded from `config.security`.
     pub security: Arc<NodeSecurity>,
+    /// Takes faults that must end the process.
+    pub(crate) faults: FaultSink,
     /// The clients' quotas.
     pub quotas: ClientQuotas,
     /// The metrics that clients push (KIP-714).
@@ -151,6 +154,14 @@ impl ClientConnection {
         Requester {
             principal: &self.principal,
             host: self.address,
+        }
+    }
+
+    /// The client's principal and address, for a request that is forwarded to the controller.
+    pub(crate) fn origin(&self) -> Origin {
+        Origin {
+            user: self.principal.name.clone(),
+            host: self.address.to_canonical().to_string(),
         }
     }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use metadata::control::authorize_voter_change;
 use rpc::proto::{
     ChangeVotersCall, ChangeVotersReply, ControllerListener, QuorumReplica, QuorumStatusCall, QuorumStatusReply,
 };
@@ -13,6 +14,7 @@ use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, MetadataOffset, Uuid}
 
 use crate::raft::{MemberListener, MembershipError, ReplicaStatus, VoterAddress};
 use crate::service::Controller;
+use crate::writer::log_denial;
 
 /// The upper limit of the timeout for adding a voter. It is long because the new voter first has to copy a snapshot.
 const DEADLINE_MAX: Duration = Duration::from_secs(300);
@@ -102,6 +104,9 @@ impl Controller {
 
     /// Adds or removes one voter.
     pub(crate) async fn change_quorum(&self, call: ChangeVotersCall) -> ChangeVotersReply {
+        if let Some(refusal) = self.refusal_of_client(&call) {
+            return refusal;
+        }
         let node = BrokerId(call.node_id);
         let Ok(directory) = Uuid::from_slice(&call.directory_id).map(DirectoryId) else {
             return answer(ErrorCode::InvalidRequest, "the directory id must have 16 bytes");
@@ -136,6 +141,20 @@ impl Controller {
                 answer(code(&error), &error.to_string())
             }
         }
+    }
+
+    /// The reply to a client that may not change the voters. Only the active controller has the current ACLs.
+    fn refusal_of_client(&self, call: &ChangeVotersCall) -> Option<ChangeVotersReply> {
+        let (checked, denial) = authorize_voter_change(&self.image(), call.origin.as_ref()?, &self.config.defaults);
+        let error = checked.err()?;
+        if self.active_term().is_none() {
+            return Some(ChangeVotersReply {
+                not_active: Some(self.not_active()),
+                ..ChangeVotersReply::default()
+            });
+        }
+        denial.iter().for_each(log_denial);
+        Some(answer(error.code, &error.message))
     }
 }
 

@@ -15,7 +15,9 @@
 
 use std::sync::Arc;
 
-use metadata::control::{BatchDecision, ChangeKind, ChangeReport, ControlContext, MutationAccount, decide_batch};
+use metadata::control::{
+    AuditedChange, BatchDecision, ChangeKind, ChangeReport, ControlContext, Denial, MutationAccount, decide_batch,
+};
 use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::{ControlRequest, ControlResponse, MarkHistoryRequest};
@@ -90,6 +92,8 @@ impl Waiting {
     fn answer(self, outcome: Result<(), WriteFailure>) {
         if outcome.is_ok() {
             self.decision.reports.iter().for_each(log_changes);
+            self.decision.changes.iter().for_each(log_audited);
+            self.decision.denials.iter().for_each(log_denial);
         }
         let mut responses = self.decision.responses.into_iter();
         for reply in self.replies {
@@ -241,6 +245,22 @@ impl Writer {
         };
         decide_batch(image, requests, &mut context)
     }
+}
+
+/// Logs the fields as strings, so that control characters from clients are escaped.
+fn log_audited(change: &AuditedChange) {
+    let AuditedChange {
+        event,
+        subject,
+        principal,
+        host,
+    } = change;
+    tracing::info!(subject, principal, host, "{event}");
+}
+
+/// Logs a denial under the target of the brokers' audit log.
+pub(crate) fn log_denial(denial: &Denial) {
+    tracing::info!(target: "kafka.authorizer.logger", "{denial}");
 }
 
 fn log_changes(report: &ChangeReport) {

@@ -26,7 +26,10 @@ mod node_security;
 mod nodes;
 mod panics;
 mod pending;
+mod provider_sources;
 mod reload;
+#[cfg(test)]
+mod reload_tests;
 mod session;
 #[cfg(test)]
 mod tests;

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use access::Principal;
@@ -20,6 +21,7 @@ use crate::failure::{Failure, shortened};
 use crate::mechanisms::{Offer, refusal_text};
 use crate::metrics::LoginMetrics;
 use crate::pending::{DEADLINE, PendingLogins};
+use crate::reload::AcceptedWith;
 use crate::session::Session;
 
 /// A listener with TLS, SASL or both.
@@ -27,6 +29,8 @@ use crate::session::Session;
 pub struct SecuredListener {
     pub(crate) name: String,
     pub(crate) tls: Option<Arc<tls::Server>>,
+    /// Counts how often the stores of `tls` were replaced while the node started (STORES-1).
+    pub(crate) replacements: Arc<AtomicU64>,
     /// The enabled SASL mechanisms. Empty without SASL.
     pub(crate) offers: Vec<Offer>,
     pub(crate) scram: ScramCredentials,
@@ -44,6 +48,8 @@ pub struct Authenticated {
     pub stream: Stream,
     /// The peer's identity.
     pub principal: Principal,
+    /// The stores of the handshake. `None` without TLS.
+    pub(crate) stores: Option<AcceptedWith>,
     /// The session of the SASL login. `None` without SASL.
     pub session: Option<Box<Session>>,
     /// `Ok` if the peer announced itself as a cluster node and its TLS certificate is trusted. `Err(Some(_))` has the
@@ -65,6 +71,7 @@ impl Authenticated {
     #[must_use]
     pub fn anonymous(tcp: TcpStream) -> Self {
         Self {
+            stores: None,
             stream: Stream::plain(tcp),
             principal: Principal::anonymous(),
             session: None,
@@ -116,11 +123,13 @@ impl SecuredListener {
         api_versions: ApiVersions<'_>,
         attempt: &mut Attempt,
     ) -> Result<Authenticated, Failure> {
+        let stores = AcceptedWith::current(&self.replacements);
         let mut peer = match &self.tls {
             None => Authenticated::anonymous(tcp),
             Some(tls) => {
                 let accepted = tls.accept(tcp).await?;
                 Authenticated {
+                    stores: Some(stores),
                     stream: accepted.stream,
                     principal: accepted
                         .principal

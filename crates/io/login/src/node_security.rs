@@ -21,7 +21,7 @@ use crate::mechanisms::Offer;
 use crate::metrics::LoginMetrics;
 use crate::nodes::NodeRules;
 use crate::pending::PendingLogins;
-use crate::reload::Stores;
+use crate::reload::{Followed, Stores};
 
 /// A node's keystores, keys and logins, loaded at startup. The default has no TLS, SASL or authorization.
 #[derive(Debug, Default)]
@@ -37,6 +37,7 @@ pub struct NodeSecurity {
     pub(crate) rules: NodeRules,
     /// The TLS servers and clients that use each listener's keystore and truststore, by the listener's name.
     pub(crate) stores: BTreeMap<String, Stores>,
+    pub(crate) followed: Mutex<Followed>,
     listeners: BTreeMap<String, Arc<SecuredListener>>,
 }
 
@@ -108,6 +109,12 @@ impl NodeSecurity {
         self.listeners.get(name)
     }
 
+    /// The authorizer that this node's file configures.
+    #[must_use]
+    pub fn authorizer(&self) -> Option<&StandardAuthorizer> {
+        self.rules.authorizer.as_deref()
+    }
+
     async fn add_listener(
         &mut self,
         config: &ServerConfig,
@@ -116,12 +123,12 @@ impl NodeSecurity {
         clock: &Arc<dyn Clock>,
     ) -> Result<(), SecurityError> {
         let tls = settings.tls.as_ref().map(tls::Server::new).transpose()?;
+        let replacements = Arc::default();
         if let Some(server) = &tls {
-            for warning in server.warnings() {
-                tracing::warn!(listener = %name, problem = %warning, "found a problem in a listener's TLS settings");
-            }
-            self.metrics.set_certificate_expiry(name, server.expires_at());
-            self.stores.entry(name.to_owned()).or_default().server = Some(Arc::clone(server));
+            self.note_stores(name, server);
+            let stores = self.stores.entry(name.to_owned()).or_default();
+            stores.server = Some(Arc::clone(server));
+            stores.replacements = Arc::clone(&replacements);
         }
         let mut offers = Vec::new();
         for enabled in &settings.mechanisms {
@@ -130,6 +137,7 @@ impl NodeSecurity {
         let listener = SecuredListener {
             name: name.to_owned(),
             tls,
+            replacements,
             offers,
             scram: scram_credentials(config, name),
             login_max_bytes: settings.login_max_bytes,

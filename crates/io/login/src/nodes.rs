@@ -77,6 +77,7 @@ impl NodeSecurity {
             stream,
             principal,
             session,
+            stores,
             ..
         } = peer;
         let authorizer = self
@@ -88,12 +89,13 @@ impl NodeSecurity {
         // doesn't stop the cluster. The exception is a login that was accepted before this node had metadata. Such a
         // connection is closed when the metadata arrives.
         let session = session.filter(|session| authorizer.is_some() || session.is_provisional);
-        if authorizer.is_none() && session.is_none() {
+        if authorizer.is_none() && session.is_none() && stores.is_none() {
             return Some((stream, None));
         }
         let images = Arc::clone(images);
         let holds = move || {
-            session.as_ref().is_none_or(|session| !session.is_revoked())
+            stores.as_ref().is_none_or(|stores| !stores.is_outdated())
+                && session.as_ref().is_none_or(|session| !session.is_revoked())
                 && has_cluster_action(authorizer.as_deref(), &principal, address.ip(), &images)
         };
         Some((stream, Some(Box::new(holds))))

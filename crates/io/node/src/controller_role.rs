@@ -65,6 +65,8 @@ pub(crate) async fn start<P: Ports>(
     if !config.roles.broker || !config.log_dirs.contains(&config.metadata_log_dir) {
         write_cluster_id(config, files, &quorum);
     }
+    let stored = Arc::clone(&quorum.images().borrow().image);
+    environment.security.start_with_stored_metadata(config, &stored);
     let controller_config = controller_config(config, environment);
     let (network, identity, ports) = (Arc::clone(network), identity.clone(), Arc::clone(ports));
     let started = quorum.clone();
@@ -95,6 +97,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
             default_replication_factor: config.topics.default_replication_factor,
             min_insync_replicas: min_insync_replicas.and_then(|value| value.parse().ok()).unwrap_or(1),
             unclean_leader_election_enable: config.defaults.get("unclean.leader.election.enable") == Some("true"),
+            authorizer: environment.security.authorizer().cloned(),
             ..ControlDefaults::default()
         },
         config_rules: Arc::new(KafkaConfigRules::new(config.defaults.clone())),

@@ -59,6 +59,14 @@ impl ConnectionSlot {
         self.place = Some(place);
         self
     }
+
+    /// Whether the connection's address has more connections than its limit, because the limit was lowered.
+    #[must_use]
+    pub fn exceeds_limit_of_address(&self) -> bool {
+        let open = self.limits.open.lock();
+        let limit = open.limits_by_address.get(&self.address);
+        open.by_address.get(&self.address) > Some(limit.unwrap_or(&open.limits.max_per_address))
+    }
 }
 
 impl ConnectionLimits {

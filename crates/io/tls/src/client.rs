@@ -64,6 +64,11 @@ impl Client {
     pub fn refresh(&self, config: &TlsConfig) -> Result<bool, TlsError> {
         self.setup.refresh(config)
     }
+
+    /// Replaces the stores while the node starts, like [`crate::Server::start_with`].
+    pub fn start_with(&self, config: &TlsConfig) -> Result<(), TlsError> {
+        self.setup.start_with(config)
+    }
 }
 
 fn client_config(setup: &Setup, verifier: Arc<ServerVerifier>, is_node: bool) -> Result<ClientConfig, rustls::Error> {

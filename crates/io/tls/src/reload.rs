@@ -60,6 +60,15 @@ impl Reloadable {
         Ok(true)
     }
 
+    /// Loads the stores as at startup, without the rules for a successor.
+    pub(crate) fn start_with(&self, config: &TlsConfig) -> Result<(), TlsError> {
+        let mut last_seen = self.last_seen.lock();
+        let setup = Setup::load(config, &Sources::read(config)?)?;
+        *last_seen = setup.fingerprint;
+        *self.current.lock() = Arc::new(setup);
+        Ok(())
+    }
+
     /// Loads new TLS settings and stores, and checks that they may replace the current ones.
     pub(crate) fn successor(&self, config: &TlsConfig, sources: &Sources<'_>) -> Result<Setup, TlsError> {
         let (current, next) = (self.current(), Setup::load(config, sources)?);
@@ -67,6 +76,12 @@ impl Reloadable {
             return Err(TlsError::new(
                 &current.keystore.name,
                 "a keystore can't be removed without a restart",
+            ));
+        }
+        if let (Some(truststore), None) = (&current.config.truststore, &config.truststore) {
+            return Err(TlsError::new(
+                &truststore.key,
+                "a truststore can't be removed without a restart, because all public authorities would be trusted",
             ));
         }
         check_succession(&current.keystore.leaves(), &next.keystore.leaves(), config)

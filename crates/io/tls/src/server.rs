@@ -95,6 +95,11 @@ impl Server {
         self.0.refresh(config)
     }
 
+    /// Replaces the stores while the node starts. Unlike [`Self::refresh`], it accepts all that [`Self::new`] loads.
+    pub fn start_with(&self, config: &TlsConfig) -> Result<(), TlsError> {
+        self.0.start_with(config)
+    }
+
     /// Checks that [`Self::refresh`] would accept these settings. Blocks on file I/O.
     pub fn check(&self, config: &TlsConfig) -> Result<(), TlsError> {
         self.0.successor(config, &Sources::read(config)?).map(drop)

@@ -28,7 +28,7 @@ pub struct Action<'a> {
 const UNUSED_NAME: &str = "hardcode";
 
 /// Authorizes actions with the same rules as Kafka's `StandardAuthorizer`.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StandardAuthorizer {
     super_users: Vec<String>,
     allows_without_acl: bool,

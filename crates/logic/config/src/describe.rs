@@ -12,6 +12,7 @@ use crate::defaults::BrokerDefaults;
 use crate::group_keys::{GROUP_KEYS, broker_key_of};
 use crate::key::{ConfigKey, ConfigType, UpdateMode};
 use crate::security::is_security_key;
+use crate::sources::providers::is_of_provider;
 use crate::topic::validate_topic_config;
 use crate::topic_keys::{BrokerSynonym, TOPIC_KEYS, broker_synonyms};
 use crate::value;
@@ -146,6 +147,7 @@ pub fn describe_broker(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
             entry(row, value, synonyms, row.update == UpdateMode::ReadOnly)
         })
         .chain(listeners_security(broker))
+        .chain(dynamic_providers(broker, ConfigSource::DynamicBroker))
         .collect();
     entries.sort_unstable_by(|one, other| one.name.cmp(&other.name));
     entries
@@ -214,9 +216,31 @@ pub fn describe_cluster_default(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
                 row.update == UpdateMode::ReadOnly,
             ))
         })
+        .chain(dynamic_providers(broker, ConfigSource::DynamicDefaultBroker))
         .collect();
     entries.sort_unstable_by(|one, other| one.name.cmp(&other.name));
     entries
+}
+
+/// The entries of the config providers' own keys that `source` sets. As in Kafka, their values count as secret.
+fn dynamic_providers(broker: &BrokerDefaults, source: ConfigSource) -> Vec<ConfigEntry> {
+    let is_set = |key: &str| is_of_provider(key) && broker.layers(key).any(|(layer, _)| layer == source);
+    let describe = |(key, _): (&str, &str)| ConfigEntry {
+        name: key.to_owned().into(),
+        value: None,
+        source,
+        kind: ConfigType::Password,
+        synonyms: vec![ConfigSynonym {
+            name: key.to_owned(),
+            value: None,
+            source,
+        }],
+        read_only: false,
+        sensitive: true,
+        documentation: "The class or a parameter of a config provider.",
+    };
+    let merged = broker.merged();
+    merged.iter().filter(|(key, _)| is_set(key)).map(describe).collect()
 }
 
 fn entry(row: &ConfigKey, value: Option<String>, synonyms: Vec<ConfigSynonym>, read_only: bool) -> ConfigEntry {

@@ -8,6 +8,7 @@ use crate::defaults::BrokerDefaults;
 use crate::error::{ConfigError, ConfigErrors};
 use crate::key::UpdateMode;
 use crate::server::ServerConfig;
+use crate::sources::providers::is_of_provider;
 use crate::{security, value};
 
 /// The default of `log.local.retention.ms` and `.bytes`. It means that `log.retention.ms` or `.bytes` applies.
@@ -49,6 +50,9 @@ pub enum BrokerScope {
 /// # Errors
 /// Unknown keys, keys that need a restart, keys that can't change for all brokers together, and invalid values.
 pub fn validate_broker_config(key: &str, value: &str, scope: BrokerScope) -> Result<(), ConfigError> {
+    if is_of_provider(key) {
+        return Ok(());
+    }
     let row = broker_key(key).ok_or_else(|| ConfigError::unknown(key, broker_keys()))?;
     let refused = |reason: &str| {
         Err(ConfigError::NotDynamic {

@@ -14,6 +14,7 @@ impl From<control_request::Request> for ControlRequest {
         Self {
             request: Some(request),
             client: None,
+            origin: None,
         }
     }
 }

@@ -58,11 +58,20 @@ impl From<ControllerError> for ApiError {
 /// The request failed as a whole, or the controller didn't respond.
 pub(super) async fn ask_controller(
     broker: &BrokerContext,
+    client: &ClientConnection,
     request: Request,
     timeout_ms: i32,
 ) -> Result<Response, ApiError> {
-    let (answer, _) = ask(broker, request.into(), wait(timeout_ms)).await?;
+    let (answer, _) = ask(broker, forwarded(client, request), wait(timeout_ms)).await?;
     Ok(answer)
+}
+
+/// Adds the client's principal and address to its request, so that the controller checks its permissions.
+pub(super) fn forwarded(client: &ClientConnection, request: Request) -> ControlRequest {
+    ControlRequest {
+        origin: Some(client.origin()),
+        ..request.into()
+    }
 }
 
 /// Like [`ask_controller`], but also charges the client's controller mutation quota (KIP-599), and throttles the
@@ -80,8 +89,8 @@ pub(super) async fn ask_controller_for(
 ) -> Result<(Response, i32), ApiError> {
     let strict = header.api_version >= strict_since;
     let request = ControlRequest {
-        request: Some(request),
         client: Some(account_of(client, header.client_id.as_deref(), strict)),
+        ..forwarded(client, request)
     };
     let (answer, wait_ms) = ask(broker, request, wait(timeout_ms)).await?;
     client.mute(timeout(wait_ms));

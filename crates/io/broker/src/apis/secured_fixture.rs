@@ -7,7 +7,7 @@ use std::time::Duration;
 use access::{Acl, Operation, PatternType, Permission, Resource, StandardAuthorizer};
 use async_trait::async_trait;
 use config::security::{Secret, TokenConfig};
-use metadata::control::{AnyConfig, ControlContext, Unmetered, decide_batch};
+use metadata::control::{AnyConfig, ControlContext, ControlDefaults, Unmetered, decide_batch};
 use metadata::proto::{AccessControlEntry, ClusterLevel, MetadataRecord};
 use replicas::testing::{FakeController, NoNetwork};
 use replicas::{ControllerClient, MetadataPublisher};
@@ -50,7 +50,7 @@ impl LoneBroker {
             expiry_time: Duration::from_secs(1),
             expiry_check_interval: Duration::from_secs(1),
         });
-        context.authorizer = Some(StandardAuthorizer::new(vec!["root".to_owned()], false));
+        context.authorizer = Some(authorizer());
         lone.replay(ClusterLevel { level: 2 }.into()).await;
         lone.log_in("ann");
         lone
@@ -86,6 +86,10 @@ impl LoneBroker {
     }
 }
 
+fn authorizer() -> StandardAuthorizer {
+    StandardAuthorizer::new(vec!["root".to_owned()], false)
+}
+
 /// Handles a request as the controller would, with the clock at 0.
 async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlReply {
     let image = publisher.shared().image.load_full();
@@ -94,7 +98,10 @@ async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlRepl
         call.request.as_slice(),
         &mut ControlContext {
             now: TimestampMs(0),
-            defaults: &Default::default(),
+            defaults: &ControlDefaults {
+                authorizer: Some(authorizer()),
+                ..ControlDefaults::default()
+            },
             random: &mut || image.offset().0.unsigned_abs(),
             config_rules: &AnyConfig,
             mutations: &mut Unmetered,

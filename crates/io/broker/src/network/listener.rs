@@ -8,6 +8,8 @@
 //! its metadata lists no brokers, and a Metadata response without brokers would make librdkafka forget the cluster
 //! permanently. Clients can connect and wait. Logins wait too, because the users' credentials are stored in the
 //! metadata. On a PLAINTEXT listener, other nodes are served at once.
+//!
+//! LISTEN-2: the first client already meets the dynamic keystores, truststores and limits for its address.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -102,8 +104,12 @@ impl KafkaServer {
         let context = Arc::clone(broker);
         tokio::spawn(async move {
             tokio::select! {
-                () = context.publisher.unfenced() => drop(serve.send_replace(true)),
-                () = serve.closed() => {}
+                () = context.publisher.unfenced() => {}
+                () = serve.closed() => return,
+            }
+            match apply_dynamic_stores(&context).await {
+                Ok(()) => drop(serve.send_replace(true)),
+                Err(reason) => context.faults.report(reason),
             }
         });
         Self::new(broker, serving)
@@ -126,6 +132,7 @@ impl KafkaServer {
                 () = stopped(&mut shutdown) => break,
             };
             let address = peer.ip();
+            let is_early = !self.is_serving();
             let rates = self.renew_limits();
             let slot = if listener.protected {
                 self.connections.open_protected(&name, address)
@@ -141,6 +148,7 @@ impl KafkaServer {
                         name: Arc::clone(&name),
                         protected: listener.protected,
                         rates,
+                        is_early,
                         turn: Arc::clone(&turn),
                     };
                     open.spawn(Arc::clone(&self).take(stream, accepted, listener.grpc.clone(), shutdown.clone()));
@@ -293,7 +301,7 @@ impl KafkaServer {
         let stopping = shutdown.clone();
         let ready = async {
             self.pace(accepted).await;
-            self.may_serve(stopping).await
+            self.may_serve(stopping).await && !(accepted.is_early && self.exceeds_dynamic_limit(accepted))
         };
         // A connection that the client closes during this wait is dropped. Otherwise reconnecting clients would use up
         // the file descriptors.
@@ -303,6 +311,12 @@ impl KafkaServer {
             () = has_gone(stream) => false,
             () = stopped(&mut shutdown) => false,
         }
+    }
+
+    /// Checks a connection that was counted before the broker knew the dynamic limits (LISTEN-2).
+    fn exceeds_dynamic_limit(&self, accepted: &Accepted) -> bool {
+        self.renew_limits();
+        accepted.slot.exceeds_limit_of_address()
     }
 
     pub(crate) fn new_client(&self, listener: &str, peer: SocketAddr) -> ClientConnection {
@@ -358,6 +372,20 @@ impl KafkaServer {
     }
 }
 
+/// Loads the keystores and truststores that were set at run time (LISTEN-2). The error is a text for the operator.
+async fn apply_dynamic_stores(broker: &BrokerContext) -> Result<(), String> {
+    if !broker.security.has_stores() {
+        return Ok(());
+    }
+    let (security, config) = (Arc::clone(&broker.security), Arc::clone(&broker.config));
+    let image = broker.shared.image.load_full();
+    let load = move || security.start_with_current_metadata(&config, &image);
+    match broker.replicas.pool().run(load).await {
+        Some(loaded) => loaded.map_err(|error| format!("a store that was set at run time can't be loaded: {error}")),
+        None => Err("the loading of the keystores and truststores was interrupted".to_owned()),
+    }
+}
+
 /// Waits until the peer has closed the connection. This polls the socket's readiness instead of reading, because a read
 /// would consume the client's first request.
 async fn has_gone(stream: &TcpStream) {
@@ -384,6 +412,8 @@ fn set_buffers(stream: &TcpStream, network: &NetworkConfig) {
 
 /// A new connection from a client or another node.
 struct Accepted {
+    /// Whether the connection arrived before the broker served clients.
+    is_early: bool,
     peer: SocketAddr,
     slot: ConnectionSlot,
     place: SocketPlace,

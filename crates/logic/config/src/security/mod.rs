@@ -4,7 +4,10 @@
 //! `view` looks up the properties that apply to one listener, SASL mechanism or client.
 
 mod changes;
+#[cfg(test)]
+mod changes_tests;
 mod client;
+mod dynamic_secrets;
 mod first_users;
 mod jaas;
 mod jaas_syntax;

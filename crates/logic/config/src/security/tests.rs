@@ -299,7 +299,7 @@ fn only_stores_change_at_run_time() {
         .into_iter()
         .find(|entry| entry.name == changes[0].0);
     assert_eq!(described.unwrap().value.as_deref(), Some("/new"));
-    let tls = |configs| TlsConfig::of_listener(configs, &secured.listeners.broker[0]).unwrap();
+    let tls = |configs| TlsConfig::of_listener(configs, &secured.listeners.broker[0], &NoSources).unwrap();
     assert_eq!(Some(tls(&secured.defaults)), secured.security.listeners["OUT"].tls);
     assert_eq!(tls(&changed).keystore.unwrap().key, changes[0].0);
     assert_eq!(tls(&changed).client_auth, ClientAuth::None);

@@ -105,6 +105,12 @@ impl<'a> Variable<'a> {
     }
 }
 
+/// Whether a key sets the class or a parameter of one provider, such as `config.providers.file.class`.
+pub(crate) fn is_of_provider(key: &str) -> bool {
+    let own = key.strip_prefix("config.providers.");
+    own.is_some_and(|own| own.ends_with(".class") || own.contains(".param."))
+}
+
 /// Whether a value contains a `${provider:path:key}` variable.
 pub(crate) fn has_variable(value: &str) -> bool {
     replace(value, |_| Err(Unresolved::Fails(String::new()))).is_err()

@@ -14,8 +14,10 @@
 
 use types::ErrorCode;
 
+use super::audit::{AuditedChange, audited_changes};
+use super::authorization::{Denial, decide_authorized};
 use super::partitions::change_report::{ChangeReport, report_changes};
-use super::{ApiError, ControlContext, Decision, MutationAccount, decide_one};
+use super::{ApiError, ControlContext, Decision, MutationAccount};
 use crate::image::MetadataImage;
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
@@ -36,6 +38,10 @@ pub struct BatchDecision {
     pub responses: Vec<ControlResponse>,
     /// The changes of leaders and ISRs. The active controller logs them when the records are committed.
     pub reports: Vec<ChangeReport>,
+    /// The changes of ACLs, users, tokens, quotas and configurations. They are logged like `reports`.
+    pub changes: Vec<AuditedChange>,
+    /// The first denied action of each forwarded request that has one.
+    pub denials: Vec<Denial>,
     /// The cluster's metadata after `records` have been applied.
     pub image_after: MetadataImage,
 }
@@ -106,6 +112,8 @@ pub fn decide_batch(
         whole: false,
         responses: Vec::new(),
         reports: Vec::new(),
+        changes: Vec::new(),
+        denials: Vec::new(),
         image_after: image.clone(),
     };
     let mut bytes = 0_usize;
@@ -114,7 +122,7 @@ pub fn decide_batch(
             client: request.client.clone(),
             ..MutationAccount::default()
         };
-        let decided = decide_one(&batch.image_after, request, context);
+        let (decided, denial) = decide_authorized(&batch.image_after, request, context);
         let account = std::mem::take(&mut context.account);
         let decision = decided.and_then(|decision| {
             let own_bytes = decision.records.iter().map(encoded_len).sum();
@@ -142,6 +150,7 @@ pub fn decide_batch(
                     let reports = report_changes(request, &decision.records, &batch.image_after, &after);
                     batch.reports.extend(reports);
                 }
+                batch.changes.extend(audited_changes(request, &decision.records));
                 batch.records.extend(decision.records);
                 batch.responses.push(ControlResponse {
                     throttle_time_ms: i32::try_from(account.wait_ms).unwrap_or(i32::MAX),
@@ -154,6 +163,7 @@ pub fn decide_batch(
                 batch.responses.push(to_response(&batch.image_after, Err(refusal)));
             }
         }
+        batch.denials.extend(denial);
     }
     batch
 }

@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use access::StandardAuthorizer;
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, ErrorCode, TimestampMs, TopicId, random_uuid};
 
@@ -62,7 +63,7 @@ impl ApiError {
     }
 }
 
-/// The defaults from the active controller's properties file. Dynamic defaults are in the metadata image.
+/// The settings from the active controller's properties file. Dynamic defaults are in the metadata image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControlDefaults {
     /// `num.partitions`.
@@ -75,6 +76,8 @@ pub struct ControlDefaults {
     pub unclean_leader_election_enable: bool,
     /// The limit for the average number of replicas per broker. Requests that would exceed it are refused.
     pub max_replicas_per_broker: usize,
+    /// Decides the requests that brokers forward for their clients. `None`: all of them are allowed.
+    pub authorizer: Option<StandardAuthorizer>,
 }
 
 impl Default for ControlDefaults {
@@ -86,6 +89,7 @@ impl Default for ControlDefaults {
             min_insync_replicas: 1,
             unclean_leader_election_enable: false,
             max_replicas_per_broker: 20_000,
+            authorizer: None,
         }
     }
 }

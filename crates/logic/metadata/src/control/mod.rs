@@ -6,6 +6,8 @@
 //! ([`decide_batch`]) and commits it. All nodes replay the records, and then the writer sends the responses.
 
 mod allocate_producer_ids;
+mod audit;
+mod authorization;
 mod batch;
 mod bootstrap;
 mod brokers;
@@ -24,6 +26,8 @@ mod topics;
 mod update_features;
 
 pub use allocate_producer_ids::{PRODUCER_ID_BLOCK_SIZE, allocate_producer_ids};
+pub use audit::AuditedChange;
+pub use authorization::{Denial, authorize_voter_change};
 pub use batch::{BatchDecision, decide_batch};
 pub use bootstrap::bootstrap;
 pub use brokers::broker_reachability::broker_reachability;

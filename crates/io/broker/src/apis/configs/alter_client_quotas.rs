@@ -17,14 +17,17 @@ use crate::apis::controller_call::{
     ApiError, DEFAULT_TIMEOUT_MS, Outcome, ask_controller, code_and_message, merge_outcomes, mismatched, outcome_of,
 };
 use crate::apis::exchange::{Handled, decode, respond};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, BrokerContext, ClientConnection};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let body: AlterClientQuotasRequest = decode(&header, request.body)?;
     let checked: Vec<Result<ClientQuotaChange, ApiError>> = body.entries.iter().map(change).collect();
     let sent = checked.iter().flatten().cloned().collect();
-    let outcomes = merge_outcomes(checked, decide(&broker, sent, body.validate_only).await);
+    let outcomes = merge_outcomes(
+        checked,
+        decide(&broker, &request.client, sent, body.validate_only).await,
+    );
     respond(&header, &answer(body.entries.into_iter().zip(outcomes)))
 }
 
@@ -93,6 +96,7 @@ fn change(entry: &AlteredEntry) -> Result<ClientQuotaChange, ApiError> {
 /// Sends the changes to the controller. Returns one outcome per entry, in the same order.
 async fn decide(
     broker: &BrokerContext,
+    client: &ClientConnection,
     entries: Vec<ClientQuotaChange>,
     validate_only: bool,
 ) -> Result<Vec<Outcome>, ApiError> {
@@ -100,7 +104,7 @@ async fn decide(
         return Ok(Vec::new());
     }
     let asked = Request::AlterClientQuotas(proto::AlterClientQuotasRequest { entries, validate_only });
-    let Response::AlterClientQuotas(answer) = ask_controller(broker, asked, DEFAULT_TIMEOUT_MS).await? else {
+    let Response::AlterClientQuotas(answer) = ask_controller(broker, client, asked, DEFAULT_TIMEOUT_MS).await? else {
         return Err(mismatched());
     };
     let results = answer.entries.iter();

@@ -19,7 +19,7 @@ use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::{
     ApiError, DEFAULT_TIMEOUT_MS, Outcome, ask_controller, merge_outcomes, mismatched, outcome_of,
 };
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, BrokerContext, ClientConnection};
 
 /// Applies the changes. Returns one outcome per item, in the same order.
 ///
@@ -51,14 +51,14 @@ pub(crate) async fn alter(
         checked.push(outcome);
     }
     let reloads = !validate_only && resources.iter().any(changes_stores);
-    let decided = decide(broker, resources, validate_only).await;
+    let decided = decide(broker, &request.client, resources, validate_only).await;
     if reloads {
-        let configs = broker.replicas.configs(&broker.shared.image.load());
+        let image = broker.shared.image.load_full();
         let (security, config) = (Arc::clone(&broker.security), Arc::clone(&broker.config));
         broker
             .replicas
             .pool()
-            .run(move || security.reload_stores_at_once(&config, &configs))
+            .run(move || security.reload_stores_at_once(&config, &image))
             .await;
     }
     merge_outcomes(checked, decided)
@@ -105,12 +105,13 @@ fn changes_stores(item: &AlterConfigsItem) -> bool {
         || item
             .alterations
             .iter()
-            .any(|alteration| alteration.key.contains(".ssl."));
+            .any(|alteration| alteration.key.contains(".ssl.") || alteration.key.starts_with("config.providers"));
     item.resource_type() == ConfigResourceType::Broker && !item.resource_name.is_empty() && names_tls
 }
 
 async fn decide(
     broker: &BrokerContext,
+    client: &ClientConnection,
     resources: Vec<AlterConfigsItem>,
     validate_only: bool,
 ) -> Result<Vec<Outcome>, ApiError> {
@@ -121,7 +122,7 @@ async fn decide(
         resources,
         validate_only,
     });
-    let Response::AlterConfigs(answer) = ask_controller(broker, asked, DEFAULT_TIMEOUT_MS).await? else {
+    let Response::AlterConfigs(answer) = ask_controller(broker, client, asked, DEFAULT_TIMEOUT_MS).await? else {
         return Err(mismatched());
     };
     let results = answer.resources.iter();

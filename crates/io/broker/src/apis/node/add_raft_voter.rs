@@ -34,6 +34,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         host: listener.map(|listener| listener.host.to_string()).unwrap_or_default(),
         port: listener.map_or(0, |listener| u32::from(listener.port)),
         listeners: listeners.collect(),
+        origin: Some(request.client.origin()),
         ..ChangeVotersCall::default()
     };
     match change_voters(&broker, body.cluster_id.as_deref(), change, body.timeout_ms).await {

@@ -21,7 +21,7 @@ use crate::context::{ApiRequest, BrokerContext};
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let body: AlterReplicaLogDirsRequest = decode(&request.header, request.body.clone())?;
     if let Some(call) = body.unknown_tagged_fields.get(&SET_ASIDE_TAG) {
-        let reply = set_aside_logs::handle(&broker, call.clone()).await;
+        let reply = set_aside_logs::handle(&broker, &request.client, call.clone()).await;
         return respond(&request.header, &set_aside_logs::response(reply));
     }
     if let Some(call) = body.unknown_tagged_fields.get(&SKIP_DAMAGE_TAG) {

@@ -16,6 +16,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         node_id: body.voter_id,
         directory_id: body.voter_directory_id.as_bytes().to_vec().into(),
         remove: true,
+        origin: Some(request.client.origin()),
         ..ChangeVotersCall::default()
     };
     match change_voters(&broker, body.cluster_id.as_deref(), change, DEFAULT_TIMEOUT_MS).await {

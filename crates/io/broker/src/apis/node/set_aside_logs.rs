@@ -11,11 +11,15 @@ use types::{ErrorCode, MetadataOffset, TopicId, TopicName};
 use wire::SET_ASIDE_TAG;
 use wire::messages::AlterReplicaLogDirsResponse;
 
-use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, error_code, wait};
+use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, error_code, forwarded, wait};
 use crate::apis::topics::auto_create;
-use crate::context::BrokerContext;
+use crate::context::{BrokerContext, ClientConnection};
 
-pub(super) async fn handle(broker: &BrokerContext, call: Bytes) -> Result<SetAsideReply, ApiError> {
+pub(super) async fn handle(
+    broker: &BrokerContext,
+    client: &ClientConnection,
+    call: Bytes,
+) -> Result<SetAsideReply, ApiError> {
     let invalid = |what: &str| ApiError::new(ErrorCode::InvalidRequest, format!("the {what} is malformed"));
     let call = SetAsideCall::decode(call).map_err(|_| invalid("call"))?;
     wait_for_metadata(broker, MetadataOffset(call.metadata_offset)).await?;
@@ -27,8 +31,10 @@ pub(super) async fn handle(broker: &BrokerContext, call: Bytes) -> Result<SetAsi
             replicas.claim_set_aside(&logs.paths, topic_id).await.map_err(refusal)?;
         }
         Call::Discard(logs) => replicas.discard_set_aside(&logs.paths).await.map_err(refusal)?,
-        Call::RescueTopic(request) => return pass_on(broker, Request::RescueTopic(completed(broker, request))).await,
-        Call::SetTopicAside(request) => return pass_on(broker, Request::SetTopicAside(request)).await,
+        Call::RescueTopic(request) => {
+            return pass_on(broker, client, Request::RescueTopic(completed(broker, request))).await;
+        }
+        Call::SetTopicAside(request) => return pass_on(broker, client, Request::SetTopicAside(request)).await,
     }
     Ok(reply)
 }
@@ -62,8 +68,14 @@ fn completed(broker: &BrokerContext, mut request: RescueTopicRequest) -> RescueT
     request
 }
 
-async fn pass_on(broker: &BrokerContext, request: Request) -> Result<SetAsideReply, ApiError> {
-    let response = broker.controllers.request(request, wait(DEFAULT_TIMEOUT_MS));
+async fn pass_on(
+    broker: &BrokerContext,
+    client: &ClientConnection,
+    request: Request,
+) -> Result<SetAsideReply, ApiError> {
+    let response = broker
+        .controllers
+        .request(forwarded(client, request), wait(DEFAULT_TIMEOUT_MS));
     let response = response.await?;
     let mut reply = SetAsideReply {
         metadata_offset: response.metadata_offset,

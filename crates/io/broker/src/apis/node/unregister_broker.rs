@@ -16,7 +16,14 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let asked = proto::UnregisterBrokerRequest {
         broker_id: body.broker_id.0,
     };
-    match ask_controller(&broker, Request::UnregisterBroker(asked), DEFAULT_TIMEOUT_MS).await {
+    match ask_controller(
+        &broker,
+        &request.client,
+        Request::UnregisterBroker(asked),
+        DEFAULT_TIMEOUT_MS,
+    )
+    .await
+    {
         Ok(Response::UnregisterBroker(_)) => respond(&request.header, &UnregisterBrokerResponse::default()),
         other => refuse(&request, &error_of(other)),
     }

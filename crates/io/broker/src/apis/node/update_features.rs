@@ -36,7 +36,14 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         validate_only: body.validate_only,
         controllers: Vec::new(),
     };
-    match ask_controller(&broker, Request::UpdateFeatures(asked), body.timeout_ms).await {
+    match ask_controller(
+        &broker,
+        &request.client,
+        Request::UpdateFeatures(asked),
+        body.timeout_ms,
+    )
+    .await
+    {
         Ok(Response::UpdateFeatures(_)) => {}
         other => return refuse(&request, &error_of(other)),
     }

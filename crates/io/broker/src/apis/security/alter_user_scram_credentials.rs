@@ -26,7 +26,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         deletions: deletions.collect(),
         upsertions: body.upsertions.iter().map(with_keys).collect(),
     };
-    let answer = match change(&broker, Request::AlterScramCredentials(asked)).await {
+    let answer = match change(&broker, &request.client, Request::AlterScramCredentials(asked)).await {
         Ok(Response::AlterScramCredentials(answer)) => answer,
         other => return refuse(&request, &error_of(other)),
     };

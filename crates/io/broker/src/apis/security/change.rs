@@ -6,13 +6,17 @@ use metadata::proto::control_response::Response;
 use types::ErrorCode;
 
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller};
-use crate::context::BrokerContext;
+use crate::context::{BrokerContext, ClientConnection};
 
 /// Maximum size of a request to the controller. Without this check, an oversized message would fail at the controller
 /// like a broken connection, and the broker would resend it.
 const REQUEST_BYTES_MAX: usize = 16 << 20;
 
-pub(super) async fn change(broker: &BrokerContext, request: Request) -> Result<Response, ApiError> {
+pub(super) async fn change(
+    broker: &BrokerContext,
+    client: &ClientConnection,
+    request: Request,
+) -> Result<Response, ApiError> {
     check_security_level(&broker.shared.image.load()).map_err(|error| ApiError::new(error.code, error.message))?;
     if request.encoded_len() > REQUEST_BYTES_MAX {
         return Err(ApiError::new(
@@ -20,5 +24,5 @@ pub(super) async fn change(broker: &BrokerContext, request: Request) -> Result<R
             format!("the request exceeds the limit of {REQUEST_BYTES_MAX} bytes"),
         ));
     }
-    ask_controller(broker, request, DEFAULT_TIMEOUT_MS).await
+    ask_controller(broker, client, request, DEFAULT_TIMEOUT_MS).await
 }

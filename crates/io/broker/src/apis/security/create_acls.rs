@@ -29,7 +29,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         permission_type: acl.permission_type.into(),
     });
     let asked = proto::CreateAclsRequest { acls: acls.collect() };
-    let answer = match change(&broker, Request::CreateAcls(asked)).await {
+    let answer = match change(&broker, &request.client, Request::CreateAcls(asked)).await {
         Ok(Response::CreateAcls(answer)) => answer,
         other => return refuse(&request, &error_of(other)),
     };

@@ -77,7 +77,7 @@ async fn create(
         max_lifetime_ms: limited_ms(body.max_lifetime_ms, settings.max_lifetime),
         period_ms: limited_ms(i64::MAX, settings.expiry_time),
     };
-    let token = change_token(broker, Request::CreateToken(asked)).await?;
+    let token = change_token(broker, client, Request::CreateToken(asked)).await?;
     Ok(CreateDelegationTokenResponse::default()
         .with_issue_timestamp_ms(token.issue_timestamp_ms)
         .with_expiry_timestamp_ms(token.expiry_timestamp_ms)

@@ -31,7 +31,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let asked = proto::DeleteAclsRequest {
         filters: filters.collect(),
     };
-    let answer = match change(&broker, Request::DeleteAcls(asked)).await {
+    let answer = match change(&broker, &request.client, Request::DeleteAcls(asked)).await {
         Ok(Response::DeleteAcls(answer)) => answer,
         other => return refuse(&request, &error_of(other)),
     };

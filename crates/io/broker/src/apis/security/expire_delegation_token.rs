@@ -19,7 +19,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             user: user.clone(),
             period_ms: body.expiry_time_period_ms,
         };
-        change_token(&broker, Request::ExpireToken(asked)).await
+        change_token(&broker, &request.client, Request::ExpireToken(asked)).await
     };
     let response = ExpireDelegationTokenResponse::default();
     let response = match changed.await {

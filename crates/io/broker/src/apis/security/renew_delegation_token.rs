@@ -19,7 +19,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             user: user.clone(),
             period_ms: limited_ms(body.renew_period_ms, settings.expiry_time),
         };
-        change_token(&broker, Request::RenewToken(asked)).await
+        change_token(&broker, &request.client, Request::RenewToken(asked)).await
     };
     let response = RenewDelegationTokenResponse::default();
     let response = match changed.await {

@@ -64,8 +64,12 @@ pub(super) async fn find(
 }
 
 /// Sends a token change to the controller, and returns the changed token.
-pub(super) async fn change_token(broker: &BrokerContext, request: Request) -> Result<DelegationToken, ErrorCode> {
-    match change(broker, request).await {
+pub(super) async fn change_token(
+    broker: &BrokerContext,
+    client: &ClientConnection,
+    request: Request,
+) -> Result<DelegationToken, ErrorCode> {
+    match change(broker, client, request).await {
         Ok(Response::CreateToken(token) | Response::RenewToken(token) | Response::ExpireToken(token)) => Ok(token),
         Ok(_) => Err(ErrorCode::UnknownServerError),
         Err(refused) => {

@@ -29,7 +29,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         Err(ApiError::new(ErrorCode::PolicyViolation, message))
     } else {
         let asked = Request::AlterPartitionReassignments(to_control_request(&body));
-        match ask_controller(&broker, asked, body.timeout_ms).await {
+        match ask_controller(&broker, &request.client, asked, body.timeout_ms).await {
             Ok(Response::AlterPartitionReassignments(answer)) => Ok(answer.partitions),
             other => Err(error_of(other)),
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
-use metadata::proto::{ConfigEntry, ControlRequest, CreateTopicItem, CreateTopicsRequest, MutationClient};
+use metadata::proto::{ConfigEntry, ControlRequest, CreateTopicItem, CreateTopicsRequest, MutationClient, Origin};
 use tokio::time::Instant;
 use types::{ErrorCode, TopicName};
 
@@ -21,20 +21,22 @@ use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 const CREATION_WAIT: Duration = Duration::from_secs(5);
 
 /// Creates topics with the default settings. The coordinators' internal topics get their own configured settings.
-/// Charges the quota of `client`, if given. Returns one result per name, in the same order. A topic that already exists
-/// counts as created.
+/// The controller checks the permission of `client`, if given, and charges its quota. Returns one result per name, in
+/// the same order. A topic that already exists counts as created.
 pub(crate) async fn create_topics(
     broker: &BrokerContext,
     names: &[TopicName],
-    client: Option<MutationClient>,
+    client: Option<(MutationClient, Origin)>,
 ) -> Vec<Result<(), ApiError>> {
     let request = CreateTopicsRequest {
         topics: names.iter().map(|name| item(broker, name)).collect(),
         validate_only: false,
     };
+    let (client, origin) = client.unzip();
     let request = ControlRequest {
         request: Some(Request::CreateTopics(request)),
         client,
+        origin,
     };
     let created = match ask(broker, request, CREATION_WAIT).await {
         Ok((Response::CreateTopics(created), _)) => created,

@@ -72,7 +72,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 /// Returns the entries to send to the controller, and the error results of the other entries.
 ///
 /// The broker refuses malformed and duplicate entries itself, for two reasons. As in Kafka, these errors take
-/// precedence over authorization errors, and the broker is the node that checks permissions. Also, a controller of
+/// precedence over authorization errors, and the broker checks permissions first. Also, a controller of
 /// release 0.1 uses different messages for these errors.
 fn check<'a>(
     image: &MetadataImage,

@@ -27,7 +27,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         return refuse(&request, &ApiError::new(ErrorCode::InvalidRequest, message));
     }
     let asked = Request::ElectLeaders(to_control_request(&body, version));
-    let results = match ask_controller(&broker, asked, body.timeout_ms).await {
+    let results = match ask_controller(&broker, &request.client, asked, body.timeout_ms).await {
         Ok(Response::ElectLeaders(answer)) => by_topic(answer.partitions),
         other => return refuse(&request, &error_of(other)),
     };

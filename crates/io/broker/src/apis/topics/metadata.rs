@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::metadata::proto::MutationClient;
+use ::metadata::proto::{MutationClient, Origin};
 use ::metadata::{MetadataImage, PartitionRegistration, TopicImage};
 use access::{Operation, Resource};
 use replicas::{Asker, Peers};
@@ -45,7 +45,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let wanted = wanted.map(without_doubles);
     let refused = if create {
         let account = account_of(&request.client, header.client_id.as_deref(), true);
-        create_missing(&broker, &access, wanted.as_deref().unwrap_or_default(), account).await
+        let client = (account, request.client.origin());
+        create_missing(&broker, &access, wanted.as_deref().unwrap_or_default(), client).await
     } else {
         HashMap::new()
     };
@@ -100,7 +101,7 @@ async fn create_missing(
     broker: &BrokerContext,
     access: &RequestAccess<'_>,
     wanted: &[MetadataRequestTopic],
-    account: MutationClient,
+    client: (MutationClient, Origin),
 ) -> HashMap<TopicName, ErrorCode> {
     let mut missing: Vec<TopicName> = {
         let image = broker.shared.image.load();
@@ -128,7 +129,7 @@ async fn create_missing(
         permitted.is_ok()
     });
     if !missing.is_empty() {
-        let results = create_topics(broker, &missing, Some(account)).await;
+        let results = create_topics(broker, &missing, Some(client)).await;
         let results = missing.into_iter().zip(results);
         refused.extend(results.filter_map(|(name, result)| Some((name, result.err()?.code))));
     }

@@ -5,7 +5,8 @@ use bytes::Bytes;
 use types::{BrokerEpoch, BrokerId, ErrorCode, PartitionIndex, TimestampMs, TopicIdPartition};
 
 use crate::control::{
-    AnyConfig, ChangeReport, ConfigRules, ControlContext, ControlDefaults, MutationAccount, Unmetered, decide_batch,
+    AnyConfig, AuditedChange, ChangeReport, ConfigRules, ControlContext, ControlDefaults, Denial, MutationAccount,
+    Unmetered, decide_batch,
 };
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::invariants::{check_image, check_step};
@@ -19,6 +20,8 @@ pub(crate) struct Cluster {
     pub(crate) defaults: ControlDefaults,
     pub(crate) records: Vec<MetadataRecord>,
     pub(crate) reports: Vec<ChangeReport>,
+    pub(crate) changes: Vec<AuditedChange>,
+    pub(crate) denials: Vec<Denial>,
     pub(crate) config_rules: Box<dyn ConfigRules>,
     pub(crate) now: TimestampMs,
     seed: u64,
@@ -41,6 +44,8 @@ impl Cluster {
             defaults,
             records: Vec::new(),
             reports: Vec::new(),
+            changes: Vec::new(),
+            denials: Vec::new(),
             config_rules: Box::new(AnyConfig),
             now: TimestampMs(0),
             seed: 7,
@@ -103,6 +108,8 @@ impl Cluster {
         }
         self.records.extend(batch.records);
         self.reports.extend(batch.reports);
+        self.changes.extend(batch.changes);
+        self.denials.extend(batch.denials);
         batch.responses
     }
 

@@ -10,6 +10,7 @@ mod directories;
 mod elections;
 mod every_setting;
 mod features;
+mod forwarded;
 mod full_replicas;
 mod isr;
 mod keep;

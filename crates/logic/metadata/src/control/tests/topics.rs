@@ -369,6 +369,7 @@ fn created_and_deleted_partitions_are_charged_to_the_client() {
         let request = ControlRequest {
             request: Some(request.clone()),
             client: Some(client),
+            origin: None,
         };
         let mut batch = decide_metered(&cluster, &[request], &mut quota);
         let answer = batch.responses.remove(0);
@@ -404,6 +405,7 @@ fn a_request_that_waits_for_the_next_batch_is_not_charged_yet() {
             validate_only: false,
         })),
         client: Some(proto::MutationClient::default()),
+        origin: None,
     };
     let requests: Vec<ControlRequest> = (0..12).map(create).collect();
     let mut quota = SharedQuota(100_000);

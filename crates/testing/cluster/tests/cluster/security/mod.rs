@@ -2,6 +2,8 @@
 
 mod certificates;
 mod closed;
+mod dynamic_stores;
+mod forwarded;
 mod guide;
 mod node_user;
 mod secure_commands;
