@@ -24,8 +24,8 @@ listener.security.protocol.map=B:PLAINTEXT,C:SSL
 inter.broker.listener.name=B
 controller.listener.names=C
 ssl.client.auth=required
-ssl.keystore.location=@/old.key
-ssl.truststore.location=@/old.ca
+ssl.keystore.location=FILES/old.key
+ssl.truststore.location=FILES/old.ca
 ";
 
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl Node {
             write("ca", authority.certificate_pem());
             authority
         });
-        let text = SETTINGS.replace('@', &files.path().display().to_string());
+        let text = SETTINGS.replace("FILES", &files.path().display().to_string());
         let config = ServerConfig::from_properties(&Properties::parse(&text)).unwrap().0;
         let clock: Arc<dyn Clock> = Arc::new(StoppedClock);
         let security = NodeSecurity::start(&config, &clock).await.unwrap();
