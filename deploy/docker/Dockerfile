@@ -16,15 +16,17 @@ COPY dist/klamm /out/klamm
 FROM ${BIN_FROM} AS bin
 
 FROM debian:bookworm-slim AS runtime
-# Health checks for Kafka's images call nc and ps.
-RUN command -v nc && command -v ps \
-    || { apt-get update && apt-get install -y --no-install-recommends netcat-openbsd procps && rm -rf /var/lib/apt/lists/*; }
+# Health checks for Kafka's images call nc and ps. TLS without a truststore needs the system's authorities.
+# As in Confluent's image, sh is bash: dash drops variables with a hyphen in their name.
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates netcat-openbsd procps \
+    && rm -rf /var/lib/apt/lists/* && ln -sf bash /bin/sh
 COPY --chmod=755 deploy/docker/root /
 COPY --from=bin --chmod=755 /out/klamm /usr/local/bin/klamm
 # Existing volumes belong to user 10001. Compose files for Kafka name appuser or other users, so every user may write the data
 # directories. Testcontainers edits the scripts in /etc/confluent/docker.
 RUN groupadd -g 10001 klamm && useradd -u 10001 -g 10001 -M -s /usr/sbin/nologin klamm && useradd -u 1000 -m appuser \
     && install -d -o klamm -g klamm -m 777 /var/lib/kafka /var/lib/kafka/data /bitnami/kafka /bitnami/kafka/data /etc/kafka /opt/kafka/logs \
+         /tmp/kafka-logs /tmp/kraft-combined-logs \
     && install -d -o klamm -g klamm /etc/kafka/secrets /mnt/shared/config /opt/bitnami/kafka/config /opt/kafka/config/kraft \
     && klamm container properties >/opt/kafka/config/server.properties \
     && cp /opt/kafka/config/server.properties /opt/kafka/config/kraft/ \
@@ -36,11 +38,11 @@ RUN groupadd -g 10001 klamm && useradd -u 10001 -g 10001 -M -s /usr/sbin/nologin
          ln -s /etc/kafka/docker/entrypoint "$link" || exit; \
        done
 USER klamm
-# The last dot of KAFKA_LOG_DIRS marks the value as the image's default: see crates/klamm/src/container/variables.rs.
-# The HTTP listener serves /metrics, /healthz and /readyz. `klamm healthcheck` requests /readyz.
-ENV KAFKA_LOG_DIRS=/var/lib/kafka/data/. KLAMM_HTTP_LISTENER=0.0.0.0:9644 LOG_DIR=/opt/kafka/logs
+# The last dot of KAFKA_LOG_DIRS marks the value as the image's default: see crates/klamm/src/container/data_directory.rs.
+# The HTTP listener serves /metrics, /healthz and /readyz. Any value of klamm.http.listener wins over this default.
+ENV KAFKA_LOG_DIRS=/var/lib/kafka/data/. KLAMM_DEFAULT_HTTP_LISTENER=0.0.0.0:9644 LOG_DIR=/opt/kafka/logs
 VOLUME /var/lib/kafka/data
 EXPOSE 9092 9644
-HEALTHCHECK --interval=2s --timeout=4s --start-period=5s --retries=10 CMD ["klamm", "healthcheck"]
+HEALTHCHECK --interval=2s --timeout=4s --start-period=5s --retries=10 CMD ["klamm", "container", "health"]
 ENTRYPOINT ["/etc/kafka/docker/entrypoint"]
 CMD ["/etc/kafka/docker/run"]

@@ -60,11 +60,25 @@ test_symbols() {
   grep -q ' main$' symbols
 }
 
+# is_private PATH..: each path exists, and the user nobody can't read it.
+is_private() {
+  for path in "$@"; do
+    [ -e "$path" ] && setpriv --reuid=nobody --regid=nogroup --clear-groups test ! -r "$path" || return
+  done
+}
+
 test_deb() {
   own_system
   dpkg --no-triggers --install "$PACKAGES"/*.deb >/dev/null
   systemd-analyze verify /usr/lib/systemd/system/klamm.service
   python3 "$here/service.py"
+  is_private /etc/klamm/server.properties /var/lib/klamm /var/lib/klamm/orders-0/*.log
+  [ -z "$(find /var/lib/klamm -type f -perm -o=r)" ]
+  [[ $(dpkg-deb --field "$PACKAGES"/*.deb Depends) == *ca-certificates* ]]
+  # An upgrade closes what release 0.2 has left open.
+  chmod o+rX /etc/klamm /etc/klamm/server.properties /var/lib/klamm
+  /var/lib/dpkg/info/klamm.postinst configure 0.2.0 >/dev/null
+  is_private /etc/klamm/server.properties /var/lib/klamm
   echo '# changed' >>/etc/klamm/server.properties
   dpkg --no-triggers --install "$PACKAGES"/*.deb >/dev/null
   grep -qx '# changed' /etc/klamm/server.properties

@@ -10,6 +10,8 @@ unit = configparser.ConfigParser()
 unit.read("/usr/lib/systemd/system/klamm.service")
 service = unit["Service"]
 assert service["Type"] == "notify"
+# After a failed start, such as on a busy port, systemd pauses and tries again without a limit.
+assert int(service["RestartSec"]) >= 1 and unit["Unit"]["StartLimitIntervalSec"] == "0"
 
 
 def shell(command: str) -> str:
@@ -21,7 +23,9 @@ def start(address: str) -> subprocess.Popen[bytes]:
         notifications.bind(address.replace("@", "\0"))
         notifications.settimeout(60)
         environment = {"NOTIFY_SOCKET": address, "PATH": "/usr/bin", "RUST_LOG": "error"}
-        node = subprocess.Popen(shlex.split(service["ExecStart"]), user=service["User"], cwd="/", env=environment)
+        user, umask = service["User"], int(service["UMask"], 8)
+        command = shlex.split(service["ExecStart"])
+        node = subprocess.Popen(command, user=user, group=user, extra_groups=[], umask=umask, cwd="/", env=environment)
         while notifications.recv(1024) != b"READY=1\nSTATUS=Started":
             pass
     return node

@@ -229,11 +229,7 @@ pub(crate) fn serve(listener: HttpListener, health: Arc<NodeHealth>) {
         .route("/readyz", get(ready))
         .route("/safe-to-stop", get(safe_to_stop))
         .with_state(health);
-    tokio::spawn(async move {
-        if let Err(error) = axum::serve(listener, app).await {
-            tracing::error!(%error, "the HTTP server for metrics and health checks has stopped");
-        }
-    });
+    tokio::spawn(listener.serve(app));
 }
 
 async fn metrics(State(health): State<Arc<NodeHealth>>, uri: Uri, headers: HeaderMap) -> impl IntoResponse {

@@ -29,7 +29,7 @@ impl FileShares {
     }
 
     fn of(limit: usize) -> Self {
-        let (logs, nodes, http) = (limit / 4, (limit / 32).clamp(16, 512), (limit / 128).clamp(4, 256));
+        let (logs, nodes, http) = (limit / 4, (limit / 32).clamp(16, 512), (limit / 128).clamp(4, 64));
         let rest = (limit / 8).clamp(80, 1024);
         Self {
             logs,
@@ -46,7 +46,7 @@ mod tests {
 
     #[test]
     fn the_shares_are_those_of_the_manual() {
-        for (limit, logs, clients) in [(256, 64, 56), (1024, 256, 528), (65_536, 16_384, 46_080)] {
+        for (limit, logs, clients) in [(256, 64, 56), (1024, 256, 528), (65_536, 16_384, 46_464)] {
             let shares = FileShares::of(limit);
             assert_eq!((shares.logs, shares.clients), (logs, clients));
         }

@@ -19,6 +19,9 @@ const SECRET_FILES: [(&str, &str); 2] = [
     ("KLAMM_CLUSTER_SECRET_FILE", "klamm.cluster.secret"),
 ];
 
+/// The variable with the container image's default of `klamm.http.listener`. Every other source wins over it.
+const HTTP_DEFAULT: &str = "KLAMM_DEFAULT_HTTP_LISTENER";
+
 /// The parts of the command line that concern the configuration.
 #[derive(Debug, Default)]
 pub(crate) struct SettingsSource<'a> {
@@ -90,12 +93,23 @@ impl Settings {
                 place.as_deref().unwrap_or("no configuration")
             );
         }
+        self.add_http_default(&variables);
         let doubtful = self.gathered.warnings().to_vec();
         self.warn(&doubtful);
         let resolved = resolve_providers(self.gathered.properties(), &Machine);
         let (properties, warnings) = resolved.map_err(|errors| self.explain(&errors))?;
         self.warn(&warnings);
         Ok(properties)
+    }
+
+    fn add_http_default(&mut self, variables: &[(String, String)]) {
+        let key = "klamm.http.listener";
+        if let Some((_, address)) = variables.iter().find(|(name, _)| name == HTTP_DEFAULT)
+            && self.gathered.properties().get(key).is_none()
+        {
+            let place = format!("environment variable {HTTP_DEFAULT}");
+            self.gathered.set(key.to_owned(), address.clone(), place);
+        }
     }
 
     fn add_secret_files(&mut self, variables: &[(String, String)]) -> Result<()> {
@@ -152,6 +166,25 @@ pub(crate) fn read_secret(variable: &str, path: &Path) -> Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_file_moves_or_closes_the_images_http_port() {
+        let node = "process.roles=broker\nnode.id=1\ncontroller.quorum.voters=2@c:1\ncontroller.listener.names=C";
+        for (line, expected) in [
+            ("", Some(9644)),
+            ("klamm.http.listener=:7", Some(7)),
+            ("klamm.http.listener=", None),
+        ] {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, format!("{node}\n{line}")).unwrap();
+            let source = SettingsSource {
+                file: Some(file.path()),
+                ..SettingsSource::default()
+            };
+            let settings = Settings::read(&source, [(HTTP_DEFAULT.to_owned(), "0.0.0.0:9644".to_owned())]);
+            assert_eq!(settings.config.unwrap().http_listener.map(|http| http.port), expected);
+        }
+    }
 
     #[test]
     fn a_secret_comes_from_the_file_that_a_variable_names() {

@@ -45,6 +45,23 @@ bitnami() {
     serving "$node" && has_id && round_trip "$node" localhost:9092 && inside test -d /bitnami/kafka/data/orders-0
 }
 
+in_volume() { # in_volume PLACE DIRECTORY OPTION..: the data is in DIRECTORY if a volume is mounted at PLACE
+  remove
+  docker volume rm -f "$node" >/dev/null && start -v "$node:$1" "${@:3}" "$IMAGE" && serving "$node" &&
+    has_logged "$node" "The data is in $2:" && inside test -f "$2/meta.properties" && remove && docker volume rm "$node"
+}
+
+http_port() { # http_port ADDRESS: the mounted file moves or closes the port, and the image's health check follows
+  echo "klamm.http.listener=$1" >"$work/server.properties"
+  chmod -R a+rX "$work"
+  start -v "$work:/mnt/shared/config:ro" "$IMAGE" && serving "$node" && ! inside nc -z localhost 9644 &&
+    eventually inside klamm container health
+}
+
+hyphen() {
+  docker run --rm --network none -e KAFKA_A-B=1 "$IMAGE" sh -c 'klamm container properties' | grep -x a-b=1
+}
+
 copied_script() { # copied_script LINE..: as Testcontainers does, copies a start script into the running container
   printf '%s\n' '#!/bin/bash' "$@" >"$work/start.sh" && chmod 755 "$work/start.sh" &&
     start "${combined[@]/#/--env=KAFKA_}" -e CLUSTER_ID=$id "$IMAGE" sh -c 'until [ -f /tmp/go ]; do sleep 0.1; done; /start.sh' &&
@@ -83,10 +100,17 @@ refused() { start -e "$1" "$IMAGE" && [ "$(timeout 60 docker wait "$node")" = 1 
 
 run_case 'a node starts without variables' no_variables
 run_case 'the usual health checks work' health_checks
+run_case "the image has the system's authorities" inside test -s /etc/ssl/certs/ca-certificates.crt
 run_case 'the node stops cleanly' stops
 run_case 'variables win over the mounted file' mounted_file
 run_case 'a derived listener serves the advertised and the default port' derived_listener
 run_case "Bitnami's variables, user and volume" bitnami
+run_case "a leftover of Bitnami's doesn't move the data" in_volume /var/lib/kafka/data /var/lib/kafka/data \
+  "${combined[@]/#/--env=KAFKA_}" -e ALLOW_PLAINTEXT_LISTENER=yes -e KAFKA_CFG_LOG_DIRS=/bitnami/kafka/data
+run_case 'the data goes to the mounted volume' in_volume /bitnami /bitnami/kafka/data "${combined[@]/#/--env=KAFKA_}"
+run_case 'the file moves the HTTP port' http_port 127.0.0.1:7000
+run_case 'the file closes the HTTP port' http_port ''
+run_case 'sh passes on a name with a hyphen' hyphen
 run_case "a start script for Apache's image" copied_script /etc/kafka/docker/run
 run_case "a start script for Confluent's image" copied_script /etc/confluent/docker/run
 run_case "a start script that edits Confluent's steps" copied_script 'cd /etc/confluent/docker' '. ./bash-config' \

@@ -21,6 +21,8 @@ pub(super) fn archive(stage: &Stage, binary: &Binary) -> Result<PathBuf> {
 
 pub(super) fn deb(stage: &Stage, binary: &Binary) -> Result<PathBuf> {
     stage.copy("deploy/debian", "root")?;
+    // The settings will hold passwords. `postinst` gives the file to the node's group.
+    stage.run("chmod", &["640", "root/etc/klamm/server.properties"])?;
     stage.copy(&binary.program, "root/usr/bin/klamm")?;
     stage.copy("deploy/klamm.service", "root/usr/lib/systemd/system/klamm.service")?;
     stage.copy("deploy/server.properties", "root/usr/share/klamm/server.properties")?;

@@ -3,18 +3,18 @@
 //!
 //! Bitnami's image has a default password for each user. Those passwords are public, so Klamm has no default passwords.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use config::SecurityProtocol;
 use config::security::{Mechanism, login_module};
 
-use super::variables::NodeVariables;
+use super::image::Image;
+use super::variables::{BITNAMIS_FOLDERS, NodeVariables};
 use crate::settings::read_secret;
 
-/// The folders in which Bitnami's image looks for mounted files. The first folder that has the file wins.
-const FOLDERS: [&str; 2] = ["bitnami/kafka/config", "opt/bitnami/kafka/config"];
 const LOGIN_FILE_OPTION: &str = "-Djava.security.auth.login.config=";
+const BROKERS_USER: &str = "user";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const DEFAULT_MECHANISMS: &str = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
 
@@ -50,7 +50,7 @@ struct NodeLogin {
 impl NodeVariables {
     /// Removes the variable `name` and returns its value. If the variable `<name>_FILE` holds a path, the content of
     /// that file is returned instead.
-    fn take(&mut self, name: &str) -> Result<Option<String>> {
+    pub(super) fn take(&mut self, name: &str) -> Result<Option<String>> {
         let (mut value, file_variable) = (self.variables.remove(name), format!("{name}_FILE"));
         if let Some(path) = self.variables.remove(&file_variable).filter(|path| !path.is_empty()) {
             value = Some(read_secret(&file_variable, Path::new(&path))?);
@@ -58,17 +58,27 @@ impl NodeVariables {
         Ok(value.filter(|value| !value.is_empty()))
     }
 
-    /// The path of the mounted file `name`, if it exists. An inaccessible file is treated as existing, so that the
-    /// attempt to read it reports the error.
-    fn mounted(&self, name: &str) -> Option<PathBuf> {
-        let mut paths = FOLDERS.iter().map(|folder| self.mounts.root.join(folder).join(name));
-        paths.find(|path| path.try_exists().unwrap_or(true))
+    /// Gives the controller the user and password of the brokers.
+    pub(super) fn share_brokers_user(&mut self) {
+        for part in ["USER", "USER_FILE", "PASSWORD", "PASSWORD_FILE"] {
+            let default = (part == "USER").then(|| BROKERS_USER.to_owned());
+            if let Some(value) = self
+                .variables
+                .get(&format!("KAFKA_INTER_BROKER_{part}"))
+                .cloned()
+                .or(default)
+            {
+                self.variables.insert(format!("KAFKA_CONTROLLER_{part}"), value);
+            }
+        }
     }
 
     pub(super) fn find_bitnamis_login_file(&mut self) {
-        if let Some(path) = self.mounted("kafka_jaas.conf") {
+        if let Some(path) = self.mounts.bitnamis_file("kafka_jaas.conf") {
             let options = self.variables.entry("KAFKA_OPTS".to_owned()).or_default();
-            *options = format!("{options} {LOGIN_FILE_OPTION}{}", path.display());
+            if self.image == Image::Bitnami || !options.contains(LOGIN_FILE_OPTION) {
+                *options = format!("{options} {LOGIN_FILE_OPTION}{}", path.display());
+            }
         }
     }
 
@@ -126,10 +136,13 @@ impl NodeVariables {
         let missing = || {
             format!(
                 "a TLS listener needs the file /{}/certs/{file}, or the key {key}",
-                FOLDERS[0]
+                BITNAMIS_FOLDERS[0]
             )
         };
-        let path = self.mounted(&format!("certs/{file}")).with_context(missing)?;
+        let path = self
+            .mounts
+            .bitnamis_file(&format!("certs/{file}"))
+            .with_context(missing)?;
         self.set_from_file(key, &path, key)
     }
 
@@ -141,16 +154,18 @@ impl NodeVariables {
             return Ok(());
         }
         let clients = self.client_users()?;
-        let broker = self.node_login("KAFKA_INTER_BROKER", "user", "sasl.mechanism.inter.broker.protocol")?;
+        let broker = self.node_login(
+            "KAFKA_INTER_BROKER",
+            BROKERS_USER,
+            "sasl.mechanism.inter.broker.protocol",
+        )?;
         let controller = self.node_login(
             "KAFKA_CONTROLLER",
             "controller_user",
             "sasl.mechanism.controller.protocol",
         )?;
         self.add_scram_users(&clients, &broker)?;
-        let inter_broker = self
-            .get("inter.broker.listener.name")
-            .or_else(|| self.get("security.inter.broker.protocol"));
+        let inter_broker = self.inter_broker_name();
         let controllers = self.get("controller.listener.names").unwrap_or_default();
         for name in listeners {
             if controllers
@@ -166,10 +181,7 @@ impl NodeVariables {
                 self.set_jaas(&name, controller.mechanism.as_slice(), &[], Some(&controller))?;
             } else {
                 self.set_default(MECHANISMS, DEFAULT_MECHANISMS);
-                let is_inter_broker = inter_broker
-                    .as_deref()
-                    .unwrap_or("PLAINTEXT")
-                    .eq_ignore_ascii_case(&name);
+                let is_inter_broker = inter_broker.eq_ignore_ascii_case(&name);
                 let mechanisms = self.mechanisms(&format!("listener.name.{name}.{MECHANISMS}"));
                 self.set_jaas(&name, &mechanisms, &clients, is_inter_broker.then_some(&broker))?;
             }
@@ -246,7 +258,7 @@ impl NodeVariables {
         clients: &[User],
         login: Option<&NodeLogin>,
     ) -> Result<()> {
-        if self.mounted("kafka_jaas.conf").is_some() {
+        if self.mounts.bitnamis_file("kafka_jaas.conf").is_some() {
             return Ok(());
         }
         let has_file = self.variables.values().any(|value| value.contains(LOGIN_FILE_OPTION));

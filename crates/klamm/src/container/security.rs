@@ -8,6 +8,7 @@ use anyhow::{Result, ensure};
 use config::SecurityProtocol;
 
 use super::bitnami_security::is_bitnamis_variable;
+use super::image::Image;
 use super::variables::{NodeVariables, ports};
 use crate::settings::read_secret;
 
@@ -23,30 +24,22 @@ const SECRET_FILES: [(&str, &str); 5] = [
     ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password"),
 ];
 
-/// The security options of Bitnami's image. They are read from the environment before its variables are translated to
-/// configuration keys.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct SecurityWishes {
-    has_bitnamis_defaults: bool,
-    forbids_plaintext: bool,
+/// Whether the start scripts of an image turn this variable into TLS or SASL settings.
+pub(super) fn is_security_variable(name: &str) -> bool {
+    is_bitnamis_variable(name) || SECRET_FILES.iter().any(|(known, _)| *known == name)
 }
 
 impl NodeVariables {
-    pub(super) fn security_wishes(&self) -> SecurityWishes {
+    pub(super) fn forbids_plaintext(&self) -> bool {
         let allows_plaintext = self.variables.get("ALLOW_PLAINTEXT_LISTENER");
-        let is_bitnamis = |name: &String| name.starts_with("KAFKA_CFG_") || is_bitnamis_variable(name);
-        SecurityWishes {
-            // Bitnami's image applies no security defaults if a `server.properties` is mounted at one of its paths.
-            has_bitnamis_defaults: self.variables.keys().any(is_bitnamis) && !self.mounts.is_bitnamis_file,
-            forbids_plaintext: allows_plaintext.is_some_and(|value| ["no", "false"].contains(&value.as_str())),
-        }
+        allows_plaintext.is_some_and(|value| ["no", "false"].contains(&value.as_str()))
     }
 
     /// Replaces the TLS and SASL variables by configuration keys. Call it after all listeners are set.
-    pub(super) fn translate_security(&mut self, wishes: SecurityWishes) -> Result<()> {
+    pub(super) fn translate_security(&mut self, forbids_plaintext: bool) -> Result<()> {
         let has_tls = !self.listeners_with(SecurityProtocol::has_tls).is_empty();
         ensure!(
-            !wishes.forbids_plaintext || has_tls || !self.listeners_with(SecurityProtocol::has_sasl).is_empty(),
+            !forbids_plaintext || has_tls || !self.listeners_with(SecurityProtocol::has_sasl).is_empty(),
             "ALLOW_PLAINTEXT_LISTENER is off, so TLS or SASL is required, but all listeners are PLAINTEXT. Change \
              KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP, or remove the variable"
         );
@@ -54,17 +47,24 @@ impl NodeVariables {
             self.translate_secret_files()?;
         }
         self.find_bitnamis_login_file();
-        if wishes.has_bitnamis_defaults {
+        // Bitnami's image applies no security defaults if a `server.properties` is mounted.
+        if self.image == Image::Bitnami && self.mounts.file_image.is_none() {
             self.translate_bitnami_tls()?;
             self.translate_bitnami_sasl()?;
         }
+        let mut unused = Vec::new();
         self.variables.retain(|name, value| {
-            let is_images = is_bitnamis_variable(name) || SECRET_FILES.iter().any(|(known, _)| known == name);
-            if is_images && !value.is_empty() {
-                self.unused.push(name.clone());
+            if is_security_variable(name) && !value.is_empty() {
+                unused.push(name.clone());
             }
-            !is_images
+            !is_security_variable(name)
         });
+        if !unused.is_empty() {
+            self.notes.push(format!(
+                "warning: set without effect: {} (no TLS or SASL listener uses them, or other settings override them)",
+                unused.join(", ")
+            ));
+        }
         Ok(())
     }
 

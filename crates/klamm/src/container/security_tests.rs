@@ -21,13 +21,11 @@ fn translate(line: &str, files: &[(&str, &str)]) -> Result<NodeVariables> {
     }
     let pairs = line.split_whitespace().filter_map(|pair| pair.split_once('='));
     let variables = pairs.map(|(name, value)| (name.into(), value.replace("ROOT", root.path().to_str().unwrap())));
-    NodeVariables::new(
-        variables.collect(),
-        Mounts {
-            root: root.path().into(),
-            ..Mounts::default()
-        },
-    )
+    let variables = variables.collect();
+    let mounts = Mounts::new(root.path(), &variables);
+    let mut node = NodeVariables::new(variables, mounts);
+    node.translate()?;
+    Ok(node)
 }
 
 fn security(line: &str, files: &[(&str, &str)]) -> SecurityConfig {
@@ -116,16 +114,64 @@ fn bitnamis_login_file_replaces_the_users() {
 
 #[test]
 fn variables_that_no_listener_uses_are_named_and_change_nothing() {
-    let node = translate(
-        "KAFKA_CLIENT_USERS=a KAFKA_SSL_KEY_CREDENTIALS=missing KAFKA_TLS_TYPE=x",
-        &[],
-    )
-    .unwrap();
-    assert_eq!(
-        node.unused,
-        ["KAFKA_CLIENT_USERS", "KAFKA_SSL_KEY_CREDENTIALS", "KAFKA_TLS_TYPE"]
+    for (image, unused) in [
+        ("", "KAFKA_SSL_KEY_CREDENTIALS"),
+        ("KAFKA_ENABLE_KRAFT=yes", "KAFKA_CLIENT_USERS"),
+    ] {
+        let node = translate(&format!("{image} {unused}=missing"), &[]).unwrap();
+        assert!(
+            node.notes
+                .last()
+                .unwrap()
+                .contains(&format!("without effect: {unused} "))
+        );
+        assert_eq!(node.variables, translate(image, &[]).unwrap().variables);
+    }
+}
+
+#[test]
+fn a_leftover_of_bitnami_doesnt_require_certificates_of_clients() {
+    let line = format!("{TLS} KAFKA_SSL_KEYSTORE_FILENAME=a.jks KAFKA_SSL_KEYSTORE_PASSWORD=b");
+    for leftover in [
+        "KAFKA_CFG_NUM_PARTITIONS=2",
+        "KAFKA_TLS_TYPE=JKS",
+        "KAFKA_CFG_SSL_CLIENT_AUTH=required",
+    ] {
+        let config = security(&format!("{line} {leftover}"), &[]);
+        assert_eq!(
+            config.listeners["SSL"].tls.clone().unwrap().client_auth,
+            ClientAuth::None
+        );
+    }
+}
+
+#[test]
+fn bitnamis_older_names_create_users() {
+    let line = format!("{SASL} KAFKA_INTER_BROKER_PASSWORD=1 KAFKA_BROKER_USER=app KAFKA_BROKER_PASSWORD=2");
+    assert!(security(&line, &[]).first_users.iter().any(|user| user.name == "app"));
+}
+
+#[test]
+fn in_place_of_zookeeper_a_broker_logs_in_to_its_controller_as_its_own_user() {
+    let bitnami = format!(
+        "{SASL} KAFKA_INTER_BROKER_PASSWORD=1 KAFKA_CFG_ZOOKEEPER_CONNECT=z:1 KAFKA_CFG_SUPER_USERS=User:user \
+         KAFKA_CFG_AUTHORIZER_CLASS_NAME=kafka.security.authorizer.AclAuthorizer"
     );
-    assert_eq!(node.variables, translate("", &[]).unwrap().variables);
+    let config = security(&bitnami, &[]);
+    assert!(config.authorizer.is_some());
+    assert!(matches!(config.to_controllers.sasl, Some(SaslLogin::Scram { user, .. }) if user == "user"));
+
+    let confluent = format!(
+        "{TLS} KAFKA_SSL_KEYSTORE_FILENAME=a.jks KAFKA_SSL_KEYSTORE_PASSWORD=b KAFKA_ZOOKEEPER_CONNECT=z:1 \
+         KAFKA_LISTENER_NAME_SSL_SSL_CLIENT_AUTH=required KAFKA_AUTHORIZER_CLASS_NAME=kafka.security.authorizer.AclAuthorizer"
+    );
+    let config = security(&confluent, &[]);
+    assert_eq!(
+        config.listeners["CONTROLLER"].tls.clone().unwrap().client_auth,
+        ClientAuth::Required
+    );
+    assert!(config.to_controllers.tls.unwrap().skips_host_check);
+    assert!(!config.to_brokers.tls.unwrap().skips_host_check);
 }
 
 #[test]

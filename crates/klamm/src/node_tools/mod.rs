@@ -11,4 +11,5 @@ mod tool;
 
 pub(crate) use links::LinksArgs;
 pub(crate) use server_start::server_command;
+pub(crate) use server_stop::running_nodes;
 pub(crate) use tool::{called, help};

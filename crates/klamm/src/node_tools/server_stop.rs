@@ -38,18 +38,9 @@ struct Running {
 
 pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
     let arguments = Arguments::try_parse_from(words)?;
-    let namespace = |process: &Path| fs::read_link(process.join("ns/pid")).ok();
-    let own_namespace = namespace(Path::new("/proc/self"));
     let mut stopped = false;
-    for entry in fs::read_dir("/proc").context("can't list the processes in /proc: send SIGTERM to the node")? {
-        let process: PathBuf = entry?.path();
-        let pid = process
-            .file_name()
-            .and_then(|name| Pid::from_raw(name.to_str()?.parse().ok()?));
-        let Some(pid) = pid.filter(|_| namespace(&process) == own_namespace) else {
-            continue;
-        };
-        if node_properties(&process).is_some_and(|node| arguments.selects(&node)) {
+    for (pid, node) in running_nodes()? {
+        if arguments.selects(&node) {
             match kill_process(pid, arguments.signal) {
                 Ok(()) | Err(Errno::SRCH) => stopped = true,
                 Err(error) => bail!("can't signal process {}: {error}", pid.as_raw_nonzero()),
@@ -61,6 +52,24 @@ pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
         return Ok(ExitCode::FAILURE);
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// The nodes on this machine outside other containers, each with its configuration, in the order of their process ids.
+pub(crate) fn running_nodes() -> Result<Vec<(Pid, Properties)>> {
+    let namespace = |process: &Path| fs::read_link(process.join("ns/pid")).ok();
+    let own_namespace = namespace(Path::new("/proc/self"));
+    let mut nodes = Vec::new();
+    for entry in fs::read_dir("/proc").context("can't list the processes in /proc")? {
+        let process: PathBuf = entry?.path();
+        let pid = process
+            .file_name()
+            .and_then(|name| Pid::from_raw(name.to_str()?.parse().ok()?));
+        if let Some(pid) = pid.filter(|_| namespace(&process) == own_namespace) {
+            nodes.extend(node_properties(&process).map(|node| (pid, node)));
+        }
+    }
+    nodes.sort_by_key(|(pid, _)| pid.as_raw_nonzero());
+    Ok(nodes)
 }
 
 impl Arguments {

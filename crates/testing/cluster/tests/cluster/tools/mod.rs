@@ -4,6 +4,7 @@ mod bench;
 mod careful_commands;
 mod dev;
 mod idle_memory;
+mod image;
 mod metrics;
 mod reassign_tool;
 mod stopped_consumers;
