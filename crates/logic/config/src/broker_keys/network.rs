@@ -2,7 +2,7 @@
 
 use crate::key::ConfigKey;
 use crate::table::keys;
-use crate::validator::Validator::{Any, AtLeast, HostLimits, List, NonEmpty, NonEmptyList, OneOf};
+use crate::validator::Validator::{Any, AtLeast, HostLimits, List, NonEmptyList, OneOf};
 
 /// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
@@ -52,8 +52,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "Whether the node starts although the controllers have lost metadata that it has seen. It then sets all its logs aside for a rescue. Set it for one start only. Kafka doesn't have this key.";
     "klamm.empty.log.dirs.enable": Boolean = "true", Any; ReadOnly Acts;
         "Whether a log directory without meta.properties may be used. With false the node doesn't start, as in Kafka, because the disk may not be mounted. Kafka doesn't have this key.";
-    "klamm.http.listener": String = null, NonEmpty; ReadOnly Acts;
-        "The address, as host:port, of /metrics, /healthz and /readyz. By default there is none. Kafka doesn't have this key.";
+    "klamm.http.listener": String = null, Any; ReadOnly Acts;
+        "The address, as host:port, of /metrics, /healthz and /readyz. By default, or with an empty value, there is none. Kafka doesn't have this key.";
     "klamm.log.scrub.bytes.per.second": Long = "4194304", AtLeast(0); ReadOnly Acts;
         "How fast the scrub reads each log directory to find damaged records. 0 turns the scrub off. Kafka doesn't have this key.";
     "klamm.log.scrub.interval.ms": Long = "30000", AtLeast(1); ReadOnly Acts;
