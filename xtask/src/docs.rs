@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::cargo::{cargo, run};
 
-/// Writes docs/configuration.md and docs/metrics.md.
+/// Writes docs/configuration.md, metrics.md and commands.md.
 pub(crate) fn docs(root: &Path) -> anyhow::Result<()> {
     let test = "test --package klamm --locked the_generated_pages_are_current";
     run(cargo(root, test).env("KLAMM_WRITE_DOCS", "1"))

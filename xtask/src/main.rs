@@ -6,7 +6,7 @@
 //! * `sim` runs the deterministic simulation with any number of seeds. Its tests run 155.
 //! * `chaos` runs `klamm verify` with every kind of fault that the machine supports.
 //! * `bench` compares the speed of Klamm and Apache Kafka, and writes docs/performance.md.
-//! * `docs` writes docs/configuration.md and docs/metrics.md from the tables in the code.
+//! * `docs` writes docs/configuration.md, metrics.md and commands.md from the tables in the code.
 //! * `package` builds the files that docs/install.md describes.
 //! * `compat` runs `tests/compat/run.sh`, which needs Python, Java and kcat.
 
@@ -106,7 +106,7 @@ enum Command {
     },
     /// Measure the speed and the resources of Klamm with `klamm bench`
     Bench(bench::Options),
-    /// Write docs/configuration.md and docs/metrics.md from the code
+    /// Write docs/configuration.md, metrics.md and commands.md from the code
     Docs,
     /// Build packages with a static binary, or with the binary in KLAMM_BIN
     Package {

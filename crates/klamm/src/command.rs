@@ -2,13 +2,13 @@
 
 use std::process::ExitCode;
 
-use admin::output::report_error;
+use admin::output::{report_error, write_bytes};
 use admin::program::{is_broken_pipe, runtime};
 use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
     AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, LogCommand,
-    ProduceArgs, TopicCommand, UserCommand,
+    ProduceArgs, ProfileCommand, QuotaCommand, TopicCommand, TransactionCommand, UserCommand,
 };
 use verify::VerifyArgs;
 
@@ -43,6 +43,15 @@ pub(crate) enum Command {
     /// List, create and delete SCRAM users, and change their passwords.
     #[command(subcommand)]
     User(UserCommand),
+    /// List, set and delete the quotas of users, clients and IP addresses.
+    #[command(subcommand)]
+    Quota(QuotaCommand),
+    /// List and describe transactions, find hanging ones, and abort them.
+    #[command(subcommand)]
+    Transaction(TransactionCommand),
+    /// Store the address and the login of clusters under names, and choose one.
+    #[command(subcommand)]
+    Profile(ProfileCommand),
     /// Write records from the arguments or from standard input.
     Produce(ProduceArgs),
     /// Read records and print them.
@@ -62,6 +71,8 @@ pub(crate) enum Command {
     Container(ContainerCommand),
     /// Print the script for command completion in a shell.
     Completion(CompletionArgs),
+    /// Print the version of this program.
+    Version,
 }
 
 /// Runs a command. On failure, prints the error to standard error and returns exit code 1. `whole` is clap's definition
@@ -91,6 +102,9 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Log(command) => command.run(&runtime()?),
         Command::Acl(command) => command.run(&runtime()?),
         Command::User(command) => command.run(&runtime()?),
+        Command::Quota(command) => command.run(&runtime()?),
+        Command::Transaction(command) => command.run(&runtime()?),
+        Command::Profile(command) => command.run(),
         Command::Produce(args) => args.run(&runtime()?),
         Command::Consume(args) => return args.run(&runtime()?),
         Command::Verify(args) => args.run(),
@@ -99,6 +113,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Links(args) => args.run(),
         Command::Container(command) => command.run(),
         Command::Completion(args) => args.run(whole),
+        Command::Version => write_bytes(whole.render_version()),
     };
     done.map(|()| ExitCode::SUCCESS)
 }

@@ -3,6 +3,8 @@
 
 mod allocator;
 mod command;
+#[cfg(test)]
+mod commands_page;
 mod container;
 mod controller_listener;
 mod data_threads;
@@ -12,6 +14,7 @@ mod first_users_file;
 mod http;
 mod http_listener;
 mod kafka_format;
+mod leading_options;
 mod listening;
 mod logging;
 #[cfg(test)]
@@ -59,7 +62,8 @@ fn main() -> ExitCode {
     if let Some(called) = node_tools::called(std::env::args_os()) {
         return called.run();
     }
-    match Arguments::parse().command {
+    let words = leading_options::move_behind_command(std::env::args_os().collect(), &Arguments::command());
+    match Arguments::parse_from(words).command {
         Command::Server(arguments) => server::run(&arguments),
         Command::Dev(arguments) => dev::run(arguments),
         Command::Operator(command) => command::run(*command, Arguments::command()),

@@ -1,6 +1,6 @@
-//! Generates `docs/configuration.md` and `docs/metrics.md` from the tables that the program itself uses.
+//! Generates `docs/configuration.md`, `docs/metrics.md` and `docs/commands.md` from the tables that the program uses.
 //!
-//! This module's test fails when one of the two pages is out of date. `cargo xtask docs` runs that test with
+//! This module's test fails when one of the pages is out of date. `cargo xtask docs` runs that test with
 //! `KLAMM_WRITE_DOCS=1`, which writes the pages.
 
 use std::fmt::Write as _;
@@ -211,7 +211,11 @@ fn metrics() -> String {
 fn the_generated_pages_are_current() {
     assert_eq!(SUBJECTS.len(), BROKER_TABLES.len());
     let docs = Path::new("../../docs");
-    for (name, page) in [("configuration.md", configuration()), ("metrics.md", metrics())] {
+    for (name, page) in [
+        ("configuration.md", configuration()),
+        ("metrics.md", metrics()),
+        ("commands.md", crate::commands_page::page()),
+    ] {
         let path = docs.join(name);
         if std::env::var_os("KLAMM_WRITE_DOCS").is_some() {
             std::fs::write(&path, &page).unwrap();

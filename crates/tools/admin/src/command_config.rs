@@ -20,6 +20,7 @@ const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
 pub(crate) struct CommandConfig {
     pub(crate) connector: Connector,
     pub(crate) bootstrap: Option<String>,
+    pub(crate) properties: Properties,
 }
 
 /// Reads the properties from `file`, or else from the file in `KLAMM_COMMAND_CONFIG`. Empty if neither is given.
@@ -48,6 +49,7 @@ impl CommandConfig {
             bootstrap: properties
                 .get(BOOTSTRAP_SERVERS)
                 .map(|servers| servers.trim().to_owned()),
+            properties: properties.clone(),
         })
     }
 

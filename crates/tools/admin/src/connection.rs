@@ -5,7 +5,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use clap::Args;
 use config::Properties;
 use rdkafka::{ClientConfig, ClientContext};
 use tokio::task::JoinSet;
@@ -16,13 +15,12 @@ use super::bootstrap_servers::addresses;
 use super::command_config::{self, CommandConfig};
 use super::error_advice::CONNECT_ADVICE;
 use super::relay::{self, LibrdkafkaClient, OnRefusal};
-use super::size::parse_milliseconds;
 
 /// The bootstrap server to use if the user names none.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 
 /// The environment variable for the bootstrap servers. `--bootstrap-server` overrides it.
-const BOOTSTRAP_VARIABLE: &str = "KLAMM_BOOTSTRAP";
+pub(crate) const BOOTSTRAP_VARIABLE: &str = "KLAMM_BOOTSTRAP";
 
 /// The `client.id` of the tools.
 pub const CLIENT_ID: &str = "klamm-cli";
@@ -32,19 +30,14 @@ pub const CLIENT_ID: &str = "klamm-cli";
 const ANSWER_MARGIN_MS: u32 = 1_000;
 
 /// The bootstrap servers, the timeout and the security of a command.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone)]
 pub struct Connection {
-    /// Bootstrap servers, separated by commas [default: $KLAMM_BOOTSTRAP, those in --command-config, or 127.0.0.1:9092]
-    #[arg(short = 'b', long = "bootstrap-server", value_name = "HOST:PORT,…")]
-    bootstrap_server: Option<String>,
-    /// How long to wait for an answer: milliseconds, or with a unit as in 5s
-    #[arg(long, value_name = "TIME", default_value = "10000", value_parser = parse_milliseconds)]
-    timeout: u32,
-    /// Properties of a Kafka client, with its settings for TLS and SASL
-    #[arg(long, value_name = "FILE", env = command_config::VARIABLE, hide_env_values = true, value_parser = CommandConfig::parse)]
-    command_config: Option<CommandConfig>,
-    #[arg(skip)]
-    on_refusal: OnRefusal,
+    pub(crate) bootstrap_server: Option<String>,
+    pub(crate) timeout: u32,
+    pub(crate) command_config: Option<CommandConfig>,
+    pub(crate) on_refusal: OnRefusal,
+    /// Whether `--profile` or `KLAMM_PROFILE` names a profile.
+    pub(crate) has_named_profile: bool,
 }
 
 impl Connection {
@@ -55,6 +48,7 @@ impl Connection {
             timeout: u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX),
             command_config: None,
             on_refusal: OnRefusal::default(),
+            has_named_profile: false,
         }
     }
 
@@ -100,9 +94,9 @@ impl Connection {
         relay::create(&self.connector(), self.on_refusal, config, context)
     }
 
-    /// Whether `--bootstrap-server` or `KLAMM_BOOTSTRAP` names the bootstrap servers.
+    /// Whether `--bootstrap-server`, `KLAMM_BOOTSTRAP` or `--profile` names the cluster.
     pub fn is_given(&self) -> bool {
-        self.bootstrap_server.is_some() || std::env::var_os(BOOTSTRAP_VARIABLE).is_some()
+        self.bootstrap_server.is_some() || std::env::var_os(BOOTSTRAP_VARIABLE).is_some() || self.has_named_profile
     }
 
     /// A separate connection for each bootstrap server.

@@ -1,7 +1,9 @@
 //! The admin client that all tools share. It sends admin requests to any Kafka cluster and prints the results.
 //!
 //! * `connection`, `brokers`, `error_advice`: connect through bootstrap servers, send requests, explain errors.
-//! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`: requests by subject.
+//! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`, `quotas`,
+//!   `transactions`: requests by subject.
+//! * `connection_options`, `profiles`: which cluster a command means.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `clients`: librdkafka's producers and consumers.
 //! * `command_config`, `relay`, `local_security`: TLS and SASL for commands, librdkafka and local clusters.
@@ -20,6 +22,7 @@ pub mod cluster_state;
 pub mod command_config;
 pub mod configs;
 pub mod connection;
+mod connection_options;
 pub mod duration;
 pub mod error_advice;
 pub mod explain;
@@ -32,12 +35,15 @@ pub mod output;
 pub mod pair;
 pub mod partitions;
 pub mod printable;
+pub mod profiles;
 pub mod program;
 pub mod progress;
 pub mod quorum;
+pub mod quotas;
 pub mod relay;
 pub mod size;
 pub mod stop_signal;
 pub mod text_files;
 pub mod topics;
+pub mod transactions;
 pub mod users;

@@ -41,7 +41,7 @@ pub(super) struct Target {
     /// Configuration of a new topic; can be repeated
     #[arg(long, value_name = "KEY=VALUE", conflicts_with = "topic", value_parser = parse_pair)]
     topic_config: Vec<(String, String)>,
-    /// Property of librdkafka; can be repeated
+    /// Property of librdkafka, or for TLS or SASL as in --command-config; can be repeated
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
     properties: Vec<(String, String)>,
     #[command(flatten)]
@@ -81,7 +81,9 @@ impl Target {
     /// Finds or creates the topic, without waiting for its replicas. `partitions` is the default for a new topic.
     pub(super) fn open(&self, partitions: u32) -> Result<Session> {
         let stop = StopSignal::listen()?;
-        let state = ClusterState::new(self.connection.clone())?;
+        let (mut connection, mut properties) = (self.connection.clone(), self.properties.clone());
+        connection.take_security(&mut properties)?;
+        let state = ClusterState::new(connection.clone())?;
         let topic = match &self.topic {
             Some(name) => Topic {
                 name: name.clone(),
@@ -92,15 +94,15 @@ impl Target {
             },
             None => self.create(state, self.partitions.unwrap_or(partitions))?,
         };
-        if !self.connection.connector().is_plaintext() {
+        if !connection.connector().is_plaintext() {
             note(RELAY_NOTE);
         }
         Ok(Session {
             topic,
             stop,
             progress: Progress::begin(),
-            connection: self.connection.clone(),
-            properties: self.properties.clone(),
+            connection,
+            properties,
         })
     }
 

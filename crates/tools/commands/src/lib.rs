@@ -1,5 +1,5 @@
 //! The operator's commands: topics, groups, configurations, the cluster, the quorum, producing and consuming, ACLs,
-//! users, the health check.
+//! users, transactions, quotas, profiles, the health check.
 //!
 //! Each file holds one command, with its arguments and its output. The requests are in the `admin` crate and use only
 //! Kafka's protocol, so every command also works with Apache Kafka. The `klamm` binary defines the list of top-level
@@ -15,9 +15,12 @@ mod healthcheck;
 mod log;
 mod partition_faults;
 mod produce;
+mod profile;
 mod quorum;
+mod quota;
 mod record_format;
 mod topic;
+mod transaction;
 mod user;
 
 pub use acl::AclCommand;
@@ -29,6 +32,9 @@ pub use group::GroupCommand;
 pub use healthcheck::HealthcheckArgs;
 pub use log::LogCommand;
 pub use produce::ProduceArgs;
+pub use profile::ProfileCommand;
 pub use quorum::QuorumCommand;
+pub use quota::QuotaCommand;
 pub use topic::TopicCommand;
+pub use transaction::TransactionCommand;
 pub use user::UserCommand;

@@ -65,6 +65,10 @@ impl RecordFormat {
             }
             elements.push(element);
         }
+        // `write` ends each record with a line feed. Formats for kcat and rpk have it at their end.
+        if plain.ends_with('\n') {
+            plain.pop();
+        }
         if !plain.is_empty() {
             elements.push(FormatElement::Text(plain));
         }
@@ -173,6 +177,14 @@ mod tests {
         );
         assert!(RecordFormat::parse("%x").unwrap_err().contains("%k key"));
         assert!(RecordFormat::parse("50%").is_err());
+    }
+
+    #[test]
+    fn a_newline_at_the_end_of_a_format_is_not_doubled() {
+        for format in [r"%k %v\n", "%k %v\n"] {
+            assert_eq!(RecordFormat::parse(format), RecordFormat::parse("%k %v"));
+        }
+        assert_ne!(RecordFormat::parse(r"%v\n\n"), RecordFormat::parse("%v"));
     }
 
     #[test]

@@ -95,7 +95,7 @@ pub struct VerifyArgs {
     /// --out, the report is written again
     #[arg(long, value_name = "HISTORY")]
     check: Option<PathBuf>,
-    /// Property of librdkafka; can be repeated
+    /// Property of librdkafka, or for TLS or SASL as in --command-config; can be repeated
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
     properties: Vec<(String, String)>,
     /// List the faults that this machine supports, and what the unsupported faults need
@@ -111,7 +111,7 @@ pub struct VerifyArgs {
 
 impl VerifyArgs {
     /// Runs the command. Returns an error if the cluster violated a guarantee.
-    pub fn run(self) -> Result<()> {
+    pub fn run(mut self) -> Result<()> {
         if let Some(path) = &self.check {
             let (summary, timeline) = Summary::of(stored::read(path)?, None);
             if let Some(out) = &self.out {
@@ -137,6 +137,7 @@ impl VerifyArgs {
                 "corrupt and remove-files can't be combined with swap, because the repair needs a finished upgrade"
             );
         }
+        self.connection.take_security(&mut self.properties)?;
         let run: u64 = rand::random::<u64>() >> 16;
         let out = self
             .out

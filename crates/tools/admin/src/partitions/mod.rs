@@ -2,6 +2,7 @@
 
 mod drain_plan;
 mod elections;
+mod factor_plan;
 mod log_dirs;
 mod moves;
 mod partition_metadata;
@@ -10,6 +11,7 @@ mod reassignments;
 
 pub use drain_plan::{Candidate, DrainPlan, PlacedPartition, Stuck, plan_drain};
 pub use elections::{Election, ElectionType, elect_leaders};
+pub use factor_plan::plan_replication_factor;
 pub use log_dirs::{LogDir, LogDirReplica, all_log_dirs, alter_log_dirs, describe_log_dirs, log_dirs_of};
 pub use moves::{Moved, Moves, carry_out};
 pub use partition_metadata::{leaders, replicas_of};

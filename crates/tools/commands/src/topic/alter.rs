@@ -1,11 +1,13 @@
-//! `klamm topic alter`: adds partitions and changes configurations.
+//! `klamm topic alter`: adds partitions, and changes configurations and the replication factor.
+
+use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
 use admin::connection::{Cluster, Connection};
 use admin::error_advice::accepted;
 use admin::message_fields::topic_name;
-use admin::output::Output;
+use admin::output::{Output, join_ids, table};
 use admin::topics::describe_one;
 use anyhow::{Result, bail};
 use clap::Args;
@@ -13,6 +15,7 @@ use serde::Serialize;
 use wire::messages::CreatePartitionsRequest;
 use wire::messages::create_partitions_request::CreatePartitionsTopic;
 
+use super::replication_factor::{self, Targets};
 use super::topic_command::parse_config;
 
 /// `klamm topic alter`.
@@ -23,6 +26,12 @@ pub struct AlterArgs {
     /// The new number of partitions, which can only grow. Adding partitions changes which partition a key maps to
     #[arg(short, long, value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
+    /// The new number of replicas of each partition. The command waits until new replicas are in sync
+    #[arg(short, long, value_parser = clap::value_parser!(u16).range(1..))]
+    replication_factor: Option<u16>,
+    /// Start copying to the new replicas without waiting
+    #[arg(long, requires = "replication_factor", conflicts_with = "partitions")]
+    no_wait: bool,
     /// A configuration to set; may be given more than once
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_config)]
     configs: Vec<(String, String)>,
@@ -43,6 +52,9 @@ pub struct AlterArgs {
 struct AlteredTopic {
     topic: String,
     partitions: Option<i32>,
+    replication_factor: Option<u16>,
+    /// The new replicas of the partitions whose replication factor changes.
+    replicas: BTreeMap<i32, Vec<i32>>,
     configs_set: Vec<String>,
     configs_deleted: Vec<String>,
     altered: bool,
@@ -51,14 +63,27 @@ struct AlteredTopic {
 impl AlterArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let configs = !self.configs.is_empty() || !self.delete_configs.is_empty();
-        if self.partitions.is_none() && !configs {
-            bail!("nothing to alter: give --partitions, --config or --delete-config");
+        if self.partitions.is_none() && self.replication_factor.is_none() && !configs {
+            bail!("nothing to alter: give --partitions, --replication-factor, --config or --delete-config");
         }
         let mut cluster = self.connection.connect().await?;
+        let targets = match self.replication_factor {
+            Some(factor) => replication_factor::plan(&self.connection, &mut cluster, &self.name, factor.into()).await?,
+            None => Targets::new(),
+        };
         // Configurations are changed first, because a configuration change can be reverted, while added partitions
         // can't be removed.
         if configs {
             self.alter_configs().await?;
+        }
+        // The replication factor changes before partitions are added, because they get that of the existing ones.
+        if !self.dry_run && !targets.is_empty() {
+            replication_factor::change(&self.connection, &targets, !self.no_wait).await?;
+            // A broker closes a connection that was idle during a long copy.
+            cluster = self.connection.connect().await?;
+        }
+        if let Some(factor) = self.replication_factor {
+            replication_factor::note_min_isr(&mut cluster, &self.name, factor.into()).await;
         }
         if let Some(count) = self.partitions {
             self.add_partitions(&mut cluster, count).await?;
@@ -66,6 +91,11 @@ impl AlterArgs {
         let result = AlteredTopic {
             topic: self.name.clone(),
             partitions: self.partitions,
+            replication_factor: self.replication_factor,
+            replicas: targets
+                .into_iter()
+                .map(|((_, index), replicas)| (index, replicas))
+                .collect(),
             configs_set: self
                 .configs
                 .iter()
@@ -79,8 +109,22 @@ impl AlterArgs {
             let partitions = result.partitions.map(|count| format!("partitions {count}"));
             let set = result.configs_set.iter().map(|config| format!("set {config}"));
             let deleted = result.configs_deleted.iter().map(|key| format!("deleted {key}"));
-            let changes: Vec<String> = set.chain(deleted).chain(partitions).collect();
-            format!("{done} topic {}: {}", result.topic, changes.join(", "))
+            let factor = result
+                .replication_factor
+                .map(|factor| format!("replication factor {factor}"));
+            let changes: Vec<String> = set.chain(deleted).chain(factor).chain(partitions).collect();
+            let mut lines = vec![format!("{done} topic {}: {}", result.topic, changes.join(", "))];
+            if !result.replicas.is_empty() {
+                let rows = result
+                    .replicas
+                    .iter()
+                    .map(|(index, ids)| [index.to_string(), join_ids(ids)]);
+                lines.push(table(&["partition", "replicas"], rows));
+                if self.no_wait && result.altered {
+                    lines.push("`klamm cluster reassign --list` shows the partitions that are still moving".to_owned());
+                }
+            }
+            lines.join("\n")
         })
     }
 

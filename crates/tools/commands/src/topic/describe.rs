@@ -1,15 +1,17 @@
-//! `klamm topic describe`: shows partitions with their replicas, and the topic's own configurations.
+//! `klamm topic describe`: shows partitions with their replicas, offsets and sizes, and the topic's own configurations.
 
 use std::collections::BTreeMap;
 
 use admin::connection::Connection;
-use admin::output::{Output, join_ids, note, table};
+use admin::groups::TopicPartition;
+use admin::output::{Output, join_ids, note, or_dash, table};
 use admin::partitions::reassignments_by_place;
 use admin::printable::printable;
 use admin::quorum::describe_quorum;
-use admin::topics::{TopicDescription, add_configs, describe_topics};
+use admin::topics::{Extent, PartitionDescription, TopicDescription, add_configs, describe_topics, extents_of};
 use anyhow::Result;
 use clap::Args;
+use serde::Serialize;
 
 use crate::cluster::is_leaderless;
 
@@ -29,6 +31,48 @@ pub struct DescribeArgs {
     connection: Connection,
     #[command(flatten)]
     output: Output,
+}
+
+/// A `TopicDescription` whose partitions also have offsets and sizes.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DescribedTopic {
+    topic: String,
+    topic_id: Option<String>,
+    internal: bool,
+    partition_count: usize,
+    replication_factor: usize,
+    configs: BTreeMap<String, Option<String>>,
+    partitions: Vec<DescribedPartition>,
+}
+
+#[derive(Debug, Serialize)]
+struct DescribedPartition {
+    #[serde(flatten)]
+    partition: PartitionDescription,
+    #[serde(flatten)]
+    extent: Extent,
+}
+
+impl DescribedTopic {
+    fn new(topic: TopicDescription, extents: &BTreeMap<TopicPartition, Extent>) -> Self {
+        let partitions = topic.partitions.into_iter().map(|partition| {
+            let extent = extents.get(&(topic.topic.clone(), partition.partition));
+            DescribedPartition {
+                partition,
+                extent: extent.copied().unwrap_or_default(),
+            }
+        });
+        Self {
+            partitions: partitions.collect(),
+            topic: topic.topic,
+            topic_id: topic.topic_id,
+            internal: topic.internal,
+            partition_count: topic.partition_count,
+            replication_factor: topic.replication_factor,
+            configs: topic.configs,
+        }
+    }
 }
 
 impl DescribeArgs {
@@ -62,6 +106,11 @@ impl DescribeArgs {
                  since then are missing here",
             );
         }
+        let extents = extents_of(&self.connection, &topics).await;
+        let topics: Vec<DescribedTopic> = topics
+            .into_iter()
+            .map(|topic| DescribedTopic::new(topic, &extents))
+            .collect();
         self.output.write(&topics, |topics| match topics.is_empty() {
             true if !is_current => "unknown without an active controller; last known: no such partitions".to_owned(),
             true if filtered => "no such partitions".to_owned(),
@@ -73,7 +122,7 @@ impl DescribeArgs {
 
 /// Formats a topic. The first line has the same format as in `kafka-topics`, because scripts search the output for that
 /// line.
-fn render(topic: &TopicDescription) -> String {
+fn render(topic: &DescribedTopic) -> String {
     let configs: Vec<String> = topic
         .configs
         .iter()
@@ -87,7 +136,7 @@ fn render(topic: &TopicDescription) -> String {
         topic.replication_factor,
         printable(&configs.join(","))
     );
-    let rows = topic.partitions.iter().map(|partition| {
+    let rows = topic.partitions.iter().map(|DescribedPartition { partition, extent }| {
         [
             partition.partition.to_string(),
             partition
@@ -98,6 +147,9 @@ fn render(topic: &TopicDescription) -> String {
             join_ids(partition.elr.as_deref().unwrap_or_default()),
             join_ids(partition.last_known_elr.as_deref().unwrap_or_default()),
             join_ids(&partition.offline_replicas),
+            or_dash(extent.start_offset),
+            or_dash(extent.end_offset),
+            or_dash(extent.size_bytes),
         ]
     });
     let header = [
@@ -108,6 +160,9 @@ fn render(topic: &TopicDescription) -> String {
         "elr",
         "last known elr",
         "offline",
+        "start offset",
+        "end offset",
+        "bytes",
     ];
     format!("{}\n{}", head.trim_end(), table(&header, rows))
 }

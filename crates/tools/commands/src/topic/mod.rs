@@ -5,6 +5,7 @@ mod create;
 mod delete;
 mod describe;
 mod list;
+mod replication_factor;
 mod topic_command;
 
 pub use topic_command::TopicCommand;

@@ -18,9 +18,9 @@ pub enum TopicCommand {
     Create(CreateArgs),
     /// List the topics.
     List(ListArgs),
-    /// Show partitions, leaders, replicas and configurations.
+    /// Show partitions, leaders, replicas, offsets, sizes and configurations.
     Describe(DescribeArgs),
-    /// Add partitions, set or delete configurations.
+    /// Add partitions, change the replication factor, set or delete configurations.
     Alter(AlterArgs),
     /// Delete topics and all their records.
     Delete(DeleteArgs),

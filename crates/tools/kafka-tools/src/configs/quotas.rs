@@ -3,29 +3,14 @@
 use std::collections::BTreeMap;
 
 use admin::connection::{Cluster, Connection};
-use admin::error_advice::accepted;
-use admin::message_fields::str_bytes;
 use admin::output::write_line;
 use admin::printable::printable;
+use admin::quotas::{IP_QUOTAS, NameFilter, Quotas, USER_QUOTAS, alter_quotas, describe_quotas};
 use anyhow::{Result, bail};
-use wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
-use wire::messages::describe_client_quotas_request::ComponentData;
-use wire::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest, DescribeUserScramCredentialsRequest};
+use wire::messages::DescribeUserScramCredentialsRequest;
 
 use super::entities::{Entities, EntityType};
 use super::scram;
-
-const USER_QUOTAS: [&str; 4] = [
-    "producer_byte_rate",
-    "consumer_byte_rate",
-    "request_percentage",
-    "controller_mutation_rate",
-];
-const IP_QUOTAS: [&str; 1] = ["connection_creation_rate"];
-
-/// Entities with their quotas. An entity maps each entity type (by its protocol name) to a name, or to `None` for the
-/// default.
-type Quotas = Vec<(BTreeMap<String, Option<String>>, BTreeMap<String, f64>)>;
 
 /// The type's name in the protocol.
 fn wire_name(kind: EntityType) -> &'static str {
@@ -69,38 +54,15 @@ pub(super) async fn describe(entities: &Entities, connection: &Connection) -> Re
 
 /// Fetches the quotas of `entities`. The filter is strict, so it excludes entities that also have another entity type.
 async fn quotas(cluster: &mut Cluster, entities: &Entities) -> Result<Quotas> {
-    const EXACT: i8 = 0;
-    const DEFAULT: i8 = 1;
-    const ANY: i8 = 2;
-    let components = entities.types.iter().enumerate().map(|(at, kind)| {
-        let name = entities.names.get(at).map(String::as_str);
-        let component = ComponentData::default()
-            .with_match(None)
-            .with_entity_type(str_bytes(wire_name(*kind)));
-        match name {
-            Some("") => component.with_match_type(DEFAULT),
-            Some(name) => component.with_match_type(EXACT).with_match(Some(str_bytes(name))),
-            None => component.with_match_type(ANY),
-        }
+    let filters = entities.types.iter().enumerate().map(|(at, kind)| {
+        let name = match entities.names.get(at).map(String::as_str) {
+            Some("") => NameFilter::Default,
+            Some(name) => NameFilter::Exact(name),
+            None => NameFilter::Any,
+        };
+        (wire_name(*kind), name)
     });
-    let request = DescribeClientQuotasRequest::default()
-        .with_components(components.collect())
-        .with_strict(true);
-    let response = cluster.call(&request).await?;
-    let what = "describing quotas";
-    accepted(what, response.error_code, response.error_message.as_deref())?;
-    let entries = response.entries.unwrap_or_default().into_iter().map(|entry| {
-        let entity = entry.entity.into_iter();
-        let entity = entity.map(|one| {
-            (
-                one.entity_type.to_string(),
-                one.entity_name.map(|name| name.to_string()),
-            )
-        });
-        let values = entry.values.into_iter().map(|one| (one.key.to_string(), one.value));
-        (entity.collect(), values.collect())
-    });
-    Ok(entries.collect())
+    describe_quotas(cluster, &filters.collect::<Vec<_>>(), true).await
 }
 
 pub(super) async fn alter(
@@ -130,25 +92,14 @@ pub(super) async fn alter(
         let Ok(number) = value.parse::<f64>() else {
             bail!("Cannot parse quota configuration value for {key}: {value}");
         };
-        ops.push(OpData::default().with_key(str_bytes(key)).with_value(number));
+        ops.push((key.as_str(), Some(number)));
     }
-    ops.extend(
-        deleted
-            .iter()
-            .map(|key| OpData::default().with_key(str_bytes(key)).with_remove(true)),
-    );
+    ops.extend(deleted.iter().map(|key| (key.as_str(), None)));
     let entity = entities.types.iter().zip(&entities.names).map(|(kind, name)| {
-        EntityData::default()
-            .with_entity_type(str_bytes(wire_name(*kind)))
-            .with_entity_name(Some(str_bytes(name)).filter(|name| !name.is_empty()))
+        let name = Some(name.as_str()).filter(|name| !name.is_empty());
+        (wire_name(*kind), name)
     });
-    let entry = EntryData::default().with_entity(entity.collect()).with_ops(ops);
-    let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
-    let response = cluster.call(&request).await?;
-    for result in response.entries {
-        accepted("changing quotas", result.error_code, result.error_message.as_deref())?;
-    }
-    Ok(())
+    alter_quotas(&mut cluster, &entity.collect::<Vec<_>>(), &ops).await
 }
 
 /// Fails if an added or deleted configuration key isn't valid for the entity type.

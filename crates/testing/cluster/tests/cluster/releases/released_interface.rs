@@ -113,9 +113,13 @@ fn lists(help: &str, word: &str) -> bool {
         let names = match line.split_once("[possible values: ") {
             Some((before, values)) => format!("{before}{values}"),
             None if line.starts_with('-') => line.split("  ").take(1).collect(),
-            None => return false,
+            None => String::new(),
         };
-        names.split([' ', ',', ':', '[', ']']).any(|name| name == word)
+        let aliases = line.split_once("[alias").map_or("", |(_, aliases)| aliases);
+        [&names, aliases]
+            .iter()
+            .flat_map(|names| names.split([' ', ',', ':', '[', ']']))
+            .any(|name| name == word)
     })
 }
 

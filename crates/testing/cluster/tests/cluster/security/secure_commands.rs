@@ -220,6 +220,12 @@ fn acls(dev: &Dev<'_>) {
         "one\ntwo\n",
     );
 
+    dev.says(
+        "consume orders -g other --command-config alice",
+        1,
+        "needs READ on the group",
+    );
+
     dev.run("acl deny * read --topic ord*", "");
     dev.says(
         "acl check alice read -t orders",

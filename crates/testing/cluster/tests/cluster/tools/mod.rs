@@ -3,6 +3,7 @@
 mod bench;
 mod careful_commands;
 mod dev;
+mod first_day;
 mod idle_memory;
 mod image;
 mod metrics;

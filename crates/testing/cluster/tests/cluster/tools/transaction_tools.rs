@@ -128,6 +128,34 @@ fn a_terminated_transaction_is_aborted_and_its_producer_is_fenced() {
 }
 
 #[test]
+fn klamms_own_command_aborts_by_id_and_writes_a_marker_only_for_a_hanging_transaction() {
+    let cluster = one_node();
+    let klamm = |line: &str| run(&cluster, &format!("transaction {line}"));
+    let refusal = |line: &str| klamm(line).unwrap_err().to_string();
+    let stuck = open_transaction(&cluster, "stuck");
+    assert!(klamm("list --open").unwrap()[1].starts_with("stuck Ongoing "));
+    assert!(klamm("describe stuck").unwrap()[1].ends_with(" held-0"));
+    assert!(refusal("abort -t held -p 0 --start-offset 0").contains("belongs to \"stuck\""));
+    assert!(refusal("abort absent").contains("no transactional id"));
+    klamm("abort stuck").unwrap();
+    stuck.commit_transaction(PATIENCE).unwrap_err();
+    commit(&cluster, "kept");
+    assert!(refusal("abort kept").contains("CompleteCommit"));
+
+    drop(open_transaction(&cluster, "lost"));
+    let last = || run(&cluster, "consume held --last 1").unwrap();
+    assert_eq!(last(), ["kept"]);
+    run(&cluster, "kafka-topics --delete --topic __transaction_state").unwrap();
+    let advice = wait_until("a hanging transaction", 60, || {
+        Ok(klamm("find-hanging")?.get(2).cloned())
+    })
+    .unwrap();
+    klamm(advice.split_once("klamm transaction ").unwrap().1).unwrap();
+    assert_eq!(klamm("find-hanging -o json").unwrap(), ["[]"]);
+    assert_eq!(last(), ["kept"], "markers and aborted records don't count");
+}
+
+#[test]
 fn a_transaction_whose_marker_an_unclean_election_has_lost_does_not_hang() {
     let mut cluster = ClusterBuilder::separate(1, 3)
         .property("transaction.state.log.num.partitions", "3")

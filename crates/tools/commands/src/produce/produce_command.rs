@@ -4,6 +4,7 @@
 //! The exit code is 0 only when every record was acknowledged.
 
 use std::io;
+use std::sync::Once;
 use std::time::Duration;
 
 use admin::clients::{CODECS, Deliveries, InputLines, enqueue};
@@ -14,10 +15,11 @@ use anyhow::{Context as _, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
 use rdkafka::config::ClientConfig;
 use rdkafka::error::KafkaError;
-use rdkafka::message::{Header, OwnedHeaders};
+use rdkafka::message::Header;
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
 use tokio::runtime::Runtime;
 
+use super::input::{Input, Record};
 use crate::partition_faults::{TopicHealth, explain_failed_write};
 
 /// Which acknowledgement a record waits for.
@@ -42,9 +44,8 @@ pub struct ProduceArgs {
     /// Records to write [default: the lines of standard input]
     #[arg(value_name = "RECORD")]
     records: Vec<String>,
-    /// Separator between key and value [default: records have no key]
-    #[arg(short, long, value_name = "SEPARATOR")]
-    key: Option<String>,
+    #[command(flatten)]
+    input: Input,
     /// The partition [default: by the key's hash, as in Java's client, or random without a key]
     #[arg(short, long, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
@@ -57,7 +58,7 @@ pub struct ProduceArgs {
     /// Compression of the batches
     #[arg(short = 'z', long, value_parser = CODECS, default_value = "none")]
     compression: String,
-    /// Any property of librdkafka; may be given more than once
+    /// A property of librdkafka, or one for TLS or SASL as in --command-config; may be given more than once
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
     properties: Vec<(String, String)>,
     /// Print partition and offset of every record
@@ -72,7 +73,11 @@ impl ProduceArgs {
     ///
     /// The command first connects with Klamm's own client, which reports an unreachable cluster at once. Only that
     /// client uses `runtime`, because librdkafka has its own threads and standard input is read with blocking calls.
-    pub fn run(self, runtime: &Runtime) -> Result<()> {
+    pub fn run(mut self, runtime: &Runtime) -> Result<()> {
+        if let Some(warning) = self.input.check(!self.records.is_empty())? {
+            note(&warning);
+        }
+        self.connection.take_security(&mut self.properties)?;
         drop(runtime.block_on(self.connection.connect())?);
         let context = Deliveries::new(self.verbose);
         let producer: ThreadedProducer<Deliveries> = self.connection.create(&self.config(), context)?;
@@ -118,20 +123,27 @@ impl ProduceArgs {
 
     /// Sends all records, and stops at the first one that can't be parsed.
     fn send_all(&self, producer: &ThreadedProducer<Deliveries>) -> Result<()> {
+        if let Some(record) = self.input.only_record() {
+            return self.send(producer, &record);
+        }
+        let send_line = |line| {
+            self.input
+                .record(line)?
+                .map_or(Ok(()), |record| self.send(producer, &record))
+        };
         if self.records.is_empty() {
             let mut lines = InputLines::new(io::stdin().lock());
             let mut has_returns = false;
             while let Some((number, line)) = lines.next_line()? {
                 has_returns = number == 1 && line.contains(&b'\r');
-                self.send(producer, &line).with_context(|| format!("line {number}"))?;
+                send_line(line).with_context(|| format!("line {number}"))?;
             }
             if has_returns {
                 note("standard input has carriage returns and no line feed: it was written as one record");
             }
         }
         for (at, record) in self.records.iter().enumerate() {
-            self.send(producer, record.as_bytes())
-                .with_context(|| format!("record {}", at + 1))?;
+            send_line(record.clone().into_bytes()).with_context(|| format!("record {}", at + 1))?;
         }
         Ok(())
     }
@@ -165,59 +177,22 @@ impl ProduceArgs {
         config
     }
 
-    /// Sends a line as a record.
-    fn send(&self, producer: &ThreadedProducer<Deliveries>, line: &[u8]) -> Result<()> {
-        let (key, value) = match self.key.as_deref().filter(|separator| !separator.is_empty()) {
-            Some(separator) => match split_once(line, separator.as_bytes()) {
-                Some((key, value)) => (Some(key), value),
-                None => bail!("no {separator:?} between key and value in {:?}", shortened(line)),
-            },
-            None => (None, line),
-        };
-        let mut record: BaseRecord<'_, [u8], [u8]> = BaseRecord::to(&self.topic).payload(value);
-        record.key = key;
-        record.partition = self.partition;
-        if !self.headers.is_empty() {
-            let headers = self.headers.iter().fold(OwnedHeaders::new(), |headers, (key, value)| {
-                headers.insert(Header {
-                    key,
-                    value: Some(value),
-                })
-            });
-            record = record.headers(headers);
+    fn send(&self, producer: &ThreadedProducer<Deliveries>, given: &Record) -> Result<()> {
+        let mut record: BaseRecord<'_, [u8], [u8]> = BaseRecord::to(&self.topic);
+        record.key = given.key.as_deref();
+        record.payload = given.value.as_deref();
+        record.partition = self.partition.or(given.partition);
+        record.timestamp = given.timestamp;
+        if given.timestamp == Some(0) {
+            static WARNING: Once = Once::new();
+            WARNING.call_once(|| note("warning: librdkafka replaces the timestamp 0 with the current time"));
+        }
+        let own = given.headers.iter().map(|(key, value)| (key, value.as_deref()));
+        let added = self.headers.iter().map(|(key, value)| (key, Some(value.as_bytes())));
+        for (key, value) in own.chain(added) {
+            let headers = record.headers.take().unwrap_or_default();
+            record.headers = Some(headers.insert(Header { key, value }));
         }
         enqueue(producer, record)
-    }
-}
-
-/// The beginning of a line, for an error message.
-fn shortened(line: &[u8]) -> String {
-    const LETTERS: usize = 60;
-    let text = String::from_utf8_lossy(line);
-    match text.char_indices().nth(LETTERS) {
-        Some((end, _)) => format!("{}...", text.get(..end).unwrap_or_default()),
-        None => text.into_owned(),
-    }
-}
-
-/// Splits `line` at the first occurrence of `separator`. Returns `None` if the separator is empty or isn't found.
-fn split_once<'a>(line: &'a [u8], separator: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
-    if separator.is_empty() {
-        return None;
-    }
-    let at = line.windows(separator.len()).position(|window| window == separator)?;
-    Some((line.get(..at)?, line.get(at + separator.len()..)?))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_line_splits_at_the_first_separator() {
-        assert_eq!(split_once(b"a::b::c", b"::"), Some((&b"a"[..], &b"b::c"[..])));
-        assert_eq!(split_once(b"abc", b":"), None);
-        assert_eq!(split_once(b"abc", b""), None);
-        assert_eq!(split_once(b":", b":"), Some((&b""[..], &b""[..])));
     }
 }

@@ -1,0 +1,198 @@
+//! The options with which Klamm's commands name a cluster, and which of them wins.
+//!
+//! Options and variables win over a profile. The address and the security are decided separately.
+//!
+//! PROFILE-1: the profile that `klamm profile use` has chosen applies only if nothing else names an address. So its
+//! password never goes to another cluster, and a script with `-b` does the same for every user.
+
+use std::env::var_os;
+
+use anyhow::{Context as _, Result};
+use clap::error::ErrorKind;
+use clap::{ArgMatches, Args, Command, FromArgMatches};
+
+use crate::command_config::{self, CommandConfig};
+use crate::connection::{BOOTSTRAP_VARIABLE, Connection};
+use crate::explain::explain;
+use crate::output::note;
+use crate::profiles::{self, Profiles, SERVERS};
+use crate::relay::OnRefusal;
+use crate::size::parse_milliseconds;
+
+#[derive(Debug, Args)]
+struct ConnectionOptions {
+    /// Bootstrap servers, separated by commas [default: $KLAMM_BOOTSTRAP, those in --command-config or the profile, or
+    /// 127.0.0.1:9092]
+    #[arg(short = 'b', long = "bootstrap-server", value_name = "HOST:PORT,…")]
+    bootstrap_server: Option<String>,
+    /// How long to wait for an answer: milliseconds, or with a unit as in 5s
+    #[arg(long, value_name = "TIME", default_value = "10000", value_parser = parse_milliseconds)]
+    timeout: u32,
+    /// Properties of a Kafka client, with its settings for TLS and SASL
+    #[arg(long, value_name = "FILE", env = command_config::VARIABLE, hide_env_values = true, value_parser = CommandConfig::parse)]
+    command_config: Option<CommandConfig>,
+    /// A profile of `klamm profile`, or '' for none [default: the chosen one, if nothing else names an address]
+    #[arg(long, value_name = "NAME", env = profiles::VARIABLE, hide_env_values = true)]
+    profile: Option<String>,
+}
+
+impl ConnectionOptions {
+    /// `variable` is the value of `KLAMM_BOOTSTRAP`. `profiles` is called only if a profile may apply.
+    fn resolve(self, variable: Option<&str>, profiles: impl FnOnce() -> Result<Profiles>) -> Result<Connection> {
+        let in_file = self.command_config.as_ref().and_then(|file| file.bootstrap.as_deref());
+        let given = self.bootstrap_server.as_deref().or(variable);
+        let address = given.filter(|text| !text.trim().is_empty()).or(in_file);
+        let has_named_profile = self.profile.as_ref().is_some_and(|name| !name.is_empty());
+        let selected = match self.profile {
+            Some(name) if name.is_empty() => None,
+            Some(name) => Some((profiles()?, name)),
+            None if address.is_some() => None,
+            // A user without a home directory has no profiles.
+            None => match profiles() {
+                Ok(profiles) => profiles.chosen()?.map(|name| (profiles, name)),
+                Err(_) => None,
+            },
+        };
+        let mut connection = Connection {
+            bootstrap_server: self.bootstrap_server.clone(),
+            timeout: self.timeout,
+            command_config: self.command_config.clone(),
+            on_refusal: OnRefusal::default(),
+            has_named_profile,
+        };
+        let Some((profiles, name)) = selected else {
+            return Ok(connection);
+        };
+        let properties = profiles.read(&name)?;
+        if let Some(address) = address.filter(|_| self.bootstrap_server.is_none()) {
+            note(&format!(
+                "warning: using {address} from {BOOTSTRAP_VARIABLE} or --command-config, not the address of profile {name}"
+            ));
+        }
+        let mut config = match connection.command_config.take() {
+            Some(given) => given,
+            None => CommandConfig::of(&properties).with_context(|| format!("profile {name}"))?,
+        };
+        config.bootstrap = config
+            .bootstrap
+            .or_else(|| Some(properties.get(SERVERS)?.trim().to_owned()));
+        connection.command_config = Some(config);
+        Ok(connection)
+    }
+}
+
+impl Connection {
+    /// Takes the TLS and SASL settings out of the properties of `-X`. They override those of `--command-config`.
+    pub fn take_security(&mut self, properties: &mut Vec<(String, String)>) -> Result<()> {
+        let is_security = |key: &str| key != SERVERS && command_config::reads(key);
+        if !properties.iter().any(|(key, _)| is_security(key)) {
+            return Ok(());
+        }
+        let before = self.command_config.clone().unwrap_or_default();
+        let mut merged = before.properties;
+        for (key, value) in properties.extract_if(.., |(key, _)| is_security(key)) {
+            merged.set(key, value);
+        }
+        self.command_config = Some(CommandConfig {
+            bootstrap: before.bootstrap,
+            ..CommandConfig::of(&merged).context("-X")?
+        });
+        Ok(())
+    }
+}
+
+impl FromArgMatches for Connection {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let variable = var_os(BOOTSTRAP_VARIABLE).and_then(|text| text.into_string().ok());
+        ConnectionOptions::from_arg_matches(matches)?
+            .resolve(variable.as_deref(), Profiles::of_user)
+            .map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, explain(&error)))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl Args for Connection {
+    fn augment_args(command: Command) -> Command {
+        ConnectionOptions::augment_args(command)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        ConnectionOptions::augment_args_for_update(command)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use config::Properties;
+
+    use super::*;
+
+    const LOGIN: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=a\nsasl.password=b";
+
+    /// Resolves `-b`, `KLAMM_BOOTSTRAP` and `--profile`, where `prod` has a login and is chosen.
+    fn resolved(option: Option<&str>, variable: Option<&str>, profile: Option<&str>) -> Result<Connection> {
+        let folder = tempfile::tempdir().unwrap();
+        let profiles = Profiles::at(folder.path().to_owned());
+        let prod = Properties::parse(&format!("bootstrap.servers=prod:1\n{LOGIN}"));
+        profiles.write("prod", &prod).unwrap();
+        profiles
+            .write("test", &Properties::parse("bootstrap.servers=test:1"))
+            .unwrap();
+        profiles.choose(Some("prod")).unwrap();
+        let options = ConnectionOptions {
+            bootstrap_server: option.map(str::to_owned),
+            timeout: 1,
+            command_config: None,
+            profile: profile.map(str::to_owned),
+        };
+        options.resolve(variable, || Ok(profiles))
+    }
+
+    /// The address of the profile in use, and whether the connection logs in.
+    fn facts(connection: &Connection) -> (Option<&str>, bool) {
+        let address = connection
+            .command_config
+            .as_ref()
+            .and_then(|it| it.bootstrap.as_deref());
+        (address, !connection.connector().is_plaintext())
+    }
+
+    #[test]
+    fn the_chosen_profile_applies_only_if_nothing_names_an_address() {
+        let chosen = resolved(None, None, None).unwrap();
+        assert_eq!(facts(&chosen), (Some("prod:1"), true));
+        for (option, variable, profile) in [
+            (Some("x:1"), None, None),
+            (None, Some("x:1"), None),
+            (None, None, Some("")),
+        ] {
+            assert_eq!(facts(&resolved(option, variable, profile).unwrap()), (None, false));
+        }
+    }
+
+    #[test]
+    fn a_named_profile_supplies_what_the_options_leave_open() {
+        assert_eq!(
+            facts(&resolved(None, None, Some("test")).unwrap()),
+            (Some("test:1"), false)
+        );
+        let redirected = resolved(Some("x:1"), None, Some("prod")).unwrap();
+        assert_eq!((redirected.bootstrap().as_str(), facts(&redirected).1), ("x:1", true));
+        let error = resolved(None, None, Some("absent")).unwrap_err().to_string();
+        assert!(error.contains("no profile absent"), "{error}");
+    }
+
+    #[test]
+    fn security_properties_configure_the_connection_and_the_others_stay() {
+        let mut connection = resolved(None, None, Some("test")).unwrap();
+        let lines = LOGIN.lines().chain(["linger.ms=1"]);
+        let mut properties = lines.map(|line| crate::pair::parse_pair(line).unwrap()).collect();
+        connection.take_security(&mut properties).unwrap();
+        assert_eq!(facts(&connection), (Some("test:1"), true));
+        assert_eq!(properties, [("linger.ms".to_owned(), "1".to_owned())]);
+    }
+}

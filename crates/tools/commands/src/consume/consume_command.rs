@@ -1,0 +1,269 @@
+//! `klamm consume`: prints records, with or without a group, through librdkafka.
+//!
+//! Without a group, the consumer assigns the partitions to itself and commits nothing. With a group, it commits the
+//! offsets of the printed records, so that the next run continues after them.
+
+use std::process::ExitCode;
+
+use admin::clients::{NO_GROUP, Quiet, is_group_refused};
+use admin::connection::{CLIENT_ID, Cluster, Connection};
+use admin::groups::TopicPartition;
+use admin::message_fields::str_bytes;
+use admin::output::{Output, note};
+use admin::pair::parse_pair;
+use admin::stop_signal::StopSignal;
+use admin::topics::{TopicDescription, describe_topics};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use clap::Args;
+use rdkafka::config::ClientConfig;
+use rdkafka::consumer::{Consumer as _, StreamConsumer};
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::message::BorrowedMessage;
+use tokio::runtime::Runtime;
+use types::ErrorCode;
+use wire::messages::FindCoordinatorRequest;
+
+use super::filter::Filter;
+use super::last::print_last;
+use super::start::{Start, parse_time};
+use super::stream::Stream;
+use crate::partition_faults::missing_partition;
+use crate::record_format::{RecordFormat, json_of};
+
+/// `klamm consume`.
+#[derive(Debug, Args)]
+pub struct ConsumeArgs {
+    /// The topics
+    #[arg(required = true, value_name = "TOPIC")]
+    topics: Vec<String>,
+    /// Start at the oldest record [default: only new records; a group continues at its committed offsets]
+    #[arg(long, group = "start")]
+    from_beginning: bool,
+    /// Start at this offset in each partition; a negative one counts back from the end
+    #[arg(long, group = "start", conflicts_with = "group", allow_negative_numbers = true)]
+    offset: Option<i64>,
+    /// Start at this time: an age as in 10m, 2026-01-31T12:00 (UTC, or add a zone), or milliseconds since 1970
+    #[arg(
+        long,
+        alias = "from-timestamp",
+        value_name = "TIME",
+        group = "start",
+        conflicts_with = "group"
+    )]
+    #[arg(allow_hyphen_values = true, value_parser = parse_time)]
+    since: Option<i64>,
+    /// Print the newest N records of all partitions together, and stop
+    #[arg(long, alias = "tail", value_name = "N", group = "start", conflicts_with = "group")]
+    last: Option<u32>,
+    /// Join this consumer group and commit offsets
+    #[arg(short, long)]
+    pub(super) group: Option<String>,
+    /// Read only this partition; not with --group
+    #[arg(short, long, conflicts_with = "group", value_parser = clap::value_parser!(i32).range(0..))]
+    partition: Option<i32>,
+    /// Also print keys, with a tab between key and value
+    #[arg(short, long, conflicts_with = "format")]
+    key: bool,
+    /// How to print a record: %k key, %v value, %t topic, %p partition, %o offset, %T timestamp, %h headers.
+    /// A newline is added unless the format ends with one
+    #[arg(short, long, value_parser = RecordFormat::parse)]
+    format: Option<RecordFormat>,
+    #[command(flatten)]
+    pub(super) filter: Filter,
+    /// Stop after printing this many records
+    #[arg(short = 'n', long)]
+    pub(super) max_messages: Option<u64>,
+    /// Stop at the end of all partitions; the topics are then read one after the other
+    #[arg(short, long)]
+    pub(super) exit_at_end: bool,
+    /// With read_uncommitted, also print the records of open and aborted transactions
+    #[arg(long, value_name = "LEVEL", default_value = "read_committed", value_parser = ["read_committed", "read_uncommitted"])]
+    isolation_level: String,
+    /// A property of librdkafka, or one for TLS or SASL as in --command-config; may be given more than once
+    #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
+    properties: Vec<(String, String)>,
+    #[command(flatten)]
+    pub(super) connection: Connection,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl ConsumeArgs {
+    /// Reads records and prints them. Returns the exit code.
+    pub fn run(mut self, runtime: &Runtime) -> Result<ExitCode> {
+        self.connection.take_security(&mut self.properties)?;
+        runtime.block_on(self.consume())
+    }
+
+    async fn consume(self) -> Result<ExitCode> {
+        if self.max_messages == Some(0) || self.last == Some(0) {
+            return Ok(ExitCode::SUCCESS);
+        }
+        // Connect with Klamm's own client first. It reports an unreachable cluster or a missing topic at once, while
+        // librdkafka would keep retrying.
+        let mut cluster = self.connection.connect().await?;
+        let topics = describe_topics(&mut cluster, &self.topics).await?;
+        let (places, leaderless) = self.partitions_of(&topics)?;
+        if let Some(group) = &self.group {
+            check_coordinator(&mut cluster, group).await?;
+        }
+        drop(cluster);
+        if let Some(count) = self.last {
+            print_last(&self, &places, count).await?;
+            return Ok(ExitCode::SUCCESS);
+        }
+        let stop = StopSignal::listen_for_consumer()?;
+        let printed = Stream::new(&self, &stop, leaderless).read(&places).await;
+        // Ctrl-C is the usual way to end this command. After another signal, a script must see that it was cut short.
+        match stop.exit_code() {
+            Some(code) if !stop.is_interrupt() => Ok(ExitCode::from(code)),
+            Some(_) | None => printed.map(|()| ExitCode::SUCCESS),
+        }
+    }
+
+    /// The partitions to read, sorted, and those among them that have no leader.
+    fn partitions_of(&self, topics: &[TopicDescription]) -> Result<(Vec<TopicPartition>, Vec<TopicPartition>)> {
+        let (mut places, mut leaderless) = (Vec::new(), Vec::new());
+        let needs_offsets = self.offset.is_some() || self.since.is_some() || self.last.is_some();
+        for topic in topics {
+            if let Some(missing) = self.partition.and_then(|index| missing_partition(topic, index)) {
+                bail!("{missing}");
+            }
+            for partition in &topic.partitions {
+                let (name, index) = (&topic.topic, partition.partition);
+                if self.partition.is_some_and(|wanted| wanted != index) {
+                    continue;
+                }
+                if partition.leader.is_none() {
+                    let fault = format!("{name}-{index} has no leader: it can't be read until it has one");
+                    ensure!(!needs_offsets, fault);
+                    note(&fault);
+                    leaderless.push((name.clone(), index));
+                }
+                places.push((name.clone(), index));
+            }
+        }
+        if let Some(name) = self
+            .topics
+            .iter()
+            .find(|name| places.iter().all(|(topic, _)| topic != *name))
+        {
+            bail!("the response doesn't contain topic {name}; try again");
+        }
+        Ok((places, leaderless))
+    }
+
+    pub(super) fn start(&self) -> Start {
+        match (self.offset, self.since) {
+            (Some(offset), _) => Start::Offset(offset),
+            (None, Some(time)) => Start::Time(time),
+            (None, None) if self.from_beginning || self.last.is_some() => Start::Beginning,
+            (None, None) => Start::End,
+        }
+    }
+
+    /// A consumer that knows the leaders of these partitions.
+    pub(super) fn consumer(&self, places: &[TopicPartition]) -> Result<StreamConsumer<Quiet>> {
+        let consumer: StreamConsumer<Quiet> = self.connection.create(&self.config(), Quiet::default())?;
+        // Fetch metadata first, because librdkafka pauses for half a second when a partition is assigned before its
+        // leader is known.
+        for topic in topics_of(places) {
+            consumer
+                .fetch_metadata(Some(topic), self.connection.timeout())
+                .with_context(|| format!("finding the leaders of {topic} failed"))?;
+        }
+        Ok(consumer)
+    }
+
+    /// An error of the consumer, with the missing ACL if that is the cause.
+    pub(super) fn explain(&self, error: KafkaError) -> anyhow::Error {
+        let failed = format!("reading {} failed", self.topics.join(", "));
+        match &self.group {
+            Some(group) if is_group_refused(&error) => missing_group_acl(group),
+            _ if error.rdkafka_error_code() == Some(RDKafkaErrorCode::TopicAuthorizationFailed) => anyhow!(
+                "{failed}: {error}\nthe user needs READ on the topic: `klamm acl allow USER read --topic TOPIC` allows it"
+            ),
+            _ => anyhow::Error::new(error).context(failed),
+        }
+    }
+
+    pub(super) fn record_format(&self) -> RecordFormat {
+        self.format.clone().unwrap_or_else(|| RecordFormat::plain(self.key))
+    }
+
+    fn config(&self) -> ClientConfig {
+        let mut config = ClientConfig::new();
+        config
+            .set("bootstrap.servers", self.connection.bootstrap())
+            .set("client.id", CLIENT_ID)
+            .set("group.id", self.group.as_deref().unwrap_or(NO_GROUP))
+            .set("enable.auto.commit", self.group.is_some().to_string())
+            // Only the offsets of printed records are committed.
+            .set("enable.auto.offset.store", "false")
+            .set(
+                "auto.offset.reset",
+                if self.start() == Start::End {
+                    "latest"
+                } else {
+                    "earliest"
+                },
+            )
+            .set(
+                "enable.partition.eof",
+                (self.exit_at_end || self.last.is_some()).to_string(),
+            )
+            .set("isolation.level", &self.isolation_level)
+            .set("allow.auto.create.topics", "false")
+            .set("socket.timeout.ms", self.connection.timeout_ms().max(1_000).to_string())
+            .set("fetch.wait.max.ms", "100");
+        for (key, value) in &self.properties {
+            config.set(key, value);
+        }
+        config
+    }
+
+    pub(super) fn append(
+        &self,
+        format: &RecordFormat,
+        record: &BorrowedMessage<'_>,
+        buffer: &mut Vec<u8>,
+    ) -> Result<()> {
+        if self.output.is_json() {
+            serde_json::to_writer(&mut *buffer, &json_of(record))?;
+            buffer.push(b'\n');
+        } else {
+            format.write(record, buffer);
+        }
+        Ok(())
+    }
+}
+
+/// The topics of sorted partitions.
+pub(super) fn topics_of(places: &[TopicPartition]) -> Vec<&str> {
+    let mut topics: Vec<&str> = places.iter().map(|(topic, _)| topic.as_str()).collect();
+    topics.dedup();
+    topics
+}
+
+/// Says why a group has no coordinator, because librdkafka retries without reporting the reason.
+async fn check_coordinator(cluster: &mut Cluster, group: &str) -> Result<()> {
+    let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![str_bytes(group)]);
+    let Ok(response) = cluster.call(&request).await else {
+        return Ok(());
+    };
+    let refused = response.coordinators.iter().find(|found| found.error_code != 0);
+    if refused.is_some_and(|found| found.error_code == ErrorCode::GroupAuthorizationFailed.code()) {
+        return Err(missing_group_acl(group));
+    }
+    if let Some(reason) = refused.and_then(|found| found.error_message.as_deref()) {
+        note(&format!("group {group} has no coordinator yet: {reason}"));
+    }
+    Ok(())
+}
+
+fn missing_group_acl(group: &str) -> anyhow::Error {
+    anyhow!(
+        "joining group {group} failed with GROUP_AUTHORIZATION_FAILED\n\
+         the user needs READ on the group: `klamm acl allow USER read --group {group}` allows it"
+    )
+}

@@ -1,0 +1,6 @@
+//! `klamm produce`. `produce_command` sends the records, and `input` turns each line into one.
+
+mod input;
+mod produce_command;
+
+pub use produce_command::ProduceArgs;
