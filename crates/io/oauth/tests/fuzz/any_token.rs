@@ -29,6 +29,7 @@ static LISTENER: LazyLock<Listener> = LazyLock::new(|| {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, keys).unwrap();
     let signed = OAuthValidation::Jwks(Box::new(JwksConfig {
+        accepts_any_audience: false,
         url: Setting {
             key: "fuzz".into(),
             value: format!("file:{}", file.path().display()),

@@ -49,7 +49,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "kafka.metrics.reporters": List = "", List; ReadOnly Accepts;
         "Java classes of the older metrics reporters. Not loaded here.";
     "klamm.accept.metadata.loss": Boolean = "false", Any; ReadOnly Acts;
-        "Whether the node starts although the controllers have lost metadata that it has seen. It then sets all its logs aside for a rescue. Set it for one start only. Kafka doesn't have this key.";
+        "Whether the node starts although the controllers have lost metadata that it has seen. It then sets all its logs aside for a rescue. A controller on a copied directory then does not wait for all voters. Set it for one start only. Kafka doesn't have this key.";
     "klamm.empty.log.dirs.enable": Boolean = "true", Any; ReadOnly Acts;
         "Whether a log directory without meta.properties may be used. With false the node doesn't start, as in Kafka, because the disk may not be mounted. Kafka doesn't have this key.";
     "klamm.http.listener": String = null, Any; ReadOnly Acts;
