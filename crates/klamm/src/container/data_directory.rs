@@ -30,6 +30,14 @@ pub(crate) fn without_image_mark((name, value): (String, String)) -> (String, St
     (name, if is_marked { DATA_VOLUME.to_owned() } else { value })
 }
 
+/// Parts of the names of the variables that keep records, or keep clients out.
+const PROTECTIONS: [&str; 4] = [
+    "LOG_RETENTION_",
+    "LOG_CLEANUP_POLICY",
+    "AUTHORIZER_CLASS_NAME",
+    "SSL_CLIENT_AUTH",
+];
+
 /// The directories that release 0.2 would use, if they have data. It read the variables of all images, and those with
 /// `CFG_` won.
 #[derive(Debug)]
@@ -57,6 +65,25 @@ impl NodeVariables {
             logs: candidates.into_iter().find(|directories| self.has_data(directories)),
             metadata: given("metadata.log.dir").filter(|directory| self.has_data(directory)),
         }
+    }
+
+    /// Refuses the first start on the data of release 0.2 if a variable that it has applied is ignored now, and records or
+    /// their protection depend on it.
+    pub(super) fn check_ignored(&self, earlier: &EarlierData) -> anyhow::Result<()> {
+        let is_of_0_2 = |directory: &str| {
+            let directory = self.mounts.root.join(directory.trim().trim_start_matches('/'));
+            directory.join("klamm.incarnation").exists() && !directory.join("klamm.metadata").exists()
+        };
+        let protects = |name: &&str| PROTECTIONS.iter().any(|part| name.contains(part));
+        let needed: Vec<&str> = self.ignored.iter().map(String::as_str).filter(protects).collect();
+        let is_first_start = earlier.logs.as_ref().is_some_and(|all| all.split(',').any(is_of_0_2));
+        anyhow::ensure!(
+            needed.is_empty() || !is_first_start,
+            "release 0.2 has applied {}, but the image that the other variables are for doesn't read that. Rename or remove it: \
+             ignoring it could delete records or open the node",
+            needed.join(", ")
+        );
+        Ok(())
     }
 
     /// Sets `log.dirs`, and notes the reason.

@@ -89,6 +89,7 @@ impl NodeVariables {
     pub(super) fn translate(&mut self) -> Result<()> {
         let earlier = self.earlier_data();
         self.choose_image();
+        self.check_ignored(&earlier)?;
         let forbids_plaintext = self.forbids_plaintext();
         if self.image == Image::Bitnami {
             self.translate_bitnami_names()?;

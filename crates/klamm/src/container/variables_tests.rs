@@ -153,6 +153,23 @@ fn the_data_of_an_earlier_start_stays_in_use() {
 }
 
 #[test]
+fn the_data_of_release_0_2_is_not_opened_without_the_retention_that_it_had() {
+    let root = tempfile::tempdir().unwrap();
+    let data = root.path().join(DATA_VOLUME.trim_start_matches('/'));
+    fs::create_dir_all(&data).unwrap();
+    let start_with = |file: &str| {
+        fs::write(data.join(file), "").unwrap();
+        let line = format!("{APACHE} KAFKA_CFG_LOG_RETENTION_MS=-1");
+        let started = node(&line, Mounts::new(root.path(), &BTreeMap::new()));
+        started.err().map(|error| error.to_string())
+    };
+    assert_eq!(start_with("meta.properties"), None);
+    let refusal = start_with("klamm.incarnation").unwrap();
+    assert!(refusal.contains("KAFKA_CFG_LOG_RETENTION_MS"), "{refusal}");
+    assert_eq!(start_with("klamm.metadata"), None);
+}
+
+#[test]
 fn bitnamis_other_names_set_their_keys() {
     for (more, key, expected) in [
         ("KAFKA_CFG_NUM_PARTITIONS=4", "num.partitions", "4"),

@@ -69,6 +69,11 @@ impl BrokerDefaults {
         next
     }
 
+    /// The values that are set at run time for this broker alone.
+    pub(crate) fn own_dynamic(&self) -> &Properties {
+        &self.broker
+    }
+
     /// The effective values of all layers, as a single set of properties.
     pub(crate) fn merged(&self) -> Properties {
         let mut merged = self.file.clone();

@@ -121,6 +121,16 @@ fn providers_replace_the_variables_of_dynamic_secrets() {
         let refusal = settings(&configs(PROVIDER, &format!("@key.password={variable}")), "").unwrap_err();
         assert!(refusal.contains(reason), "{refusal}");
     }
+    let inside = "@truststore.certificates=-----BEGIN X-----${file:/secrets:word}";
+    let refusal = settings(&configs(PROVIDER, inside), "").unwrap_err();
+    assert!(refusal.contains("the whole PEM text"), "{refusal}");
+    let other = "config.providers=own\n\
+        config.providers.own.class=org.apache.kafka.common.config.provider.FileConfigProvider\n\
+        @keystore.password=${own:/secrets:word}";
+    let keystore = settings(&configs(PROVIDER, other), "")
+        .ok()
+        .and_then(|found| found.keystore);
+    assert!(keystore.is_none_or(|keystore| keystore.value != file("/k", Some("geheim"))));
     let location = settings(&configs(PROVIDER, "@keystore.location=${file:/secrets:word}"), "").unwrap();
     assert_eq!(location.keystore.unwrap().value, file("${file:/secrets:word}", None));
 }

@@ -1,5 +1,6 @@
 //! Replaces `${PROVIDER:PATH:KEY}` in the passwords and keys that are set at run time (KIP-421). The metadata log then
-//! holds only the variable. The providers may be set in the node's file or at run time.
+//! holds only the variable. If the node's file has providers, only those count, so that no request lifts their limits.
+//! Otherwise a request may set providers for one broker, which checks them. Nobody checks providers for all brokers.
 //!
 //! Only secrets are replaced. Other values appear in error messages, which would show a client the broker's files.
 
@@ -26,15 +27,23 @@ pub(super) fn resolve_secrets(
     configs: &BrokerDefaults,
     sources: &dyn ProviderSources,
 ) -> Result<Properties, ConfigErrors> {
-    if configs.get(PROVIDERS).is_none_or(|names| names.trim().is_empty()) {
+    let has_providers = |layer: &&Properties| layer.get(PROVIDERS).is_some_and(|names| !names.trim().is_empty());
+    let Some(layer) = [configs.file(), configs.own_dynamic()].into_iter().find(has_providers) else {
         return Ok(values);
-    }
-    let merged = configs.merged();
-    let providers: Properties = merged.iter().filter(|(key, _)| key.starts_with(PROVIDERS)).collect();
+    };
+    let providers: Properties = layer.iter().filter(|(key, _)| key.starts_with(PROVIDERS)).collect();
     let is_variable = |(key, text): &(&str, &str)| is_secret(key) && has_variable(text);
     let variables: Properties = values.iter().filter(is_variable).collect();
     for (key, text) in variables.iter() {
         let refused = |reason: String| ConfigErrors(vec![ConfigError::invalid(key, value::HIDDEN, reason)]);
+        // A variable inside a certificate would show its value to every client.
+        let is_whole = text
+            .trim()
+            .strip_suffix('}')
+            .is_some_and(|rest| rest.starts_with("${") && !rest.contains('}'));
+        if !key.ends_with("password") && !is_whole {
+            return Err(refused("a variable must stand for the whole PEM text".to_owned()));
+        }
         check_classes(text, &providers, sources).map_err(refused)?;
         let mut one = providers.clone();
         one.set(key, text);

@@ -132,10 +132,19 @@ fn check_unused(view: &mut View<'_, '_>, security: &ClientSecurity) {
             }
             None if !CLIENT_KEYS.contains(&key) && FIXED.iter().all(|(fixed, _)| *fixed != key) => {
                 let known = CLIENT_KEYS.iter().copied().chain(broker_keys().map(|row| row.name));
-                view.reader.warnings.push(Warning::UnknownKey {
-                    key: key.to_owned(),
-                    nearest: nearest(key, known).map(str::to_owned),
-                });
+                let nearest = nearest(key, known);
+                let is_unprotected = security.tls.is_none() && security.sasl.is_none();
+                if is_unprotected && nearest == Some("security.protocol") {
+                    view.invalid_secret(
+                        key,
+                        "unknown key, and the connection would be PLAINTEXT: did you mean security.protocol?",
+                    );
+                } else {
+                    view.reader.warnings.push(Warning::UnknownKey {
+                        key: key.to_owned(),
+                        nearest: nearest.map(str::to_owned),
+                    });
+                }
             }
             Some(_) | None => idle.push(key),
         }

@@ -95,8 +95,11 @@ fn warn_of_listener(reader: &mut Reader<'_>, name: &str, listener: &ListenerSecu
         }
         return;
     };
-    if tls.client_auth != ClientAuth::None && tls.truststore.is_none() {
+    // A listener for nodes checks their certificates, whatever `ssl.client.auth` says.
+    if tls.truststore.is_none() && !tls.is_truststore_unused {
         refuse_empty_truststore(reader, name);
+    }
+    if tls.client_auth != ClientAuth::None && tls.truststore.is_none() {
         let message =
             format!("it isn't set, so the listener {name} accepts client certificates of all public authorities");
         reader.doubtful("ssl.truststore.location", message);

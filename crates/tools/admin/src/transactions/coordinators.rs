@@ -12,6 +12,7 @@ use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 use crate::groups::{TopicPartition, at_transaction_coordinator, retrying};
 use crate::message_fields::str_bytes;
+use crate::printable::printable;
 
 /// Lists the transactional ids on all brokers, each with its coordinator's broker id.
 pub async fn list_transactions(
@@ -41,7 +42,11 @@ pub async fn describe_transaction(brokers: &mut Brokers, id: &str) -> Result<Opt
         if found.error_code == ErrorCode::TransactionalIdNotFound.code() {
             return Ok(None);
         }
-        accepted(&format!("describing transactional id {id}"), found.error_code, None)?;
+        accepted(
+            &format!("describing transactional id {}", printable(id)),
+            found.error_code,
+            None,
+        )?;
         Ok(Some((coordinator, found)))
     })
     .await

@@ -88,12 +88,18 @@ async fn by_marker(brokers: &mut Brokers, topic: &str, partition: i32, offset: i
             "no open transaction starts at offset {offset} of {topic}-{partition}; see `klamm transaction find-hanging`"
         )
     })?;
+    // The coordinators list only the ids that the user may describe. A hidden transaction would seem to hang.
+    let unused = format!("klamm-unused-{}", producer.last_timestamp);
+    let probed = admin::transactions::describe_transaction(brokers, &unused).await;
+    probed.context("this abort needs DESCRIBE on all transactional ids")?;
     let known = coordinated(brokers, BTreeSet::from([producer.producer_id])).await?;
     if let Some(id) = known.get(&(producer.producer_id, (topic.to_owned(), partition))) {
         bail!(
             "this transaction doesn't hang: it belongs to {id:?}. To abort it in all its partitions, give this id instead"
         );
     }
+    let still_open = open_at(brokers, Selection::leader_of(topic, partition), offset).await?;
+    ensure!(still_open.is_some(), "the transaction has ended meanwhile");
     abort_in_partition(brokers, topic, partition, &producer).await?;
     Ok(Aborted {
         transactional_id: None,

@@ -97,6 +97,12 @@ fn a_secured_broker_stores_keys_without_effect() {
 }
 
 #[test]
+fn a_client_with_a_misspelt_protocol_does_not_connect_in_plaintext() {
+    let refusal = ClientSecurity::with_sources(&Properties::parse("security.protocl=SSL"), &NoSources);
+    assert!(refusal.is_err());
+}
+
+#[test]
 fn a_client_names_unknown_keys_and_goes_on() {
     for (line, expected) in [
         ("security.protocl=SSL", "did you mean security.protocol?"),
