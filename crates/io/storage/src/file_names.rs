@@ -35,6 +35,8 @@ pub(crate) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 /// The file with the log's removal horizon (HORIZON-1).
 pub(crate) const REMOVAL_HORIZON: &str = "klamm.horizon";
+/// The file with the offset below which the log has deleted its segments (MISSING-1).
+pub(crate) const DELETED_BELOW: &str = "klamm.start";
 /// The file that marks a log as moved to another log directory, or about to be moved (MOVE-3).
 pub(crate) const LEFT: &str = "klamm.left";
 

@@ -21,6 +21,7 @@ mod log;
 mod log_config;
 mod log_error;
 mod log_files;
+mod offset_file;
 mod real_file_system;
 mod room;
 mod segment;

@@ -3,13 +3,18 @@
 //! An empty segment takes the place of missing ones. Its records count as damaged (CHECK-2), so they are repaired like
 //! any others. The missing segments may have held abort markers, so the last stable offset stays below the transactions
 //! that were open before them (DERIVED-4).
+//!
+//! MISSING-1: before a log deletes its first segments, it writes their end to `klamm.start`. The checkpoint of the log
+//! start offset follows later, so after a kill only this file tells deleted segments from missing ones.
 
 use types::{Offset, TimestampMs};
 
-use crate::file_names::{ACTIVE_CHECKSUMS, LOG};
+use crate::atomic_file::{read_text_leniently, write_in_place};
+use crate::file_names::{ACTIVE_CHECKSUMS, DELETED_BELOW, LOG};
 use crate::file_system::OpenMode;
 use crate::log::{Log, OpenInput};
 use crate::log_error::{LogError, StorageContext};
+use crate::offset_file;
 use crate::segment::checked_scan::are_missing;
 use crate::segment::checksums::{SegmentChecksums, read_derived};
 use crate::segment::{ActiveSegment, ClosedSegment};
@@ -72,10 +77,24 @@ impl Log {
         Ok(())
     }
 
-    /// Finds segments that are missing at the start of the log. After a kill, the checkpointed log start offset may only
-    /// be outdated. The repair then finds that no replica has these records.
+    /// Announces that the log is about to lose its segments below `offset` (MISSING-1). A full disk doesn't stop that.
+    pub(super) fn note_deletion_below(&self, offset: Offset) -> Result<(), LogError> {
+        let path = self.directory().join(DELETED_BELOW);
+        match write_in_place(self.files.fs(), &path, offset_file::encode(offset).as_bytes()).during("write", &path) {
+            Err(error) if error.is_passing() || error.is_not_found() => self.files.remove(&path),
+            written => written.map(drop),
+        }
+    }
+
+    /// Finds segments that are missing at the start of the log. After a power cut, both the checkpointed log start
+    /// offset and `klamm.start` may only be outdated. The repair then finds that no replica has these records.
     pub(super) fn check_first_segment(&mut self, input: &OpenInput) -> Result<(), LogError> {
-        let start = input.log_start_offset;
+        let mut start = input.log_start_offset;
+        if are_missing(start..self.segments.first_base_offset()) {
+            let path = self.directory().join(DELETED_BELOW);
+            let text = read_text_leniently(self.files.fs(), &path).during("read", &path)?;
+            start = start.max(text.as_deref().and_then(offset_file::decode).unwrap_or(start));
+        }
         // Without any checkpoint, the log start offset is unknown.
         let is_known = input.kept_writes || input.high_watermark > Offset::ZERO;
         if is_known && are_missing(start..self.segments.first_base_offset()) {

@@ -173,6 +173,9 @@ impl Log {
         if count > self.segments.closed().len() {
             self.roll(now)?;
         }
+        if let Some(last) = count.checked_sub(1) {
+            self.note_deletion_below(self.segments.end_of_closed(last))?;
+        }
         let segments = self.segments.remove_oldest(count);
         let bases: Vec<Offset> = segments.iter().map(|segment| segment.base_offset).collect();
         let renamed = self.retire_files(&bases);

@@ -249,6 +249,7 @@ impl Log {
         self.reads.replace();
         self.note_pending_truncation()?;
         self.forget_active_evidence()?;
+        self.note_deletion_below(offset)?;
 
         let removed = self.segments.remove_all();
         let deletion = self.retire_files(&removed)?;

@@ -7,13 +7,14 @@
 //! HORIZON-2: a log has the file before its cleaner checkpoint advances. So a checkpoint without the file means that the
 //! file was deleted, or that an earlier release has compacted the log. The horizon is then the checkpoint.
 
-use types::{Offset, crc32c};
+use types::Offset;
 
 use crate::atomic_file::{read_text_leniently, write_file_atomically};
 use crate::file_names::REMOVAL_HORIZON;
 use crate::log::Log;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
+use crate::offset_file::{decode, encode};
 
 /// The removal horizon in memory and on disk.
 #[derive(Debug)]
@@ -122,14 +123,4 @@ impl Log {
         };
         Ok(())
     }
-}
-
-/// A line with the version, and a line with the offset and its CRC.
-fn encode(offset: Offset) -> String {
-    format!("0\n{offset} {:08x}\n", crc32c(&offset.0.to_be_bytes()))
-}
-
-fn decode(text: &str) -> Option<Offset> {
-    let offset = Offset(text.split_whitespace().nth(1)?.parse().ok()?);
-    (encode(offset) == text).then_some(offset)
 }

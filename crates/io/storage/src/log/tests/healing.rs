@@ -440,6 +440,40 @@ fn an_abort_that_arrives_while_its_only_batch_is_damaged_is_known_after_the_repa
 }
 
 #[test]
+fn deleted_segments_are_not_missing_when_a_kill_precedes_the_checkpoint() {
+    let deletions: [fn(&mut Log); 2] = [
+        |log| {
+            let second = log.segments().nth(1).unwrap().base_offset;
+            let deletion = log.advance_log_start(second, NOW).unwrap().deletion;
+            deletion.unwrap().run().unwrap();
+        },
+        |log| drop(log.truncate_fully_and_start_at(Offset(100), NOW).unwrap()),
+    ];
+    for delete in deletions {
+        let write = |log: &mut Log| {
+            plain(log);
+            delete(log);
+            fill(log, 1, 4);
+        };
+        let (_, mut log) = harmed(write, While::Killed, |_| {});
+        assert!(log.log_start_offset() > Offset(0) && !log.was_incomplete());
+        assert_eq!(scrub(&mut log), []);
+    }
+}
+
+#[test]
+fn a_segment_that_is_missing_behind_deleted_ones_is_noticed() {
+    let bases: Vec<_> = whole(plain).segments().map(|segment| segment.base_offset).collect();
+    let write = |log: &mut Log| {
+        plain(log);
+        drop(log.advance_log_start(bases[1], NOW).unwrap());
+    };
+    let remove = |disk: &MemoryFileSystem| disk.remove_file(&segment_path(bases[1])).unwrap();
+    let (_, mut log) = harmed(write, While::Killed, remove);
+    assert_eq!(scrub(&mut log)[0].offsets, bases[1]..bases[2]);
+}
+
+#[test]
 fn missing_records_at_a_log_start_inside_a_batch_begin_with_that_batch() {
     let good = whole(plain);
     let (disk, _) = harmed(plain, While::Running, |disk| {
