@@ -113,7 +113,8 @@ impl FileNode {
     }
 
     /// Simulates a power cut. Keeps the synced content and a prefix of the unsynced changes. The first lost write may
-    /// leave some bytes, followed by zeroes, as if the file's length had reached the disk before its content.
+    /// leave some bytes, followed by zeroes, as if the file's length had reached the disk before its content. Where it
+    /// overwrites synced bytes, each byte is the old or the new one.
     pub(super) fn power_cut(&mut self, random: &mut SeededRandom) {
         let changes = std::mem::take(&mut self.unsynced);
         let kept = random.up_to(changes.len());
@@ -122,9 +123,10 @@ impl FileNode {
         }
         if let Some(FileChange::Write { position, bytes }) = changes.get(kept) {
             let part = random.up_to(bytes.len());
-            let zeroes = if random.up_to(3) == 0 { bytes.len() - part } else { 0 };
             write_into(&mut self.synced, *position, &bytes[..part]);
-            write_into(&mut self.synced, position + part, &vec![0; zeroes]);
+            if random.up_to(3) == 0 {
+                self.synced.resize(self.synced.len().max(position + bytes.len()), 0);
+            }
         }
         self.current = self.synced.clone();
     }

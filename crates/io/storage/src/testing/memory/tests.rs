@@ -23,6 +23,7 @@ fn a_power_cut_keeps_synced_bytes_and_a_kill_keeps_all() {
         file.write_all_at(b"durable", 0).unwrap();
         file.sync_data().unwrap();
         disk.sync_dir(Path::new("/")).unwrap();
+        file.write_all_at(b"durable", 0).unwrap();
         file.write_all_at(b" and not", 7).unwrap();
         disk.open(Path::new("/b"), OpenMode::CREATE).unwrap();
         disk.kill();
