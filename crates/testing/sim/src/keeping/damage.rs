@@ -29,6 +29,7 @@ const DERIVED: [(&str, &str); 6] = [
     ("leader-epoch-checkpoint", "harmed epoch checkpoint"),
     ("", "harmed other file of a partition"),
 ];
+const LAST_BYTE_OF_EPOCH: usize = 15;
 /// A process may write to a deleted file for this long before an audit notices the missing records.
 const UNLINKED_MS: u64 = 3_000;
 
@@ -166,10 +167,28 @@ impl World {
             );
         } else {
             let mask = 1 << self.dice.random_range(0..8);
+            if at == LAST_BYTE_OF_EPOCH && self.would_pass_recovery(node, id, piece, mask) == Some(true) {
+                return None;
+            }
             self.harm(node, &piece.file, Harm::Flip(piece.position + at, mask), kind);
         }
         self.note_harm(node, id, 0);
         Some(())
+    }
+
+    /// Whether this change of a batch's leader epoch leaves the epochs ascending, past the checkpointed recovery point.
+    /// After a kill nothing shows that, and no record changes (docs/reliability.md, HEAL).
+    fn would_pass_recovery(&self, node: NodeId, id: TopicIdPartition, piece: &Piece, mask: u8) -> Option<bool> {
+        let (disk, name) = (
+            Snapshot::of(&self.hosts[&node].disk),
+            self.keeping.ledger.lock().name(id),
+        );
+        let (log, header) = (disk.log(&name)?, piece.batch.as_ref()?.header);
+        let headers: Vec<_> = log.batches().map(|batch| batch.header).collect();
+        let around = headers.windows(3).find(|three| three[1] == header)?;
+        let changed = header.leader_epoch.0 ^ i32::from(mask);
+        let ascends = (around[0].leader_epoch.0..=around[2].leader_epoch.0).contains(&changed);
+        Some(ascends && header.next_offset() > disk.recovery_point(&log, &name).unwrap_or_default())
     }
 
     /// Shortens or deletes a segment, deletes a partition's directory, or harms its `partition.metadata`.

@@ -62,23 +62,37 @@ impl Committer {
     /// Checks that the coordinator returns the committed offsets.
     pub(super) async fn check(&mut self) {
         let committed = self.ledger.lock().group_offsets.clone();
-        for (id, allowed) in committed {
-            let topic = OffsetFetchRequestTopic::default()
-                .with_name(self.name(id))
-                .with_partition_indexes(vec![id.partition.0]);
-            let request = OffsetFetchRequest::default()
-                .with_group_id(GroupId(GROUP.into()))
-                .with_topics(Some(vec![topic]));
-            let asked = self
-                .router
-                .ask(Target::Group, FETCH_VERSION, &request, |it| Some(it.error_code));
-            let response = asked.await.ok();
-            let found = response.and_then(|it| Some(it.topics.first()?.partitions.first()?.committed_offset));
-            if found.is_none_or(|found| !allowed.contains(&found)) {
+        for (id, allowed) in &committed {
+            let is_wrong = |found: Option<i64>| found.is_none_or(|found| !allowed.contains(&found));
+            let mut found = self.fetch(*id).await;
+            // As in Kafka, a coordinator answers OffsetFetch until it learns that it was replaced. It can't commit, so a
+            // commit for the other partition leads to the current one.
+            let mut others = committed.iter().filter(|(other, _)| *other != id);
+            if is_wrong(found)
+                && let Some((other, last)) = others.find_map(|(other, offsets)| Some((*other, *offsets.last()?)))
+            {
+                self.commit(other, last).await;
+                found = self.fetch(*id).await;
+            }
+            if is_wrong(found) {
                 let why = format!("the group's offset of {id} is {found:?} instead of one of {allowed:?}");
                 self.router.client.clients.history.odd("GRP-1", why);
             }
         }
+    }
+
+    async fn fetch(&mut self, id: TopicIdPartition) -> Option<i64> {
+        let topic = OffsetFetchRequestTopic::default()
+            .with_name(self.name(id))
+            .with_partition_indexes(vec![id.partition.0]);
+        let request = OffsetFetchRequest::default()
+            .with_group_id(GroupId(GROUP.into()))
+            .with_topics(Some(vec![topic]));
+        let asked = self
+            .router
+            .ask(Target::Group, FETCH_VERSION, &request, |it| Some(it.error_code));
+        let response = asked.await.ok()?;
+        Some(response.topics.first()?.partitions.first()?.committed_offset)
     }
 
     fn name(&self, id: TopicIdPartition) -> TopicName {

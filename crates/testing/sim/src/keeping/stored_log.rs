@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use records::Batch;
 use storage::testing::MemoryFileSystem;
-use storage::{FileSystem, OpenMode};
+use storage::{Checkpoint, FileSystem, OpenMode};
 use types::{Offset, TopicId};
 
 /// `log.dirs`. The first one also holds the metadata log.
@@ -87,6 +87,14 @@ impl Snapshot {
             .filter(|file| has_suffix(file, ".log"));
         let pieces = segments.flat_map(|file| self.pieces(&file)).collect();
         Some(StoredLog { directory, pieces })
+    }
+
+    /// The checkpointed recovery point of the log of this name.
+    pub(super) fn recovery_point(&self, log: &StoredLog, name: &str) -> Option<Offset> {
+        let content = self.read(&log.directory.with_file_name(Checkpoint::RecoveryPoint.file_name()));
+        let (topic, partition) = name.rsplit_once('-')?;
+        let (prefix, mut lines) = (format!("{topic} {partition} "), str::from_utf8(&content).ok()?.lines());
+        lines.find_map(|line| line.strip_prefix(&prefix)?.parse().ok().map(Offset))
     }
 
     /// Splits a segment file into batches and damaged bytes.
