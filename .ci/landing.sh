@@ -35,7 +35,7 @@ section_build() {
   check actionlint actionlint
 }
 
-# The README's test command. Logic: unit tests, the model, 155 seeds of the simulation, deliberate bugs, some fuzzing.
+# The README's test command. Logic: unit tests, the model, 173 seeds of the simulation, deliberate bugs, some fuzzing.
 # Then the cluster tests, which include the stored data and the interface list of every release.
 section_tests() {
   install_compiler
@@ -43,7 +43,7 @@ section_tests() {
   cargo xtask test
 }
 
-# `klamm verify` on secured nodes, with most kinds of faults. Then damaged files, with an administrator.
+# `klamm verify` with a share group on secured nodes, with most kinds of faults. Then damaged files, with an administrator.
 section_chaos() {
   install_faults
   use_debug_binary

@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes clients image packages upgrade)
+sections=(build logic processes queues clients image packages upgrade)
 
 use_shipped_binary() {
   install_compiler
@@ -54,6 +54,15 @@ section_processes() {
   # A static binary can't load libfaketime. The landing check has this fault.
   check 'chaos runs' cargo xtask chaos --short --without clock
   check 'chaos run: 50 flipped bits' cargo xtask chaos --full --only corrupt
+}
+
+# Share groups and streams groups in the simulation, and a share group whose leaders and coordinators are killed 100 times.
+section_queues() {
+  install_faults
+  use_shipped_binary
+  check '2,000 seeds with a share group' cargo xtask sim --release --queues --seeds 2000
+  check '2,000 seeds with a streams group' cargo xtask sim --release --streams --seeds 2000
+  check 'chaos run: 100 kills under a share group' cargo xtask chaos --full --only queue
 }
 
 # A running Apache Kafka and its tools beside Klamm. All clients, also old versions, Node, Rust and Kafka Connect.

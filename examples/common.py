@@ -18,11 +18,11 @@ PARTITIONS = 3
 
 
 @contextmanager
-def temporary_topic(prefix: str, config: dict[str, str] | None = None) -> Iterator[str]:
+def temporary_topic(prefix: str, config: dict[str, str] | None = None, partitions: int = PARTITIONS) -> Iterator[str]:
     """Creates a topic with a new name, and deletes it at the end."""
     name = f"{prefix}-{uuid.uuid4().hex[:8]}"
     admin = AdminClient({**CLUSTER})
-    admin.create_topics([NewTopic(name, PARTITIONS, config=config or {})])[name].result()
+    admin.create_topics([NewTopic(name, partitions, config=config or {})])[name].result()
     try:
         yield name
     finally:

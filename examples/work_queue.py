@@ -1,142 +1,127 @@
-"""A work queue with retries and a dead-letter topic.
+"""A work queue with a share group: several workers on one partition, retries and a dead-letter topic.
 
-    jobs ----> worker --+--> done
-                        +--> dead      after the third failure
-    retries -> worker --+--> retries   after an earlier failure, with the time of the next attempt
+    jobs --> worker --+--> accept    the job is done
+      ^               +--> reject    the broker writes a dead letter
+      +---------------+--- release   the job comes again later, and is a dead letter after its third delivery
 
-A worker writes a job's outcome and commits the job's offset in one transaction. So each job has exactly
-one outcome. The work itself runs again after a crash, so its effects outside Kafka must be idempotent.
+A worker acknowledges a job after the work. So a crash loses no job, but repeats it: the work must be idempotent.
 """
 
-import json
 import time
+from collections import Counter
 from contextlib import ExitStack
-from dataclasses import asdict, dataclass, replace
 from functools import partial
-from typing import NamedTuple
+from itertools import islice
 
-from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
-
-from common import (
-    CLUSTER,
-    check,
-    crash,
-    position_after,
-    process,
-    read,
-    run_until_crash,
-    temporary_topic,
-    transactional_producer,
+from confluent_kafka import AcknowledgeType, KafkaException, Message, Producer, ShareConsumer
+from confluent_kafka.admin import (  # type: ignore[attr-defined]  # The package doesn't mark these as exported.
+    AdminClient,
+    AlterConfigOpType,
+    ConfigEntry,
+    ConfigResource,
+    ResourceType,
 )
 
-MAX_ATTEMPTS = 3
-RETRY_DELAY_SECONDS = 0.2  # Must stay below max.poll.interval.ms, because a waiting worker doesn't poll.
+from common import CLUSTER, check, crash, process, read, run_until_crash, temporary_topic
+
+GROUP = "example-workers"
+CORRUPT, NEVER_READY = 7, 14
 
 
-class Topics(NamedTuple):
-    jobs: str
-    retries: str
-    done: str
-    dead: str
+def configure_queue(dead: str) -> None:
+    """The same as `klamm config alter group example-workers --config KEY=VALUE`."""
+    settings = {
+        "share.auto.offset.reset": "earliest",
+        "share.delivery.count.limit": "3",
+        "klamm.share.retry.delay.ms": "200",
+        "errors.deadletterqueue.topic.name": dead,
+        "errors.deadletterqueue.copy.record.enable": "true",
+    }
+    entries = [ConfigEntry(key, value, incremental_operation=AlterConfigOpType.SET) for key, value in settings.items()]
+    group = ConfigResource(ResourceType.GROUP, GROUP, incremental_configs=entries)
+    admin = AdminClient({**CLUSTER})
+    admin.incremental_alter_configs([group])[group].result()
 
 
-@dataclass(frozen=True)
-class Job:
-    id: int
-    attempt: int = 1
-    due: float = 0
-    error: str | None = None
+def job_of(record: Message) -> int:
+    return int(record.value() or b"")
 
 
-def decode(record: Message) -> Job:
-    return Job(**json.loads(record.value() or b""))
-
-
-def send(producer: Producer, topic: str, job: Job) -> None:
-    producer.produce(topic, key=str(job.id), value=json.dumps(asdict(job)))
-
-
-def perform(job: Job) -> None:
-    """Your work goes here. Jobs 7 and 14 always fail, and every fifth job fails once."""
-    if job.id in (7, 14):
+def perform(job: int, delivery: int | None) -> None:
+    """Your work goes here. Two jobs always fail, and every fifth job fails once."""
+    if job == CORRUPT:
         raise ValueError("corrupt image")
-    if job.id % 5 == 0 and job.attempt == 1:
+    if job == NEVER_READY or (job % 5 == 0 and delivery == 1):
         raise TimeoutError("storage is busy")
+    time.sleep(0.02)
 
 
-def attempt(job: Job, topics: Topics) -> tuple[str, Job]:
-    """Runs the job. Returns its next topic and state."""
-    try:
-        perform(job)
-    except (ValueError, TimeoutError) as error:
-        if job.attempt == MAX_ATTEMPTS:
-            return topics.dead, replace(job, error=str(error))
-        return topics.retries, replace(job, attempt=job.attempt + 1, due=time.time() + RETRY_DELAY_SECONDS)
-    return topics.done, job
-
-
-def work(source: str, topics: Topics, name: str = "worker-1", crash_at: int | None = None) -> None:
-    """Serves one topic. Workers with different names share its partitions. Restart a worker after an exception."""
-    producer = transactional_producer(f"{source}-{name}")
-    consumer = Consumer(
-        {
-            **CLUSTER,
-            "group.id": source,
-            "group.instance.id": name,  # A restarted worker gets its partitions without a session timeout.
-            "auto.offset.reset": "earliest",
-            "enable.auto.commit": False,
-            "isolation.level": "read_committed",
-        }
-    )
-    consumer.subscribe([source])
-    while True:
-        if (record := consumer.poll(1)) is None:
-            continue
-        if error := record.error():
-            raise KafkaException(error)
-        job = decode(record)
-        # All retries have the same delay, so this wait is short. New jobs have their own worker and never wait.
-        time.sleep(max(0, job.due - time.time()))
-        target, job = attempt(job, topics)
-
-        producer.begin_transaction()
-        send(producer, target, job)
-        offsets = [TopicPartition(source, *position_after(record))]
-        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
-        if job.id == crash_at:
-            producer.flush()
-            crash()
-        producer.commit_transaction()
-
-
-def wait_for(topic: str, ids: set[int]) -> None:
-    records = read(topic, follow=True)
-    while ids:
-        ids = ids - {decode(next(records)).id}
-
-
-def demonstrate(topics: Topics) -> None:
-    ids, corrupt = set(range(1, 21)), {7, 14}
+def work(jobs: str, done: str, crash_at: int | None = None) -> None:
+    """Takes jobs from the queue, and writes each finished one to the topic `done`."""
     producer = Producer({**CLUSTER, "enable.idempotence": True})
-    for job_id in sorted(ids):
-        send(producer, topics.jobs, Job(job_id))
+    config = {**CLUSTER, "group.id": GROUP, "share.acknowledgement.mode": "explicit", "max.poll.records": 1}
+    with ShareConsumer(config) as consumer:
+        consumer.subscribe([jobs])
+        while True:
+            for record in consumer.poll(1):
+                if error := record.error():
+                    raise KafkaException(error)
+                job = job_of(record)
+                try:
+                    perform(job, record.delivery_count())
+                except TimeoutError:
+                    consumer.acknowledge(record, AcknowledgeType.RELEASE)
+                except ValueError:
+                    consumer.acknowledge(record, AcknowledgeType.REJECT)
+                else:
+                    send(producer, done, job)
+                    if job == crash_at:
+                        crash()
+                    consumer.acknowledge(record, AcknowledgeType.ACCEPT)
+            consumer.commit_sync()
+
+
+def send(producer: Producer, topic: str, job: int) -> None:
+    """Writes one job, and raises an exception unless the cluster has acknowledged it."""
+    errors: list[object] = []
+    producer.produce(topic, value=str(job), on_delivery=lambda error, _: errors.append(error))
     producer.flush()
+    if errors != [None]:
+        raise KafkaException(*errors)
 
-    with process(partial(work, topics.retries, topics)):
-        print("20 jobs are queued. The worker writes the outcome of job 11, and is killed before the commit.")
-        run_until_crash(partial(work, topics.jobs, topics, crash_at=11))
-        print("The worker starts again and finishes the queue.")
-        with process(partial(work, topics.jobs, topics)):
-            wait_for(topics.done, ids - corrupt)
-            wait_for(topics.dead, corrupt)
 
-    done = [decode(record) for record in read(topics.done)]
-    dead = sorted((job.id, job.attempt, job.error) for job in map(decode, read(topics.dead)))
-    check("done, each once", sorted(job.id for job in done), sorted(ids - corrupt))
-    check("done at the second attempt", sorted(job.id for job in done if job.attempt == 2), [5, 10, 15, 20])
-    check("dead letters (job, attempts, error)", dead, [(7, 3, "corrupt image"), (14, 3, "corrupt image")])
+def delivery_count_of(letter: Message) -> int:
+    return int(dict(letter.headers() or [])["__dlq.errors.delivery.count"] or b"")
+
+
+def demonstrate(jobs: str, done: str, dead: str) -> None:
+    configure_queue(dead)
+    ids = range(1, 21)
+    good = [job for job in ids if job not in (CORRUPT, NEVER_READY)]
+    producer = Producer({**CLUSTER, "enable.idempotence": True})
+    for job in ids:
+        send(producer, jobs, job)
+
+    print("20 jobs are queued. A worker finishes job 11, and is killed before it acknowledges the job.")
+    run_until_crash(partial(work, jobs, done, crash_at=11))
+    print("Two workers share the one partition, and finish the queue.")
+    finished: Counter[int] = Counter()
+    with process(partial(work, jobs, done)), process(partial(work, jobs, done)):
+        results = read(done, follow=True)
+        while len(finished) < len(good) or finished[11] < 2:
+            finished[job_of(next(results))] += 1
+        letters = list(islice(read(dead, follow=True), 2))
+
+    check("done", sorted(finished), good)
+    check("done twice", [job for job, times in finished.items() if times > 1], [11])
+    dead_jobs = sorted((job_of(letter), delivery_count_of(letter)) for letter in letters)
+    check("dead letters (job, deliveries)", dead_jobs, [(CORRUPT, 1), (NEVER_READY, 3)])
 
 
 if __name__ == "__main__":
     with ExitStack() as stack:
-        demonstrate(Topics(*(stack.enter_context(temporary_topic(name)) for name in Topics._fields)))
+        demonstrate(
+            jobs=stack.enter_context(temporary_topic("jobs", partitions=1)),
+            done=stack.enter_context(temporary_topic("done")),
+            dead=stack.enter_context(temporary_topic("dlq.jobs", {"errors.deadletterqueue.group.enable": "true"})),
+        )

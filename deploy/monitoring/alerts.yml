@@ -128,6 +128,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: its metadata differs from the active controller's"
           action: "Don't finish an upgrade. Follow 'Images that differ' in docs/upgrades.md."
+      - alert: KlammDeadLettersStuck
+        expr: klamm_share_dead_letters_waiting > 0 and increase(klamm_share_dead_letters_written_total[5m]) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: dead letters can't be written, so their queue stops when its window is full"
+          action: "The node's log has the reason. Make the dead-letter topic writable again."
+      - alert: KlammDeadLettersDropped
+        expr: increase(klamm_share_dead_letters_dropped_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: a share group gives up records without dead letters"
+          action: "The node's log names the group. Create its dead-letter topic with errors.deadletterqueue.group.enable=true."
       - alert: KlammCertificateExpires
         expr: klamm_security_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         for: 1h

@@ -52,8 +52,11 @@ transaction.state.log.replication.factor=3
 transaction.state.log.num.partitions=6
 transaction.state.log.min.isr=2
 share.coordinator.state.topic.replication.factor=3
+share.coordinator.state.topic.num.partitions=3
 share.coordinator.state.topic.min.isr=2
 group.initial.rebalance.delay.ms=0
+group.streams.min.heartbeat.interval.ms=200
+group.streams.min.session.timeout.ms=6000
 log.cleaner.backoff.ms=500
 # The check for expired offsets deletes empty groups. It must not run between two tools that list groups.
 offsets.retention.check.interval.ms=86400000

@@ -10,6 +10,7 @@
 # * streams   Kafka Streams 4.3.1, 3.9.1 and 2.8.2         connect  Kafka Connect 4.3.1, standalone and distributed
 # * go        franz-go, sarama, kafka-go                   node     kafkajs, @platformatic/kafka, kafka-javascript
 #   old       kcat's checks with librdkafka 1.9.2          rust     rskafka
+#             java, go and python include the share consumers; java also runs those of 4.1 to 4.3
 # * side-by-side  Kafka's tools and Klamm's of the same names, with the same arguments: the same output
 # * dump      kafka.tools.DumpLogSegments checks every segment, index and snapshot that the earlier parts wrote
 # * log-dirs  replicas move between log directories, on a cluster of their own

@@ -36,5 +36,7 @@ read_in_group() { "$KLAMM_BIN" consume "$1" -b "$BOOTSTRAP" --group "$1" --from-
 . "$here/tools-side-by-side/workloads.sh"
 . "$here/tools-side-by-side/client-metrics.sh"
 . "$here/tools-side-by-side/transactions.sh"
+. "$here/tools-side-by-side/share-groups.sh"
+. "$here/tools-side-by-side/streams-groups.sh"
 [ -z "${LOG_DIRS:-}" ] || . "$here/tools-side-by-side/dump-log.sh"
 finish_part && save_recording

@@ -75,6 +75,12 @@ enum Command {
         /// Run transactional clients
         #[arg(long)]
         transactions: bool,
+        /// Run producers and a share group
+        #[arg(long)]
+        queues: bool,
+        /// Run a streams group
+        #[arg(long)]
+        streams: bool,
         /// Optimise fully. The longer build pays from about 1,000 seeds on
         #[arg(long)]
         release: bool,
@@ -159,6 +165,8 @@ fn run(command: Command) -> anyhow::Result<()> {
             ordinary,
             keeping,
             transactions,
+            queues,
+            streams,
             release,
         } => sim::sim(
             &root,
@@ -169,6 +177,8 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--ordinary", ordinary),
                 ("--keeping", keeping),
                 ("--transactions", transactions),
+                ("--queues", queues),
+                ("--streams", streams),
             ],
         ),
         Command::Chaos {

@@ -12,6 +12,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "replication.proto",
         "nodes.proto",
         "transactions.proto",
+        "shares.proto",
         "controller.proto",
         "metadata_records.proto",
     ] {

@@ -22,7 +22,7 @@ pub(crate) enum Command {
     /// Create, list, describe, alter and delete topics.
     #[command(subcommand)]
     Topic(TopicCommand),
-    /// List, describe, reset and delete consumer groups.
+    /// List, describe, reset and delete groups, and send dead letters back.
     #[command(subcommand)]
     Group(GroupCommand),
     /// Show and change configurations of a running cluster.

@@ -161,7 +161,8 @@ final class Tree {
                     found.add(new Difference(path + "[" + key + "]", "nothing", show(right.get(key))));
                 }
             }
-        } else if ((path.endsWith("message") || path.endsWith("documentation")) && kafka instanceof String && klamm instanceof String) {
+        } else if ((path.endsWith("message") || path.endsWith("documentation") || path.endsWith("status_detail"))
+            && kafka instanceof String && klamm instanceof String) {
             if (!kafka.equals(klamm)) {
                 found.add(new Difference(path + "~text", show(kafka), show(klamm)));
             }

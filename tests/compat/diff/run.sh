@@ -81,7 +81,7 @@ start_differ() { # start_differ PART
   local options=("-Drecordings=$here/recordings") files=("$here/differences.txt" "$here"/scenarios/*.txt)
   if [ "$1" = secured ]; then
     options=("-Drecordings=$here/secured/recordings" "-Dusers=$users")
-    files=("$here"/secured/{differences,permissions,acls,scram,tokens,logins}.txt)
+    files=("$here"/secured/{differences,permissions,queues,acls,scram,tokens,logins}.txt)
   fi
   "$1_properties" 1 LOG_DIR PORT{1..6} >"$WORK/$1.properties"
   timeout 1500 java "$quick" -XX:+UseSerialGC -Xmx512m -Dfile.encoding=UTF-8 -cp "$WORK/classes:$clients/*" "${options[@]}" "-Donly=$only" \

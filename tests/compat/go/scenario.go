@@ -46,6 +46,7 @@ func scenario(c client) {
 	check(c, "describe and change a topic's configs", configs)
 	check(c, "delete a topic", deleteTopic)
 	transactions(c)
+	shareGroups(c)
 }
 
 func topics(c client) {

@@ -31,6 +31,14 @@ health_checks() {
     ! cub kafka-ready -b localhost:9092 2 1'
 }
 
+queue() {
+  inside bash -ec 'at=(--bootstrap-server localhost:9092); jobs=("${at[@]}" --topic jobs --group workers)
+    echo job | kafka-console-producer.sh "${at[@]}" --topic jobs
+    kafka-share-groups.sh "${jobs[@]}" --reset-offsets --to-earliest --execute
+    [ "$(kafka-console-share-consumer.sh "${jobs[@]}" --max-messages 1 --timeout-ms 30000)" = job ]
+    kafka-streams-groups.sh "${at[@]}" --list'
+}
+
 stops() { docker stop -t 60 "$node" && [ "$(docker wait "$node")" = 0 ]; }
 
 mounted_file() {
@@ -100,6 +108,7 @@ refused() { start -e "$1" "$IMAGE" && [ "$(timeout 60 docker wait "$node")" = 1 
 
 run_case 'a node starts without variables' no_variables
 run_case 'the usual health checks work' health_checks
+run_case 'a queue works without any setting' queue
 run_case "the image has the system's authorities" inside test -s /etc/ssl/certs/ca-certificates.crt
 run_case 'the node stops cleanly' stops
 run_case 'variables win over the mounted file' mounted_file

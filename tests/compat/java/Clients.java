@@ -4,6 +4,7 @@ import java.util.concurrent.*;
 import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
+import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.*;
@@ -265,7 +266,7 @@ public final class Clients {
     }
 
     /** Runs a check with its own client id, which has a quota during the check. */
-    private static void limited(String key, double value, LimitedWork work) throws Exception {
+    static void limited(String key, double value, LimitedWork work) throws Exception {
         String client = RUN + "-" + key;
         var entity = new org.apache.kafka.common.quota.ClientQuotaEntity(Map.of("client-id", client));
         var limit = new org.apache.kafka.common.quota.ClientQuotaAlteration.Op(key, value);
@@ -433,6 +434,9 @@ public final class Clients {
             check.run();
         } catch (ExecutionException error) {
             expect(expected, error.getCause().getClass());
+            return;
+        } catch (KafkaException error) {
+            expect(expected, error.getClass());
             return;
         }
         throw new AssertionError("not refused with " + expected);

@@ -5,7 +5,9 @@ CLIENTS_VERSION=4.4.0
 TOOLS_VERSION=4.3.1
 # The last release before 4.0, and 2.8.
 old_versions=(3.9.1 2.8.2)
-[ -z "${QUICK:-}" ] || old_versions=()
+# The older releases that have a share consumer.
+share_versions=(4.3.1 4.2.0 4.1.1)
+[ -z "${QUICK:-}" ] || old_versions=() share_versions=()
 # The programs are too short for the optimising compiler to pay off.
 cheap_jvm=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC)
 

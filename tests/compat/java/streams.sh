@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Kafka Streams of three releases: the current one, the last one before 4.0, and 2.8. Then the current one with exactly_once_v2, and
-# kafka-streams-application-reset. With QUICK, only the current one. Needs BOOTSTRAP and WORK.
+# kafka-streams-application-reset. Then group.protocol=streams. With QUICK, only the current one. Needs BOOTSTRAP and WORK.
 set -uo pipefail
 . "$(dirname "$0")/../check.sh"
 . "$(dirname "$0")/jars.sh"
@@ -9,18 +9,31 @@ application() { echo "streams-$1-$$"; }
 
 # story VERSION: runs the checks of Streams.java with this version.
 story() {
-  local folder=$WORK/streams-$1 jars hours=of-3.0 release=of-3.1
-  jars=$(jars streams "$1" streams) || return
-  [[ $1 != 2.* ]] || hours=of-2.8 release=of-2.8
-  mkdir -p "$folder/classes"
-  compile -d "$folder/classes" -cp "$jars/*" "$java_folder/Clients.java" "$java_folder/$release/Release.java" \
-    "$java_folder"/streams/*.java "$java_folder/streams/$hours/Hours.java" || return
-  checks "$1" "$(application "$1")" "$folder" at_least_once | sed -uE "s/^(ok|FAIL) /\1 kafka-streams $1: /"
+  build "$1" || return
+  checks Streams "$1" "$(application "$1")" "$WORK/streams-$1" at_least_once | sed -uE "s/^(ok|FAIL) /\1 kafka-streams $1: /"
 }
 
-checks() { # checks VERSION APPLICATION FOLDER GUARANTEE
+build() { # build VERSION
+  local folder=$WORK/streams-$1 jars hours=of-3.0 release=of-3.1 newer=()
+  jars=$(jars streams "$1" streams) || return
+  [[ $1 != 2.* ]] || hours=of-2.8 release=of-2.8
+  [[ $1 != 4.* ]] || newer=("$java_folder/streams/of-4.2/StreamsProtocol.java")
+  mkdir -p "$folder/classes"
+  compile -d "$folder/classes" -cp "$jars/*" "$java_folder/Clients.java" "$java_folder/$release/Release.java" \
+    "$java_folder"/streams/*.java "$java_folder/streams/$hours/Hours.java" "${newer[@]}"
+}
+
+checks() { # checks CLASS VERSION APPLICATION FOLDER GUARANTEE
   timeout 400 java -Xmx256m "${cheap_jvm[@]}" -Dorg.slf4j.simpleLogger.defaultLogLevel=warn \
-    -cp "$WORK/streams-$1/classes:$(jars streams "$1" streams)/*" Streams "$BOOTSTRAP" "${@:2}"
+    -cp "$WORK/streams-$2/classes:$(jars streams "$2" streams)/*" "$1" "$BOOTSTRAP" "${@:3}"
+}
+
+further() { # further NAME CLASS VERSION GUARANTEE: more checks with a version that is built
+  local folder=$WORK/streams-$1
+  mkdir -p "$folder"
+  checks "$2" "$3" "$(application "$1")" "$folder" "$4" && return
+  failures=$((failures + 1))
+  tail -n 40 "$folder"/*.log
 }
 
 reset() { # the group's offsets are 0, and the internal topics are deleted
@@ -48,10 +61,11 @@ for at in "${!versions[@]}"; do
     tail -n 40 "$WORK/streams-$version.err" "$WORK/streams-$version"/*.log
   fi
 done
-mkdir -p "$WORK/streams-once"
-if ! checks "$TOOLS_VERSION" "$(application once)" "$WORK/streams-once" exactly_once_v2; then
-  failures=$((failures + 1))
-  tail -n 40 "$WORK/streams-once"/*.log
-fi
+further once Streams "$TOOLS_VERSION" exactly_once_v2
 check 'kafka-streams-application-reset' reset
+further protocol-once StreamsProtocol "$TOOLS_VERSION" exactly_once_v2
+if [ -z "${QUICK:-}" ]; then
+  check "kafka-streams $CLIENTS_VERSION: the application compiles" build "$CLIENTS_VERSION"
+  further protocol StreamsProtocol "$CLIENTS_VERSION" at_least_once
+fi
 finish_part

@@ -5,6 +5,7 @@ import sys
 import time
 import traceback
 
+import confluent_kafka
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka import admin, libversion
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
@@ -325,6 +326,36 @@ def transaction_offsets():
     transactional(topic)
     assert member.committed([TopicPartition(topic, 0)], 30)[0].offset == 4
     member.close()
+
+
+def share_group() -> None:
+    group = f"{RUN}-share"
+    earliest = admin.ConfigEntry("share.auto.offset.reset", "earliest", incremental_operation=admin.AlterConfigOpType.SET)
+    resource = ConfigResource(admin.ResourceType.GROUP, group, incremental_configs=[earliest])
+    ADMIN.incremental_alter_configs([resource])[resource].result(30)
+    topic, kinds = create("share", 1), confluent_kafka.AcknowledgeType
+    answers = {(1, 1): kinds.RELEASE, (2, 1): kinds.REJECT}
+    taken: list[tuple[int, int]] = []
+
+    def has_taken(count: int) -> bool:
+        for message in member.poll(0.2):
+            taken.append((message.offset(), message.delivery_count()))
+            member.acknowledge(message, answers.get(taken[-1], kinds.ACCEPT))
+        assert not any(member.commit_sync(30).values())
+        return len(taken) >= count
+
+    settings = {"bootstrap.servers": BOOTSTRAP, "group.id": group, "share.acknowledgement.mode": "explicit"}
+    with confluent_kafka.ShareConsumer(settings) as member:
+        member.subscribe([topic])
+        produce(topic, 3, compression_type="zstd")
+        until("four deliveries", lambda: has_taken(4))
+        produce(topic, 1)
+        until("the next record", lambda: has_taken(5))
+    assert sorted(taken) == [(0, 1), (1, 1), (1, 2), (2, 1), (3, 1)], taken
+
+
+if hasattr(confluent_kafka, "ShareConsumer"):
+    check("a share group gets a released record again, and a rejected one never")(share_group)
 
 
 def main():

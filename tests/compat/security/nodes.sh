@@ -44,6 +44,7 @@ log.dirs=$PWD/$1/data
 min.insync.replicas=2
 offsets.topic.num.partitions=3
 transaction.state.log.num.partitions=3
+share.coordinator.state.topic.num.partitions=3
 group.initial.rebalance.delay.ms=0
 ssl.keystore.type=${types[$1 - 1]}
 ssl.keystore.location=$PWD/node$1.store

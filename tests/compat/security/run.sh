@@ -27,7 +27,7 @@ clients=$(jars clients "$CLIENTS_VERSION")
 tools=$(jars tools "$TOOLS_VERSION" tools)
 # The client needs these libraries for OAUTHBEARER, but doesn't declare them.
 oauth=$(printf :%s "$tools"/{jackson,jose4j}-*.jar)
-compile -d classes -cp "$clients/*" "$java_folder"/{of-3.1/Release,Clients}.java "$java_folder"/secured/*.java
+compile -d classes -cp "$clients/*" "$java_folder"/{of-3.1/Release,Clients,ShareConsumers}.java "$java_folder"/secured/*.java
 # With this limit, Java changes the keys of a TLS 1.3 connection after every 64 KiB. The default is 128 GiB.
 echo 'jdk.tls.keyLimits=AES/GCM/NoPadding KeyUpdate 2^16' >java.security
 java=(timeout 200 java -Xmx512m "${cheap_jvm[@]}" -Djava.security.properties=java.security

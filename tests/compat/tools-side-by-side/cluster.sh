@@ -4,7 +4,6 @@ list_all_groups() {
   "$KLAMM_BIN" group reset-offsets -b "$BOOTSTRAP" "$one-for-the-list" --topic "$one" --to-latest --execute >/dev/null &&
     live_only same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list && wrote "^$one-for-the-list " &&
     live_only same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list --consumer &&
-    live_only same $tools.GroupsCommand kafka-groups "${at[@]}" --list --share &&
     live_only same --sorted $tools.GroupsCommand kafka-groups "${at[@]}" --list --group-type classic &&
     same $tools.GroupsCommand kafka-groups "${at[@]}" && same $tools.GroupsCommand kafka-groups "${at[@]}" --list --group-type nonsense
 }

@@ -25,10 +25,27 @@ dump_groups() {
     --max-messages 1 >/dev/null || return
   cp -r "${LOG_DIRS%% *}"/__consumer_offsets-* "$copies"
   # The names of other groups needn't be ASCII, and Java prints them by its locale.
-  same "--only=-$run_id-(events|dump)" $tools.DumpLogSegments kafka-dump-log \
-    --files "$(commas "$copies"/__consumer_offsets-*/*.log)" --offsets-decoder && wrote '"subscription":\{' && wrote '"memberEpoch"' && wrote '<DELETE>'
+  same "--only=-$run_id-(events|dump|queue|app)" $tools.DumpLogSegments kafka-dump-log \
+    --files "$(commas "$copies"/__consumer_offsets-*/*.log)" --offsets-decoder && wrote '"subscription":\{' && wrote '"memberEpoch"' && wrote '<DELETE>' &&
+    wrote '"initializedTopics"' && wrote '"copartitionGroups"' && wrote '"activeTasksPendingRevocation"'
+}
+dump_share_state() {
+  cp -r "${LOG_DIRS%% *}"/__share_group_state-* "$copies"
+  dump_log "$(commas "$copies"/__share_group_state-*/*.log)" --share-group-state-decoder && wrote '"stateEpoch"' && wrote '"deliveryCount"'
+}
+format_partition() { # format_partition TOPIC FORMATTER: a partition with records of the group in share-groups.sh
+  local partition
+  partition=$(grep -l "$queue" "${LOG_DIRS%% *}/$1"-*/*.log | sed -E -n '1s#.*-([0-9]+)/[0-9]+\.log$#\1#p')
+  same $tools.consumer.ConsoleConsumer kafka-console-consumer "${at[@]}" --topic "$1" --partition "$partition" --from-beginning \
+    --timeout-ms 5000 --formatter "$tools.consumer.$2"
+}
+format_share_records() {
+  format_partition __consumer_offsets ShareGroupMessageFormatter && wrote initializedTopics &&
+    format_partition __share_group_state group.share.ShareGroupStateMessageFormatter && wrote stateBatches
 }
 
 live_only check 'kafka-dump-log' dump_files
 live_only check 'kafka-dump-log of damaged files' dump_damaged
 live_only check 'kafka-dump-log --offsets-decoder' dump_groups
+live_only check 'kafka-dump-log --share-group-state-decoder' dump_share_state
+live_only check 'kafka-console-consumer with the formatters of share groups' format_share_records

@@ -9,7 +9,7 @@ use super::memory::WarmMemory;
 use super::meter::{Cost, Meter, REST_WITHIN, wait_for_rest};
 use super::nodes::{Nodes, System};
 use super::results::Results;
-use super::session::{LOAD, MANY, MB, NODES, PARTITIONS, Session};
+use super::session::{LOAD, MANY, MB, NODES, PARTITIONS, Session, has_own_nodes};
 
 /// The number of bytes in a decimal gigabyte, the unit used for disks and networks.
 pub(super) const GB: f64 = 1e9;
@@ -79,7 +79,6 @@ impl Loaded<'_> {
     pub(super) fn run(&self, results: &mut Results) -> anyhow::Result<()> {
         let session = self.session;
         let unloaded = [
-            "start-one",
             "start-three",
             "idle",
             "restart-one",
@@ -92,7 +91,7 @@ impl Loaded<'_> {
         if session
             .wanted
             .iter()
-            .all(|name| unloaded.contains(name) || name.starts_with("txn-") || name.starts_with("tls-"))
+            .all(|name| unloaded.contains(name) || has_own_nodes(name))
         {
             return Ok(());
         }

@@ -3,8 +3,8 @@
 //! - `rows`: the list of reported metrics, with their goals.
 //! - `results`: the measured values, their spread, and the ratio of Klamm to Kafka. Like `rows`, it does no I/O.
 //! - `campaign`: repeats the measurements for both systems. `session`: all measurements of one system on new nodes.
-//! - `loads`, `transactions`, `secured`, `java_producer`: the measurements under load, of transactions, with TLS and
-//!   ACLs, and with Kafka's own benchmark.
+//! - `loads`, `transactions`, `queues`, `secured`, `java_producer`: the measurements under load, of transactions, of
+//!   share groups, with TLS and ACLs, and with Kafka's own benchmark.
 //! - `nodes`: starts and stops the node processes. `probe`: checks whether a node is ready.
 //! - `processes`: reads data from /proc. `meter`: measures CPU time and memory.
 //! - `memory`: puts the machine's free memory into the same state before each measurement.
@@ -24,6 +24,7 @@ mod page;
 mod plot;
 mod probe;
 mod processes;
+mod queues;
 mod results;
 mod rows;
 mod secured;

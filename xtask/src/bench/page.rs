@@ -119,6 +119,7 @@ klamm bench fan-out -b HOST:PORT,… --consumers 20 --rate 1000 --duration 15s
 klamm bench connections -b HOST:PORT,… --connections 1000 --every 100ms --duration 15s     # five records of 100 B a batch
 klamm bench topics -b HOST:PORT,… --partitions 1000      # 3000, 10000
 klamm bench transactions -b HOST:PORT,… --producers 50 --records 100 --offsets --duration 8s     # records of 100 B
+klamm bench queue -b HOST:PORT,… --members 50 --poll-records 500                                 # records of 100 B
 ```
 
 *Kafka's own benchmark* is `ProducerPerformance --record-size 1024 --num-records 500000 --throughput -1` with `acks=all linger.ms=10
@@ -139,6 +140,8 @@ batch.size=131072 buffer.memory=67108864`.
 - Transactions use Klamm's own client with the protocol of KIP-890, unless a row names KIP-98, after a warm-up of 30 s. It retries with the Java
   client's backoffs. A commit is the request EndTxn. A producer begins its next transaction at once, while the markers of the last are written.
   Apache Kafka then waits 20 ms (`add.partitions.to.txn.retry.backoff.ms`), which limits the rate of a single producer.
+- Share groups use Klamm's own client in the mode `record_limit`, on one partition that was filled before. A batch has the records of one poll.
+  A record counts when its acknowledgement is confirmed. The clock starts when each member has had a record, and the brokers' CPU time before that.
 - The time for 1,000 partitions ends when each has acknowledged a record. Metadata that lists them isn't a proof.
 - Some brokers can't keep up with twenty consumers or a thousand connections on such a machine. So the result is the brokers' CPU time per
   thousand operations, not per second.

@@ -52,11 +52,8 @@ impl Session<'_> {
         }
         self.secured(results)?;
         self.transactions(results)?;
-        if self
-            .wanted
-            .iter()
-            .all(|name| *name == "start-one" || name.starts_with("tls-") || name.starts_with("txn-"))
-        {
+        self.queues(results)?;
+        if self.wanted.iter().all(|name| has_own_nodes(name)) {
             return Ok(());
         }
         let mut nodes = Nodes::prepare(self.programs, self.system, &self.folder.join("three"), NODES)?;
@@ -174,6 +171,11 @@ impl Session<'_> {
         );
         Ok(())
     }
+}
+
+/// Whether the measurement runs on other nodes than the three that most measurements share.
+pub(super) fn has_own_nodes(name: &str) -> bool {
+    name == "start-one" || ["tls-", "txn-", "queue-"].iter().any(|start| name.starts_with(start))
 }
 
 /// The largest memory of the processes, in MB.

@@ -22,6 +22,8 @@ const RATE: &str = "1500";
 const GROUPS: &str = "3";
 /// The time after which members leave their group and rejoin it.
 const CHURN: &str = "7s";
+/// The number of members of a share group.
+const SHARE_MEMBERS: &str = "3";
 
 /// The options of `cargo xtask chaos`.
 #[derive(Debug)]
@@ -84,6 +86,7 @@ pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
         // Require committed transactions. `klamm verify` skips its transactional clients if the cluster refuses
         // transactions, but the campaign's clusters must support them.
         outcome.passed &= outcome.transactions() > 0;
+        outcome.passed &= !run.share_group || outcome.accepted_in_share_group() > 0;
         if outcome.passed && campaign.out.is_none() {
             fs::remove_dir_all(&out)?;
         }
@@ -116,6 +119,9 @@ fn arguments(run: &PlannedRun) -> Vec<String> {
     }
     if run.administer {
         arguments.push("--administer".to_owned());
+    }
+    if run.share_group {
+        arguments.extend(["--share-members", SHARE_MEMBERS].map(str::to_owned));
     }
     if run.overlap {
         arguments.push("--overlap".to_owned());

@@ -11,6 +11,10 @@ const SECURED: &str = "secured";
 const DAMAGE: [&str; 2] = ["corrupt", "remove-files"];
 /// The name of the short campaign's run in which an administrator works while nodes are away.
 const ADMINISTERED: &str = "administered";
+/// The name of the long campaign's run that kills the leaders and coordinators of a share group, and its number of
+/// kills.
+const QUEUE: &str = "queue";
+const QUEUE_KILLS: u32 = 100;
 /// The number of faults of each kind in the long campaign, except for the kinds `kill` and `corrupt`.
 const FULL: u32 = 20;
 const FULL_KILLS: u32 = 200;
@@ -29,6 +33,8 @@ pub(super) struct PlannedRun {
     pub(super) secure: bool,
     /// Whether the workload has an administrator.
     pub(super) administer: bool,
+    /// Whether the workload has a share group.
+    pub(super) share_group: bool,
     pub(super) seed: u64,
 }
 
@@ -69,6 +75,7 @@ pub(super) fn full(can: &[String]) -> Vec<PlannedRun> {
     let mixed = [
         ("overlapping", together.clone(), 3 * FULL, true),
         (SECURED, together, 3 * FULL, false),
+        (QUEUE, vec!["kill"], QUEUE_KILLS, false),
     ];
     numbered(each.chain(mixed), can)
 }
@@ -85,6 +92,7 @@ fn numbered<'a>(runs: impl IntoIterator<Item = (&'a str, Vec<&'a str>, u32, bool
             faults,
             overlap,
             secure: [EACH, SECURED].contains(&name),
+            share_group: [EACH, SECURED, QUEUE].contains(&name),
             seed,
         })
         .collect()
@@ -123,7 +131,7 @@ mod tests {
         assert_eq!(in_short, kinds().into_iter().collect());
         let alone: BTreeMap<Vec<String>, u32> = full(&kinds())
             .into_iter()
-            .filter(|run| !run.overlap)
+            .filter(|run| !run.overlap && run.name != QUEUE)
             .map(|run| (run.kinds, run.faults))
             .collect();
         for kind in kinds() {

@@ -125,6 +125,11 @@ impl Outcome {
         self.transaction_total("committed")
     }
 
+    /// The number of records that the members of the share group have accepted.
+    pub(super) fn accepted_in_share_group(&self) -> u64 {
+        self.summary["totals"]["queue"]["accepted"].as_u64().unwrap_or(0)
+    }
+
     /// The kills of nodes and clients while a transaction was open.
     pub(super) fn kills_in_transactions(&self) -> u64 {
         self.transaction_total("node_kills") + self.transaction_total("client_kills")

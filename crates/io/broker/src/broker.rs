@@ -15,7 +15,7 @@ use replicas::{
     ImageListener, LogManager, LogManagerError, MetadataPublisher, ReplicaFetchers, ReplicaManager, ReplicationServer,
     SharedAddressWatch, report_isr_changes,
 };
-use rpc::{Network, PeerAddress, PeerIdentity, ReplicationService, TransactionService};
+use rpc::{Network, PeerAddress, PeerIdentity, ReplicationService, ShareService, TransactionService};
 use storage::FileSystem;
 use tokio::sync::watch;
 use types::{BootId, BrokerEpoch, Clock, ClusterId};
@@ -23,8 +23,11 @@ use types::{BootId, BrokerEpoch, Clock, ClusterId};
 use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry};
 use crate::context::{BrokerContext, NewUuid};
-use crate::coordinator::GroupCoordinator;
+use crate::coordinator::{GroupCoordinator, ShareGroups};
+use crate::dead_letters::DeadLetters;
 use crate::metrics::BrokerMetrics;
+use crate::share::SharePartitions;
+use crate::share_state::{ShareLeaders, ShareStateClient};
 use crate::transactions::TransactionCalls;
 
 /// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead
@@ -157,13 +160,29 @@ impl Broker {
             environment.controllers.clone(),
             config.listeners.controller_names.first().cloned().unwrap_or_default(),
         ));
-        let groups = GroupCoordinator::new(Arc::clone(&replicas), &config.groups, Arc::clone(&metrics));
+        let groups = GroupCoordinator::new(Arc::clone(&replicas), config, Arc::clone(&metrics));
         let transaction_calls =
             TransactionCalls::new(&environment, &replicas, &groups, &controllers, &metrics.transactions);
+        let share_state = ShareStateClient::new(&environment, &replicas, &controllers, &metrics.shares);
+        let dead_letters = DeadLetters::new(config, &replicas, &controllers, &share_state.calls, &metrics.shares);
+        let share_partitions = SharePartitions::new(
+            Arc::clone(&replicas),
+            Arc::clone(config),
+            Arc::clone(&share_state),
+            dead_letters,
+        );
+        let share_leaders = ShareLeaders::new(&share_state, &replicas, &share_partitions);
+        let share_groups = ShareGroups::start(
+            Arc::clone(&groups),
+            Arc::clone(&share_state),
+            Arc::clone(&share_leaders),
+        );
         let listeners: Vec<Arc<dyn ImageListener>> = vec![
             Arc::clone(&groups) as _,
             Arc::clone(&transaction_calls) as _,
             SharedAddressWatch::new(node) as _,
+            Arc::clone(&share_state) as _,
+            Arc::clone(&share_partitions) as _,
         ];
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
         replicas.start_tasks(config, faults.clone(), queues.disk);
@@ -209,6 +228,10 @@ impl Broker {
             telemetry,
             groups,
             transaction_calls,
+            share_partitions,
+            share_state,
+            share_leaders,
+            share_groups,
             new_uuid: Arc::clone(new_uuid),
             security: Arc::clone(&environment.security),
             faults,
@@ -245,6 +268,12 @@ impl Broker {
     #[must_use]
     pub fn transactions(&self) -> Arc<dyn TransactionService> {
         Arc::clone(&self.context.transaction_calls) as _
+    }
+
+    /// The gRPC service that answers other brokers' requests about share groups.
+    #[must_use]
+    pub fn shares(&self) -> Arc<dyn ShareService> {
+        Arc::clone(&self.context.share_leaders) as _
     }
 
     /// A receiver for fatal faults. Its value becomes `Some` when the process must exit.

@@ -18,8 +18,10 @@ use wire::RequestHeader;
 
 use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, QuotaClient};
-use crate::coordinator::GroupCoordinator;
+use crate::coordinator::{GroupCoordinator, ShareGroups};
 use crate::metrics::BrokerMetrics;
+use crate::share::SharePartitions;
+use crate::share_state::{ShareLeaders, ShareStateClient};
 use crate::transactions::TransactionCalls;
 
 /// The parts of a running broker that API handlers use.
@@ -47,6 +49,14 @@ pub struct BrokerContext {
     pub groups: Arc<GroupCoordinator>,
     /// This broker's transaction coordinator, and the means to call the transaction coordinators of other brokers.
     pub(crate) transaction_calls: Arc<TransactionCalls>,
+    /// The share-partitions that this broker leads, and the share sessions.
+    pub(crate) share_partitions: Arc<SharePartitions>,
+    /// The stored states of share-partitions, on any broker.
+    pub(crate) share_state: Arc<ShareStateClient>,
+    /// The leaders of share-partitions, on any broker.
+    pub(crate) share_leaders: Arc<ShareLeaders>,
+    /// Creates and deletes the states of the share groups that this broker coordinates.
+    pub(crate) share_groups: Arc<ShareGroups>,
     /// The keystores, truststores and login mechanisms, loaded from `config.security`.
     pub security: Arc<NodeSecurity>,
     /// Takes faults that must end the process.

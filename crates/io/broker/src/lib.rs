@@ -5,9 +5,15 @@ mod broker;
 mod clients;
 mod context;
 mod coordinator;
+mod dead_letters;
 mod metrics;
 mod network;
+mod own_topics;
+mod peer_calls;
+mod repeated_warnings;
 mod server;
+mod share;
+mod share_state;
 mod transactions;
 
 pub use apis::ApiState;
@@ -17,7 +23,7 @@ pub use context::{ApiRequest, BrokerContext, ClientConnection, ClientSoftware, N
 pub use coordinator::GroupCoordinator;
 pub use metrics::{
     ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes,
-    TimeCounts, VolumeSnapshot,
+    SharePartitionValue, TimeCounts, VolumeSnapshot,
 };
 pub use network::{ClientStreams, connection_limits};
 // The crates that start a broker need these, and don't depend on `replicas` themselves.
@@ -26,3 +32,5 @@ pub use replicas::{
     whenever_closed,
 };
 pub use server::BrokerServer;
+
+pub use crate::share::ShareCounts;

@@ -66,6 +66,7 @@ impl<P: Ports> BrokerRole<P> {
         let services = Services {
             replication: Some(broker.replication()),
             transactions: Some(broker.transactions()),
+            shares: Some(broker.shares()),
             ..Services::default()
         };
         let serving = ports.serve_broker(bound, broker.context(), services);

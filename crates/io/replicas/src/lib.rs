@@ -25,7 +25,7 @@ pub use error_codes::KafkaError;
 pub use fault::{Fault, FaultSink};
 pub use findings::Findings;
 pub use logs::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads};
-pub use manager::{FutureReplica, OFFSETS_TOPIC, ReplicaManager, RescueError};
+pub use manager::{FutureReplica, OFFSETS_TOPIC, ReplicaManager, RescueError, SHARE_STATE_TOPIC};
 pub use metadata::MetadataConfirmation;
 pub use metadata::{
     Asker, BrokerIdentity, BrokerSession, ControllerClient, ControllerError, ImageListener, MetadataPublisher, Peers,

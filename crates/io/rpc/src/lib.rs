@@ -34,5 +34,7 @@ pub use link::{Link, LinkReceiver};
 pub use network::{DialOutcome, Network, NetworkError};
 pub use peer::{PeerIdentity, PeerRefusal};
 pub use releases::controller_releases;
-pub use services::{CallRefused, ControllerService, RaftService, ReplicationService, Services, TransactionService};
+pub use services::{
+    CallRefused, ControllerService, RaftService, ReplicationService, Services, ShareService, TransactionService,
+};
 pub use socket_budget::{SocketBudget, SocketPlace};

@@ -10,8 +10,8 @@ use crate::address::PeerAddress;
 use crate::link::Link;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply,
-    TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
+    ShareReply, TransactionCall, TransactionReply,
 };
 
 /// Why a call to another node got no response. The peer may still have executed it, unless the variant says otherwise.
@@ -107,6 +107,9 @@ pub trait Network: Debug + Send + Sync + 'static {
         to: &PeerAddress,
         deadline: Duration,
     ) -> Result<Link<TransactionCall, TransactionReply>, NetworkError>;
+
+    /// Opens a stream for calls about share groups. `deadline` only limits the time to open the stream.
+    async fn shares(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<ShareCall, ShareReply>, NetworkError>;
 
     /// Tries to open a TCP connection to the address, to find out whether a process listens there.
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome;

@@ -10,8 +10,8 @@ use crate::link::Link;
 use crate::peer::PeerRefusal;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, TransactionCall,
-    TransactionReply,
+    FollowerToLeader, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
+    ShareReply, TransactionCall, TransactionReply,
 };
 
 /// Why a call was refused. Nothing was done.
@@ -74,6 +74,13 @@ pub trait TransactionService: Debug + Send + Sync + 'static {
     async fn calls(&self, link: Link<TransactionReply, TransactionCall>);
 }
 
+/// Handles the calls between brokers about share groups: stored states, windows and dead letters.
+#[async_trait]
+pub trait ShareService: Debug + Send + Sync + 'static {
+    /// Serves another broker's stream of calls, and returns when the stream ends.
+    async fn calls(&self, link: Link<ShareReply, ShareCall>);
+}
+
 /// The services on one port of a node.
 #[derive(Debug, Clone, Default)]
 pub struct Services {
@@ -85,4 +92,6 @@ pub struct Services {
     pub replication: Option<Arc<dyn ReplicationService>>,
     /// The service for calls about transactions. Only brokers have it.
     pub transactions: Option<Arc<dyn TransactionService>>,
+    /// The service for calls about share groups. Only brokers have it.
+    pub shares: Option<Arc<dyn ShareService>>,
 }

@@ -6,10 +6,10 @@
 //! version 0.
 
 use bytes::{BufMut, BytesMut};
-use kafka_protocol::messages::ApiKey;
 use types::ErrorCode;
 
 use crate::apis::served_api;
+use crate::messages::ApiKey;
 use crate::response::ResponseFrame;
 
 /// Builds a version 0 response with `UNSUPPORTED_VERSION` that lists only the versions of `ApiVersions`. It matches

@@ -1,10 +1,9 @@
 //! The APIs that this crate supports, and the versions of their headers.
 //!
-//! The version ranges are those of Apache Kafka 4.4, as far as the codec (`kafka-protocol`) supports them. A version
-//! that both Kafka and the codec support is never left out. A client that is pinned to a Kafka release may use any
-//! version of that release. The broker chooses which APIs it advertises.
+//! The version ranges are those of Apache Kafka 4.4. No stable version is left out, because a client that is pinned to
+//! a Kafka release may use any version of that release. The broker chooses which APIs it advertises.
 
-pub use kafka_protocol::messages::ApiKey;
+pub use crate::messages::ApiKey;
 
 /// An API and its supported versions, both ends included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +33,7 @@ const fn api(key: ApiKey, min: i16, max: i16) -> ServedApi {
 }
 
 /// The supported APIs with their versions, ascending by key.
-const SERVED: [ServedApi; 63] = [
+const SERVED: [ServedApi; 73] = [
     api(ApiKey::Produce, 3, 13),
     api(ApiKey::Fetch, 4, 18),
     api(ApiKey::ListOffsets, 1, 11),
@@ -97,8 +96,18 @@ const SERVED: [ServedApi; 63] = [
     api(ApiKey::PushTelemetry, 0, 0),
     api(ApiKey::ListConfigResources, 0, 1),
     api(ApiKey::DescribeTopicPartitions, 0, 0),
+    api(ApiKey::ShareGroupHeartbeat, 1, 1),
+    api(ApiKey::ShareGroupDescribe, 1, 1),
+    api(ApiKey::ShareFetch, 1, 2),
+    api(ApiKey::ShareAcknowledge, 1, 2),
     api(ApiKey::AddRaftVoter, 0, 1),
     api(ApiKey::RemoveRaftVoter, 0, 0),
+    api(ApiKey::StreamsGroupHeartbeat, 0, 1),
+    api(ApiKey::StreamsGroupDescribe, 0, 1),
+    api(ApiKey::DescribeShareGroupOffsets, 0, 1),
+    api(ApiKey::AlterShareGroupOffsets, 0, 0),
+    api(ApiKey::DeleteShareGroupOffsets, 0, 0),
+    api(ApiKey::StreamsGroupTopologyDescriptionUpdate, 0, 0),
 ];
 
 /// All supported APIs, ascending by key.
@@ -151,15 +160,11 @@ pub fn response_header_version(key: i16, version: i16) -> Option<i16> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::beyond_codec::codec_version;
 
     #[test]
-    fn the_table_is_sorted_and_within_the_codecs_versions() {
+    fn the_table_is_sorted() {
         assert!(SERVED.is_sorted_by_key(|api| api.key));
         for api in SERVED {
-            let codec = ApiKey::try_from(api.key).unwrap().valid_versions();
-            let newest = codec_version(api.key, api.max);
-            assert!(api.min >= codec.min && newest <= codec.max, "{api:?} {codec:?}");
             assert_eq!(served_api(api.key), Some(api));
         }
         assert_eq!(served_api(4), None);

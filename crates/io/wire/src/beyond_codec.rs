@@ -17,10 +17,11 @@
 //! | TxnOffsetCommit | 6 | topic ids (KIP-1319) | encoded as topic names, and restored in the response |
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarker;
-use kafka_protocol::messages::{ApiKey, TopicName};
 use types::{TopicId, Uuid};
 
+use crate::messages::ApiKey;
 use crate::varint;
 
 /// The size of the fields before the metrics in a PushTelemetry request: the client instance id, the subscription id,

@@ -9,14 +9,14 @@
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
-use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse, RequestHeader};
+use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, RequestHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, Request, StrBytes};
 use tls::HandshakeError;
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
 
-use crate::{ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened, varint};
+use crate::{ApiKey, ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened, varint};
 
 /// The largest accepted response. Kafka's own clients have no limit. A Metadata response for a hundred thousand
 /// partitions takes 10 MB.

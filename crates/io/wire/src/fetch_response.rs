@@ -12,12 +12,13 @@
 //!   them).
 //! - FETCH-2: an empty record set has length 0 and is never null, because consumers treat null as a corrupt response.
 
-use bytes::{BufMut, Bytes, BytesMut};
-use kafka_protocol::messages::ApiKey;
+use bytes::{BufMut, Bytes};
 use types::{BrokerId, EpochEnd, ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId, TopicName};
 
 use crate::apis::{response_header_version, served_api};
-use crate::response::{EncodeError, ResponseFrame, SIZE_BYTES, frame_size, put_header};
+use crate::chain::Chain;
+use crate::messages::ApiKey;
+use crate::response::{EncodeError, ResponseFrame, frame_size, put_header};
 use crate::varint;
 
 const API_KEY: i16 = ApiKey::Fetch as i16;
@@ -145,10 +146,10 @@ impl FetchResponse {
             return Err(unsupported);
         }
         let header_version = response_header_version(API_KEY, version).ok_or(unsupported)?;
-        let mut out = Chain::new(version, self.fields_bytes_estimate());
-        put_header(&mut out.fields, header_version, correlation_id);
+        let mut out = Encoder::new(version, self.fields_bytes_estimate());
+        put_header(&mut out.chain.fields, header_version, correlation_id);
         out.response(self)?;
-        out.finish()
+        out.chain.into_frame(API_KEY)
     }
 
     /// Estimates the size of the response without its records. The estimate errs on the high side, because a second
@@ -166,60 +167,34 @@ impl FetchResponse {
     }
 }
 
-/// A Fetch response frame that is being built. One buffer holds all fields except the records. The record slices are
-/// kept separately, each with the buffer position at which it must be inserted.
-struct Chain {
+/// Writes a Fetch response of one version.
+struct Encoder {
     version: i16,
     flexible: bool,
-    fields: BytesMut,
-    records: Vec<(usize, Bytes)>,
-    records_bytes: usize,
+    chain: Chain,
 }
 
-impl Chain {
+impl Encoder {
     fn new(version: i16, fields_bytes: usize) -> Self {
         Self {
             version,
             flexible: version >= 12,
-            fields: BytesMut::with_capacity(fields_bytes),
-            records: Vec::new(),
-            records_bytes: 0,
+            chain: Chain::new(fields_bytes),
         }
-    }
-
-    fn finish(mut self) -> Result<ResponseFrame, EncodeError> {
-        let size = frame_size(API_KEY, self.fields.len() - SIZE_BYTES + self.records_bytes)?;
-        if let Some(prefix) = self.fields.first_chunk_mut::<SIZE_BYTES>() {
-            *prefix = size.to_be_bytes();
-        }
-        let mut fields = self.fields.freeze();
-        let mut chunks = Vec::with_capacity(2 * self.records.len() + 1);
-        let mut cut = 0;
-        for (at, records) in self.records {
-            if at > cut {
-                chunks.push(fields.split_to(at - cut));
-                cut = at;
-            }
-            chunks.push(records);
-        }
-        if !fields.is_empty() {
-            chunks.push(fields);
-        }
-        Ok(ResponseFrame { chunks })
     }
 
     fn response(&mut self, response: &FetchResponse) -> Result<(), EncodeError> {
-        self.fields.put_i32(response.throttle_time_ms);
+        self.chain.fields.put_i32(response.throttle_time_ms);
         if self.version >= 7 {
-            self.fields.put_i16(response.error.code());
-            self.fields.put_i32(response.session_id);
+            self.chain.fields.put_i16(response.error.code());
+            self.chain.fields.put_i32(response.session_id);
         }
         self.array_length(response.topics.len())?;
         for topic in &response.topics {
             self.topic(topic)?;
         }
         if self.version >= 16 && !response.node_endpoints.is_empty() {
-            varint::put(&mut self.fields, 1);
+            varint::put(&mut self.chain.fields, 1);
             self.node_endpoints(&response.node_endpoints)
         } else {
             self.no_tagged_fields();
@@ -231,7 +206,7 @@ impl Chain {
         if self.version <= 12 {
             self.string(topic.name.as_str())?;
         } else {
-            self.fields.put_slice(topic.id.0.as_bytes());
+            self.chain.fields.put_slice(topic.id.0.as_bytes());
         }
         self.array_length(topic.partitions.len())?;
         for partition in &topic.partitions {
@@ -242,27 +217,28 @@ impl Chain {
     }
 
     fn partition(&mut self, partition: &FetchPartition) -> Result<(), EncodeError> {
-        self.fields.put_i32(partition.index.0);
-        self.fields.put_i16(partition.error.code());
-        self.fields.put_i64(partition.high_watermark.0);
-        self.fields.put_i64(partition.last_stable_offset.0);
+        self.chain.fields.put_i32(partition.index.0);
+        self.chain.fields.put_i16(partition.error.code());
+        self.chain.fields.put_i64(partition.high_watermark.0);
+        self.chain.fields.put_i64(partition.last_stable_offset.0);
         if self.version >= 5 {
-            self.fields.put_i64(partition.log_start_offset.0);
+            self.chain.fields.put_i64(partition.log_start_offset.0);
         }
         match &partition.aborted_transactions {
             Some(aborted) => {
                 self.array_length(aborted.len())?;
                 for transaction in aborted {
-                    self.fields.put_i64(transaction.producer_id.0);
-                    self.fields.put_i64(transaction.first_offset.0);
+                    self.chain.fields.put_i64(transaction.producer_id.0);
+                    self.chain.fields.put_i64(transaction.first_offset.0);
                     self.no_tagged_fields();
                 }
             }
-            None if self.flexible => self.fields.put_u8(0),
-            None => self.fields.put_i32(-1),
+            None if self.flexible => self.chain.fields.put_u8(0),
+            None => self.chain.fields.put_i32(-1),
         }
         if self.version >= 11 {
-            self.fields
+            self.chain
+                .fields
                 .put_i32(partition.preferred_read_replica.map_or(-1, |replica| replica.0));
         }
         self.records(&partition.records)?;
@@ -275,26 +251,23 @@ impl Chain {
     fn records(&mut self, records: &[Bytes]) -> Result<(), EncodeError> {
         let length: usize = records.iter().map(Bytes::len).sum();
         self.array_length(length)?;
-        let at = self.fields.len();
-        let slices = records.iter().filter(|slice| !slice.is_empty());
-        self.records.extend(slices.map(|slice| (at, slice.clone())));
-        self.records_bytes += length;
+        self.chain.put_records(records);
         Ok(())
     }
 
     fn partition_tags(&mut self, partition: &FetchPartition) {
         let tags = [partition.diverging_epoch.is_some(), partition.current_leader.is_some()];
-        varint::put(&mut self.fields, tags.into_iter().map(u32::from).sum());
+        varint::put(&mut self.chain.fields, tags.into_iter().map(u32::from).sum());
         if let Some(end) = partition.diverging_epoch {
             self.tag(0, 4 + 8 + 1);
-            self.fields.put_i32(end.epoch.0);
-            self.fields.put_i64(end.end_offset.0);
+            self.chain.fields.put_i32(end.epoch.0);
+            self.chain.fields.put_i64(end.end_offset.0);
             self.no_tagged_fields();
         }
         if let Some(leader) = partition.current_leader {
             self.tag(1, 4 + 4 + 1);
-            self.fields.put_i32(leader.leader_id.0);
-            self.fields.put_i32(leader.leader_epoch.0);
+            self.chain.fields.put_i32(leader.leader_id.0);
+            self.chain.fields.put_i32(leader.leader_epoch.0);
             self.no_tagged_fields();
         }
     }
@@ -305,28 +278,28 @@ impl Chain {
         let mut value = Self::new(self.version, endpoints.len() * 64);
         value.array_length(endpoints.len())?;
         for endpoint in endpoints {
-            value.fields.put_i32(endpoint.node_id.0);
+            value.chain.fields.put_i32(endpoint.node_id.0);
             value.string(&endpoint.host)?;
-            value.fields.put_i32(endpoint.port);
+            value.chain.fields.put_i32(endpoint.port);
             match &endpoint.rack {
                 Some(rack) => value.string(rack)?,
-                None => value.fields.put_u8(0),
+                None => value.chain.fields.put_u8(0),
             }
             value.no_tagged_fields();
         }
-        self.tag(0, value.fields.len());
-        self.fields.put_slice(&value.fields);
+        self.tag(0, value.chain.fields.len());
+        self.chain.fields.put_slice(&value.chain.fields);
         Ok(())
     }
 
     fn tag(&mut self, tag: u32, length: usize) {
-        varint::put(&mut self.fields, tag);
-        varint::put(&mut self.fields, u32::try_from(length).unwrap_or(u32::MAX));
+        varint::put(&mut self.chain.fields, tag);
+        varint::put(&mut self.chain.fields, u32::try_from(length).unwrap_or(u32::MAX));
     }
 
     fn no_tagged_fields(&mut self) {
         if self.flexible {
-            self.fields.put_u8(0);
+            self.chain.fields.put_u8(0);
         }
     }
 
@@ -334,9 +307,9 @@ impl Chain {
     fn array_length(&mut self, length: usize) -> Result<(), EncodeError> {
         let length = frame_size(API_KEY, length)?;
         if self.flexible {
-            varint::put(&mut self.fields, length.unsigned_abs() + 1);
+            varint::put(&mut self.chain.fields, length.unsigned_abs() + 1);
         } else {
-            self.fields.put_i32(length);
+            self.chain.fields.put_i32(length);
         }
         Ok(())
     }
@@ -347,11 +320,11 @@ impl Chain {
             length_bytes: text.len(),
         })?;
         if self.flexible {
-            varint::put(&mut self.fields, u32::from(length.unsigned_abs()) + 1);
+            varint::put(&mut self.chain.fields, u32::from(length.unsigned_abs()) + 1);
         } else {
-            self.fields.put_i16(length);
+            self.chain.fields.put_i16(length);
         }
-        self.fields.put_slice(text.as_bytes());
+        self.chain.fields.put_slice(text.as_bytes());
         Ok(())
     }
 }

@@ -7,7 +7,7 @@
 //!
 //! - WIRE-1: memory is only allocated for bytes that have arrived, never because of a declared size or count.
 //! - WIRE-2: no bytes from the network cause a panic or abort the process.
-//! - WIRE-3: records are never copied, neither out of a Produce request nor into a Fetch response.
+//! - WIRE-3: records are never copied, neither out of a Produce request nor into a Fetch or ShareFetch response.
 //! - WIRE-4: the header version of a response depends on the API key and the version. For `ApiVersions` it is always 0.
 //!
 //! Only `broker/apis` and the operator's commands use the types of `kafka-protocol` outside this crate. They import
@@ -16,16 +16,20 @@
 mod api_versions;
 mod apis;
 mod beyond_codec;
+mod chain;
 mod client;
 mod client_error;
 mod connector;
+pub mod dead_letter;
 mod decode_guard;
 mod fetch_response;
 mod frame;
+pub mod messages;
 mod own_tags;
 mod request;
 mod response;
 mod sasl_client;
+mod share_window;
 mod varint;
 mod write;
 
@@ -42,14 +46,14 @@ pub use fetch_response::{
     FetchAbortedTransaction, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchTopic,
 };
 pub use frame::{FrameError, FrameReader, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
-pub use kafka_protocol::messages;
 pub use kafka_protocol::protocol;
 pub use own_tags::{
-    FAILED_LOGINS_TAG, FINDINGS_TAG, NODE_LOGIN_TAG, SET_ASIDE_TAG, SKIP_DAMAGE_TAG, UNREACHABLE_BROKER_TAG,
-    VERSIONS_TAG,
+    FAILED_LOGINS_TAG, FINDINGS_TAG, NODE_LOGIN_TAG, SET_ASIDE_TAG, SHARE_WINDOW_TAG, SKIP_DAMAGE_TAG,
+    UNREACHABLE_BROKER_TAG, VERSIONS_TAG,
 };
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};
 pub use response::{EncodeError, ResponseFrame, encode_response};
 pub use sasl_client::{prove_password, scram_nonce};
+pub use share_window::{InFlightRange, InFlightState, ShareWindow};
 pub use tls::Stream;
 pub use write::{write_bare_frame, write_frame};

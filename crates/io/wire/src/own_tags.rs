@@ -26,3 +26,7 @@ pub const NODE_LOGIN_TAG: i32 = 10_020;
 /// In the response to a DescribeLogDirs request with [`FINDINGS_TAG`], this tag names the nodes that refuse the broker's
 /// login. Its value is UTF-8, with one line for each node.
 pub const FAILED_LOGINS_TAG: i32 = 10_021;
+
+/// In a DescribeShareGroupOffsets request, this tag asks for the records that are in flight. In the response, each
+/// partition has the tag, and its value is a [`crate::ShareWindow`].
+pub const SHARE_WINDOW_TAG: i32 = 10_030;

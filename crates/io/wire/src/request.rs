@@ -4,13 +4,13 @@
 //! checks every body against its schema (WIRE-1, WIRE-2). Bytes after the last field are ignored, as in Kafka's parser.
 
 use bytes::{Buf, Bytes};
-use kafka_protocol::messages::ApiKey;
 use kafka_protocol::protocol::Request;
 use thiserror::Error;
 
 use crate::apis::{request_header_version, served_api};
 use crate::beyond_codec::{request_codec_version, request_for_codec, without_null_metrics};
 use crate::decode_guard::{GuardError, check_body, check_header};
+use crate::messages::ApiKey;
 
 /// The header of a request (Kafka's `RequestHeader`, versions 1 and 2).
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use config::security::{SaslLogin, Secret};
-use kafka_protocol::messages::ApiKey;
 use oauth::Retriever;
 use parking_lot::Mutex;
 use rand::distr::{Alphanumeric, SampleString};
@@ -20,6 +19,7 @@ use tls::Stream;
 use tokio::time::Instant;
 use types::ErrorCode;
 
+use crate::messages::ApiKey;
 use crate::{ConnectError, FrameReader, write_bare_frame};
 
 const VERSION: i16 = 1;

@@ -11,6 +11,7 @@ mod quorum_gauges;
 mod recent;
 mod row;
 mod scrape;
+mod share_table;
 mod table;
 
 #[cfg(test)]

@@ -6,7 +6,9 @@
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use broker::{BrokerSnapshot, PartitionLag, ReplicaGauges, ReplicaSnapshot, TopicTraffic, VolumeSnapshot};
+use broker::{
+    BrokerSnapshot, PartitionLag, ReplicaGauges, ReplicaSnapshot, SharePartitionValue, TopicTraffic, VolumeSnapshot,
+};
 use metadata::{MetadataImage, PartitionRegistration};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelValue, LabelValueEncoder, MetricEncoder, NoLabelSet};
@@ -72,6 +74,9 @@ pub(super) enum Source {
     /// is omitted if the value of one of those partitions is unknown.
     GroupTopic(fn(&PartitionLag) -> Option<i64>),
     GroupMembers,
+    ShareLag,
+    ShareInFlight,
+    ShareAcknowledgements,
     BrokerCount,
     BrokerAddresses,
     PartitionCounts,
@@ -136,6 +141,8 @@ impl Source {
             Self::GroupPartition(_) => &["consumergroup", "topic", "partition"],
             Self::GroupTopic(_) => &["consumergroup", "topic"],
             Self::GroupMembers => &["consumergroup"],
+            Self::ShareLag | Self::ShareInFlight => &["group", "topic", "partition"],
+            Self::ShareAcknowledgements => &["type"],
             Self::BrokerAddresses => &["id", "address"],
             Self::Connections => &["listener"],
             Self::RequestCounts => &["request"],
@@ -216,6 +223,11 @@ impl Source {
             Self::GroupMembers => {
                 groups().try_for_each(|group| out.put(&[Text(&group.group_id)], group.members as f64))
             }
+            Self::ShareLag => broker.map_or(Ok(()), |broker| share_partitions(&broker.share_lags, out)),
+            Self::ShareInFlight => {
+                broker.map_or(Ok(()), |broker| share_partitions(&broker.share_records_in_flight, out))
+            }
+            Self::ShareAcknowledgements => broker.map_or(Ok(()), |broker| acknowledgements(broker, out)),
             Self::BrokerCount => out.put(&[], first.map(|_| unfenced().count() as f64)),
             Self::BrokerAddresses => unfenced().try_for_each(|broker| {
                 let listener = broker.listener(&scrape.inter_broker_listener);
@@ -243,6 +255,30 @@ impl Source {
 
 fn place(replica: &ReplicaSnapshot) -> [Label<'_>; 2] {
     [Label::Text(replica.topic.as_str()), Label::Number(replica.index.0)]
+}
+
+fn share_partitions(values: &[SharePartitionValue], out: &mut SeriesWriter<'_>) -> fmt::Result {
+    values.iter().try_for_each(|of| {
+        let labels = [
+            Label::Text(&of.group_id),
+            Label::Text(of.topic.as_str()),
+            Label::Number(of.index.0),
+        ];
+        out.put(&labels, of.value as f64)
+    })
+}
+
+fn acknowledgements(broker: &BrokerSnapshot, out: &mut SeriesWriter<'_>) -> fmt::Result {
+    let counts = &broker.shares;
+    let types = [
+        ("accept", counts.accepted),
+        ("release", counts.released),
+        ("reject", counts.rejected),
+        ("renew", counts.renewed),
+    ];
+    types
+        .into_iter()
+        .try_for_each(|(name, count)| out.put(&[Label::Text(name)], count as f64))
 }
 
 /// Kafka's `request` label for an API. Every Fetch is labeled `FetchConsumer`, because Klamm's followers replicate with

@@ -9,9 +9,11 @@ use super::process;
 use super::row::Kind::*;
 use super::row::Source::*;
 use super::row::{Origin, Row};
+use super::share_table::SHARE_GROUPS;
 
-pub(super) const TABLE: [(Origin, &[Row]); 3] = [
+pub(super) const TABLE: [(Origin, &[Row]); 4] = [
     (Origin::Klamm, OWN),
+    (Origin::Klamm, SHARE_GROUPS),
     (Origin::Jmx, JMX),
     (Origin::KafkaExporter, KAFKA_EXPORTER),
 ];

@@ -70,6 +70,20 @@ pub enum Bug {
     TrustSegmentBytes,
     /// A broker deletes a log that the metadata doesn't know, instead of setting it aside.
     DeleteUnknownLogs,
+    /// A leader that loads a share-partition takes the offsets between its stored ranges for finished.
+    ShareHolesForgotten,
+    /// A share-partition takes an acknowledgement from a member that doesn't hold the record.
+    ShareAcksNotFenced,
+    /// The delivery count of a returned record isn't stored, so a new leader counts from the beginning.
+    ShareCountsNotStored,
+    /// A record is stored as archived before its dead letter is committed.
+    ShareArchivedBeforeLetter,
+    /// The state of a share-partition is written although the writer's leader epoch or state epoch is out of date.
+    ShareStateNotFenced,
+    /// A member of a streams group gets an active task that another member hasn't given up yet.
+    StreamsTaskGivenBeforeRevoked,
+    /// A member of a streams group gets a task that its process still holds in another role.
+    StreamsProcessHoldsTaskTwice,
 }
 
 impl Bug {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use crate::broker_keys::{broker_key, broker_keys, dynamic_keys};
 use crate::defaults::BrokerDefaults;
-use crate::group_keys::{GROUP_KEYS, broker_key_of};
+use crate::group_keys::{GROUP_KEYS, INTERNAL_GROUP_KEYS, broker_key_of};
 use crate::key::{ConfigKey, ConfigType, UpdateMode};
 use crate::security::is_security_key;
 use crate::sources::providers::is_of_provider;
@@ -177,8 +177,10 @@ fn listeners_security(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
 /// the source [`ConfigSource::Group`].
 #[must_use]
 pub fn describe_group<'a>(own: impl Fn(&str) -> Option<&'a str>, broker: &BrokerDefaults) -> Vec<ConfigEntry> {
-    GROUP_KEYS
-        .iter()
+    let internal = INTERNAL_GROUP_KEYS.iter().filter(|row| own(row.name).is_some());
+    let mut rows: Vec<&'static ConfigKey> = GROUP_KEYS.iter().chain(internal).collect();
+    rows.sort_by_key(|row| row.name);
+    rows.into_iter()
         .map(|row| {
             let set = own(row.name).map(|value| synonym_of(row, value, ConfigSource::Group));
             let mut synonyms: Vec<ConfigSynonym> = set.into_iter().collect();

@@ -19,52 +19,105 @@ pub const GROUP_KEYS: &[ConfigKey] = keys! {
         "Heartbeat interval of the group's members.";
     "consumer.session.timeout.ms": Int = "45000", AtLeast(1); ClusterWide Acts;
         "Session timeout of the group's members.";
-    "errors.deadletterqueue.copy.record.enable": Boolean = "false", Any; ClusterWide Accepts;
-        "Whether a record that couldn't be delivered is copied to the dead-letter queue, or only reported there.";
-    "errors.deadletterqueue.topic.name": String = "", Any; ClusterWide Accepts;
-        "The share group's topic for records that couldn't be delivered; empty for none.";
+    "errors.deadletterqueue.copy.record.enable": Boolean = "false", Any; ClusterWide Acts;
+        "Whether a dead letter has the record's key and value, or only says where the record is.";
+    "errors.deadletterqueue.topic.name": String = "", Any; ClusterWide Acts;
+        "The share group's topic for records that were rejected or reached the delivery limit; empty for none.";
+    "klamm.share.retry.delay.max.ms": Int = "300000", AtLeast(0); ClusterWide Acts;
+        "The longest time that a returned record waits before it is delivered again.";
+    "klamm.share.retry.delay.ms": Int = "0", AtLeast(0); ClusterWide Acts;
+        "A returned record waits this long for each of its deliveries so far, before it is delivered again.";
     "share.assignment.interval.ms": Int = "1000", AtLeast(0); ClusterWide Accepts;
         "The shortest time between two assignments of the group.";
-    "share.auto.offset.reset": String = "latest", ShareOffsetReset; ClusterWide Accepts;
+    "share.auto.offset.reset": String = "latest", ShareOffsetReset; ClusterWide Acts;
         "The first offset of a new share group: earliest, latest, or by_duration: with an ISO 8601 duration.";
-    "share.delivery.count.limit": Int = "5", AtLeast(2); ClusterWide Accepts;
+    "share.delivery.count.limit": Int = "5", AtLeast(2); ClusterWide Acts;
         "The most delivery attempts for a record.";
-    "share.heartbeat.interval.ms": Int = "5000", AtLeast(1); ClusterWide Accepts;
+    "share.heartbeat.interval.ms": Int = "5000", AtLeast(1); ClusterWide Acts;
         "Heartbeat interval of the group's members.";
-    "share.isolation.level": String = "read_uncommitted", OneOf(&["read_committed", "read_uncommitted"]); ClusterWide Accepts;
+    "share.isolation.level": String = "read_uncommitted", OneOf(&["read_committed", "read_uncommitted"]); ClusterWide Acts;
         "Whether records of open and aborted transactions are delivered.";
-    "share.partition.max.record.locks": Int = "2000", AtLeast(100); ClusterWide Accepts;
+    "share.partition.max.record.locks": Int = "2000", AtLeast(100); ClusterWide Acts;
         "The most records of one partition that can be locked at the same time.";
-    "share.record.lock.duration.ms": Int = "30000", AtLeast(1000); ClusterWide Accepts;
+    "share.record.lock.duration.ms": Int = "30000", AtLeast(1000); ClusterWide Acts;
         "How long a delivered record is locked for its consumer.";
-    "share.renew.acknowledge.enable": Boolean = "true", Any; ClusterWide Accepts;
+    "share.renew.acknowledge.enable": Boolean = "true", Any; ClusterWide Acts;
         "Whether a consumer may extend a record's lock.";
-    "share.session.timeout.ms": Int = "45000", AtLeast(1); ClusterWide Accepts;
+    "share.session.timeout.ms": Int = "45000", AtLeast(1); ClusterWide Acts;
         "Session timeout of the group's members.";
-    "streams.assignment.interval.ms": Int = "1000", AtLeast(0); ClusterWide Accepts;
+    "streams.assignment.interval.ms": Int = "1000", AtLeast(0); ClusterWide Acts;
         "The shortest time between two assignments of the group.";
     "streams.assignor.name": String = "sticky", Any; ClusterWide Accepts;
         "The group's assignor, one of group.streams.assignors.";
-    "streams.heartbeat.interval.ms": Int = "5000", AtLeast(1); ClusterWide Accepts;
+    "streams.heartbeat.interval.ms": Int = "5000", AtLeast(1); ClusterWide Acts;
         "Heartbeat interval of the group's members.";
-    "streams.initial.rebalance.delay.ms": Int = "3000", AtLeast(0); ClusterWide Accepts;
+    "streams.initial.rebalance.delay.ms": Int = "3000", AtLeast(0); ClusterWide Acts;
         "How long a new group waits for more members before its first assignment.";
-    "streams.num.standby.replicas": Int = "0", AtLeast(0); ClusterWide Accepts;
+    "streams.num.standby.replicas": Int = "0", AtLeast(0); ClusterWide Acts;
         "The number of standby replicas of each task.";
-    "streams.rack.aware.assignment.tags": List = "", ListOfTexts; ClusterWide Accepts;
+    "streams.rack.aware.assignment.tags": List = "", ListOfTexts; ClusterWide Acts;
         "Client tags. The standby replicas of a task are spread over clients with different values.";
-    "streams.session.timeout.ms": Int = "45000", AtLeast(1); ClusterWide Accepts;
+    "streams.session.timeout.ms": Int = "45000", AtLeast(1); ClusterWide Acts;
         "Session timeout of the group's members.";
 };
+
+/// Kafka's internal keys. A group may set them, but DescribeConfigs lists them only then.
+pub(crate) const INTERNAL_GROUP_KEYS: &[ConfigKey] = keys! {
+    "consumer.assignor.offload.enable": Boolean = "true", Any; ClusterWide Accepts;
+        "Whether assignments are computed on a background thread.";
+    "share.assignor.offload.enable": Boolean = "true", Any; ClusterWide Accepts;
+        "Whether assignments are computed on a background thread.";
+    "streams.acceptable.recovery.lag": Long = "10000", AtLeast(0); ClusterWide Acts;
+        "The lag in offsets up to which a task counts as caught up.";
+    "streams.assignor.offload.enable": Boolean = "true", Any; ClusterWide Accepts;
+        "Whether assignments are computed on a background thread.";
+    "streams.num.warmup.replicas": Int = "2", AtLeast(0); ClusterWide Accepts;
+        "The most warm-up tasks of the group.";
+    "streams.task.offset.interval.ms": Int = "60000", AtLeast(1); ClusterWide Acts;
+        "How often the members report their tasks' offsets.";
+};
+
+/// All keys that a group may set, the internal ones included.
+pub(crate) fn group_keys() -> impl Iterator<Item = &'static ConfigKey> {
+    GROUP_KEYS.iter().chain(INTERNAL_GROUP_KEYS)
+}
 
 /// Checks one group configuration's name, type and range.
 ///
 /// # Errors
 /// Unknown keys and invalid values, both with `INVALID_CONFIG`.
 pub fn validate_group_config(key: &str, value: &str) -> Result<(), ConfigError> {
-    match find([GROUP_KEYS], key) {
-        Some(row) => row.validate(value),
-        None => Err(ConfigError::unknown(key, GROUP_KEYS)),
+    let row = find([GROUP_KEYS, INTERNAL_GROUP_KEYS], key).ok_or_else(|| ConfigError::unknown(key, GROUP_KEYS))?;
+    row.validate(value)?;
+    let expected = match key {
+        "errors.deadletterqueue.topic.name" if value.trim().starts_with("__") => {
+            "must not begin with __, like an internal topic"
+        }
+        "streams.rack.aware.assignment.tags" if value::list(value).len().max(1) < value.split(',').count() => {
+            "must not list a tag twice"
+        }
+        _ => return Ok(()),
+    };
+    Err(ConfigError::invalid(key, value, expected))
+}
+
+/// The lowest and the highest value that a broker allows for a group key. `broker` looks up a broker key's number.
+pub(crate) fn bounds_of(group_key: &str, broker: impl Fn(&str) -> Option<i64>) -> (i64, i64) {
+    let (kind, rest) = group_key.split_once('.').unwrap_or_default();
+    // Strip `num.`, because the broker's limit for `streams.num.standby.replicas` is named
+    // `group.streams.max.standby.replicas`.
+    let rest = rest.strip_prefix("num.").unwrap_or(rest);
+    let bound = |side| broker(&format!("group.{kind}.{side}.{rest}"));
+    (bound("min").unwrap_or(i64::MIN), bound("max").unwrap_or(i64::MAX))
+}
+
+/// Checks a number against the result of [`bounds_of`]. The error says what is allowed.
+pub(crate) fn check_bounds(number: i64, (low, high): (i64, i64)) -> Result<(), String> {
+    match (low, high) {
+        _ if (low..=high).contains(&number) => Ok(()),
+        (i64::MIN, high) => Err(format!("must not be above {high}")),
+        (low, i64::MAX) => Err(format!("must not be below {low}")),
+        (low, high) => Err(format!("must be between {low} and {high}")),
     }
 }
 
@@ -93,21 +146,9 @@ pub fn validate_group_configs<'a>(
         if *key == "streams.assignor.name" {
             check_assignor(value, broker)?;
         }
-        let (Some((kind, rest)), Ok(number)) = (key.split_once('.'), value.trim().parse::<i64>()) else {
-            continue;
-        };
-        // Strip `num.`, because the broker's limit for `streams.num.standby.replicas` is named
-        // `group.streams.max.standby.replicas`.
-        let rest = rest.strip_prefix("num.").unwrap_or(rest);
-        let low = broker.number(&format!("group.{kind}.min.{rest}")).unwrap_or(i64::MIN);
-        let high = broker.number(&format!("group.{kind}.max.{rest}")).unwrap_or(i64::MAX);
-        if !(low..=high).contains(&number) {
-            let expected = match (low, high) {
-                (i64::MIN, high) => format!("must not be above {high}"),
-                (low, i64::MAX) => format!("must not be below {low}"),
-                (low, high) => format!("must be between {low} and {high}"),
-            };
-            return Err(ConfigError::invalid(*key, *value, expected));
+        if let Ok(number) = value::long(value) {
+            let bounds = bounds_of(key, |bound| broker.number(bound));
+            check_bounds(number, bounds).map_err(|expected| ConfigError::invalid(*key, *value, expected))?;
         }
     }
     for kind in ["consumer", "share", "streams"] {
@@ -146,7 +187,7 @@ mod tests {
 
     #[test]
     fn defaults_are_valid_and_unknown_keys_are_not() {
-        for row in GROUP_KEYS {
+        for row in group_keys() {
             assert_eq!(
                 row.default_text().map(|text| row.validate(text)),
                 Some(Ok(())),
@@ -156,6 +197,8 @@ mod tests {
         }
         assert!(validate_group_config("share.isolation.level", "serializable").is_err());
         assert!(validate_group_config("retention.ms", "1").is_err());
+        assert!(validate_group_config("errors.deadletterqueue.topic.name", "__dlq").is_err());
+        assert!(validate_group_config("streams.rack.aware.assignment.tags", "zone, zone").is_err());
     }
 
     #[test]

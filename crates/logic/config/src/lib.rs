@@ -32,6 +32,7 @@ mod reader;
 mod readers_tests;
 pub mod security;
 mod server;
+mod share_offset_reset;
 mod sources;
 mod table;
 mod throttled_replicas;
@@ -52,9 +53,11 @@ pub use listeners::{Endpoint, Listener, Listeners, SecurityProtocol};
 pub use pattern::compile_whole_match;
 pub use quorum::{QuorumConfig, QuorumVoter};
 pub use server::{
-    GroupConfig, LogConfig, NetworkConfig, ProcessRoles, QuotaConfig, ReplicationConfig, ServerConfig, SessionConfig,
-    TopicCreationConfig, TransactionConfig, refuse_unknown_keys,
+    DeadLetterSettings, GroupConfig, GroupLayers, LogConfig, NetworkConfig, ProcessRoles, QuotaConfig,
+    ReplicationConfig, ServerConfig, SessionConfig, ShareConfig, ShareGroupSettings, ShareStateConfig, StreamsConfig,
+    StreamsGroupSettings, TopicCreationConfig, TransactionConfig, refuse_unknown_keys,
 };
+pub use share_offset_reset::ShareOffsetReset;
 pub use sources::encoding::{EncodingError, decode_properties, decode_text, is_first_line_of_utf16, without_utf8_mark};
 pub use sources::environment::properties_from_environment;
 pub use sources::gathered::GatheredProperties;

@@ -128,6 +128,12 @@ impl<'a> Reader<'a> {
         self.given(key).or_else(|| broker_key(key)?.default_text())
     }
 
+    /// Like [`Self::text`], but an empty value overrides the default.
+    pub(crate) fn text_or_empty(&self, key: &str) -> &'a str {
+        let given = self.properties.get(key).map(str::trim);
+        given.or_else(|| self.text(key)).unwrap_or_default()
+    }
+
     pub(crate) fn list(&self, key: &str) -> Vec<&'a str> {
         self.text(key).map(value::list).unwrap_or_default()
     }
@@ -137,7 +143,12 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn long(&self, key: &str) -> i64 {
-        self.typed(key, value::long).unwrap_or_default()
+        self.number(key).unwrap_or_default()
+    }
+
+    /// A whole number. `None` if the key is unknown, or has neither a value nor a default.
+    pub(crate) fn number(&self, key: &str) -> Option<i64> {
+        self.typed(key, value::long)
     }
 
     pub(crate) fn int(&self, key: &str) -> i32 {

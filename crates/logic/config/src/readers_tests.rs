@@ -41,12 +41,17 @@ const WITH_OTHERS: &[(&str, &str)] = &[
     ("security.inter.broker.protocol", "inter_broker"),
 ];
 
-/// Keys and key prefixes that only this crate reads: config providers, the listeners' security protocols, and the
-/// limits for group configurations.
+/// Keys and key prefixes that only this crate reads: config providers, the listeners' security protocols, the rules
+/// for dead-letter topics, and the limits for group configurations.
 const CHECKED_HERE: &[&str] = &[
     "config.providers",
+    "errors.deadletterqueue.",
     "group.consumer.max.",
     "group.consumer.min.",
+    "group.share.max.",
+    "group.share.min.",
+    "group.streams.max.",
+    "group.streams.min.",
     "listener.security.protocol.map",
 ];
 

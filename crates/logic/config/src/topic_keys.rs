@@ -29,7 +29,7 @@ pub const TOPIC_KEYS: &[ConfigKey] = keys! {
         "Level used when compression.type is zstd.";
     "delete.retention.ms": Long = "86400000", AtLeast(0); ClusterWide Acts;
         "How long compaction keeps a tombstone, so that a consumer that reads from the start still sees the deletion.";
-    "errors.deadletterqueue.group.enable": Boolean = "false", Any; ClusterWide Accepts;
+    "errors.deadletterqueue.group.enable": Boolean = "false", Any; ClusterWide Acts;
         "Whether share groups may use this topic for records that they couldn't deliver.";
     "file.delete.delay.ms": Long = "60000", AtLeast(0); ClusterWide Acts;
         "How long the files of a deleted segment stay on disk.";

@@ -4,6 +4,7 @@
 
 use crate::host_limits::host_limit;
 use crate::key::ConfigType;
+use crate::share_offset_reset::ShareOffsetReset;
 use crate::throttled_replicas::ThrottledReplicas;
 use crate::value;
 
@@ -85,7 +86,7 @@ impl Validator {
                 })
             }
             Self::ThrottledReplicas => ThrottledReplicas::parse(text).map(|_| ()),
-            Self::ShareOffsetReset => ensure(is_share_offset_reset(text), || {
+            Self::ShareOffsetReset => ensure(ShareOffsetReset::parse(text).is_some(), || {
                 "must be earliest, latest or by_duration: with an ISO 8601 duration, as in by_duration:PT1H".to_owned()
             }),
         }
@@ -119,48 +120,6 @@ fn entries(text: &str, allowed: Option<&[&str]>, may_be_empty: bool) -> Result<(
         }
     }
     Ok(())
-}
-
-fn is_share_offset_reset(text: &str) -> bool {
-    match text.split_once(':') {
-        None => matches!(text, "earliest" | "latest"),
-        Some((kind, duration)) => kind == "by_duration" && is_duration(duration),
-    }
-}
-
-/// Whether `text` is an ISO 8601 duration as Java's `Duration` parses it, without signs. The form is `PnDTnHnMn.nS`,
-/// with at least one part.
-fn is_duration(text: &str) -> bool {
-    let upper = text.to_ascii_uppercase();
-    let Some(rest) = upper.strip_prefix('P') else {
-        return false;
-    };
-    let (days, time) = match rest.split_once('T') {
-        Some((_, "")) => return false,
-        Some((days, time)) => (days, time),
-        None => (rest, ""),
-    };
-    !(days.is_empty() && time.is_empty()) && parts(days, "D") && parts(time, "HMS")
-}
-
-/// Whether `text` is a series of numbers with units, as in `1H30M`. Each of `units` occurs at most once, in order.
-fn parts(text: &str, units: &str) -> bool {
-    let mut units = units.chars();
-    let mut number = String::new();
-    for letter in text.chars() {
-        if letter.is_ascii_digit() || letter == '.' {
-            number.push(letter);
-        } else if units.any(|unit| unit == letter) {
-            let fraction_allowed = letter == 'S';
-            if number.parse::<f64>().is_err() || (!fraction_allowed && number.contains('.')) {
-                return false;
-            }
-            number.clear();
-        } else {
-            return false;
-        }
-    }
-    number.is_empty()
 }
 
 #[cfg(test)]
@@ -205,32 +164,6 @@ mod tests {
         }
         for text in ["5", "10.0.0.1:", ":5", "a:1,b", "a:1k", "a:-1"] {
             assert!(!allowed(Validator::HostLimits, ConfigType::String, text), "{text}");
-        }
-    }
-
-    #[test]
-    fn durations_are_iso_8601() {
-        for text in [
-            "by_duration:PT1H",
-            "by_duration:P1DT2H3M4.5S",
-            "by_duration:P2D",
-            "latest",
-            "earliest",
-        ] {
-            assert!(allowed(Validator::ShareOffsetReset, ConfigType::String, text), "{text}");
-        }
-        for text in [
-            "by_duration:",
-            "by_duration:P",
-            "by_duration:PT",
-            "by_duration:1H",
-            "none",
-            "by_duration:PT1S2H",
-        ] {
-            assert!(
-                !allowed(Validator::ShareOffsetReset, ConfigType::String, text),
-                "{text}"
-            );
         }
     }
 }

@@ -19,8 +19,6 @@ const QUORUM: &str = "Klamm's metadata quorum has its own timeouts and file size
 const REPLICATION: &str = "leaders push new records to followers at once: nothing needs to be set";
 const TIERED: &str = "tiered storage isn't supported: keep records with retention.ms and retention.bytes";
 const TRANSACTIONS: &str = "the coordinator has a timer for each transaction, and requests wait for it without polling";
-const SHARE_GROUPS: &str = "share groups aren't supported yet: use consumer groups";
-const STREAMS_GROUPS: &str = "the streams protocol isn't supported yet: run Kafka Streams with group.protocol=classic";
 const METRICS: &str =
     "Java classes can't be loaded: set klamm.http.listener, and collect the metrics from its /metrics";
 const POLICY: &str = "Java classes can't be loaded: check changes before they are sent to the cluster";
@@ -117,8 +115,26 @@ const INSTEAD: &[(&[&str], &str)] = &[
         &["transaction.abort.", "transaction.remove.", "add.partitions.to.txn."],
         TRANSACTIONS,
     ),
-    (&["group.share.", "share.", "errors.deadletterqueue."], SHARE_GROUPS),
-    (&["group.streams.", "streams."], STREAMS_GROUPS),
+    (
+        &["group.share.assignment.interval.ms"],
+        "a share group gets its new assignment at once: nothing needs to be set",
+    ),
+    (
+        &["group.share.assignors", "group.streams.assignors"],
+        "Java classes can't be loaded: share groups use the assignor simple, and streams groups sticky",
+    ),
+    (
+        &["group.share.dlq.manager.class.name", "group.share.persister.class.name"],
+        "Java classes can't be loaded: the broker itself writes the state of share groups and their dead letters",
+    ),
+    (
+        &["group.streams.topology.description.plugin.class"],
+        "Java classes can't be loaded: kafka-streams-groups.sh --describe shows a group's tasks and topics",
+    ),
+    (
+        &["group.streams.num.warmup.replicas"],
+        "warm-up tasks aren't assigned, as in Kafka 4.4: use group.streams.num.standby.replicas",
+    ),
     (
         &[
             "controller.quorum.",
@@ -138,8 +154,12 @@ const INSTEAD: &[(&[&str], &str)] = &[
             "controller.socket.timeout.ms",
             "delete.records.purgatory.purge.interval.requests",
             "fetch.purgatory.purge.interval.requests",
+            "group.consumer.assignor.offload.enable",
             "group.consumer.regex.refresh.interval.ms",
             "group.coordinator.",
+            "group.share.assignor.offload.enable",
+            "group.share.initialize.retry.interval.ms",
+            "group.streams.assignor.offload.enable",
             "log.cleaner.",
             "log.initial.task.delay.ms",
             "num.io.threads",
@@ -150,6 +170,8 @@ const INSTEAD: &[(&[&str], &str)] = &[
             "producer.purgatory.purge.interval.requests",
             "request.timeout.ms",
             "server.max.startup.time.ms",
+            "share.coordinator.",
+            "share.fetch.purgatory.purge.interval.requests",
             "socket.connection.setup.timeout.",
         ],
         OWN_PACE,

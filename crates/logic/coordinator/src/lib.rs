@@ -1,7 +1,7 @@
 //! The group and transaction coordinators. Each consists of shards: state machines that replay one partition of an
-//! internal topic. [`GroupShard`] holds the groups of one partition of `__consumer_offsets`, of the classic and of the
-//! consumer protocol (KIP-848). [`transaction::TransactionShard`] holds the transactional ids of one partition of
-//! `__transaction_state`.
+//! internal topic. [`GroupShard`] holds the groups of one partition of `__consumer_offsets`, of all four kinds:
+//! classic, consumer, share and streams. [`transaction::TransactionShard`] holds the transactional ids of one partition
+//! of `__transaction_state`.
 //!
 //! A [`CoordinatorShard`] is pure: it replays a log, decides, and returns records and replies. It never waits, never
 //! reads a clock and never touches a socket. The runtime in the broker (`broker/coordinator`) does the waiting, the
@@ -67,6 +67,7 @@ mod encoding;
 mod group;
 mod partition_for;
 mod pattern;
+pub mod share_state;
 pub mod transaction;
 
 pub use coordinator_shard::{CoordinatorShard, ShardEffects};

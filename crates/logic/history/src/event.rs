@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::queue::QueueEvent;
 use crate::transactions::TransactionEvent;
 use crate::violations::Property;
 
@@ -165,6 +166,8 @@ pub enum Event {
     },
     /// An operation of a transactional client.
     Transaction(TransactionEvent),
+    /// An operation of the share group.
+    Queue(QueueEvent),
     /// A fault was injected.
     FaultBegan {
         /// The number of the fault, from 0.

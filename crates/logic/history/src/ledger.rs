@@ -8,6 +8,7 @@
 use crate::answer::{Answer, PackedAnswer};
 use crate::checks;
 use crate::event::{CommitOutcome, Entry, Event, ReaderKind, Records};
+use crate::queue::Queue;
 use crate::state::{GroupPartition, Partition, Position, Reader, SEQUENCE_BITS, Seen};
 use crate::totals::Totals;
 use crate::transactions::Transactions;
@@ -60,6 +61,7 @@ pub struct Ledger {
     /// The commits and reads of the consumer groups, indexed by group and then by partition.
     pub(crate) groups: Vec<Vec<GroupPartition>>,
     transactions: Transactions,
+    queue: Queue,
     totals: Totals,
     pub(crate) violations: Violations,
 }
@@ -95,6 +97,9 @@ impl Ledger {
             Event::Sent(records) => self.on_sent(*records),
             Event::Acked { records, offset } => {
                 self.totals.acked += u64::from(records.count);
+                if let Some(offset) = offset {
+                    self.queue.on_written(records.partition, *offset, us);
+                }
                 self.on_answer(*records, |at| {
                     offset.map_or(Answer::Acked, |offset| Answer::AckedAt(offset.saturating_add(at)))
                 })
@@ -164,6 +169,12 @@ impl Ledger {
                 let totals = self.totals.transactions.get_or_insert_default();
                 self.transactions.record(event, totals, &mut self.violations)
             }
+            Event::Queue(event) => {
+                let offset_max = self.offset_max();
+                let totals = self.totals.queue.get_or_insert_default();
+                self.queue
+                    .record((us, *event), offset_max, totals, &mut self.violations)
+            }
             Event::Violated { property, what } => {
                 self.violations.add(*property, || what.clone());
                 Ok(())
@@ -172,7 +183,11 @@ impl Ledger {
                 self.violations.add(Property::Live1, || what.clone());
                 Ok(())
             }
-            Event::FaultBegan { .. } | Event::FaultEnded { .. } | Event::Whole { .. } | Event::Note { .. } => Ok(()),
+            Event::FaultBegan { .. } => {
+                self.queue.on_fault();
+                Ok(())
+            }
+            Event::FaultEnded { .. } | Event::Whole { .. } | Event::Note { .. } => Ok(()),
         }
     }
 
@@ -184,6 +199,7 @@ impl Ledger {
         checks::vis_2::check(&self, &mut violations);
         checks::grp_2::check(&self, &mut violations);
         checks::live_1::check(&self, &mut violations);
+        checks::shr_1::check(&self.queue, &mut violations);
         self.transactions.check(&mut violations);
         violations
     }
@@ -202,6 +218,7 @@ impl Ledger {
             return Err(MalformedHistory::TooMuch(lanes as u64));
         }
         self.begun = true;
+        self.queue = Queue::new(partitions);
         self.partitions = (0..partitions)
             .map(|_| Partition::new(usize::from(producers)))
             .collect();
@@ -265,8 +282,7 @@ impl Ledger {
 
     fn on_record(&mut self, reader: u16, partition: u32, offset: u64, record: Seen) -> Result<(), MalformedHistory> {
         let kind = self.reader(reader)?.kind;
-        let bound = self.totals.sent.saturating_add(u64::from(RUN_MAX));
-        if offset > bound.saturating_mul(2) {
+        if offset > self.offset_max() {
             return Err(MalformedHistory::TooMuch(offset));
         }
         self.partition(partition)?;
@@ -290,6 +306,11 @@ impl Ledger {
             }
         }
         Ok(())
+    }
+
+    /// No log of this run can reach this offset.
+    fn offset_max(&self) -> u64 {
+        self.totals.sent.saturating_add(u64::from(RUN_MAX)).saturating_mul(2)
     }
 
     pub(crate) fn partition(&mut self, partition: u32) -> Result<&mut Partition, MalformedHistory> {
@@ -338,7 +359,7 @@ impl Ledger {
     }
 }
 
-fn unknown(what: &'static str, number: impl Into<u64>) -> MalformedHistory {
+pub(crate) fn unknown(what: &'static str, number: impl Into<u64>) -> MalformedHistory {
     MalformedHistory::Unknown {
         what,
         number: number.into(),

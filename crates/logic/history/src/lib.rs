@@ -30,6 +30,9 @@
 //! * TXN-6: all replicas give read_committed the same records. A coordinator that replays its log reaches the same
 //!   state as the live coordinator. Clients can check this second part only through the other properties.
 //! * TXN-7: transactions never read each other's records in a cycle.
+//! * (SHR-1) A share group loses no record. Each one below its start offset was accepted, or has a dead letter.
+//! * (SHR-2) One member of a share group at a time holds a record, and a finished record isn't delivered again.
+//! * (SHR-3) A record's delivery count stays within the limit, and rises after each confirmed release.
 //!
 //! Offsets start at 0 and have no gaps, because each run has its own topic, without compaction. Transactions have a
 //! second topic and their own events ([`TransactionEvent`]).
@@ -41,6 +44,7 @@ mod event;
 mod latency;
 mod ledger;
 mod payload;
+mod queue;
 mod state;
 mod timeline;
 mod totals;
@@ -51,7 +55,8 @@ pub use event::{CommitOutcome, Entry, Event, ReaderKind, Records};
 pub use latency::Latencies;
 pub use ledger::{Ledger, MalformedHistory};
 pub use payload::{Damage, Identity};
+pub use queue::{AckOutcome, AckType, Delivery, QueueEvent};
 pub use timeline::{Bucket, Gap, Phase, Timeline};
-pub use totals::{Totals, TransactionTotals};
+pub use totals::{QueueTotals, Totals, TransactionTotals};
 pub use transactions::{Decision, Isolation, RecordId, TransactionEvent, TransactionId};
 pub use violations::{Property, Violations};

@@ -164,6 +164,7 @@ impl Timeline {
             | Event::Stalled { .. }
             | Event::Violated { .. }
             | Event::Transaction(_)
+            | Event::Queue(_)
             | Event::Note { .. } => {}
         }
     }

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use crate::queue::{AckOutcome, AckType};
+
 /// The limit for distinct error messages with their own counter. Further messages are counted as "others".
 const ERRORS_MAX: usize = 100;
 
@@ -36,6 +38,34 @@ pub struct Totals {
     /// transactions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transactions: Option<TransactionTotals>,
+    /// The totals of the share group, or `None` if the history has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub queue: Option<QueueTotals>,
+}
+
+/// Counts of the share group's records, and their waits.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct QueueTotals {
+    /// The number of deliveries.
+    pub acquired: u64,
+    /// How many of them had a delivery count above 1.
+    pub redelivered: u64,
+    /// Confirmed accepts.
+    pub accepted: u64,
+    /// Confirmed releases.
+    pub released: u64,
+    /// Confirmed rejects.
+    pub rejected: u64,
+    /// Acknowledgements that were refused, or whose outcome is unknown.
+    pub unconfirmed: u64,
+    /// The number of records in the dead-letter topic after the test run.
+    pub dead_letters: u64,
+    /// How often a member was killed.
+    pub member_kills: u64,
+    /// The longest time from the acknowledgement of a record's write to its first delivery.
+    pub longest_wait_ms: u64,
+    /// For each fault, the longest such wait that ended before the next fault began.
+    pub wait_by_fault_ms: Vec<u64>,
 }
 
 /// Counts of transactions, and of the clients and nodes that were killed during a transaction.
@@ -61,6 +91,17 @@ pub struct TransactionTotals {
     pub coordinator_kills: u64,
     /// How many of `node_kills` are known to have hit a leader with records of an open transaction.
     pub leader_kills: u64,
+}
+
+impl QueueTotals {
+    pub(crate) fn counter(&mut self, ack_type: AckType, outcome: AckOutcome) -> &mut u64 {
+        match (outcome, ack_type) {
+            (AckOutcome::Confirmed, AckType::Accept) => &mut self.accepted,
+            (AckOutcome::Confirmed, AckType::Release) => &mut self.released,
+            (AckOutcome::Confirmed, AckType::Reject) => &mut self.rejected,
+            (AckOutcome::Refused | AckOutcome::Unknown, _) => &mut self.unconfirmed,
+        }
+    }
 }
 
 impl Totals {

@@ -64,11 +64,20 @@ pub enum Property {
     /// Transactions never read each other's records in a cycle.
     #[serde(rename = "TXN-7")]
     Txn7,
+    /// A share group loses no record.
+    #[serde(rename = "SHR-1")]
+    Shr1,
+    /// One member of a share group at a time holds a record.
+    #[serde(rename = "SHR-2")]
+    Shr2,
+    /// A share group delivers no record beyond its limit.
+    #[serde(rename = "SHR-3")]
+    Shr3,
 }
 
 impl Property {
     /// All properties, in the order in which a report lists them.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 20] = [
         Self::Ack1,
         Self::Ack2,
         Self::Ack3,
@@ -86,6 +95,9 @@ impl Property {
         Self::Txn5,
         Self::Txn6,
         Self::Txn7,
+        Self::Shr1,
+        Self::Shr2,
+        Self::Shr3,
     ];
 
     /// The property's id, such as `ACK-1`.
@@ -108,12 +120,20 @@ impl Property {
             Self::Txn5 => "TXN-5",
             Self::Txn6 => "TXN-6",
             Self::Txn7 => "TXN-7",
+            Self::Shr1 => "SHR-1",
+            Self::Shr2 => "SHR-2",
+            Self::Shr3 => "SHR-3",
         }
     }
 
     /// Whether only a history with transactions can violate this property.
     pub fn needs_transactions(self) -> bool {
         (Self::Txn1..=Self::Txn7).contains(&self)
+    }
+
+    /// Whether only a history with a share group can violate this property.
+    pub fn needs_share_group(self) -> bool {
+        (Self::Shr1..=Self::Shr3).contains(&self)
     }
 
     /// The sentence that describes this guarantee in reports.
@@ -138,6 +158,9 @@ impl Property {
             Self::Txn5 => "the last stable offset passes no open transaction, and reaches the end",
             Self::Txn6 => "all readers with read_committed get the same records, from any leader",
             Self::Txn7 => "no transactions read from each other in a cycle",
+            Self::Shr1 => "a share group passes a record only if it was accepted or has a dead letter",
+            Self::Shr2 => "one member at a time holds a record, and a finished record isn't delivered again",
+            Self::Shr3 => "delivery counts stay within the limit, and rise after each release",
         }
     }
 }

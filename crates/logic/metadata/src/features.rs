@@ -4,12 +4,18 @@
 
 use std::collections::BTreeMap;
 
+use config::StreamsConfig;
+
 use crate::image::MetadataImage;
 use crate::levels::Level;
 use crate::proto::FeatureLevel;
 
 /// The feature that enables consumer groups (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
+/// The feature that enables share groups (KIP-932) at level 1, and their dead letters (KIP-1191) at level 2.
+pub const SHARE_VERSION: &str = "share.version";
+/// The feature that enables streams groups (KIP-1071).
+pub const STREAMS_VERSION: &str = "streams.version";
 /// The feature that makes producers use transaction version 2 (KIP-890).
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
@@ -62,6 +68,20 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
         since: Level::FIRST,
     },
     KafkaFeature {
+        name: SHARE_VERSION,
+        min: 0,
+        max: 2,
+        settable: true,
+        since: Level::KEEP_AND_HEAL,
+    },
+    KafkaFeature {
+        name: STREAMS_VERSION,
+        min: 0,
+        max: 1,
+        settable: true,
+        since: Level::KEEP_AND_HEAL,
+    },
+    KafkaFeature {
         name: TRANSACTION_VERSION,
         min: 0,
         max: 2,
@@ -73,7 +93,29 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
 /// Whether consumer groups (KIP-848) are enabled.
 #[must_use]
 pub fn serves_consumer_groups(image: &MetadataImage) -> bool {
-    KafkaFeature::named(GROUP_VERSION).is_some_and(|feature| feature.level(image) > 0)
+    level_of(GROUP_VERSION, image) >= 1
+}
+
+/// Whether share groups (KIP-932) are enabled.
+#[must_use]
+pub fn serves_share_groups(image: &MetadataImage) -> bool {
+    level_of(SHARE_VERSION, image) >= 1
+}
+
+/// Whether share groups may have dead-letter topics (KIP-1191).
+#[must_use]
+pub fn serves_dead_letters(image: &MetadataImage) -> bool {
+    level_of(SHARE_VERSION, image) >= 2
+}
+
+/// Whether streams groups (KIP-1071) are enabled, in the cluster and on this broker.
+#[must_use]
+pub fn serves_streams_groups(image: &MetadataImage, config: &StreamsConfig) -> bool {
+    config.enabled && level_of(STREAMS_VERSION, image) >= 1
+}
+
+fn level_of(name: &str, image: &MetadataImage) -> u16 {
+    KafkaFeature::named(name).map_or(0, |feature| feature.level(image))
 }
 
 /// The levels of a new cluster whose directory Kafka's tool has formatted with the levels `formatted`. That tool leaves

@@ -28,7 +28,7 @@ const LEVELS: &[(&str, &str)] = &[
     ),
     (
         "0.3",
-        "a list of deleted topics, the check for lost metadata, and the rescue of logs that were set aside",
+        "a list of deleted topics, the check for lost metadata, the rescue of logs that were set aside, share groups and streams groups",
     ),
 ];
 
@@ -46,7 +46,8 @@ impl Level {
     pub const TRANSACTIONS: Self = Self(2);
     /// From this level on, the metadata may hold ACLs, SCRAM credentials and delegation tokens.
     pub const SECURITY: Self = Self(2);
-    /// From this level on, the metadata and the files hold what the promises KEEP and HEAL need.
+    /// From this level on, the metadata and the files hold what the promises KEEP and HEAL need. The logs of
+    /// coordinators may hold share groups and streams groups.
     pub const KEEP_AND_HEAL: Self = Self(3);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);

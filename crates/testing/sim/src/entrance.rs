@@ -37,6 +37,8 @@ const CONFIGS_WAIT_MS: u64 = 17_000;
 const TRANSACTION_WAIT_MS: u64 = 7_000;
 /// The time that a Metadata request may wait while the broker probes whether the leaders are alive (PEER-3).
 const LEADERS_SPEAK_MS: u64 = 3_500;
+/// The time for which a broker retries a call to the coordinator of a share-partition's state.
+const SHARE_STATE_WAIT_MS: u64 = 5_000;
 
 /// A request that the broker hasn't answered yet.
 #[derive(Debug, Clone, Copy)]
@@ -48,7 +50,10 @@ struct Waiting {
 impl Waiting {
     /// Whether this request may need a disk read, and so may be late while the disk stalls.
     fn may_read_disk(&self) -> bool {
-        matches!(ApiKey::try_from(self.api_key), Ok(ApiKey::Fetch | ApiKey::ListOffsets))
+        matches!(
+            ApiKey::try_from(self.api_key),
+            Ok(ApiKey::Fetch | ApiKey::ListOffsets | ApiKey::ShareFetch)
+        )
     }
 }
 
@@ -85,6 +90,13 @@ fn deadline_ms(api_key: i16) -> u64 {
         Ok(ApiKey::OffsetCommit | ApiKey::OffsetFetch | ApiKey::LeaveGroup) => OFFSETS_COMMIT_MS,
         Ok(ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn) => TRANSACTION_WAIT_MS,
         Ok(ApiKey::TxnOffsetCommit) => TRANSACTION_WAIT_MS + OFFSETS_COMMIT_MS,
+        Ok(ApiKey::ShareFetch | ApiKey::ShareAcknowledge) => 2 * SHARE_STATE_WAIT_MS,
+        Ok(ApiKey::ShareGroupHeartbeat | ApiKey::StreamsGroupHeartbeat | ApiKey::StreamsGroupDescribe) => {
+            OFFSETS_COMMIT_MS + GRACE_MS
+        }
+        Ok(ApiKey::DescribeShareGroupOffsets | ApiKey::AlterShareGroupOffsets) => {
+            2 * (OFFSETS_COMMIT_MS + SHARE_STATE_WAIT_MS)
+        }
         _ => 0,
     };
     waits + GRACE_MS

@@ -10,8 +10,8 @@ use crate::fabric::NodeId;
 use crate::faults::Crash;
 use crate::invariants::Violation;
 use crate::node::{Boot, Node, STOPPED};
-use crate::transactions;
-use crate::world::{World, fault};
+use crate::world::{Workload, World, fault};
+use crate::{queues, streams, transactions};
 
 /// A process that exited because of a disk fault restarts after this time.
 const AGAIN_MS: u64 = 300;
@@ -127,12 +127,12 @@ impl World {
             seed,
             boot_id: host.boot_id,
             synced: self.scenario.synced,
-            settings: if self.scenario.transactions {
-                transactions::SETTINGS.to_owned()
-            } else if self.scenario.keeping {
-                self.keeping.settings()
-            } else {
-                String::new()
+            settings: match self.scenario.workload {
+                Workload::Ordinary => String::new(),
+                Workload::Transactions => transactions::SETTINGS.to_owned(),
+                Workload::Keeping => self.keeping.settings(),
+                Workload::Queues => queues::settings(),
+                Workload::Streams => streams::SETTINGS.to_owned(),
             },
             release: host.release.clone(),
             has_broker: host.has_broker,

@@ -12,10 +12,12 @@ impl World {
     pub(crate) fn inflict(&mut self, fault: Fault) -> Result<(), Violation> {
         let allowed = match &fault {
             Fault::PowerCut(cuts) => self.may_cut_power(cuts.iter().map(|(node, _)| *node).collect()),
-            Fault::Wipe(node, _) if self.scenario.keeping => self.may_harm_a_voter() && self.may_harm_all(*node),
+            Fault::Wipe(node, _) if self.scenario.is_keeping() => self.may_harm_a_voter() && self.may_harm_all(*node),
             Fault::Wipe(..) => self.may_wipe(),
             Fault::Restore(node, _) if self.hosts.get(node).is_none_or(|host| host.copy.is_none()) => false,
-            Fault::Restore(node, _) if self.scenario.keeping => self.has_sound_voters() && self.may_harm_all(*node),
+            Fault::Restore(node, _) if self.scenario.is_keeping() => {
+                self.has_sound_voters() && self.may_harm_all(*node)
+            }
             Fault::Restore(..) => self.may_wipe(),
             _ => true,
         };
@@ -93,7 +95,7 @@ impl World {
             }
             Fault::Wipe(node, again) => self.end(node, End::Wipe, again),
             Fault::Restore(node, again) => {
-                if self.scenario.keeping {
+                if self.scenario.is_keeping() {
                     self.on_restore(node);
                 }
                 self.end(node, End::Restore, again);
@@ -108,7 +110,7 @@ impl World {
         if self.scenario.synced {
             return true;
         }
-        if self.scenario.keeping {
+        if self.scenario.is_keeping() {
             return matches!(cuts[..], [node] if self.may_harm_all(node));
         }
         cuts.len() == 1

@@ -18,12 +18,14 @@
 //! The clients speak Kafka's protocol. Their frames go over the simulated network into the broker's own connection
 //! code, dispatch table and handlers (`entrance`). Consumer groups are included. The transactional clients are a
 //! separate workload, in `transactions`. A third workload, in `keeping`, has damaged files and an administrator.
+//! `queues` has a share group, and `streams` a streams group.
 
 mod campaign;
 mod clients;
 mod clock;
 mod entrance;
 mod entropy;
+mod epochs;
 mod fabric;
 mod faults;
 mod history;
@@ -34,9 +36,12 @@ mod keeping;
 mod network;
 mod node;
 mod panics;
+mod queues;
 mod run;
 mod scope;
+mod steps;
 mod stream;
+mod streams;
 mod trace;
 mod transactions;
 mod view;
@@ -54,4 +59,4 @@ pub use campaign::campaign;
 pub use faults::FaultPlan;
 pub use invariants::Violation;
 pub use run::{Report, run};
-pub use world::Scenario;
+pub use world::{Scenario, Workload};

@@ -17,7 +17,8 @@ use sim::Scenario;
 const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
-const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--seeds N] [--first F] [--jobs J]";
+const USAGE: &str =
+    "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--streams] [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
 #[derive(Clone, Copy)]
@@ -29,7 +30,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 3] = [
+const WORKLOADS: [Workload; 5] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -44,6 +45,16 @@ const WORKLOADS: [Workload; 3] = [
         flag: "--transactions",
         scenario: Scenario::with_transactions,
         test: "one_transaction_seed",
+    },
+    Workload {
+        flag: "--queues",
+        scenario: Scenario::with_queues,
+        test: "one_queue_seed",
+    },
+    Workload {
+        flag: "--streams",
+        scenario: Scenario::with_streams,
+        test: "one_streams_seed",
     },
 ];
 

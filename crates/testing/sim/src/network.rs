@@ -9,8 +9,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply,
-    TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
+    ShareReply, TransactionCall, TransactionReply,
 };
 use rpc::{CallRefused, DialOutcome, Link, Network, NetworkError, PeerAddress, Services};
 use tokio::sync::oneshot;
@@ -314,6 +314,15 @@ impl Network for SimNetwork {
         let opened = self.open(to, deadline, move |process, link| {
             let transactions = services_at(process, port)?.transactions?;
             Some(async move { transactions.calls(link).await })
+        });
+        Ok(opened.await?.0)
+    }
+
+    async fn shares(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<ShareCall, ShareReply>, NetworkError> {
+        let port = to.port;
+        let opened = self.open(to, deadline, move |process, link| {
+            let shares = services_at(process, port)?.shares?;
+            Some(async move { shares.calls(link).await })
         });
         Ok(opened.await?.0)
     }

@@ -9,8 +9,8 @@ use crate::clients::{TOPIC, Writer};
 use crate::faults::FaultPlan;
 use crate::invariants::Violation;
 use crate::view::two_votes;
-use crate::world::{Scenario, World};
-use crate::{entropy, keeping, panics, transactions};
+use crate::world::{Scenario, Workload, World};
+use crate::{entropy, keeping, panics, queues, streams, transactions};
 
 /// The cluster must form, register its brokers and create its topic within this time.
 const FORM_MS: u64 = 20_000;
@@ -75,8 +75,7 @@ impl Scenario {
             synced: pick(12, 3) == 0,
             churn: pick(16, 2) == 0,
             starts_old: false,
-            transactions: false,
-            keeping: false,
+            workload: Workload::Ordinary,
             bug: None,
         }
     }
@@ -112,12 +111,12 @@ impl Scenario {
 /// Runs a scenario on a thread of its own.
 #[must_use]
 pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
-    let middle = if scenario.transactions {
-        transactions::chaos
-    } else if scenario.keeping {
-        keeping::chaos
-    } else {
-        chaos
+    let middle = match scenario.workload {
+        Workload::Ordinary => chaos,
+        Workload::Transactions => transactions::chaos,
+        Workload::Keeping => keeping::chaos,
+        Workload::Queues => queues::chaos,
+        Workload::Streams => streams::chaos,
     };
     run_with(scenario, kept_lines, middle)
 }
@@ -172,12 +171,12 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
             };
         }
     };
-    let course = if scenario.transactions {
-        transactions::live
-    } else if scenario.keeping {
-        keeping::live
-    } else {
-        live
+    let course = match scenario.workload {
+        Workload::Ordinary => live,
+        Workload::Transactions => transactions::live,
+        Workload::Keeping => keeping::live,
+        Workload::Queues => queues::live,
+        Workload::Streams => streams::live,
     };
     let outcome = course(&mut world, middle);
     let ledger = world.clients.ledger.lock();
@@ -199,6 +198,7 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
         tail: world.trace.tail(),
     };
     world.keeping.count(&mut report);
+    report.consumed += world.queue.lock().delivered();
     report
 }
 

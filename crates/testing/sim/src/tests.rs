@@ -7,7 +7,7 @@ use crate::faults::{Fault, FaultPlan};
 use crate::invariants::Violation;
 use crate::run::{Report, chaos, run, run_with};
 use crate::view::{event_partitions, newest_image};
-use crate::world::{Scenario, World};
+use crate::world::{Scenario, Workload, World};
 
 pub(crate) fn calm(seed: u64) -> Scenario {
     Scenario {
@@ -19,8 +19,7 @@ pub(crate) fn calm(seed: u64) -> Scenario {
         synced: false,
         churn: false,
         starts_old: false,
-        transactions: false,
-        keeping: false,
+        workload: Workload::Ordinary,
         bug: None,
     }
 }
@@ -50,6 +49,54 @@ pub(crate) fn assert_kept(seed: u64, report: &Report) {
             report.tail.join("\n")
         );
     }
+}
+
+/// Runs seeds of a workload, and returns their reports. `KLAMM_SIM_FIRST` and `KLAMM_SIM_SEEDS` choose other seeds.
+/// `test` repeats one of them.
+pub(crate) fn run_seeds(scenario: fn(u64) -> Scenario, count: u64, test: &str) -> Vec<Report> {
+    start_log();
+    let first = number("KLAMM_SIM_FIRST").unwrap_or(1);
+    let seeds = first..first + number("KLAMM_SIM_SEEDS").unwrap_or(count);
+    let reports: Vec<Report> = seeds.clone().map(|seed| run(scenario(seed), 1)).collect();
+    let broken = seeds.zip(&reports).filter_map(|(seed, report)| {
+        let Violation { id, why } = report.violation.as_ref()?;
+        Some(format!("seed {seed} breaks {id}: {}\n", why.lines().next()?))
+    });
+    let broken: String = broken.collect();
+    assert!(
+        broken.is_empty(),
+        "{broken}run one again with KLAMM_SIM_SEED=… cargo test -p sim {test}"
+    );
+    reports
+}
+
+/// Runs the seed in `KLAMM_SIM_SEED` twice. It must keep all promises, and give the same events.
+pub(crate) fn run_one_seed_twice(scenario: fn(u64) -> Scenario) {
+    start_log();
+    let seed = number("KLAMM_SIM_SEED").unwrap_or(7);
+    let report = run(scenario(seed), 0);
+    if let Some(Violation { id, why }) = &report.violation {
+        panic!("seed {seed} breaks {id}: {why}\n{}", report.tail.join("\n"));
+    }
+    assert_eq!(report, run(scenario(seed), 0));
+}
+
+/// Asserts that a deliberate bug breaks one of these promises. The search begins at `seed`, which found the bug when it
+/// was chosen. It goes on with later seeds, because a change in timing gives a seed other events.
+pub(crate) fn assert_found(
+    bug: Bug,
+    promises: &[&str],
+    seed: u64,
+    scenario: fn(u64) -> Scenario,
+    middle: fn(&mut World) -> Result<(), Violation>,
+) {
+    start_log();
+    let broken = |seed, bug| run_with(Scenario { bug, ..scenario(seed) }, 1, middle).violation;
+    let finds = |seed: &u64| broken(*seed, Some(bug)).is_some_and(|it| promises.contains(&it.id));
+    let found = (seed..seed + 40).find(finds);
+    let seed = found.unwrap_or_else(|| panic!("{bug:?} wasn't found"));
+    println!("{bug:?}: seed {seed}");
+    assert_eq!(broken(seed, None), None, "seed {seed} without {bug:?}");
 }
 
 #[test]

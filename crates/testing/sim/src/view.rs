@@ -11,10 +11,13 @@ use types::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, Offset, TopicIdPart
 use crate::clients::TOPIC;
 use crate::fabric::NodeId;
 use crate::node::Node;
+use crate::queues::LETTERS;
 use crate::transactions::TABLE;
 
 /// The topic of the transaction coordinators.
 pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+/// The topic of the share-partitions' states.
+pub(crate) const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// The topics that are compacted.
 const COMPACTED: [&str; 3] = ["__consumer_offsets", TRANSACTIONS_TOPIC, TABLE];
 
@@ -89,11 +92,12 @@ impl NodeView {
 }
 
 /// A replica's committed batches from an offset on, and the offset after them.
-pub(crate) fn committed_after(running: &Node, id: TopicIdPartition, from: Offset) -> Option<(Bytes, Offset)> {
-    let context = running.parts.lock().context.clone()?;
-    let partition = context.replicas.partition(id)?;
-    let (bytes, next, _) = partition.read_committed(from, 1 << 20).ok()?;
-    Some((bytes, next))
+pub(crate) fn committed_after(running: &Node, id: TopicIdPartition, from: Offset) -> Result<(Bytes, Offset), String> {
+    let context = running.parts.lock().context.clone().ok_or("no broker")?;
+    let partition = context.replicas.partition(id).ok_or("no replica")?;
+    let read = partition.read_committed(from, 1 << 20);
+    let (bytes, next, _) = read.map_err(|error| error.to_string())?;
+    Ok((bytes, next))
 }
 
 /// The newest metadata image that any running controller has applied.
@@ -108,7 +112,8 @@ pub(crate) fn newest_image(views: &[NodeView]) -> Option<Arc<MetadataImage>> {
 /// The partitions that the invariants cover: those of the producers' topics and of the coordinators.
 pub(crate) fn watched_partitions(image: &MetadataImage) -> Vec<TopicIdPartition> {
     let mut partitions = event_partitions(image);
-    partitions.extend(COMPACTED.iter().flat_map(|topic| partitions_of(image, topic)));
+    let others = COMPACTED.iter().chain(&[SHARE_STATE_TOPIC, LETTERS]);
+    partitions.extend(others.flat_map(|topic| partitions_of(image, topic)));
     partitions
 }
 
@@ -156,7 +161,8 @@ pub(crate) fn event_partitions(image: &MetadataImage) -> Vec<TopicIdPartition> {
     partitions_of(image, TOPIC)
 }
 
-fn partitions_of(image: &MetadataImage, name: &str) -> Vec<TopicIdPartition> {
+/// The partitions of a topic, if it exists.
+pub(crate) fn partitions_of(image: &MetadataImage, name: &str) -> Vec<TopicIdPartition> {
     let Some(topic) = image.topic(name) else {
         return Vec::new();
     };

@@ -22,12 +22,28 @@ use crate::keeping::Keeping;
 use crate::network::SimNetwork;
 use crate::node::Node;
 use crate::panics;
+use crate::queues::SharedQueue;
 use crate::scope::Scope;
 use crate::trace::Trace;
 use crate::view::{NodeView, event_partitions, newest_image, voters, watched_partitions};
 
 /// The invariants are checked this often, and also before and after every fault.
 const LOOK_EVERY_MS: u64 = 10;
+
+/// The clients of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Workload {
+    /// Producers, consumers and a consumer group.
+    Ordinary,
+    /// Transactional clients.
+    Transactions,
+    /// An administrator, with damaged files and lost metadata.
+    Keeping,
+    /// Producers and a share group.
+    Queues,
+    /// A streams group.
+    Streams,
+}
 
 /// The settings of a run.
 #[derive(Debug, Clone, Copy)]
@@ -48,12 +64,17 @@ pub struct Scenario {
     pub churn: bool,
     /// Whether the nodes start with Klamm's first release instead of the current one.
     pub starts_old: bool,
-    /// Whether transactional clients run instead of the ordinary ones.
-    pub transactions: bool,
-    /// Whether the workload with damaged files and an administrator runs instead of the ordinary one.
-    pub keeping: bool,
+    /// The clients, and the guarantees that are checked for them.
+    pub workload: Workload,
     /// The deliberate bug to enable, if any. Tests use it to prove that the checks find the bug.
     pub bug: Option<Bug>,
+}
+
+impl Scenario {
+    /// Whether files may be damaged. Other rules then decide which faults the cluster must survive.
+    pub(crate) fn is_keeping(&self) -> bool {
+        self.workload == Workload::Keeping
+    }
 }
 
 /// The simulated cluster with its hosts, clients, network and clock.
@@ -70,6 +91,7 @@ pub(crate) struct World {
     pub(crate) hosts: BTreeMap<NodeId, Host>,
     pub(crate) invariants: Invariants,
     pub(crate) keeping: Keeping,
+    pub(crate) queue: SharedQueue,
     next_look: u64,
     pub(crate) heal_at: Option<u64>,
     /// Number of faults by kind.
@@ -103,6 +125,7 @@ impl World {
             nodes: scenario.nodes,
             history: history.clone(),
             ledger: Arc::default(),
+            epochs: Arc::default(),
             stop: Arc::new(AtomicBool::new(false)),
             writing: Arc::new(AtomicUsize::new(0)),
         };
@@ -145,6 +168,7 @@ impl World {
             hosts,
             invariants: Invariants::default(),
             keeping: Keeping::default(),
+            queue: SharedQueue::default(),
             next_look: 0,
             heal_at: None,
             faults: BTreeMap::new(),
@@ -164,6 +188,11 @@ impl World {
     /// Runs a client's task.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.client_scope.handle().spawn(task);
+    }
+
+    /// Adds an event to the trace and to the nodes' log.
+    pub(crate) fn note(&self, what: std::fmt::Arguments<'_>) {
+        self.trace.event(self.now_ms, what);
     }
 
     /// Runs the cluster for this long.
@@ -240,7 +269,7 @@ impl World {
             .filter(|(_, host)| host.ailing || host.disk.is_stopped())
             .map(|(node, _)| *node)
             .collect();
-        let checked = if self.scenario.keeping {
+        let checked = if self.scenario.is_keeping() {
             let checked = self.invariants.check_roles(&views, &running, &self.history, &ailing);
             checked.and_then(|()| self.watch(&views))
         } else {
@@ -254,6 +283,10 @@ impl World {
             self.trace.mix(&[high, end, u64::from(replica.is_leader)]);
         }
         self.note_cleaned(&views);
+        self.clients.epochs.lock().on_look(&views, self.now_ms);
+        if self.scenario.workload == Workload::Queues {
+            self.watch_queue(&views);
+        }
         checked
     }
 
@@ -275,7 +308,7 @@ impl World {
         let Some(image) = newest_image(views) else { return };
         let voters = voters(views);
         for (node, host) in self.hosts.iter_mut().filter(|(_, host)| host.dirty) {
-            let partitions = if self.scenario.keeping {
+            let partitions = if self.scenario.is_keeping() {
                 image.partitions_of(types::BrokerId(*node)).collect()
             } else {
                 watched_partitions(&image)

@@ -153,7 +153,8 @@ pub fn metadata_request(topics: Option<&[&str]>) -> MetadataRequest {
         .with_allow_auto_topic_creation(false)
 }
 
-fn addresses(metadata: &MetadataResponse) -> Result<BTreeMap<i32, String>> {
+/// The address of each broker in a Metadata response.
+pub(crate) fn addresses(metadata: &MetadataResponse) -> Result<BTreeMap<i32, String>> {
     accepted("listing the cluster's brokers", metadata.error_code, None)?;
     let brokers = metadata.brokers.iter();
     Ok(brokers

@@ -5,7 +5,7 @@
 //!   `transactions`: requests by subject.
 //! * `connection_options`, `profiles`: which cluster a command means.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
-//! * `clients`: librdkafka's producers and consumers.
+//! * `clients`: librdkafka's producers and consumers. `share_consumer`: a member of a share group.
 //! * `command_config`, `relay`, `local_security`: TLS and SASL for commands, librdkafka and local clusters.
 //! * `output`, `progress`, `explain`, `printable`: tables, JSON, notes and errors, with control characters escaped.
 //! * `duration`, `size`, `pair`, `text_files`, `client_properties`: parsers for the values that users enter.
@@ -41,6 +41,7 @@ pub mod progress;
 pub mod quorum;
 pub mod quotas;
 pub mod relay;
+pub mod share_consumer;
 pub mod size;
 pub mod stop_signal;
 pub mod text_files;

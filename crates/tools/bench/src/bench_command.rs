@@ -9,6 +9,7 @@ use super::end_to_end::EndToEndArgs;
 use super::fan_out::FanOutArgs;
 use super::latency::LatencyArgs;
 use super::produce::ProduceArgs;
+use super::queue::QueueArgs;
 use super::topics::TopicsArgs;
 use super::transactions::TransactionsArgs;
 
@@ -31,6 +32,8 @@ pub enum BenchCommand {
     Topics(TopicsArgs),
     /// Measure transactions per second and commit latency, committing one transaction after the other.
     Transactions(TransactionsArgs),
+    /// Measure acknowledged records per second, while the members of a share group empty a topic.
+    Queue(QueueArgs),
 }
 
 impl BenchCommand {
@@ -45,6 +48,7 @@ impl BenchCommand {
             Self::Connections(args) => args.run(),
             Self::Topics(args) => args.run(),
             Self::Transactions(args) => args.run(),
+            Self::Queue(args) => args.run(),
         }
     }
 }

@@ -13,11 +13,8 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Message as _;
 use serde::Serialize;
 
-use super::enough::EndConditions;
-use super::payloads::Payloads;
-use super::produce::{PARTITIONS, SIZE, fill};
+use super::produce::{PARTITIONS, SIZE, write_records};
 use super::reader::{Begin, POLL, assign, limits, reader};
-use super::sender::Sender;
 use super::target::{Session, Subject, Target};
 use super::throughput::Throughput;
 
@@ -63,11 +60,8 @@ impl ConsumeArgs {
     pub(super) fn run(self) -> Result<()> {
         let mut session = self.target.open_in_sync(PARTITIONS)?;
         if session.topic.created.is_some() {
-            session
-                .progress
-                .say(&format!("writing {} records …", thousands(self.records)));
-            self.write(&mut session)?;
-            session.progress.say("reading the records …");
+            let settings = [("compression.codec", self.codec.as_str())];
+            write_records(&mut session, self.records, self.size, &settings)?;
         }
         let consumer = reader(&session)?;
         let (bytes, throughput) = self.read(&mut session, &consumer)?;
@@ -81,18 +75,6 @@ impl ConsumeArgs {
         self.target.output.write(&result, |result| {
             table(&Throughput::HEADINGS, [result.throughput.cells()])
         })
-    }
-
-    fn write(&self, session: &mut Session) -> Result<()> {
-        let settings = [("linger.ms", "10"), ("compression.codec", self.codec.as_str())];
-        let sender = Sender::new(session, &settings)?;
-        let began = sender.start_clock();
-        let mut payloads = Payloads::new(self.size as usize);
-        let all = EndConditions::count(self.records);
-        fill(session, &sender, &mut payloads, began, |sent, elapsed| {
-            all.done(sent, elapsed)
-        })?;
-        sender.delivered(began).check(&session.topic.name)
     }
 
     fn read(&self, session: &mut Session, consumer: &BaseConsumer<Quiet>) -> Result<(u64, Throughput)> {

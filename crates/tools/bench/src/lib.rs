@@ -1,7 +1,7 @@
 //! `klamm bench`: measures the speed of any Kafka cluster, mostly through librdkafka.
 //!
-//! * `produce`, `consume`, `latency`, `end_to_end`, `fan_out`, `connections`, `topics`, `transactions`: one benchmark
-//!   each, with its options and its result.
+//! * `produce`, `consume`, `latency`, `end_to_end`, `fan_out`, `connections`, `topics`, `transactions`, `queue`: one
+//!   benchmark each, with its options and its result.
 //! * `target`: the shared options and the topic. Unless a topic is named, it is created for the run and deleted
 //!   afterwards.
 //! * `sender`: the producer and its delivery reports. `reader`: the consumer. `payloads`: the records.
@@ -19,6 +19,7 @@ mod latencies;
 mod latency;
 mod payloads;
 mod produce;
+mod queue;
 mod reader;
 mod sender;
 mod target;

@@ -100,9 +100,24 @@ impl ProduceArgs {
     }
 }
 
+/// Fills the topic for a benchmark that reads it. `settings` are librdkafka properties.
+pub(super) fn write_records(session: &mut Session, count: u64, size: u32, settings: &[(&str, &str)]) -> Result<()> {
+    session.progress.say(&format!("writing {} records …", thousands(count)));
+    let sender = Sender::new(session, &[&[("linger.ms", "10")], settings].concat())?;
+    let began = sender.start_clock();
+    let mut payloads = Payloads::new(size as usize);
+    let all = EndConditions::count(count);
+    fill(session, &sender, &mut payloads, began, |sent, elapsed| {
+        all.done(sent, elapsed)
+    })?;
+    sender.delivered(began).check(&session.topic.name)?;
+    session.progress.say("reading the records …");
+    Ok(())
+}
+
 /// Sends records until the run is complete, then waits for the acknowledgements. `done` computes the completed fraction
 /// from the number of sent records and the elapsed time.
-pub(super) fn fill(
+fn fill(
     session: &mut Session,
     sender: &Sender,
     payloads: &mut Payloads,

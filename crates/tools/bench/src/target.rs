@@ -32,7 +32,7 @@ pub(super) struct Target {
     /// Name of an existing topic [default: a new topic, deleted afterwards]
     #[arg(short, long)]
     topic: Option<String>,
-    /// Number of partitions of a new topic [default: 12; end-to-end: 1; topics: 1000]
+    /// Number of partitions of a new topic [default: 12; end-to-end, queue: 1; topics: 1000]
     #[arg(short, long, conflicts_with = "topic", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     partitions: Option<u32>,
     /// Number of replicas of each partition of a new topic [default: 3, or the number of brokers if lower]

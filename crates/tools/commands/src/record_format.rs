@@ -1,6 +1,6 @@
 //! Output formats of consumed records: `%` fields as in kcat, or one JSON object per line.
 
-use rdkafka::message::{BorrowedHeaders, Headers as _, Message};
+use rdkafka::message::{Headers as _, Message};
 use serde_json::{Map, Value, json};
 
 /// A parsed `--format`.
@@ -90,7 +90,7 @@ impl RecordFormat {
     }
 
     /// Appends the record and a line feed. Keys and values are written byte for byte.
-    pub(super) fn write<M: Message<Headers = BorrowedHeaders>>(&self, record: &M, out: &mut Vec<u8>) {
+    pub(super) fn write<M: Message>(&self, record: &M, out: &mut Vec<u8>) {
         for element in &self.elements {
             match element {
                 FormatElement::Text(text) => out.extend_from_slice(text.as_bytes()),
@@ -113,7 +113,7 @@ impl RecordFormat {
 const WORDS: &str =
     "use %k key, %v value, %t topic, %p partition, %o offset, %T timestamp, %h headers, %% a percent sign";
 
-fn write_headers<M: Message<Headers = BorrowedHeaders>>(record: &M, out: &mut Vec<u8>) {
+fn write_headers<M: Message>(record: &M, out: &mut Vec<u8>) {
     let headers = record.headers().into_iter().flat_map(|headers| headers.iter());
     for (at, header) in headers.enumerate() {
         if at > 0 {
@@ -127,7 +127,7 @@ fn write_headers<M: Message<Headers = BorrowedHeaders>>(record: &M, out: &mut Ve
 
 /// The record as one JSON object. Bytes that aren't UTF-8 are written in hexadecimal, under another field name:
 /// `valueHex` instead of `value`.
-pub(super) fn json_of<M: Message<Headers = BorrowedHeaders>>(record: &M) -> Value {
+pub(super) fn json_of<M: Message>(record: &M) -> Value {
     let mut object = Map::new();
     object.insert("topic".to_owned(), json!(record.topic()));
     object.insert("partition".to_owned(), json!(record.partition()));

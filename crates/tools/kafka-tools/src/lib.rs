@@ -5,8 +5,8 @@
 //! as `klamm kafka-topics …`. Options, exit codes and standard output, down to the columns, are those of Apache Kafka
 //! 4.3 (`org.apache.kafka.tools`). The requests come from the crate `admin`, which Klamm's own commands use, too.
 //!
-//! `tool_table` lists the tools, and `tool` runs one. `toolkit` has the code that they share. Every other module is a
-//! tool or a family of tools.
+//! `tool_table` lists the tools, and `tool` runs one. `toolkit` and `group_tools` have the code that they share. Every
+//! other module is a tool or a family of tools.
 //!
 //! - TOOL-1: an unsupported option is refused with a message that names it. No option is ignored silently.
 //! - TOOL-2: everything on standard output is part of the interface. Klamm's own notes go to standard error.
@@ -24,11 +24,14 @@ mod delete_records;
 mod dump_log;
 mod features;
 mod get_offsets;
+mod group_tools;
 mod groups;
 mod leader_election;
 mod log_dirs;
 mod metadata_quorum;
 mod reassign_partitions;
+mod share_groups;
+mod streams_groups;
 mod tool;
 mod tool_table;
 mod toolkit;

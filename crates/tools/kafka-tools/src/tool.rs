@@ -15,9 +15,9 @@ use crate::toolkit::options::{Options, UsageError, usage};
 /// The section of `klamm --help` about Kafka's tools. They aren't clap subcommands, so clap can't list them.
 pub const HELP: &str = "Kafka's own tools are included, with Kafka's options and output: `klamm kafka-topics …`, or a link of that \
 name to this program.\nThey are kafka-acls, -broker-api-versions, -client-metrics, -cluster, -configs, -console-consumer, -console-producer, \
--consumer-groups, -consumer-perf-test, -delegation-tokens, -delete-records, -dump-log, -e2e-latency, -features, -get-offsets, -groups, -leader-election, \
--log-dirs, -metadata-quorum, -producer-perf-test, -reassign-partitions, -run-class, -topics, -transactions, \
--verifiable-consumer and -verifiable-producer.";
+-console-share-consumer, -consumer-groups, -consumer-perf-test, -delegation-tokens, -delete-records, -dump-log, -e2e-latency, -features, \
+-get-offsets, -groups, -leader-election, -log-dirs, -metadata-quorum, -producer-perf-test, -reassign-partitions, -run-class, \
+-share-consumer-perf-test, -share-groups, -streams-groups, -topics, -transactions, -verifiable-consumer and -verifiable-producer.";
 
 /// The Kafka release that these tools imitate.
 const KAFKA_VERSION: &str = "4.3.1";

@@ -6,11 +6,14 @@ use std::process::ExitCode;
 use anyhow::Result;
 use tokio::runtime::Runtime;
 
-use super::workloads::{consumer_perf_test, e2e_latency, producer_perf_test, verifiable_consumer, verifiable_producer};
+use super::workloads::{
+    consumer_perf_test, e2e_latency, producer_perf_test, share_consumer_perf_test, verifiable_consumer,
+    verifiable_producer,
+};
 use super::{
     acls, broker_api_versions, client_metrics, cluster, configs, console, consumer_groups, delegation_tokens,
     delete_records, dump_log, features, get_offsets, groups, leader_election, log_dirs, metadata_quorum,
-    reassign_partitions, topics, transactions,
+    reassign_partitions, share_groups, streams_groups, topics, transactions,
 };
 use crate::toolkit::options::{OptionSpec, Options};
 
@@ -74,6 +77,13 @@ pub(super) const TOOLS: &[Tool] = &[
         about: "Writes the lines of standard input as records.",
         options: console::producer::OPTIONS,
         run: console::producer::run,
+    },
+    Tool {
+        name: "kafka-console-share-consumer",
+        class: "ConsoleShareConsumer",
+        about: "Reads records in a share group and writes them to standard output.",
+        options: console::share_consumer::OPTIONS,
+        run: |options, runtime| runtime.block_on(console::share_consumer::run(options)),
     },
     Tool {
         name: "kafka-consumer-groups",
@@ -174,6 +184,27 @@ pub(super) const TOOLS: &[Tool] = &[
         run: |options, runtime| runtime.block_on(reassign_partitions::run(options)),
     },
     Tool {
+        name: "kafka-share-consumer-perf-test",
+        class: "ShareConsumerPerformance",
+        about: "Measures the throughput of share consumers.",
+        options: share_consumer_perf_test::OPTIONS,
+        run: |options, runtime| runtime.block_on(share_consumer_perf_test::run(options)),
+    },
+    Tool {
+        name: "kafka-share-groups",
+        class: "ShareGroupCommand",
+        about: "Lists, describes, resets and deletes share groups.",
+        options: share_groups::OPTIONS,
+        run: |options, runtime| runtime.block_on(share_groups::run(options)),
+    },
+    Tool {
+        name: "kafka-streams-groups",
+        class: "StreamsGroupCommand",
+        about: "Lists, describes, resets and deletes streams groups.",
+        options: streams_groups::OPTIONS,
+        run: |options, runtime| runtime.block_on(streams_groups::run(options)),
+    },
+    Tool {
         name: "kafka-topics",
         class: "TopicCommand",
         about: "Creates, deletes, describes and alters topics.",
@@ -211,7 +242,6 @@ pub(super) const LIKE_ARGPARSE: [&str; 3] = [
     "kafka-verifiable-producer",
 ];
 
-const SHARE_GROUPS: &str = "Klamm has no share groups yet";
 const JAVA_CLIENT: &str = "it is a client in Java, so run it from Apache Kafka's distribution";
 
 /// The scripts of Kafka that Klamm doesn't support, each with the reason. The scripts that format, start and stop a
@@ -221,7 +251,6 @@ pub(super) const UNSERVED: &[(&str, &str)] = &[
     ("connect-mirror-maker", JAVA_CLIENT),
     ("connect-plugin-path", JAVA_CLIENT),
     ("connect-standalone", JAVA_CLIENT),
-    ("kafka-console-share-consumer", SHARE_GROUPS),
     (
         "kafka-jmx",
         "Klamm has no JMX, and serves its metrics over HTTP at /metrics",
@@ -234,10 +263,7 @@ pub(super) const UNSERVED: &[(&str, &str)] = &[
         "kafka-replica-verification",
         "Kafka has deprecated it, and `klamm cluster describe` shows replicas that are out of sync",
     ),
-    ("kafka-share-consumer-perf-test", SHARE_GROUPS),
-    ("kafka-share-groups", SHARE_GROUPS),
     ("kafka-streams-application-reset", JAVA_CLIENT),
-    ("kafka-streams-groups", "Klamm has no streams groups yet"),
-    ("kafka-verifiable-share-consumer", SHARE_GROUPS),
+    ("kafka-verifiable-share-consumer", JAVA_CLIENT),
     ("trogdor", JAVA_CLIENT),
 ];

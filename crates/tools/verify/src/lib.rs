@@ -7,6 +7,7 @@
 //! * `producers`, `consumers`, `group_members`, `final_reader`: client threads. They report each operation to
 //!   `recorder`.
 //! * `transactions`: transactional writers, and jobs that consume and copy their records. They use a second topic.
+//! * `queue`: a share group on the run's topic, with members that are killed.
 //! * `administrator`: changes a third topic during the faults. `probe`: its client, which sends single requests.
 //! * `replica_files`: compares the replicas on disk. `rest`: checks at the end that the cluster needs no care.
 //! * `closing`: closes a consumer, and checks that its last requests are answered.
@@ -26,6 +27,7 @@ mod history_file;
 mod plan;
 mod probe;
 mod producers;
+mod queue;
 mod read_runs;
 mod recorder;
 mod replica_files;

@@ -8,6 +8,8 @@ use anyhow::Result;
 use rdkafka::ClientConfig;
 use rdkafka::config::RDKafkaLogLevel;
 
+use crate::queue::QueueSetup;
+
 /// The producers' delivery timeout, longer than any fault. A record that times out has an unknown outcome.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long to wait for the delivery reports of all sent records.
@@ -47,6 +49,8 @@ pub(super) struct Plan {
     pub(super) transactions: bool,
     /// Whether an administrator works on a topic of its own.
     pub(super) administrator: bool,
+    /// The share group, if the run has one.
+    pub(super) queue: Option<QueueSetup>,
     /// librdkafka properties from the user.
     pub(super) properties: Vec<(String, String)>,
 }
@@ -176,6 +180,7 @@ impl Plan {
         if self.transactions {
             topics.extend([second.as_str(), TRANSACTION_STATE_TOPIC]);
         }
+        topics.extend(self.queue.as_ref().map(|queue| queue.letters.as_str()));
         state.wait_until_whole(&topics, brokers, within, stop)
     }
 

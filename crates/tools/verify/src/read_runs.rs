@@ -43,7 +43,7 @@ impl ReadRuns {
         let (Ok(partition), Ok(offset)) = (u32::try_from(message.partition()), u64::try_from(message.offset())) else {
             return;
         };
-        match self.identity(message, partition) {
+        match identify(message.key(), message.payload(), self.run_id, partition) {
             Ok(identity) => self.extend(identity, offset),
             Err(why) => {
                 self.flush();
@@ -68,21 +68,6 @@ impl ReadRuns {
             };
             self.recorder.record_at(open.us, event);
         }
-    }
-
-    fn identity(&self, message: &BorrowedMessage<'_>, partition: u32) -> Result<Identity, String> {
-        let value = message.payload().ok_or("a record has no value")?;
-        let identity = Identity::read(message.key(), value).map_err(|damage| damage.to_string())?;
-        if identity.run != self.run_id {
-            return Err(format!("a record belongs to run {:x}", identity.run));
-        }
-        if identity.partition != partition {
-            return Err(format!(
-                "a record belongs to another partition: partition {}, producer {}, sequence {}",
-                identity.partition, identity.producer, identity.sequence
-            ));
-        }
-        Ok(identity)
     }
 
     fn extend(&mut self, identity: Identity, offset: u64) {
@@ -110,4 +95,25 @@ impl ReadRuns {
             },
         });
     }
+}
+
+/// Checks that a record is undamaged, and belongs to this run and this partition.
+pub(super) fn identify(
+    key: Option<&[u8]>,
+    value: Option<&[u8]>,
+    run_id: u64,
+    partition: u32,
+) -> Result<Identity, String> {
+    let value = value.ok_or("a record has no value")?;
+    let identity = Identity::read(key, value).map_err(|damage| damage.to_string())?;
+    if identity.run != run_id {
+        return Err(format!("a record belongs to run {:x}", identity.run));
+    }
+    if identity.partition != partition {
+        return Err(format!(
+            "a record belongs to another partition: partition {}, producer {}, sequence {}",
+            identity.partition, identity.producer, identity.sequence
+        ));
+    }
+    Ok(identity)
 }

@@ -12,7 +12,7 @@ use std::thread::JoinHandle;
 use std::time::Instant;
 
 use anyhow::{Result, anyhow};
-use history::{Entry, Event, Ledger, Timeline, TransactionEvent};
+use history::{AckOutcome, Entry, Event, Ledger, QueueEvent, Timeline, TransactionEvent};
 
 use super::history_file::HistoryWriter;
 use super::plan::Plan;
@@ -34,6 +34,8 @@ pub(super) struct Counters {
     read_by: Vec<AtomicU64>,
     /// For each reader, the index of its counter in `read_by`.
     reader_places: Vec<usize>,
+    /// The number of confirmed `Acknowledged` events, if the run has a share group.
+    queue: Option<AtomicU64>,
 }
 
 impl Counters {
@@ -46,13 +48,15 @@ impl Counters {
             acked_by: some(plan.producers),
             read_by: some(plan.consumers + plan.groups),
             reader_places: (0..consumers).chain(members).collect(),
+            queue: plan.queue.as_ref().map(|_| AtomicU64::new(0)),
             ..Self::default()
         }
     }
 
-    /// The number of `Acked` events of each producer, then the number of `Read` events of each consumer or group.
+    /// The number of `Acked` events of each producer, then the number of `Read` events of each consumer or group, then
+    /// the confirmed acknowledgements of the share group.
     pub(super) fn progress(&self) -> Vec<u64> {
-        let clients = self.acked_by.iter().chain(&self.read_by);
+        let clients = self.acked_by.iter().chain(&self.read_by).chain(&self.queue);
         clients.map(|count| count.load(Ordering::Relaxed)).collect()
     }
 
@@ -63,6 +67,7 @@ impl Counters {
         let idle = now.iter().zip(before).position(|(now, before)| now <= before)?;
         Some(match idle.checked_sub(self.acked_by.len()) {
             None => format!("producer {idle} got no acknowledgement"),
+            Some(reader) if reader == self.read_by.len() => "the share group finished no records".to_owned(),
             Some(reader) => match self.reader_places.iter().filter(|place| **place == reader).count() {
                 0 | 1 => format!("reader {reader} got no records"),
                 members => format!("a group of {members} members got no records"),
@@ -184,6 +189,7 @@ fn count(event: &Event, counters: &Counters) {
             .reader_places
             .get(usize::from(*reader))
             .and_then(|place| counters.read_by.get(*place)),
+        Event::Queue(QueueEvent::Acknowledged(_, _, AckOutcome::Confirmed)) => counters.queue.as_ref(),
         _ => None,
     };
     if let Some(client) = client {
@@ -203,6 +209,7 @@ fn count(event: &Event, counters: &Counters) {
         | Event::Committed { .. }
         | Event::End { .. }
         | Event::Transaction(_)
+        | Event::Queue(_)
         | Event::FaultEnded { .. }
         | Event::Whole { .. }
         | Event::Stalled { .. }

@@ -18,8 +18,9 @@ use super::final_reader::{note_ends, read_back};
 use super::group_members::{GroupMembers, note_committed};
 use super::history_file::HISTORY_FILE;
 use super::plan::Plan;
-use super::probe::failure;
+use super::probe::{Probe, failure};
 use super::producers::Producers;
+use super::queue::{QueueSetup, QueueWorkload};
 use super::recorder::{Counters, Recorded, Recorder, Recording};
 use super::rest::Rest;
 use super::transactions::{self, Workload};
@@ -65,6 +66,12 @@ impl Run<'_> {
         let plan = self.plan;
         let (recorder, recording) = Recorder::start(&self.out.join(HISTORY_FILE), plan)?;
         recorder.record(self.begin());
+        if let Some(queue) = &plan.queue {
+            queue.configure(&mut Probe::new(self.admin.clone())?)?;
+            let configs = QueueSetup::letter_configs(plan);
+            self.state
+                .create_topic(&queue.letters, 1, self.replication_factor, &configs)?;
+        }
         self.state.create_topic(
             &plan.topic,
             plan.partitions,
@@ -89,6 +96,10 @@ impl Run<'_> {
         let workload = plan
             .transactions
             .then(|| Workload::start(plan, &recorder, self.seed))
+            .transpose()?;
+        let queue = plan.queue.as_ref();
+        let queue = queue
+            .map(|setup| QueueWorkload::start(plan, setup, &recorder, self.seed))
             .transpose()?;
         let administrator = plan.administrator.then(|| self.administer(&recorder)).transpose()?;
         let chaos = injector(&recorder)?.map(Injector::start).transpose()?;
@@ -122,7 +133,10 @@ impl Run<'_> {
         if let Some(workload) = workload {
             workload.finish(plan, &recorder)?;
         }
-        self.read_back(&recorder, &consumers, &members)?;
+        let ends = self.read_back(&recorder, &consumers, &members)?;
+        if let Some(queue) = queue {
+            queue.finish(&ends, &mut Probe::new(self.admin.clone())?, &recorder)?;
+        }
         consumers.finish(&recorder)?;
         members.finish(&recorder)?;
         if let Some(rest) = &self.rest {
@@ -216,7 +230,8 @@ impl Run<'_> {
             .fold(0.0, f64::max)
     }
 
-    fn read_back(&self, recorder: &Recorder, consumers: &Consumers, members: &GroupMembers) -> Result<()> {
+    /// Reads all records, and waits for the consumers and groups. Returns the ends of the partitions, if they are known.
+    fn read_back(&self, recorder: &Recorder, consumers: &Consumers, members: &GroupMembers) -> Result<Vec<u64>> {
         let plan = self.plan;
         let final_reader = plan.consumers + plan.groups * plan.members;
         let ends = match note_ends(plan, recorder) {
@@ -224,7 +239,7 @@ impl Run<'_> {
             Err(error) => {
                 let what = format!("at the end: {error:#}");
                 recorder.record(Event::Stalled { what });
-                return Ok(());
+                return Ok(Vec::new());
             }
         };
         read_back(plan, recorder, final_reader, &ends)?;
@@ -242,7 +257,8 @@ impl Run<'_> {
             }
             std::thread::park_timeout(CHECK_INTERVAL);
         }
-        note_committed(plan, recorder)
+        note_committed(plan, recorder)?;
+        Ok(ends)
     }
 }
 

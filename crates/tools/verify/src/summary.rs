@@ -25,6 +25,9 @@ pub(super) struct Summary {
     /// The reason why no transactional clients were run, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) without_transactions: Option<String>,
+    /// The reason why the share group that was asked for didn't run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) without_share_group: Option<String>,
     pub(super) properties: Vec<PropertySummary>,
     pub(super) totals: Totals,
     pub(super) seconds: f64,
@@ -51,6 +54,8 @@ pub(super) struct RunSettings {
     pub(super) consumers: u16,
     pub(super) groups: u16,
     pub(super) members: u16,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) share_members: Option<u16>,
     pub(super) rate: Option<u64>,
     pub(super) seed: u64,
     pub(super) chaos: Vec<String>,
@@ -123,9 +128,11 @@ impl Summary {
             verdict: verdict(&violations, &totals),
             run,
             without_transactions: None,
+            without_share_group: None,
             properties: Property::ALL
                 .into_iter()
                 .filter(|property| totals.transactions.is_some() || !property.needs_transactions())
+                .filter(|property| totals.queue.is_some() || !property.needs_share_group())
                 .map(|property| PropertySummary {
                     id: property.id(),
                     promise: property.promise(),
@@ -196,6 +203,7 @@ impl Summary {
             lines.push(format!("not acknowledged: {}", errors.join(", ")));
         }
         lines.extend(self.transaction_lines());
+        lines.extend(self.queue_lines());
         if !self.faults.is_empty() {
             lines.push(String::new());
             lines.push(self.render_faults());
@@ -235,6 +243,36 @@ impl Summary {
             format!(
                 "kills in open transactions: {} nodes ({} as coordinator, {} as leader), {} clients ({} as zombie)",
                 totals.node_kills, totals.coordinator_kills, totals.leader_kills, totals.client_kills, totals.zombies
+            ),
+        ]
+    }
+
+    /// The summary's lines about the share group. If it was asked for but didn't run, the lines give the reason.
+    pub(super) fn queue_lines(&self) -> Vec<String> {
+        let Some(totals) = &self.totals.queue else {
+            let reason = self.without_share_group.iter();
+            return reason
+                .map(|reason| format!("share groups weren't checked: {reason}"))
+                .collect();
+        };
+        let mut waits = totals.wait_by_fault_ms.clone();
+        waits.sort_unstable();
+        let median = waits.get(waits.len() / 2);
+        vec![
+            format!(
+                "share group: {} accepted, {} released, {} rejected, {} unconfirmed; {} delivered again, {} dead letters",
+                thousands(totals.accepted),
+                thousands(totals.released),
+                thousands(totals.rejected),
+                thousands(totals.unconfirmed),
+                thousands(totals.redelivered),
+                thousands(totals.dead_letters)
+            ),
+            format!(
+                "share members: {} killed; longest wait of a new record {} ms{}",
+                totals.member_kills,
+                totals.longest_wait_ms,
+                median.map_or_else(String::new, |median| format!(", median over the faults {median} ms"))
             ),
         ]
     }

@@ -22,6 +22,7 @@ use super::chaos::{CommandNodes, ComposeNodes, FaultKind, FaultSupport, Injector
 use super::chaos_args::ChaosArgs;
 use super::plan::Plan;
 use super::probe::Probe;
+use super::queue::{NODE_OVERRIDES, QueueSetup};
 use super::recorder::Recorder;
 use super::report::{REPORT_FILE, write_report};
 use super::rest::Rest;
@@ -75,6 +76,10 @@ pub struct VerifyArgs {
     /// Don't run the transactional writers and copy jobs, which add a light load on a second topic
     #[arg(long)]
     no_transactions: bool,
+    /// Number of members of a share group (a queue) on the topic; they accept, release and reject records, and are
+    /// killed every few seconds
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=100))]
+    share_members: u16,
     /// Add an administrator on a topic of its own: DeleteRecords, more partitions, reassignments, moves between log
     /// directories, changed configurations, and deleting and creating the topic
     #[arg(long)]
@@ -173,6 +178,13 @@ impl VerifyArgs {
             Some(reason) => progress.say(&format!("running without transactions: {reason}")),
             None => plan.transactions = true,
         }
+        let without_share_group = self
+            .add_share_group(&mut plan, &admin)
+            .err()
+            .map(|error| format!("{error:#}"));
+        if let Some(reason) = &without_share_group {
+            progress.say(&format!("running without a share group: {reason}"));
+        }
         let damages_files = self.chaos.damages_files();
         let rest =
             (self.administer || damages_files).then(|| Rest::before_run(admin.clone(), own.files(), damages_files));
@@ -195,6 +207,7 @@ impl VerifyArgs {
             .inspect_err(|_| own.keep())?;
         let (mut summary, timeline) = Summary::of(recorded, Some(self.settings(&plan, seed)));
         summary.without_transactions = without_transactions;
+        summary.without_share_group = without_share_group;
         if let Some(cluster) = &own.cluster
             && let Some((node, status)) = lock(cluster).ended()?
         {
@@ -236,14 +249,31 @@ impl VerifyArgs {
         if self.no_transactions {
             return Some("--no-transactions is given".to_owned());
         }
-        if self.chaos.chaos.contains(&FaultKind::PowerAll) && !self.needs_synced_acknowledgements() {
-            return Some(format!(
-                "with your {TOPIC_FLUSH}, power-all may lose the coordinators' records"
-            ));
+        let checked = self
+            .check_coordinators_are_safe()
+            .and_then(|()| check_support(plan, state, brokers));
+        checked.err().map(|error| format!("{error:#}"))
+    }
+
+    /// Adds the share group to the plan, if the user has asked for one. The error says why the run goes without it.
+    fn add_share_group(&self, plan: &mut Plan, admin: &Connection) -> Result<()> {
+        if self.share_members > 0 {
+            self.check_coordinators_are_safe()?;
+            plan.queue = Some(QueueSetup::of(
+                plan,
+                self.share_members,
+                &mut Probe::new(admin.clone())?,
+            )?);
         }
-        check_support(plan, state, brokers)
-            .err()
-            .map(|error| format!("{error:#}"))
+        Ok(())
+    }
+
+    fn check_coordinators_are_safe(&self) -> Result<()> {
+        ensure!(
+            !self.chaos.chaos.contains(&FaultKind::PowerAll) || self.needs_synced_acknowledgements(),
+            "with your {TOPIC_FLUSH}, power-all may lose the coordinators' records"
+        );
+        Ok(())
     }
 
     fn plan(&self, run: u64, connection: Connection) -> Plan {
@@ -268,6 +298,7 @@ impl VerifyArgs {
             churn: self.churn,
             transactions: false,
             administrator: self.administer,
+            queue: None,
             rate: Some(self.rate).filter(|rate| *rate > 0),
             properties: self.properties.clone(),
         }
@@ -287,6 +318,7 @@ impl VerifyArgs {
             consumers: plan.consumers,
             groups: plan.groups,
             members: plan.members,
+            share_members: plan.queue.as_ref().map(|queue| queue.members),
             rate: plan.rate,
             seed,
             chaos: self.chaos.chaos.iter().map(|kind| kind.name()).collect(),
@@ -343,7 +375,9 @@ impl VerifyArgs {
             .secure
             .then(|| LocalSecurity::prepare(&data, &layout.servers()))
             .transpose()?;
-        let mut overrides = chaos.node_overrides(self.administer);
+        let for_queue = NODE_OVERRIDES.into_iter().filter(|_| self.share_members > 0);
+        let mut overrides: Vec<String> = for_queue.map(str::to_owned).collect();
+        overrides.extend(chaos.node_overrides(self.administer));
         if self.needs_synced_acknowledgements() {
             overrides.push(BROKER_FLUSH.to_owned());
         }
@@ -414,7 +448,12 @@ impl VerifyArgs {
         let first = self.topic.is_none().then(|| runner.plan.topic.clone());
         let second = runner.plan.transactions.then(|| runner.plan.transactions_topic());
         let third = self.administer.then(|| runner.plan.administered_topic());
-        for topic in first.into_iter().chain(second).chain(third).filter(|_| summary.passed) {
+        let queue = runner.plan.queue.as_ref().filter(|_| summary.passed);
+        if let Some(Err(error)) = queue.map(|queue| queue.remove(&mut Probe::new(runner.admin.clone())?)) {
+            progress.say(&format!("warning: {error:#}"));
+        }
+        let topics = [first, second, third, queue.map(|queue| queue.letters.clone())];
+        for topic in topics.into_iter().flatten().filter(|_| summary.passed) {
             if let Err(error) = runner.state.delete_topic(&topic) {
                 progress.say(&format!("warning: {error:#}"));
             }

@@ -10,6 +10,7 @@ import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.ScramCredentialInfo;
 import org.apache.kafka.clients.admin.ScramMechanism;
 import org.apache.kafka.clients.admin.UserScramCredentialUpsertion;
+import org.apache.kafka.clients.consumer.AcknowledgeType;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -19,6 +20,7 @@ import org.apache.kafka.common.acl.AccessControlEntry;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.acl.AclOperation;
 import org.apache.kafka.common.acl.AclPermissionType;
+import org.apache.kafka.common.errors.GroupAuthorizationException;
 import org.apache.kafka.common.errors.SaslAuthenticationException;
 import org.apache.kafka.common.errors.TopicAuthorizationException;
 import org.apache.kafka.common.quota.ClientQuotaAlteration;
@@ -44,6 +46,7 @@ public final class Administration {
         Clients.check("java: a quota throttles only its user", Administration::quota);
         Clients.check("java: a user can't write to a topic without an ACL", () ->
             Clients.refused(TopicAuthorizationException.class, () -> write(as("writer"), "quota", 1)));
+        Clients.check("java: a share consumer needs to read its group and its topic", Administration::shareGroup);
         admin.close();
     }
 
@@ -52,12 +55,16 @@ public final class Administration {
             var credential = new UserScramCredentialUpsertion("alice", new ScramCredentialInfo(mechanism, 4096), "alice-s3cr3t");
             Clients.get(admin.alterUserScramCredentials(List.of(credential)).all());
         }
-        List<String> topics = new ArrayList<>(List.of("token", "transaction", "keys", "quota"));
+        List<String> topics = new ArrayList<>(List.of("token", "transaction", "keys", "quota", "queue"));
+        ShareConsumers.configure(admin, "queue", Map.of());
         List<AclBinding> acls = new ArrayList<>(List.of(
             allow("alice", AclOperation.READ, ResourceType.TOPIC, "*"),
             allow("alice", AclOperation.WRITE, ResourceType.TOPIC, "*"),
             allow("alice", AclOperation.READ, ResourceType.GROUP, "*"),
             allow("alice", AclOperation.WRITE, ResourceType.TRANSACTIONAL_ID, "transaction"),
+            allow("writer", AclOperation.READ, ResourceType.TOPIC, "queue"),
+            allow("slow", AclOperation.READ, ResourceType.GROUP, "queue"),
+            allow("slow", AclOperation.DESCRIBE, ResourceType.TOPIC, "queue"),
             allow("slow", AclOperation.WRITE, ResourceType.TOPIC, "quota")));
         for (Cases.Case one : Cases.all()) {
             if (!one.kind().equals("refused")) {
@@ -119,6 +126,22 @@ public final class Administration {
     private static void quota() throws Exception {
         Clients.expect(true, write(as("slow"), "quota", 1).get("produce-throttle-time-max") > 0);
         Clients.expect(0.0, write(as("alice"), "quota", 1).get("produce-throttle-time-max"));
+    }
+
+    private static void shareGroup() throws Exception {
+        write(as("alice"), "queue", 1);
+        Clients.refused(GroupAuthorizationException.class, () -> takeFromQueue("writer"));
+        Clients.refused(TopicAuthorizationException.class, () -> takeFromQueue("slow"));
+        Clients.expect(1, takeFromQueue("alice"));
+    }
+
+    /** Returns the delivery count of the first record. */
+    private static int takeFromQueue(String user) throws Exception {
+        Map<String, Object> settings = as(user);
+        settings.keySet().removeAll(List.of("auto.offset.reset", "isolation.level"));
+        try (var member = ShareConsumers.subscribed(settings, "queue", "queue")) {
+            return ShareConsumers.take(member, 1, record -> AcknowledgeType.ACCEPT).get(0).deliveryCount().orElseThrow();
+        }
     }
 
     /** Returns the producer's metrics afterwards. */

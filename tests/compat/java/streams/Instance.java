@@ -1,6 +1,7 @@
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -14,10 +15,10 @@ final class Instance {
     private final List<String> lines = new ArrayList<>();
     private final Thread reader;
 
-    Instance(String servers, String application, Path folder, String guarantee) throws IOException {
+    Instance(String servers, String application, Path folder, String guarantee, String protocol) throws IOException {
         process = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(), "-Xmx192m",
             "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-            "-cp", System.getProperty("java.class.path"), "WordCount", servers, application, folder.toString(), guarantee)
+            "-cp", System.getProperty("java.class.path"), "WordCount", servers, application, folder.toString(), guarantee, protocol)
             .redirectError(folder.resolveSibling(folder.getFileName() + ".log").toFile()).start();
         // Ends the process also if a check fails.
         Runtime.getRuntime().addShutdownHook(new Thread(process::destroyForcibly));
@@ -49,6 +50,16 @@ final class Instance {
         synchronized (lines) {
             return lines.stream().filter(line -> line.matches("restored " + store + " [0-9]+ [1-9][0-9]*"))
                 .map(line -> line.split(" ")[2]).collect(Collectors.toSet());
+        }
+    }
+
+    /** Asks an interactive query. Returns the last answer so far for this word, which may be that to an earlier query. */
+    String query(String word) throws IOException {
+        process.getOutputStream().write((word + "\n").getBytes(StandardCharsets.UTF_8));
+        process.getOutputStream().flush();
+        String start = "query " + word + " ";
+        synchronized (lines) {
+            return lines.stream().filter(line -> line.startsWith(start)).reduce(start, (older, newer) -> newer).substring(start.length());
         }
     }
 

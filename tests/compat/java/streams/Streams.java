@@ -20,28 +20,31 @@ import org.apache.kafka.common.config.ConfigResource;
  * Each check needs the state that the one before it has left.
  */
 public final class Streams {
-    private static final int PARTITIONS = 3;
+    static final int PARTITIONS = 3;
     private static final Set<String> ALL = Set.of("0", "1", "2");
-    private static final List<String> WORDS = List.of("broker", "leader", "follower", "record", "batch", "segment", "offset", "epoch");
+    static final List<String> WORDS = List.of("broker", "leader", "follower", "record", "batch", "segment", "offset", "epoch");
     /** The time of the first lines. It is in the past, but within the retention of all stores. */
     private static final long START_MS = (System.currentTimeMillis() / WordCount.HOUR.toMillis() - 6) * WordCount.HOUR.toMillis();
 
     private final String servers;
-    private final String application;
+    final String application;
     private final Path folder;
     private final String guarantee;
+    /** The `group.protocol` of the next instance that starts. */
+    String protocol;
     /** The number of acknowledged words, by word, and by word and hour. */
-    private final Map<String, Long> counts = new HashMap<>();
+    final Map<String, Long> counts = new HashMap<>();
     private int hour = 0;
-    private Instance first;
-    private Instance second;
-    private Instance third;
+    Instance first;
+    Instance second;
+    Instance third;
 
-    private interface Event {
+    interface Event {
         void run() throws Exception;
     }
 
-    private Streams(String[] arguments) {
+    Streams(String[] arguments, String protocol) {
+        this.protocol = protocol;
         servers = arguments[0];
         application = arguments[1];
         folder = Path.of(arguments[2]);
@@ -50,7 +53,7 @@ public final class Streams {
 
     public static void main(String[] arguments) throws Exception {
         Clients.connect(arguments[0]);
-        Streams streams = new Streams(arguments);
+        Streams streams = new Streams(arguments, "classic");
         if (streams.isExactlyOnce()) {
             Clients.check("exactly_once_v2: words are counted", streams::counted);
             Clients.check("exactly_once_v2: the instance is killed while lines flow, another one takes over, all counts are exact", streams::replaced);
@@ -65,7 +68,7 @@ public final class Streams {
         Clients.end();
     }
 
-    private void counted() throws Exception {
+    void counted() throws Exception {
         for (String topic : List.of("lines", "kinds", "results")) {
             Clients.get(Clients.admin.createTopics(List.of(new NewTopic(topic(topic), PARTITIONS, (short) 3))).all());
         }
@@ -80,7 +83,7 @@ public final class Streams {
         exact();
     }
 
-    private void internalTopics() throws Exception {
+    void internalTopics() throws Exception {
         Map<String, Map<String, String>> internal = Map.of(
             topic("words-repartition"), Map.of("cleanup.policy", "delete", "retention.ms", "-1", "segment.bytes", "52428800"),
             topic("counts-changelog"), Map.of("cleanup.policy", "compact"),
@@ -128,6 +131,11 @@ public final class Streams {
         writeDuring(second::kill);
         settled(third);
         Clients.expect(ALL, third.restored("counts"));
+        noneLost();
+    }
+
+    /** Checks that every word is counted at least as often as it was written. */
+    void noneLost() throws Exception {
         Map<String, String> results = results();
         Clients.expect(expected().keySet(), results.keySet());
         for (var entry : expected().entrySet()) {
@@ -145,7 +153,7 @@ public final class Streams {
         exact();
     }
 
-    private void purged() throws Exception {
+    void purged() throws Exception {
         until("the repartition topic's logs start later", () -> {
             var starts = offsets(topic("words-repartition"), OffsetSpec.earliest());
             return offsets(topic("words-repartition"), OffsetSpec.latest()).entrySet().stream()
@@ -156,16 +164,16 @@ public final class Streams {
     // Helpers of the checks.
 
     /** Waits longer than for other clients, because processes start and session timeouts pass in the meantime. */
-    private static void until(String what, Callable<Boolean> condition) throws Exception {
+    static void until(String what, Callable<Boolean> condition) throws Exception {
         Clients.until(what, 60, condition);
     }
 
-    private boolean isExactlyOnce() {
+    boolean isExactlyOnce() {
         return guarantee.equals("exactly_once_v2");
     }
 
-    private Instance start(String name) throws Exception {
-        return new Instance(servers, application, folder.resolve(name), guarantee);
+    Instance start(String name) throws Exception {
+        return new Instance(servers, application, folder.resolve(name), guarantee, protocol);
     }
 
     private String topic(String name) {
@@ -173,7 +181,7 @@ public final class Streams {
     }
 
     /** Writes lines of the next hour before, during and after the event. */
-    private void writeDuring(Event event) throws Exception {
+    void writeDuring(Event event) throws Exception {
         AtomicInteger acknowledged = new AtomicInteger();
         AtomicBoolean over = new AtomicBoolean();
         var writer = CompletableFuture.runAsync(() -> {
@@ -226,7 +234,7 @@ public final class Streams {
     }
 
     /** Waits until all lines are counted and their offsets are committed. */
-    private void settled(Instance... instances) throws Exception {
+    void settled(Instance... instances) throws Exception {
         until("all of the input is committed", () -> {
             alive(instances);
             var committed = Clients.get(Clients.admin.listConsumerGroupOffsets(application).partitionsToOffsetAndMetadata());
@@ -252,7 +260,7 @@ public final class Streams {
             .collect(Collectors.toMap(record -> new TopicPartition(topic, record.partition()), record -> record.offset() + 1, Math::max));
     }
 
-    private static void alive(Instance... instances) {
+    static void alive(Instance... instances) {
         Clients.expect(true, Arrays.stream(instances).allMatch(Instance::runs));
     }
 
@@ -269,7 +277,7 @@ public final class Streams {
         }
     }
 
-    private void exact() throws Exception {
+    void exact() throws Exception {
         Clients.expect(expected(), results());
     }
 

@@ -1,21 +1,28 @@
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Map;
 import java.util.Properties;
+import java.util.Scanner;
+import java.util.stream.Collectors;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.utils.Bytes;
 import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.StoreQueryParameters;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.kstream.*;
 import org.apache.kafka.streams.processor.StateRestoreListener;
+import org.apache.kafka.streams.state.HostInfo;
 import org.apache.kafka.streams.state.KeyValueStore;
+import org.apache.kafka.streams.state.QueryableStoreTypes;
 import org.apache.kafka.streams.state.WindowStore;
 
 /**
- * `WordCount SERVERS APPLICATION FOLDER GUARANTEE`: one instance of the application, which closes on SIGTERM. It prints its states, and
- * the number of records from which each partition of a store is restored. All results go to one topic:
+ * `WordCount SERVERS APPLICATION FOLDER GUARANTEE PROTOCOL`: one instance of the application, which closes on SIGTERM. It prints its states,
+ * and the number of records from which each partition of a store is restored. Each line of its input is a word to look up in its stores.
+ * All results go to one topic:
  * <pre>
  * WORD         the number of occurrences
  * WORD@START   the number in the hour that begins at START
@@ -37,10 +44,13 @@ public final class WordCount {
             "replication.factor", "-1",
             "commit.interval.ms", "100",
             "repartition.purge.interval.ms", "100",
+            // Nothing connects to this address. It names the instance in the answers to queries.
+            "application.server", Path.of(arguments[2]).getFileName() + ":1",
+            "group.protocol", arguments[4]));
+        if (arguments[4].equals("classic")) {
             // The shortest time that brokers allow. Streams doesn't leave the group when it closes, so the group also waits for it then.
-            "session.timeout.ms", "6000",
-            "heartbeat.interval.ms", "1000"));
-        settings.put("group.protocol", "classic");
+            settings.putAll(Map.of("session.timeout.ms", "6000", "heartbeat.interval.ms", "1000"));
+        }
         settings.put("auto.offset.reset", "earliest");
         KafkaStreams streams = new KafkaStreams(topology(arguments[1]), settings);
         streams.setStateListener((state, before) -> System.out.println("state " + state));
@@ -48,6 +58,19 @@ public final class WordCount {
         Runtime.getRuntime().addShutdownHook(new Thread(() ->
             System.out.println("closed " + streams.close(Duration.ofSeconds(30)))));
         streams.start();
+        new Scanner(System.in).forEachRemaining(word -> System.out.println("query " + word + " " + lookUp(streams, word)));
+    }
+
+    /** The instance that counts the word, those with standbys, and the count in this instance's copy of the store. */
+    private static String lookUp(KafkaStreams streams, String word) {
+        try {
+            var hosts = streams.queryMetadataForKey("counts", word, Serdes.String().serializer());
+            var store = StoreQueryParameters.fromNameAndType("counts", QueryableStoreTypes.<String, Long>keyValueStore());
+            return hosts.activeHost().host() + " " + hosts.standbyHosts().stream().map(HostInfo::host).collect(Collectors.toList())
+                + " " + streams.store(store.enableStaleStores()).get(word);
+        } catch (RuntimeException rebalancing) {
+            return rebalancing.toString();
+        }
     }
 
     private static Topology topology(String application) {

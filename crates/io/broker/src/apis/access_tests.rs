@@ -152,6 +152,36 @@ impl Refusals {
         .error_code);
     }
 
+    /// Sends one request of each API of share groups and streams groups.
+    async fn on_share_and_streams_groups(&mut self, error: ErrorCode) {
+        macro_rules! expect {
+            ($version:literal, $request:expr, $code:expr) => {
+                self.expect(error, $version, $request, $code).await;
+            };
+        }
+        let request = ShareGroupHeartbeatRequest::default().with_group_id(group());
+        expect!(1, request, |r| r.error_code);
+        let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group()]);
+        expect!(1, request, |r| r.groups[0].error_code);
+        let request = ShareFetchRequest::default().with_group_id(Some(group()));
+        expect!(2, request, |r| r.error_code);
+        let request = ShareAcknowledgeRequest::default().with_group_id(Some(group()));
+        expect!(2, request, |r| r.error_code);
+        let asked = describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup::default();
+        let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![asked.with_group_id(group())]);
+        expect!(1, request, |r| r.groups[0].error_code);
+        let request = AlterShareGroupOffsetsRequest::default().with_group_id(group());
+        expect!(0, request, |r| r.error_code);
+        let request = DeleteShareGroupOffsetsRequest::default().with_group_id(group());
+        expect!(0, request, |r| r.error_code);
+        let request = StreamsGroupHeartbeatRequest::default().with_group_id(group());
+        expect!(1, request, |r| r.error_code);
+        let request = StreamsGroupDescribeRequest::default().with_group_ids(vec![group()]);
+        expect!(1, request, |r| r.groups[0].error_code);
+        let request = StreamsGroupTopologyDescriptionUpdateRequest::default().with_group_id(group());
+        expect!(0, request, |r| r.error_code);
+    }
+
     async fn on_transactions(&mut self) {
         let error = ErrorCode::TransactionalIdAuthorizationFailed;
         let id = || TransactionalId(text("x"));
@@ -297,6 +327,14 @@ async fn every_request_with_a_rule_is_refused_to_a_client_without_permissions() 
     refusals.on_groups().await;
     refusals.on_topics().await;
     refusals.on_transactions().await;
+    // Until the cluster's upgrade is finished, these APIs are refused to every client.
+    refusals
+        .on_share_and_streams_groups(ErrorCode::UnsupportedVersion)
+        .await;
+    refusals.lone.finish_upgrade().await;
+    refusals
+        .on_share_and_streams_groups(ErrorCode::GroupAuthorizationFailed)
+        .await;
     let request = CreateDelegationTokenRequest::default()
         .with_owner_principal_type(Some(text("User")))
         .with_owner_principal_name(Some(text("bob")));

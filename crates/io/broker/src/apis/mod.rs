@@ -12,6 +12,9 @@ mod groups;
 mod node;
 mod records;
 mod security;
+mod share;
+mod share_groups;
+mod streams;
 mod topics;
 mod transactions;
 

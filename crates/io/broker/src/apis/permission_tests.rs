@@ -288,3 +288,113 @@ async fn a_regular_expression_follows_the_topics_that_the_member_may_describe() 
     lone.add_acl(Permission::Deny, Describe, Resource::topic("a")).await;
     expect(&["b"]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_share_consumer_needs_read_on_each_topic_to_fetch_and_to_acknowledge() {
+    let lone = member().await;
+    lone.finish_upgrade().await;
+    lone.allow(Describe, Resource::topic("b")).await;
+    // Partition 7 doesn't exist, which only a client that may read the topic learns.
+    for (name, expected) in [("a", 3), ("b", 29)] {
+        let (group, member) = (Some(GroupId(text("g"))), Some(text(name)));
+        let fetched = share_fetch_request::FetchTopic::default()
+            .with_topic_id(topic_id_of(name).0)
+            .with_partitions(vec![
+                share_fetch_request::FetchPartition::default().with_partition_index(7),
+            ]);
+        let request = ShareFetchRequest::default()
+            .with_group_id(group.clone())
+            .with_member_id(member.clone())
+            .with_max_records(1)
+            .with_topics(vec![fetched]);
+        let response = lone.ask(2, &request).await;
+        assert_eq!(response.responses[0].partitions[0].error_code, expected);
+        let batch = share_acknowledge_request::AcknowledgementBatch::default().with_acknowledge_types(vec![1]);
+        let partition = share_acknowledge_request::AcknowledgePartition::default()
+            .with_partition_index(7)
+            .with_acknowledgement_batches(vec![batch]);
+        let acknowledged = share_acknowledge_request::AcknowledgeTopic::default()
+            .with_topic_id(topic_id_of(name).0)
+            .with_partitions(vec![partition]);
+        let request = ShareAcknowledgeRequest::default()
+            .with_group_id(group)
+            .with_member_id(member)
+            .with_share_session_epoch(1)
+            .with_topics(vec![acknowledged]);
+        let response = lone.ask(2, &request).await;
+        assert_eq!(response.responses[0].partitions[0].error_code, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_share_group_does_not_tell_whether_a_forbidden_topic_exists() {
+    let lone = member().await;
+    lone.finish_upgrade().await;
+    let group = || GroupId(text("g"));
+    for name in ["b", "absent"] {
+        let request = ShareGroupHeartbeatRequest::default()
+            .with_group_id(group())
+            .with_member_id(text("m"))
+            .with_subscribed_topic_names(Some(vec![topic(name)]));
+        assert_eq!(lone.ask(1, &request).await.error_code, 29);
+
+        let asked = describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestTopic::default()
+            .with_topic_name(topic(name))
+            .with_partitions(vec![0]);
+        let asked = describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup::default()
+            .with_group_id(group())
+            .with_topics(Some(vec![asked]));
+        let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![asked]);
+        let shown = lone.ask(1, &request).await.groups.remove(0).topics.remove(0);
+        assert_eq!((shown.topic_id.is_nil(), shown.partitions[0].error_code), (true, 29));
+
+        let asked = alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic::default()
+            .with_topic_name(topic(name))
+            .with_partitions(vec![Default::default()]);
+        let request = AlterShareGroupOffsetsRequest::default()
+            .with_group_id(group())
+            .with_topics(vec![asked]);
+        let shown = lone.ask(0, &request).await.responses.remove(0);
+        assert_eq!((shown.topic_id.is_nil(), shown.partitions[0].error_code), (true, 29));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_streams_member_needs_describe_on_its_topics_and_create_for_the_missing_ones() {
+    use streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
+    let mut lone = member().await;
+    lone.finish_upgrade().await;
+    let subtopology = Subtopology::default()
+        .with_subtopology_id(text("s"))
+        .with_source_topics(vec![topic("a")])
+        .with_state_changelog_topics(vec![TopicInfo::default().with_name(topic("log"))]);
+    let request = StreamsGroupHeartbeatRequest::default()
+        .with_group_id(GroupId(text("g")))
+        .with_member_id(text("m"))
+        .with_process_id(Some(text("p")))
+        .with_rebalance_timeout_ms(60_000)
+        .with_active_tasks(Some(Vec::new()))
+        .with_standby_tasks(Some(Vec::new()))
+        .with_warmup_tasks(Some(Vec::new()))
+        .with_topology(Some(Topology::default().with_subtopologies(vec![subtopology])));
+    let join = async || {
+        let error_code = lone.ask(1, &request).await.error_code;
+        (error_code, lone.context().shared.image.load().topic("log").is_some())
+    };
+    assert_eq!(join().await, (29, false));
+    lone.allow(Describe, Resource::topic("log")).await;
+    assert_eq!(join().await, (0, false));
+    lone.allow(Create, Resource::CLUSTER).await;
+    assert_eq!(join().await, (0, true));
+
+    let request = StreamsGroupDescribeRequest::default().with_group_ids(vec![GroupId(text("g"))]);
+    assert_eq!(lone.ask(1, &request).await.groups[0].members.len(), 1);
+    lone.log_in("eve");
+    lone.allow(Describe, Resource::group("g")).await;
+    lone.allow(Describe, Resource::topic("a")).await;
+    let hidden = lone.ask(1, &request).await.groups.remove(0);
+    assert_eq!(
+        (hidden.error_code, hidden.topology, hidden.members.len()),
+        (29, None, 0)
+    );
+}

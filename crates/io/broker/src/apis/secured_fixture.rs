@@ -56,6 +56,11 @@ impl LoneBroker {
         lone
     }
 
+    /// Raises the format level to the one that has share groups and streams groups.
+    pub(super) async fn finish_upgrade(&self) {
+        self.replay(ClusterLevel { level: 3 }.into()).await;
+    }
+
     pub(super) fn log_in(&mut self, user: &str) {
         let mut client = ClientConnection::new("PLAINTEXT", ([127, 0, 0, 1], 40_000).into(), 0);
         (client.principal.name, client.may_use_tokens) = (user.to_owned(), true);

@@ -6,7 +6,7 @@ use crate::apis::audit_log::AuditLog;
 use crate::apis::records::check_threads::CheckThreads;
 use crate::apis::records::fetch_session_cache::FetchSessionCache;
 use crate::apis::records::producer_ids::ProducerIdAllocator;
-use crate::apis::topics::creation_warnings::CreationWarnings;
+use crate::repeated_warnings::RepeatedWarnings;
 
 /// The state that the API handlers of one broker keep between requests.
 #[derive(Debug)]
@@ -14,7 +14,7 @@ pub struct ApiState {
     pub(super) fetch_sessions: FetchSessionCache,
     pub(super) producer_ids: ProducerIdAllocator,
     pub(super) check_threads: CheckThreads,
-    pub(super) creation_warnings: CreationWarnings,
+    pub(super) creation_warnings: RepeatedWarnings,
     pub(super) audit_log: AuditLog,
 }
 
@@ -26,7 +26,7 @@ impl ApiState {
             fetch_sessions: FetchSessionCache::new(network.fetch_session_slots),
             producer_ids: ProducerIdAllocator::default(),
             check_threads: CheckThreads::default(),
-            creation_warnings: CreationWarnings::default(),
+            creation_warnings: RepeatedWarnings::default(),
             audit_log: AuditLog::default(),
         }
     }

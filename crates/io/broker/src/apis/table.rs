@@ -13,7 +13,7 @@ use wire::{DecodeError, ServedApi, api_versions_fallback, served_api};
 use super::access::{RequestAccess, denied};
 use super::controller_call::ApiError;
 use super::exchange::{ApiFault, Handled, Handling};
-use super::{configs, groups, node, records, security, topics, transactions};
+use super::{configs, groups, node, records, security, share, share_groups, streams, topics, transactions};
 use crate::context::{ApiRequest, BrokerContext};
 
 type Handler = fn(Arc<BrokerContext>, ApiRequest) -> Handling;
@@ -152,8 +152,18 @@ static TABLE: &[ApiRow] = rows! {
     PushTelemetry => node::push_telemetry (everyone),
     ListConfigResources => configs::list_config_resources (cluster DescribeConfigs),
     DescribeTopicPartitions => topics::describe_topic_partitions (Describe on Topic),
+    ShareGroupHeartbeat => share_groups::share_group_heartbeat (Read on Group, Describe on Topic),
+    ShareGroupDescribe => share_groups::share_group_describe (Describe on Group, Describe on Topic),
+    ShareFetch => share::share_fetch (Read on Group, Read on Topic),
+    ShareAcknowledge => share::share_acknowledge (Read on Group, Read on Topic),
     AddRaftVoter => node::add_raft_voter (cluster Alter),
     RemoveRaftVoter => node::remove_raft_voter (cluster Alter),
+    StreamsGroupHeartbeat => streams::streams_group_heartbeat (Read on Group, Describe on Topic, Create on Topic or Create on Cluster),
+    StreamsGroupDescribe => streams::streams_group_describe (Describe on Group, Describe on Topic),
+    DescribeShareGroupOffsets => share_groups::describe_share_group_offsets (Describe on Group, Describe on Topic),
+    AlterShareGroupOffsets => share_groups::alter_share_group_offsets (Read on Group, Read on Topic),
+    DeleteShareGroupOffsets => share_groups::delete_share_group_offsets (Delete on Group, Read on Topic),
+    StreamsGroupTopologyDescriptionUpdate => streams::streams_group_topology_description_update (Read on Group),
 };
 
 impl ApiRow {

@@ -1,4 +1,4 @@
-//! The trait through which the coordinator runtime runs both the group coordinator and the transaction coordinator.
+//! The trait through which the coordinator runtime runs the group, transaction and share coordinators.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use types::{LeaderEpoch, PartitionIndex};
 use super::image_view::ImageView;
 use super::shard_metrics::LoadMetrics;
 
-/// A kind of coordinator: the group coordinator or the transaction coordinator. Each kind has its own internal topic,
+/// A kind of coordinator: for groups, for transactions or for share-partitions. Each kind has its own internal topic,
 /// state per partition, and settings.
 pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
     /// The coordinator's state for one partition of its topic. A shard handles the requests whose key maps to that

@@ -29,11 +29,13 @@ mod shard_handle;
 mod shard_log;
 mod shard_metrics;
 mod shard_task;
+mod share_state;
 #[cfg(test)]
 mod tests;
 mod transaction;
 
 pub use group::GroupCoordinator;
-pub(crate) use group::GroupRequest;
-pub(crate) use replicas::OFFSETS_TOPIC;
+pub(crate) use group::{GroupRequest, ShareGroups, milliseconds};
+pub(crate) use replicas::{OFFSETS_TOPIC, SHARE_STATE_TOPIC};
+pub(crate) use share_state::ShareCoordinator;
 pub(crate) use transaction::{TRANSACTIONS_TOPIC, TransactionCoordinator};

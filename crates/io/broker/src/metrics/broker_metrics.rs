@@ -12,8 +12,8 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use replicas::ReplicaMetrics;
 
-use super::TransactionMetrics;
 use super::request_times::RequestTimes;
+use super::{ShareMetrics, TransactionMetrics};
 
 /// Labels of per-API metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -51,6 +51,7 @@ pub struct BrokerMetrics {
     /// The number of records that were replayed to load partitions of the offsets topic.
     pub group_loaded_records: Counter,
     pub(crate) transactions: TransactionMetrics,
+    pub(crate) shares: ShareMetrics,
 }
 
 /// A histogram of how long a coordinator takes to load one partition of its topic.
@@ -238,6 +239,7 @@ impl BrokerMetrics {
             self.group_load_seconds.0.clone(),
         );
         self.transactions.register(registry);
+        self.shares.register(registry);
         registry.register("klamm_network_requests", "Requests by API", self.requests.clone());
         registry.register(
             "klamm_network_request_seconds",

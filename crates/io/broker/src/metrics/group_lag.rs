@@ -1,4 +1,4 @@
-//! Computes the consumer lag of the groups that this broker coordinates.
+//! Computes the lag of the groups that this broker coordinates.
 //!
 //! A partition's high watermark is taken from the local replica if that replica is in sync. Otherwise this broker sends
 //! ListOffsets to the leader, on the inter-broker listener. If the leader doesn't answer in time, the lag is unknown.
@@ -16,6 +16,7 @@ use wire::messages::{self, ListOffsetsRequest};
 use wire::protocol::StrBytes;
 use wire::{Client, ClientError};
 
+use super::share_lag::{SharePartitionValue, share_lags, share_states};
 use super::snapshot::SOURCE_WAIT;
 use crate::context::BrokerContext;
 
@@ -28,7 +29,7 @@ const LIST_OFFSETS_VERSION: i16 = 3;
 const LATEST: i64 = -1;
 
 type TopicPartition = (TopicName, PartitionIndex);
-type HighWatermarks = HashMap<TopicPartition, Offset>;
+pub(super) type HighWatermarks = HashMap<TopicPartition, Offset>;
 
 /// A group with its position in each partition.
 #[derive(Debug)]
@@ -52,9 +53,15 @@ pub struct PartitionLag {
     pub lag: Option<i64>,
 }
 
-pub(super) async fn group_lags(broker: &BrokerContext, image: &MetadataImage) -> Vec<GroupLag> {
-    let groups = timeout(SOURCE_WAIT, broker.groups.progress()).await.unwrap_or_default();
-    let ends = high_watermarks(broker, image, &groups).await;
+/// The lag of the groups with committed offsets, if `with_offsets` is set, and the lag of share groups.
+pub(super) async fn group_lags(
+    broker: &BrokerContext,
+    image: &MetadataImage,
+    with_offsets: bool,
+) -> (Vec<GroupLag>, Vec<SharePartitionValue>) {
+    let mut groups = timeout(SOURCE_WAIT, broker.groups.progress()).await.unwrap_or_default();
+    groups.retain(|group| with_offsets || !group.share_partitions.is_empty());
+    let (ends, states) = tokio::join!(biased; high_watermarks(broker, image, &groups), share_states(broker, &groups));
     let lags = groups.into_iter().map(|group| {
         let existing = group
             .offsets
@@ -77,17 +84,21 @@ pub(super) async fn group_lags(broker: &BrokerContext, image: &MetadataImage) ->
             topics: topics.collect(),
         }
     });
-    lags.collect()
+    (lags.collect(), share_lags(image, &states, &ends))
 }
 
 async fn high_watermarks(broker: &BrokerContext, image: &MetadataImage, groups: &[GroupProgress]) -> HighWatermarks {
     let mut ends = HighWatermarks::new();
     let mut remote: BTreeMap<BrokerId, BTreeSet<TopicPartition>> = BTreeMap::new();
-    for (name, offsets) in groups.iter().flat_map(|group| &group.offsets) {
+    let committed = groups.iter().flat_map(|group| &group.offsets);
+    let committed = committed.map(|(name, offsets)| (name, Vec::from_iter(offsets.iter().map(|(index, _)| *index))));
+    let shared = groups.iter().flat_map(|group| &group.share_partitions);
+    let shared = shared.map(|(_, name, indexes)| (name, indexes.clone()));
+    for (name, indexes) in committed.chain(shared) {
         let Some(topic) = image.topic(name.as_str()) else {
             continue;
         };
-        for (index, _) in offsets {
+        for index in &indexes {
             let Some(registration) = topic.partition(*index) else {
                 continue;
             };

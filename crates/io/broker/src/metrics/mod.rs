@@ -4,6 +4,8 @@
 mod broker_metrics;
 mod group_lag;
 mod request_times;
+mod share_lag;
+mod share_metrics;
 mod snapshot;
 #[cfg(test)]
 mod snapshot_tests;
@@ -12,5 +14,7 @@ mod transaction_metrics;
 pub use broker_metrics::{ApiLabels, BrokerMetrics};
 pub use group_lag::{GroupLag, PartitionLag};
 pub use request_times::{RequestTimes, TimeCounts};
+pub use share_lag::SharePartitionValue;
+pub(crate) use share_metrics::ShareMetrics;
 pub use snapshot::{BrokerScraper, BrokerSnapshot, ReplicaSnapshot, VolumeSnapshot};
 pub(crate) use transaction_metrics::TransactionMetrics;

@@ -9,15 +9,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::{MetadataImage, PartitionRegistration};
-use replicas::{ReplicaGauges, TopicTraffic};
+use replicas::{ReplicaGauges, SHARE_STATE_TOPIC, TopicTraffic};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, timeout_at};
 use types::{BrokerId, Offset, PartitionIndex, TopicName};
 
 use super::group_lag::group_lags;
-use super::{ApiLabels, BrokerMetrics, GroupLag, TimeCounts};
+use super::share_lag::records_in_flight;
+use super::{ApiLabels, BrokerMetrics, GroupLag, SharePartitionValue, TimeCounts};
 use crate::apis::api_name;
 use crate::context::BrokerContext;
+use crate::share::ShareCounts;
 
 /// Maximum wait for a disk, a coordinator or a leader (SCRAPE-2). Prometheus waits 10 s for the whole scrape.
 pub(super) const SOURCE_WAIT: Duration = Duration::from_secs(1);
@@ -65,6 +67,12 @@ pub struct BrokerSnapshot {
     pub topics: Vec<(TopicName, Arc<TopicTraffic>)>,
     /// The groups that this broker coordinates, with their lag.
     pub groups: Vec<GroupLag>,
+    /// The lag of the share groups that this broker coordinates.
+    pub share_lags: Vec<SharePartitionValue>,
+    /// The records that members hold, for each share-partition that this broker has loaded as the leader.
+    pub share_records_in_flight: Vec<SharePartitionValue>,
+    /// The share sessions, deliveries and acknowledgements on this broker.
+    pub shares: ShareCounts,
     /// The volumes of the online data directories.
     pub volumes: Vec<VolumeSnapshot>,
     /// The number of open client connections, by listener.
@@ -114,15 +122,20 @@ impl BrokerScraper {
             listeners.map(|listener| (listener.name.clone(), metrics.connections_of(&listener.name).get()));
         let apis = (0..API_KEYS).map(api_name);
         let requests = apis.filter_map(|api| Some((api, metrics.request_seconds.get(&ApiLabels { api })?.counts())));
+        let (connections, requests) = (connections.collect(), requests.collect());
+        let (groups, share_lags) = if with_groups || image.topic(SHARE_STATE_TOPIC).is_some() {
+            group_lags(broker, &image, with_groups).await
+        } else {
+            (Vec::new(), Vec::new())
+        };
         BrokerSnapshot {
             local: broker.shared.local,
-            connections: connections.collect(),
-            requests: requests.collect(),
-            groups: if with_groups {
-                group_lags(broker, &image).await
-            } else {
-                Vec::new()
-            },
+            connections,
+            requests,
+            groups,
+            share_lags,
+            share_records_in_flight: records_in_flight(broker, &image),
+            shares: broker.share_partitions.counts(),
             volumes: self.volumes(broker).await,
             image,
             metrics,

@@ -2,9 +2,9 @@
 //!
 //! - CONN-1: the handler of each request is polled once before the next request is read. So appends keep their order.
 //! - CONN-2: responses are written in the order of the requests.
-//! - CONN-3: at most [`IN_FLIGHT_MAX`] requests are in progress, and only one of them may be a Fetch. Reading pauses
-//!   when their total size reaches twice `socket.request.max.bytes`. This limits the memory for a client that doesn't
-//!   read its responses.
+//! - CONN-3: at most [`IN_FLIGHT_MAX`] requests are in progress, and only one of them may be a Fetch or a
+//!   ShareFetch. Reading pauses when their total size reaches twice `socket.request.max.bytes`. This limits the memory
+//!   for a client that doesn't read its responses.
 //! - CONN-4: while a request waits for the node's memory budget, the connection still writes responses. Otherwise it
 //!   could deadlock, because the budget is freed only when earlier requests finish.
 //! - CONN-5: Metadata is handled after all earlier requests were answered. An earlier Produce request may wait until a
@@ -110,6 +110,7 @@ impl Connection {
         W: AsyncWrite + Unpin + Send,
     {
         let end = self.converse(source, sink, shutdown).await;
+        self.dispatcher.on_connection_end(&self.client);
         self.log(&end);
     }
 
@@ -214,7 +215,7 @@ impl Connection {
         frame: Bytes,
         in_flight: &InFlight,
     ) -> Result<(Bytes, Option<OwnedSemaphorePermit>), WaitingRequest> {
-        if is(ApiKey::Fetch, &frame) && in_flight.has_fetch() {
+        if is_fetch(&frame) && in_flight.has_fetch() {
             return Err(WaitingRequest::BehindFetch(frame));
         }
         if (is(ApiKey::Metadata, &frame) || is(ApiKey::SaslHandshake, &frame)) && !in_flight.is_empty() {
@@ -238,7 +239,7 @@ impl Connection {
         in_flight: &mut InFlight,
     ) -> Result<(), End> {
         let started = Instant::now();
-        let (bytes, is_fetch) = (frame.len(), is(ApiKey::Fetch, &frame));
+        let (bytes, is_fetch) = (frame.len(), is_fetch(&frame));
         let header = decode_header(&mut frame).map_err(|error| End::Fault(error.into()))?;
         self.remember(&header, &frame);
         let api = api_name(header.api_key);
@@ -344,6 +345,11 @@ async fn room(held: &mut Option<WaitingRequest>) -> Option<OwnedSemaphorePermit>
         Some(WaitingRequest::ForRoom(_, room)) => room.await,
         Some(WaitingRequest::BehindFetch(_) | WaitingRequest::BehindAll(_)) | None => std::future::pending().await,
     }
+}
+
+/// Whether the response to a request may carry records.
+fn is_fetch(frame: &[u8]) -> bool {
+    is(ApiKey::Fetch, frame) || is(ApiKey::ShareFetch, frame)
 }
 
 /// Whether a request is for this API. Its first two bytes are the API key.

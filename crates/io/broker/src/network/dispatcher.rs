@@ -16,6 +16,9 @@ pub(crate) trait Dispatcher: Debug + Send + Sync + 'static {
     /// Starts a request's handler. The connection polls the returned future once before it reads the next request
     /// (CONN-1).
     fn dispatch(&self, request: ApiRequest) -> Handling;
+
+    /// Frees what belongs to a connection that has ended. Its handlers are dropped by then.
+    fn on_connection_end(&self, _client: &ClientConnection) {}
 }
 
 /// Passes requests to the broker's API table.
@@ -36,6 +39,10 @@ impl Dispatcher for BrokerDispatcher {
             client,
             client_id,
         ))
+    }
+
+    fn on_connection_end(&self, client: &ClientConnection) {
+        self.0.share_partitions.on_connection_end(client.id);
     }
 }
 

@@ -17,7 +17,7 @@ pub(super) struct Started {
     pub(super) started: Instant,
     /// The request's size.
     pub(super) bytes: usize,
-    /// Whether it is a Fetch, whose response may be large.
+    /// Whether it is a Fetch or a ShareFetch, whose response may be large.
     pub(super) is_fetch: bool,
 }
 

@@ -9,18 +9,15 @@ use metadata::{ImageDelta, MetadataImage};
 use replicas::{ControllerClient, ImageListener, ReplicaManager};
 use rpc::proto::transaction_call::Call;
 use rpc::proto::{EnlistPartitions, NamedPartition, TransactionCall, TransactionReply};
-use rpc::{PeerAddress, PeerIdentity};
-use tokio::sync::watch;
 use types::{
-    BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicName, TopicPartition,
-    TransactionVersion, Uuid,
+    ErrorCode, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicName, TopicPartition, TransactionVersion, Uuid,
 };
 
 use super::lost_markers::UncleanPartitions;
-use super::peer_stream::PeerStreams;
 use crate::broker::BrokerEnvironment;
 use crate::coordinator::{GroupCoordinator, TRANSACTIONS_TOPIC, TransactionCoordinator};
 use crate::metrics::TransactionMetrics;
+use crate::peer_calls::{LeaderCalls, Leadership};
 
 /// The partitions that failed verification because they aren't in the transaction, or the error of the whole call.
 pub(super) type CallResult = Result<Vec<TopicPartition>, ErrorCode>;
@@ -32,24 +29,11 @@ pub(crate) struct TransactionCalls {
     pub(super) replicas: Arc<ReplicaManager>,
     pub(super) groups: Arc<GroupCoordinator>,
     pub(super) controllers: Arc<ControllerClient>,
-    pub(super) identity: PeerIdentity,
-    /// Signals each new metadata image.
-    pub(super) image_changes: watch::Sender<()>,
+    pub(super) leaders: LeaderCalls<TransactionCall>,
     pub(super) unclean: UncleanPartitions,
     pub(super) metrics: TransactionMetrics,
-    streams: PeerStreams,
-    inter_broker_listener: String,
     /// The value of `transaction.partition.verification.enable`.
     verifies: AtomicBool,
-}
-
-/// The leader of a partition in one leader epoch.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Leadership<'a> {
-    topic: &'a str,
-    partition: PartitionIndex,
-    pub(super) leader: Option<BrokerId>,
-    pub(super) epoch: LeaderEpoch,
 }
 
 impl TransactionCalls {
@@ -70,12 +54,9 @@ impl TransactionCalls {
             replicas: Arc::clone(replicas),
             groups: Arc::clone(groups),
             controllers: Arc::clone(controllers),
-            identity: environment.identity.clone(),
-            image_changes: watch::Sender::new(()),
+            leaders: LeaderCalls::new(environment, replicas.shared()),
             unclean: UncleanPartitions::default(),
             metrics: metrics.clone(),
-            streams: PeerStreams::new(Arc::clone(&environment.network), environment.identity.clone()),
-            inter_broker_listener: environment.inter_broker_listener.clone(),
             verifies: AtomicBool::new(true),
         })
     }
@@ -98,6 +79,7 @@ impl TransactionCalls {
             return Ok(Vec::new());
         }
         let coordinator = self
+            .leaders
             .leadership(TRANSACTIONS_TOPIC, shard)
             .ok_or(ErrorCode::NotCoordinator)?;
         let enlist = EnlistPartitions {
@@ -108,26 +90,7 @@ impl TransactionCalls {
         Ok(reply.missing.iter().map(from_message).collect())
     }
 
-    /// The partition's current leader and leader epoch. `None` if this broker doesn't know the partition.
-    pub(super) fn leadership<'a>(&self, topic: &'a str, partition: PartitionIndex) -> Option<Leadership<'a>> {
-        let image = self.replicas.shared().image.load();
-        let registration = image.topic(topic)?.partition(partition)?;
-        Some(Leadership {
-            topic,
-            partition,
-            leader: registration.leader,
-            epoch: registration.leader_epoch,
-        })
-    }
-
-    /// Waits until the metadata shows another leader or leader epoch for the partition.
-    pub(super) async fn end_of(&self, leadership: Leadership<'_>) {
-        let is_over = |(): &()| self.leadership(leadership.topic, leadership.partition) != Some(leadership);
-        let _ = self.image_changes.subscribe().wait_for(is_over).await;
-    }
-
-    /// Sends a call to a partition's leader. A call to another broker fails when the partition's leader changes. So the
-    /// wait for an unresponsive leader ends when the controller fences that broker.
+    /// Sends a call to a partition's leader, which may be this broker.
     pub(super) async fn call(
         &self,
         to: Leadership<'_>,
@@ -142,23 +105,10 @@ impl TransactionCalls {
             call: Some(call),
             ..TransactionCall::default()
         };
-        if to.leader == Some(self.replicas.shared().local) {
+        if self.leaders.is_local(to) {
             return self.answer(call).await;
         }
-        let address = to
-            .leader
-            .and_then(|leader| self.address(leader))
-            .ok_or(ErrorCode::NetworkException)?;
-        let reply = tokio::select! {
-            biased;
-            reply = self.streams.call(address, call) => reply,
-            () = self.end_of(to) => None,
-        };
-        let reply = reply.ok_or(ErrorCode::NetworkException)?;
-        match ErrorCode::from_code(reply.error_code.try_into().unwrap_or(-1)) {
-            ErrorCode::None => Ok(reply),
-            error => Err(error),
-        }
+        self.leaders.call(to, call).await
     }
 
     /// The id of a topic in this broker's metadata.
@@ -174,12 +124,6 @@ impl TransactionCalls {
             topic_id: self.topic_id(topic).map(|id| uuid_bytes(id.0)).unwrap_or_default(),
         }
     }
-
-    fn address(&self, broker: BrokerId) -> Option<PeerAddress> {
-        let image = self.replicas.shared().image.load();
-        let listener = image.broker(broker)?.listener(&self.inter_broker_listener)?;
-        Some(PeerAddress::new(&listener.host, listener.port))
-    }
 }
 
 impl ImageListener for TransactionCalls {
@@ -194,7 +138,7 @@ impl ImageListener for TransactionCalls {
             );
         }
         self.unclean.on_image(image, delta, self.replicas.shared().local);
-        self.image_changes.send_replace(());
+        self.leaders.on_image();
     }
 }
 

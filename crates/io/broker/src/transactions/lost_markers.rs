@@ -51,7 +51,7 @@ impl TransactionCalls {
     /// Checks the open transactions of uncleanly elected partitions, one at a time, and appends the lost markers. Runs
     /// until the async runtime shuts down.
     pub(crate) async fn replace_lost_markers(self: Arc<Self>) {
-        let mut images = self.image_changes.subscribe();
+        let mut images = self.leaders.image_changes();
         loop {
             let due = std::mem::take(&mut *self.unclean.0.lock());
             for partition in due.into_iter().filter_map(|id| self.replicas.partition(id)) {
@@ -115,6 +115,7 @@ impl TransactionCalls {
         let topic = image.topic(TRANSACTIONS_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
         let calls = (0..).take(topic.partitions.len()).map(|shard| async move {
             let coordinator = self
+                .leaders
                 .leadership(TRANSACTIONS_TOPIC, PartitionIndex(shard))
                 .ok_or(ErrorCode::NotCoordinator)?;
             let find = FindResult {

@@ -40,9 +40,9 @@ impl TransactionCalls {
     async fn deliver(&self, shard: PartitionIndex, job: &Arc<MarkerJob>, to: &TopicPartition) {
         let pending = &self.metrics.pending_markers;
         pending.inc();
-        let (mut pause, mut images) = (PAUSES.0, self.image_changes.subscribe());
+        let (mut pause, mut images) = (PAUSES.0, self.leaders.image_changes());
         for attempt in 1.. {
-            let coordinator = self.leadership(TRANSACTIONS_TOPIC, shard);
+            let coordinator = self.leaders.leadership(TRANSACTIONS_TOPIC, shard);
             if coordinator.is_none_or(|coordinator| coordinator.epoch.0 != job.marker.coordinator_epoch) {
                 break;
             }
@@ -64,7 +64,7 @@ impl TransactionCalls {
     }
 
     async fn send(&self, marker: TransactionMarker, to: &TopicPartition) -> Result<(), ErrorCode> {
-        let Some(leader) = self.leadership(to.topic.as_str(), to.partition) else {
+        let Some(leader) = self.leaders.leadership(to.topic.as_str(), to.partition) else {
             return self.confirm_deleted(to).await;
         };
         let write = WriteMarker {
@@ -101,7 +101,11 @@ impl TransactionCalls {
         let is_current = response.is_ok_and(|response| {
             response.error_code == 0 && response.metadata_offset <= shared.image.load().offset().0
         });
-        let is_deleted = is_current && self.leadership(partition.topic.as_str(), partition.partition).is_none();
+        let is_deleted = is_current
+            && self
+                .leaders
+                .leadership(partition.topic.as_str(), partition.partition)
+                .is_none();
         is_deleted.then_some(()).ok_or(ErrorCode::UnknownTopicOrPartition)
     }
 }

@@ -4,8 +4,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use coordinator::transaction::{AddPartitions, ProducerOperation, TransactionResponse, TransactionResult};
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
 use metadata::levels::Level;
 use replicas::KafkaError;
 use rpc::proto::transaction_call::Call;
@@ -21,48 +19,17 @@ use super::TransactionCalls;
 use super::calls::{CallResult, from_message, topic_id_of};
 use crate::coordinator::OFFSETS_TOPIC;
 
-/// Maximum number of calls in progress on one stream. At this limit, the broker stops reading from the stream.
-const CALLS_MAX: usize = 16_384;
-/// The first call of a stream must arrive within this time.
-const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the leader waits for the in-sync replicas to acknowledge a transaction marker.
 const MARKER_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[async_trait]
 impl TransactionService for TransactionCalls {
     async fn calls(&self, link: Link<TransactionReply, TransactionCall>) {
-        let Link { tx, mut rx } = link;
-        let Ok(Some(first)) = timeout(FIRST_CALL_TIMEOUT, rx.recv()).await else {
-            return;
-        };
-        if let Err(refusal) = self.identity.check(first.header.as_ref()) {
-            tracing::warn!(reason = %refusal, "refused transaction requests from another broker");
-            return;
-        }
-        let mut running = FuturesUnordered::from_iter([self.reply_to(first)]);
-        loop {
-            tokio::select! {
-                biased;
-                Some(reply) = running.next() => if tx.send(reply).await.is_err() { return },
-                call = rx.recv(), if running.len() < CALLS_MAX => match call {
-                    Some(call) => running.push(self.reply_to(call)),
-                    None => return,
-                },
-            }
-        }
+        self.leaders.serve(link, |call| self.answer(call)).await;
     }
 }
 
 impl TransactionCalls {
-    async fn reply_to(&self, call: TransactionCall) -> TransactionReply {
-        let call_id = call.call_id;
-        let reply = self.answer(call).await.unwrap_or_else(|error| TransactionReply {
-            error_code: error.code().into(),
-            ..TransactionReply::default()
-        });
-        TransactionReply { call_id, ..reply }
-    }
-
     pub(super) async fn answer(&self, call: TransactionCall) -> Result<TransactionReply, ErrorCode> {
         let epoch = call.producer_epoch.try_into().map_err(|_| ErrorCode::InvalidRequest)?;
         let producer = ProducerIdAndEpoch::new(call.producer_id, epoch);

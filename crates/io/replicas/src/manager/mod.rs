@@ -21,5 +21,5 @@ mod set_aside;
 mod tasks;
 
 pub use moves::FutureReplica;
-pub use replica_manager::{OFFSETS_TOPIC, ReplicaManager};
+pub use replica_manager::{OFFSETS_TOPIC, ReplicaManager, SHARE_STATE_TOPIC};
 pub use rescue::RescueError;

@@ -27,6 +27,8 @@ use crate::replication::{ReplicaFetchers, Throttles};
 
 /// The topic that holds groups and their committed offsets.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+/// The topic that holds the state of share-partitions.
+pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
 
 /// An active segment of the offsets topic is rolled at this size, so that it can be compacted. With Kafka's default of
 /// 100 MiB, the topic's fifty partitions would occupy gigabytes, and a new coordinator would load them slowly.
@@ -223,6 +225,12 @@ impl ReplicaManager {
             && let Some(compaction) = &mut settings.log.compaction
         {
             compaction.roll_bytes = Some(OFFSETS_ROLL_BYTES);
+        }
+        if topic.as_str() == SHARE_STATE_TOPIC {
+            // Only the coordinator knows which of its records are obsolete. Compaction would drop updates, and an
+            // inherited `log.retention.bytes` would delete the only snapshot of an idle queue.
+            settings.log.delete = false;
+            settings.log.compaction = None;
         }
         settings
     }

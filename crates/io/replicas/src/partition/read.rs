@@ -259,6 +259,12 @@ impl Partition {
         Ok(view.epoch_end(epoch, &LogEpochs(&state.log), self)?)
     }
 
+    /// The replica's role, and the offsets that determine which records a client may read.
+    #[must_use]
+    pub fn read_view(&self) -> ReadView {
+        self.lock().view()
+    }
+
     /// The leader epoch, if this replica is the leader.
     #[must_use]
     pub fn leader_epoch(&self) -> Option<LeaderEpoch> {

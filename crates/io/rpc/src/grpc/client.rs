@@ -22,11 +22,12 @@ use crate::link::{Link, LinkReceiver};
 use crate::network::{DialOutcome, Network, NetworkError};
 use crate::proto::controller_client::ControllerClient;
 use crate::proto::raft_client::RaftClient;
+use crate::proto::shares_client::SharesClient;
 use crate::proto::transactions_client::TransactionsClient;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply,
-    TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
+    ShareReply, TransactionCall, TransactionReply,
 };
 
 /// The purpose of a connection. There is one connection to each peer for each purpose.
@@ -36,7 +37,8 @@ enum Purpose {
     Control,
     Tail,
     CatchUp,
-    Transactions,
+    /// The calls of transactions and of share groups.
+    Calls,
 }
 
 /// Maximum number of cached connections. It allows four connections to each of a thousand peers.
@@ -81,7 +83,7 @@ impl GrpcNetwork {
             .keep_alive_while_idle(true);
         let login = match purpose {
             Purpose::Raft | Purpose::Control => self.to_controllers.clone(),
-            Purpose::Tail | Purpose::CatchUp | Purpose::Transactions => self.to_brokers.clone(),
+            Purpose::Tail | Purpose::CatchUp | Purpose::Calls => self.to_brokers.clone(),
         };
         let channel = endpoint.connect_with_connector_lazy(Dialer {
             to: to.clone(),
@@ -228,10 +230,19 @@ impl Network for GrpcNetwork {
         to: &PeerAddress,
         deadline: Duration,
     ) -> Result<Link<TransactionCall, TransactionReply>, NetworkError> {
-        let mut client = sized!(TransactionsClient::new(self.channel(to, Purpose::Transactions)?));
+        let mut client = sized!(TransactionsClient::new(self.channel(to, Purpose::Calls)?));
         let (tx, rx) = mpsc::channel(Link::<TransactionCall, ()>::DEPTH);
         let call = client.calls(ReceiverStream::new(rx));
-        let stream = self.within(to, Purpose::Transactions, deadline, call).await?;
+        let stream = self.within(to, Purpose::Calls, deadline, call).await?;
+        let rx = LinkReceiver::of_stream(stream.into_inner());
+        Ok(Link { tx, rx })
+    }
+
+    async fn shares(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<ShareCall, ShareReply>, NetworkError> {
+        let mut client = sized!(SharesClient::new(self.channel(to, Purpose::Calls)?));
+        let (tx, rx) = mpsc::channel(Link::<ShareCall, ()>::DEPTH);
+        let call = client.calls(ReceiverStream::new(rx));
+        let stream = self.within(to, Purpose::Calls, deadline, call).await?;
         let rx = LinkReceiver::of_stream(stream.into_inner());
         Ok(Link { tx, rx })
     }

@@ -25,12 +25,13 @@ use crate::connections::ConnectionSlot;
 use crate::link::{Link, LinkReceiver};
 use crate::proto::controller_server::{Controller, ControllerServer};
 use crate::proto::raft_server::{Raft, RaftServer};
+use crate::proto::shares_server::{Shares, SharesServer};
 use crate::proto::transactions_server::{Transactions, TransactionsServer};
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, TransactionCall, TransactionReply,
+    QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
-use crate::services::{CallRefused, ControllerService, RaftService, Services, TransactionService};
+use crate::services::{CallRefused, ControllerService, RaftService, Services, ShareService, TransactionService};
 
 /// Maximum number of accepted connections that can be queued for the gRPC server.
 const ACCEPTED_DEPTH: usize = 128;
@@ -65,6 +66,9 @@ impl GrpcServer {
         let transactions = services
             .transactions
             .map(|service| TransactionsServer::new(TransactionShell(service)).max_decoding_message_size(REQUEST_BYTES));
+        let shares = services
+            .shares
+            .map(|service| SharesServer::new(ShareShell(service)).max_decoding_message_size(REQUEST_BYTES));
         tokio::spawn(async move {
             let served = Server::builder()
                 .initial_stream_window_size(STREAM_WINDOW_BYTES)
@@ -80,6 +84,7 @@ impl GrpcServer {
                 .add_optional_service(controller)
                 .add_optional_service(replication)
                 .add_optional_service(transactions)
+                .add_optional_service(shares)
                 .serve_with_incoming(ReceiverStream::new(incoming))
                 .await;
             if let Err(error) = served {
@@ -181,6 +186,21 @@ impl Transactions for TransactionShell {
     type CallsStream = Outgoing<TransactionReply>;
 
     async fn calls(&self, request: Request<Streaming<TransactionCall>>) -> Result<Response<Self::CallsStream>, Status> {
+        let rx = LinkReceiver::of_stream(request.into_inner());
+        let (tx, stream) = outgoing();
+        let service = Arc::clone(&self.0);
+        tokio::spawn(async move { service.calls(Link { tx, rx }).await });
+        Ok(Response::new(stream))
+    }
+}
+
+struct ShareShell(Arc<dyn ShareService>);
+
+#[tonic::async_trait]
+impl Shares for ShareShell {
+    type CallsStream = Outgoing<ShareReply>;
+
+    async fn calls(&self, request: Request<Streaming<ShareCall>>) -> Result<Response<Self::CallsStream>, Status> {
         let rx = LinkReceiver::of_stream(request.into_inner());
         let (tx, stream) = outgoing();
         let service = Arc::clone(&self.0);

@@ -137,6 +137,10 @@ pub(super) const fn int8s(name: &'static str) -> Field {
     Field::new(name, Kind::FixedArray(1))
 }
 
+pub(super) const fn int16s(name: &'static str) -> Field {
+    Field::new(name, Kind::FixedArray(2))
+}
+
 pub(super) const fn int32s(name: &'static str) -> Field {
     Field::new(name, Kind::FixedArray(4))
 }

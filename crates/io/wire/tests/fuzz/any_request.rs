@@ -96,5 +96,15 @@ pub(crate) fn decode(input: &[u8]) -> bool {
         DescribeTopicPartitions => DescribeTopicPartitionsRequest,
         AddRaftVoter => AddRaftVoterRequest,
         RemoveRaftVoter => RemoveRaftVoterRequest,
+        ShareGroupHeartbeat => ShareGroupHeartbeatRequest,
+        ShareGroupDescribe => ShareGroupDescribeRequest,
+        ShareFetch => ShareFetchRequest,
+        ShareAcknowledge => ShareAcknowledgeRequest,
+        DescribeShareGroupOffsets => DescribeShareGroupOffsetsRequest,
+        AlterShareGroupOffsets => AlterShareGroupOffsetsRequest,
+        DeleteShareGroupOffsets => DeleteShareGroupOffsetsRequest,
+        StreamsGroupHeartbeat => StreamsGroupHeartbeatRequest,
+        StreamsGroupDescribe => StreamsGroupDescribeRequest,
+        StreamsGroupTopologyDescriptionUpdate => StreamsGroupTopologyDescriptionUpdateRequest,
     )
 }

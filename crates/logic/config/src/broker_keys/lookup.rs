@@ -140,10 +140,10 @@ mod tests {
         let count = names.len();
         names.dedup();
         assert_eq!(names.len(), count);
-        // 370 is the number of broker keys in Kafka 4.4. The authorizer's keys and Klamm's own keys are added to it.
+        // 379 is the number of broker keys in Kafka 4.4. The authorizer's keys and Klamm's own keys are added to it.
         assert_eq!(
             count,
-            370 + security::AUTHORIZER_KEYS.len() + crate::differences::OWN_KEYS.len()
+            379 + security::AUTHORIZER_KEYS.len() + crate::differences::OWN_KEYS.len()
         );
     }
 

@@ -10,6 +10,8 @@ use std::time::Duration;
 use types::{BrokerId, ClusterId};
 
 use super::groups::GroupConfig;
+use super::share::{ShareConfig, ShareStateConfig};
+use super::streams::StreamsConfig;
 use crate::defaults::BrokerDefaults;
 use crate::error::{ConfigError, ConfigErrors, Warning};
 use crate::listeners::{Endpoint, Listeners};
@@ -187,6 +189,12 @@ pub struct ServerConfig {
     pub topics: TopicCreationConfig,
     /// The settings of the group coordinator.
     pub groups: GroupConfig,
+    /// The settings of share groups.
+    pub share: ShareConfig,
+    /// The settings of the topic with the state of share groups, and of its coordinator.
+    pub share_state: ShareStateConfig,
+    /// The settings of streams groups.
+    pub streams: StreamsConfig,
     /// The settings of the transaction coordinator.
     pub transactions: TransactionConfig,
     /// The node's properties as text. They supply the defaults of topic configurations and the values for
@@ -298,6 +306,9 @@ impl ServerConfig {
                 default_replication_factor: i16::try_from(reader.int("default.replication.factor")).unwrap_or(i16::MAX),
             },
             groups: GroupConfig::read(reader),
+            share: ShareConfig::read(reader, node_id),
+            share_state: ShareStateConfig::read(reader),
+            streams: StreamsConfig::read(reader, node_id),
             transactions: TransactionConfig {
                 state_log_num_partitions: reader.int("transaction.state.log.num.partitions"),
                 state_log_replication_factor: reader.short("transaction.state.log.replication.factor"),

@@ -2,6 +2,7 @@
 
 use super::groups::PROTOCOLS;
 use super::server_config::{LEADER_SELECTOR, RACK_AWARE_SELECTOR, ServerConfig};
+use crate::group_keys::{bounds_of, broker_key_of, check_bounds, group_keys};
 use crate::nearest::nearest;
 use crate::reader::Reader;
 use crate::without_effect::OF_ONE_LISTENER;
@@ -25,6 +26,7 @@ impl ServerConfig {
         self.check_cordoned(reader);
         check_assignment_intervals(reader);
         check_protocols(reader);
+        warn_of_group_bounds(reader);
         if self.groups.min_session_timeout > self.groups.max_session_timeout {
             let given = reader.text("group.min.session.timeout.ms").unwrap_or_default();
             reader.invalid(
@@ -220,7 +222,10 @@ fn check_protocols(reader: &mut Reader<'_>) {
         );
     }
     if protocols.contains(&"share") {
-        reader.doubtful(PROTOCOLS, "share groups aren't supported yet: use consumer groups");
+        reader.doubtful(
+            PROTOCOLS,
+            "the entry share has no effect: the feature share.version enables share groups",
+        );
     }
 }
 
@@ -232,6 +237,33 @@ fn check_assignment_intervals(reader: &mut Reader<'_>) {
         if !(low..=high).contains(&interval) {
             let expected = format!("must be between {} ({low}) and {} ({high})", key("min."), key("max."));
             reader.invalid(&key(""), interval.to_string(), expected);
+        }
+    }
+}
+
+/// Warns of defaults for share and streams groups that no group could set for itself. Kafka refuses to start with them.
+/// Here they take effect, because earlier releases started with them.
+fn warn_of_group_bounds(reader: &mut Reader<'_>) {
+    for row in group_keys().filter(|row| !row.name.starts_with("consumer.")) {
+        let Some(key) = broker_key_of(row.name).filter(|key| !reader.is_wrong(key)) else {
+            continue;
+        };
+        let bounds = bounds_of(row.name, |bound| reader.number(bound));
+        if let Some(Err(expected)) = reader.number(key).map(|number| check_bounds(number, bounds)) {
+            reader.doubtful(
+                key,
+                format!("it {expected} by this broker's own limits for groups: adjust them"),
+            );
+        }
+    }
+    for kind in ["share", "streams"] {
+        let [session, heartbeat] =
+            ["session.timeout", "heartbeat.interval"].map(|key| format!("group.{kind}.{key}.ms"));
+        if reader.long(&session) <= reader.long(&heartbeat) {
+            reader.doubtful(
+                &session,
+                format!("members will be removed between heartbeats: set it above {heartbeat}"),
+            );
         }
     }
 }

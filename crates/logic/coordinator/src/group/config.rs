@@ -1,6 +1,7 @@
 //! The broker's settings for groups.
 
 use crate::AssignorKind;
+use crate::streams::StreamsConfig;
 
 /// Limits and timeouts of groups, with Kafka's defaults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +36,12 @@ pub struct GroupConfig {
     pub consumer_downgrade: bool,
     /// The assignor for groups in which no member requests one. It is the first entry of `group.consumer.assignors`.
     pub consumer_default_assignor: AssignorKind,
+    /// `group.share.session.timeout.ms`
+    pub share_session_timeout_ms: i32,
+    /// `group.share.max.size`: the maximum number of members in a share group.
+    pub share_max_size: usize,
+    /// `group.streams.*`
+    pub streams: StreamsConfig,
 }
 
 impl Default for GroupConfig {
@@ -55,6 +62,9 @@ impl Default for GroupConfig {
             consumer_upgrade: true,
             consumer_downgrade: true,
             consumer_default_assignor: AssignorKind::Uniform,
+            share_session_timeout_ms: 45_000,
+            share_max_size: 200,
+            streams: StreamsConfig::default(),
         }
     }
 }

@@ -1,14 +1,18 @@
-//! The group coordinator: classic groups, consumer groups (KIP-848) and committed offsets. Its state for one partition
-//! of `__consumer_offsets` is called a shard.
+//! The group coordinator: classic groups, consumer groups (KIP-848), share groups (KIP-932), streams groups (KIP-1071)
+//! and committed offsets. Its state for one partition of `__consumer_offsets` is called a shard.
 
 mod classic;
 mod config;
 mod consumer;
+mod kinds;
 mod membership;
 mod operations;
 mod pending_offsets;
 pub mod record;
 mod shard;
+mod share;
+pub mod streams;
+mod timers;
 mod undo;
 
 pub use classic::GroupState;

@@ -2,7 +2,7 @@
 //!
 //! A new request needs:
 //! - a file with the request, the response (a [`CoordinatorResponse`]) and the method that handles it. The file belongs
-//!   in `shard/`, or in its folder `classic/`, `consumer/` or `offsets/`;
+//!   in `shard/`, or in its folder `classic/`, `consumer/`, `share/`, `streams/` or `offsets/`;
 //! - its declaration and exports in that folder's `mod.rs` and in `shard/mod.rs`, and a row in this table;
 //! - the API's handler in the broker. The broker's code that runs the coordinators needs no change.
 
@@ -124,5 +124,37 @@ operations! {
     /// ConsumerGroupDescribe for one group.
     ConsumerGroupDescribe(request: ConsumerGroupDescribeRequest) -> ConsumerGroupDescribeResponse {
         shard.consumer_group_describe(token, request)
+    }
+    /// ShareGroupHeartbeat.
+    ShareGroupHeartbeat(request: Box<ShareGroupHeartbeatRequest>) -> ShareGroupHeartbeatResponse {
+        shard.share_group_heartbeat(now, token, &request, cluster)
+    }
+    /// ShareGroupDescribe for the group with this id. DescribeShareGroupOffsets reads it, too.
+    ShareGroupDescribe(group_id: String) -> ShareGroupDescribeResponse {
+        shard.share_group_describe(token, &group_id)
+    }
+    /// The first step of AlterShareGroupOffsets.
+    AlterShareOffsets(request: AlterShareOffsetsRequest) -> AlterShareOffsetsResponse {
+        shard.alter_share_offsets(token, &request, cluster)
+    }
+    /// The first step of DeleteShareGroupOffsets.
+    DeleteShareOffsets(request: DeleteShareOffsetsRequest) -> DeleteShareOffsetsResponse {
+        shard.delete_share_offsets(token, &request, cluster)
+    }
+    /// The states that must be created or deleted for the share group with this id.
+    ShareStateWork(group_id: String) -> ShareStateWorkResponse {
+        shard.share_state_work(token, &group_id, cluster)
+    }
+    /// Reports the states that were created or deleted for a share group.
+    ShareStateDone(request: ShareStateDone) -> ShareStateDoneResponse {
+        shard.share_state_done(token, &request, cluster)
+    }
+    /// StreamsGroupHeartbeat.
+    StreamsGroupHeartbeat(request: Box<StreamsGroupHeartbeatRequest>) -> StreamsGroupHeartbeatResponse {
+        shard.streams_group_heartbeat(now, token, &request, cluster)
+    }
+    /// StreamsGroupDescribe for one group.
+    StreamsGroupDescribe(request: StreamsGroupDescribeRequest) -> StreamsGroupDescribeResponse {
+        shard.streams_group_describe(token, request, cluster)
     }
 }

@@ -15,9 +15,9 @@ pub enum Undo {
         /// The generation whose assignment wasn't stored.
         generation: i32,
     },
-    /// The timers of these consumer groups must be restored. The rest of a consumer group's state needs no rollback,
-    /// because it changes only when records are replayed.
-    Consumers(Vec<GroupId>),
+    /// The members' timers in these consumer, share or streams groups must be restored. The rest of such a group needs
+    /// no rollback, because it changes only when records are replayed.
+    Timers(Vec<GroupId>),
     /// A static member's new id wasn't stored. The value is the group as it was before the request.
     Group(Box<ClassicGroup>),
 }

@@ -9,6 +9,7 @@
 mod broker;
 mod configs;
 mod effective;
+mod group_settings;
 mod history;
 mod metadata_image;
 mod partition;

@@ -1,12 +1,16 @@
-//! Creates and deletes topics through the brokers.
+//! Creates, configures and deletes topics and their records through the brokers.
 
 use std::time::Duration;
 
 use rand::Rng;
-use types::ErrorCode;
+use types::{ErrorCode, Offset};
 use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use wire::messages::delete_topics_request::DeleteTopicState;
-use wire::messages::{CreateTopicsRequest, DeleteTopicsRequest, TopicName};
+use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use wire::messages::{
+    CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest, TopicName,
+};
 use wire::protocol::StrBytes;
 
 use super::client::Client;
@@ -21,6 +25,37 @@ const ATTEMPTS: usize = 400;
 
 fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
+}
+
+/// The request that deletes a partition's records below an offset.
+pub(crate) fn deletion(name: TopicName, partition: i32, below: Offset) -> DeleteRecordsRequest {
+    let partition = DeleteRecordsPartition::default()
+        .with_partition_index(partition)
+        .with_offset(below.0);
+    let topic = DeleteRecordsTopic::default()
+        .with_name(name)
+        .with_partitions(vec![partition]);
+    DeleteRecordsRequest::default()
+        .with_topics(vec![topic])
+        .with_timeout_ms(CREATE_MS)
+}
+
+/// The request that sets configs of a topic or a group.
+pub(crate) fn configuration(
+    resource_type: i8,
+    name: StrBytes,
+    configs: &[(&str, &str)],
+) -> IncrementalAlterConfigsRequest {
+    let configs = configs.iter().map(|(key, value)| {
+        AlterableConfig::default()
+            .with_name(text(key))
+            .with_value(Some(text(value)))
+    });
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(resource_type)
+        .with_resource_name(name)
+        .with_configs(configs.collect());
+    IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
 }
 
 impl Clients {

@@ -8,6 +8,8 @@ use parking_lot::Mutex;
 use records::{Tail, batches};
 use types::Offset;
 
+use crate::clock::wall_time;
+use crate::epochs::Epochs;
 use crate::fabric::NodeId;
 use crate::history::History;
 use crate::network::SimNetwork;
@@ -35,6 +37,7 @@ pub(crate) struct Clients {
     pub(crate) nodes: NodeId,
     pub(crate) history: History,
     pub(crate) ledger: Arc<Mutex<Ledger>>,
+    pub(crate) epochs: Arc<Mutex<Epochs>>,
     /// Set when the producers must stop.
     pub(crate) stop: Arc<AtomicBool>,
     /// The number of producers that are still running.
@@ -44,6 +47,17 @@ pub(crate) struct Clients {
 impl Clients {
     pub(crate) fn stopping(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
+    }
+
+    /// The simulated milliseconds since the run began. Only a client's task may call this.
+    pub(crate) fn now_ms(&self) -> u64 {
+        let began = wall_time(0);
+        self.network.now().0.abs_diff(began.0)
+    }
+
+    /// Counts a client's fault, or an action of an administrator, for the run's statistics.
+    pub(crate) fn count_fault(&self, kind: &'static str) {
+        *self.ledger.lock().faults.entry(kind).or_default() += 1;
     }
 }
 

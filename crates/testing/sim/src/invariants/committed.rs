@@ -44,6 +44,8 @@ pub(crate) struct CommittedLog {
     /// process, so the comparison starts over after a restart.
     compared: BTreeMap<(TopicIdPartition, NodeId, u64), Offset>,
     looks: u64,
+    /// The offset below which a client or a coordinator may have deleted each partition's records.
+    deletable: BTreeMap<TopicIdPartition, Offset>,
 }
 
 impl CommittedLog {
@@ -74,9 +76,19 @@ impl CommittedLog {
         self.looks = LOOKS_PER_WHOLE_LOG - 1;
     }
 
+    pub(super) fn allow_deletion(&mut self, id: TopicIdPartition, below: Offset) {
+        self.deletable.insert(id, below);
+    }
+
+    /// The committed batches of a partition that begin at `from` or later.
+    pub(crate) fn bytes_from(&self, id: TopicIdPartition, from: Offset) -> impl Iterator<Item = &Bytes> {
+        let fixed = self.fixed.get(&id).into_iter();
+        fixed.flat_map(move |fixed| fixed.batches.range(from..).map(|(_, bytes)| bytes))
+    }
+
     /// All committed batches of a partition.
     pub(crate) fn bytes(&self, id: TopicIdPartition) -> impl Iterator<Item = &Bytes> {
-        self.fixed.get(&id).into_iter().flat_map(|fixed| fixed.batches.values())
+        self.bytes_from(id, Offset::ZERO)
     }
 
     /// The first offset that isn't committed.
@@ -90,7 +102,7 @@ impl CommittedLog {
     }
 
     /// Whether the last check could read every replica.
-    pub(super) fn saw_everything(&self) -> bool {
+    pub(crate) fn saw_everything(&self) -> bool {
         !self.blind
     }
 
@@ -105,18 +117,22 @@ impl CommittedLog {
             .compared
             .entry((replica.id, replica.node, replica.life))
             .or_default();
-        *compared = (*compared).min(replica.log_end);
+        let deletable = self.deletable.get(&replica.id).copied().unwrap_or_default();
+        *compared = (*compared).min(replica.log_end).max(deletable.min(replica.log_start));
         let fixed = self.fixed.entry(replica.id).or_default();
         while *compared < replica.high_watermark {
-            let Some((bytes, next)) = node.scope.inside(|| committed_after(node, replica.id, *compared)) else {
-                if is_ailing {
+            // A kill between a deletion and its checkpoint leaves a log whose first records seem lost, until the repair.
+            let is_deleted = *compared == replica.log_start && *compared < deletable;
+            let (bytes, next) = match node.scope.inside(|| committed_after(node, replica.id, *compared)) {
+                Ok(read) => read,
+                Err(_) if is_ailing || is_deleted => {
                     self.blind = true;
                     return Ok(());
                 }
-                return Err(Violation::new(
-                    "VIS",
-                    format!("committed batches from {compared} can't be read: {replica:?}"),
-                ));
+                Err(error) => {
+                    let why = format!("committed batches from {compared} can't be read: {error}: {replica:?}");
+                    return Err(Violation::new("VIS", why));
+                }
             };
             if bytes.is_empty() {
                 break;
@@ -125,8 +141,10 @@ impl CommittedLog {
                 let batch =
                     batch.map_err(|error| Violation::new("VIS", format!("a bad batch: {error}: {replica:?}")))?;
                 let at = batch.header.base_offset;
+                // Records may be committed and deleted between two checks.
+                let may_be_unseen = at < deletable;
                 if at >= fixed.end {
-                    if at != fixed.end {
+                    if at != fixed.end && !(may_be_unseen && at <= replica.log_start) {
                         return Err(Violation::new(
                             "ACK",
                             format!("a gap: {} is followed by {at}: {replica:?}", fixed.end),
@@ -136,7 +154,11 @@ impl CommittedLog {
                     fixed.stable.on_batch(&batch.header);
                     fixed.batches.insert(at, Bytes::copy_from_slice(&batch.bytes));
                     copies.check_copies(replica.id, fixed.end)?;
-                } else if fixed.batches.get(&at).is_none_or(|known| known != &batch.bytes) {
+                } else if fixed
+                    .batches
+                    .get(&at)
+                    .map_or(!may_be_unseen, |known| known != &batch.bytes)
+                {
                     let known = fixed.batches.get(&at).map(crate::clients::values_of);
                     let found = crate::clients::values_of(&batch.bytes);
                     return Err(Violation::new(
@@ -173,12 +195,17 @@ impl CommittedLog {
         let broken = |why: String| Violation::new("COMPACT", format!("{why}: {replica:?}"));
         let (from, mut offsets) = (*compared, BTreeSet::new());
         while *compared < replica.high_watermark {
-            let Some((bytes, next)) = node.scope.inside(|| committed_after(node, replica.id, *compared)) else {
-                if is_ailing {
+            let (bytes, next) = match node.scope.inside(|| committed_after(node, replica.id, *compared)) {
+                Ok(read) => read,
+                Err(_) if is_ailing => {
                     self.blind = true;
                     return Ok(());
                 }
-                return Err(broken(format!("committed batches from {compared} can't be read")));
+                Err(error) => {
+                    return Err(broken(format!(
+                        "committed batches from {compared} can't be read: {error}"
+                    )));
+                }
             };
             if bytes.is_empty() {
                 break;

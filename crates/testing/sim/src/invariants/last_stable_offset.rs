@@ -2,6 +2,7 @@
 //! marker is below the replica's high watermark. A leader's last stable offset never decreases within a leader epoch.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use records::BatchHeader;
 use types::{LeaderEpoch, Offset, ProducerId};
@@ -13,10 +14,10 @@ use crate::view::ReplicaView;
 /// The transactions in the committed part of one log.
 #[derive(Debug, Default)]
 pub(super) struct StableOffsets {
-    /// First offsets of the transactions without a marker.
-    open: BTreeMap<ProducerId, Offset>,
-    /// First offsets of the ended transactions, by the offset of their marker.
-    ended: BTreeMap<Offset, Offset>,
+    /// The batches of the transactions without a marker.
+    open: BTreeMap<ProducerId, Vec<Range<Offset>>>,
+    /// The batches of the ended transactions, by the offset of their marker.
+    ended: BTreeMap<Offset, Vec<Range<Offset>>>,
     led: BTreeMap<(NodeId, LeaderEpoch), Offset>,
 }
 
@@ -24,10 +25,11 @@ impl StableOffsets {
     /// Updates the open and ended transactions with the next committed batch.
     pub(super) fn on_batch(&mut self, header: &BatchHeader) {
         if header.is_control() {
-            let first = self.open.remove(&header.producer_id);
-            self.ended.extend(first.map(|first| (header.base_offset, first)));
+            let batches = self.open.remove(&header.producer_id);
+            self.ended.extend(batches.map(|batches| (header.base_offset, batches)));
         } else if header.is_transactional() {
-            self.open.entry(header.producer_id).or_insert(header.base_offset);
+            let batches = self.open.entry(header.producer_id).or_default();
+            batches.push(header.base_offset..header.next_offset());
         }
     }
 
@@ -40,8 +42,14 @@ impl StableOffsets {
                 format!("the last stable offset {what}: {replica:?}"),
             ))
         };
-        let ended_later = self.ended.range(replica.high_watermark..).map(|(_, first)| first);
-        if let Some(first) = ended_later.chain(self.open.values()).find(|first| **first < stable) {
+        let ended_later = self.ended.range(replica.high_watermark..).map(|(_, batches)| batches);
+        let undecided = ended_later.chain(self.open.values()).flatten();
+        // As in Kafka, deleted records don't hold the last stable offset back.
+        let kept = undecided.filter(|batch| batch.end > replica.log_start);
+        if let Some(first) = kept
+            .map(|batch| batch.start.max(replica.log_start))
+            .find(|first| *first < stable)
+        {
             return broken(format!("has passed the undecided transaction at {first}"));
         }
         if replica.is_leader

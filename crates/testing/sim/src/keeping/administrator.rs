@@ -7,16 +7,14 @@ use wire::messages::alter_partition_reassignments_request::{ReassignablePartitio
 use wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use wire::messages::create_partitions_request::CreatePartitionsTopic;
 use wire::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
-use wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use wire::messages::delete_topics_request::DeleteTopicState;
-use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use wire::messages::{
     AlterPartitionReassignmentsRequest, AlterReplicaLogDirsRequest, BrokerId, CreatePartitionsRequest,
-    CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest, TopicName,
+    CreateTopicsRequest, DeleteTopicsRequest, TopicName,
 };
 
 use super::ledger::SharedLedger;
-use crate::clients::{CREATE_MS, Client};
+use crate::clients::{CREATE_MS, Client, configuration, deletion};
 use crate::fabric::NodeId;
 
 const ANSWER: Duration = Duration::from_millis(CREATE_MS.unsigned_abs() as u64 + 1_500);
@@ -109,15 +107,7 @@ impl Administrator {
                 Some(response.results.first()?.error_code)
             }
             Action::DeleteRecords(partition, below) => {
-                let partition = DeleteRecordsPartition::default()
-                    .with_partition_index(*partition)
-                    .with_offset(below.0);
-                let topic = DeleteRecordsTopic::default()
-                    .with_name(name)
-                    .with_partitions(vec![partition]);
-                let request = DeleteRecordsRequest::default()
-                    .with_topics(vec![topic])
-                    .with_timeout_ms(CREATE_MS);
+                let request = deletion(name, *partition, *below);
                 let response = client.call(node, 2, &request, ANSWER).await.ok()?;
                 Some(response.topics.first()?.partitions.first()?.error_code)
             }
@@ -146,16 +136,7 @@ impl Administrator {
                 Some(response.results.first()?.partitions.first()?.error_code)
             }
             Action::Configure(configs) => {
-                let configs = configs.iter().map(|(key, value)| {
-                    AlterableConfig::default()
-                        .with_name((*key).into())
-                        .with_value(Some((*value).into()))
-                });
-                let resource = AlterConfigsResource::default()
-                    .with_resource_type(TOPIC_RESOURCE)
-                    .with_resource_name(name.0)
-                    .with_configs(configs.collect());
-                let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+                let request = configuration(TOPIC_RESOURCE, name.0, configs);
                 let response = client.call(node, 1, &request, ANSWER).await.ok()?;
                 Some(response.responses.first()?.error_code)
             }

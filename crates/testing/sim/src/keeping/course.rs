@@ -2,10 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use metadata::proto::Finding;
-use parking_lot::Mutex;
 use types::{PartitionIndex, TopicIdPartition};
 
 use super::administrator::{Action, Administrator};
@@ -17,8 +15,8 @@ use super::reader::Reader;
 use crate::clients::Client;
 use crate::fabric::NodeId;
 use crate::invariants::Violation;
-use crate::run::{Report, SETTLE_MS};
-use crate::world::{Scenario, World};
+use crate::run::Report;
+use crate::world::{Scenario, Workload, World};
 
 /// The brokers' settings. Runs are short, so all background work comes early. Small indexes get entries, too.
 const SETTINGS: &str = "log.dirs=/data,/more\n\
@@ -76,7 +74,7 @@ impl Scenario {
     #[must_use]
     pub fn with_keeping(seed: u64) -> Self {
         Self {
-            keeping: true,
+            workload: Workload::Keeping,
             churn: false,
             ..Self::from_seed(seed)
         }
@@ -98,46 +96,6 @@ pub(crate) fn live(world: &mut World, middle: fn(&mut World) -> Result<(), Viola
 }
 
 impl World {
-    /// Adds an event to the trace and to the nodes' log.
-    pub(crate) fn note(&self, what: std::fmt::Arguments<'_>) {
-        self.trace.event(self.now_ms, what);
-    }
-
-    pub(super) fn wait(&mut self, failure: &str, done: impl FnMut(&Self) -> bool) -> Result<(), Violation> {
-        let is_done = self.run_until(SETTLE_MS, done)?;
-        is_done
-            .then_some(())
-            .ok_or_else(|| Violation::new("LIVE", failure.to_owned()))
-    }
-
-    /// Runs the cluster until a client's task has ended.
-    pub(super) fn perform<T: Send + 'static>(
-        &mut self,
-        what: &str,
-        task: impl Future<Output = T> + Send + 'static,
-    ) -> Result<T, Violation> {
-        let outcome = Arc::new(Mutex::new(None));
-        let shared = Arc::clone(&outcome);
-        self.spawn(async move {
-            let value = task.await;
-            *shared.lock() = Some(value);
-        });
-        self.run_until(SETTLE_MS, |_| outcome.lock().is_some())?;
-        self.look()?;
-        let value = outcome.lock().take();
-        value.ok_or_else(|| Violation::new("LIVE", format!("{what} did not end")))
-    }
-
-    /// Runs a client, which the end of the run waits for.
-    pub(super) fn start_client(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let running = Arc::clone(&self.clients.writing);
-        running.fetch_add(1, Ordering::Relaxed);
-        self.spawn(async move {
-            task.await;
-            running.fetch_sub(1, Ordering::Relaxed);
-        });
-    }
-
     pub(super) fn producer(&mut self, transactional_id: Option<&'static str>) -> Producer {
         let ledger = Arc::clone(&self.keeping.ledger);
         Producer::new(self.clients.clone(), ledger, self.seed(), transactional_id)

@@ -21,7 +21,7 @@ use crate::faults::Fault;
 use crate::invariants::Violation;
 use crate::run::run_with;
 use crate::tests::{calm, start_log};
-use crate::world::{Scenario, World};
+use crate::world::{Scenario, Workload, World};
 
 type Outcome = Result<(), Violation>;
 type Script = fn(&mut World) -> Outcome;
@@ -32,7 +32,7 @@ const CATCH_UP_MS: u64 = 8_000;
 fn scenario(bug: Option<Bug>) -> Scenario {
     start_log();
     Scenario {
-        keeping: true,
+        workload: Workload::Keeping,
         bug,
         ..calm(1)
     }

@@ -1,7 +1,7 @@
 //! Random runs of this workload.
 
 use crate::run::{Report, run};
-use crate::tests::{number, start_log};
+use crate::tests::{number, run_seeds, start_log};
 use crate::world::Scenario;
 
 pub(super) fn assert_kept(seed: u64, report: &Report) {
@@ -24,21 +24,7 @@ fn one_keeping_seed() {
 
 #[test]
 fn keeping_seeds() {
-    start_log();
-    let first = number("KLAMM_SIM_FIRST").unwrap_or(1);
-    let mut broken = Vec::new();
-    for seed in first..first + number("KLAMM_SIM_SEEDS").unwrap_or(15) {
-        println!("running seed {seed}");
-        if let Some(violation) = run(Scenario::with_keeping(seed), 1).violation {
-            let why = violation.why.lines().next().unwrap_or_default();
-            println!("seed {seed} breaks {}: {why}", violation.id);
-            broken.push(seed);
-        }
-    }
-    assert!(
-        broken.is_empty(),
-        "seeds {broken:?}: run one again with KLAMM_SIM_SEED=… cargo test -p sim one_keeping_seed"
-    );
+    run_seeds(Scenario::with_keeping, 15, "one_keeping_seed");
 }
 
 /// Each of these seeds has found a fault. A change in timing may give a seed other events.

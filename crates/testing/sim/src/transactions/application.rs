@@ -16,7 +16,7 @@ const COPY_JOB: &str = "copy-job";
 pub(super) const IDS: [&str; 3] = ["writer-1", "writer-2", COPY_JOB];
 
 /// Runs producer instances with this transactional id, one after another, until the clients stop.
-pub(super) async fn run(router: Router, id: &'static str) {
+pub(crate) async fn run(router: Router, id: &'static str) {
     let clients = router.client.clients.clone();
     clients.writing.fetch_add(1, Ordering::Relaxed);
     let mut producer = Producer::new(router, id);
@@ -89,7 +89,7 @@ async fn copy(producer: &mut Producer) -> Result<bool, ErrorCode> {
 }
 
 async fn finish(producer: &mut Producer) -> Result<(), ErrorCode> {
-    let count = |producer: &Producer, kind| *producer.router.ledger().faults.entry(kind).or_default() += 1;
+    let count = |producer: &Producer, kind| producer.router.client.clients.count_fault(kind);
     match producer.router.client.dice.random_range(0..40) {
         0..3 => {
             count(producer, "zombie");

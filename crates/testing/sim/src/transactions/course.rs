@@ -2,19 +2,14 @@
 
 use std::sync::atomic::Ordering;
 
-use rand::Rng;
-use storage::testing::{Operation, Step};
-
 use super::application::{self, IDS};
 use super::ledger::TABLE;
 use super::producer::TIMEOUT_MS;
 use super::router::Router;
 use crate::clients::TOPIC;
-use crate::faults::{Crash, Fault};
 use crate::invariants::Violation;
-use crate::run::SETTLE_MS;
 use crate::view::TRANSACTIONS_TOPIC;
-use crate::world::{Scenario, World};
+use crate::world::{Scenario, Workload, World};
 
 /// The brokers' settings. Runs are short, so segments roll and are compacted early.
 pub(crate) const SETTINGS: &str = "offsets.topic.num.partitions=1\n\
@@ -41,7 +36,7 @@ impl Scenario {
     #[must_use]
     pub fn with_transactions(seed: u64) -> Self {
         Self {
-            transactions: true,
+            workload: Workload::Transactions,
             partitions: 2,
             chaos_ms: 3_000,
             churn: false,
@@ -60,7 +55,7 @@ pub(crate) fn live(world: &mut World, middle: fn(&mut World) -> Result<(), Viola
     world.trace.event(world.now_ms, format_args!("the chaos is over"));
     wait_for_commits(world, "the cluster did not recover")?;
     world.clients.stop.store(true, Ordering::Relaxed);
-    wait(world, "the cluster did not settle", |world| {
+    world.wait("the cluster did not settle", |world| {
         world.writing() == 0 && world.is_settled()
     })?;
     if !world.run_until(u64::from(TIMEOUT_MS) + MARKERS_MS, is_stable)? {
@@ -71,7 +66,7 @@ pub(crate) fn live(world: &mut World, middle: fn(&mut World) -> Result<(), Viola
     }
     let reader = Router::new(world.clients.clone(), world.seed());
     world.spawn(reader.read_everything());
-    wait(world, "a replica or the offset can't be read", |world| {
+    world.wait("a replica or the offset can't be read", |world| {
         world.clients.ledger.lock().final_offset.is_some()
     })?;
     world.invariants.compare_whole_logs();
@@ -106,16 +101,9 @@ fn start_clients(world: &mut World) {
 /// Waits until all replicas are in sync, and every transactional id has committed a new transaction.
 fn wait_for_commits(world: &mut World, failure: &str) -> Result<(), Violation> {
     let next = world.clients.ledger.lock().transactions.len();
-    wait(world, failure, |world| {
+    world.wait(failure, |world| {
         IDS.iter().all(|id| world.clients.ledger.lock().has_committed(id, next)) && world.all_in_sync()
     })
-}
-
-fn wait(world: &mut World, failure: &str, done: impl FnMut(&World) -> bool) -> Result<(), Violation> {
-    let is_done = world.run_until(SETTLE_MS, done)?;
-    is_done
-        .then_some(())
-        .ok_or_else(|| Violation::new("LIVE", failure.to_owned()))
 }
 
 fn is_stable(world: &World) -> bool {
@@ -124,48 +112,7 @@ fn is_stable(world: &World) -> bool {
     replicas.all(|replica| replica.last_stable_offset == replica.log_end)
 }
 
-/// Causes faults in bursts, most of them short. Each burst waits for a new commit, so that faults hit running
-/// transactions.
+/// Causes faults in bursts. Each burst waits for a new commit, so that faults hit running transactions.
 pub(crate) fn chaos(world: &mut World) -> Result<(), Violation> {
-    let until = world.now_ms + world.scenario.chaos_ms;
-    while world.now_ms < until {
-        for _ in 0..world.dice.random_range(1..4) {
-            let pause = world.dice.random_range(2..100);
-            world.run_for(pause)?;
-            if world.dice.random_ratio(1, 5) {
-                crash_at_a_write(world)?;
-            } else {
-                world.draw_fault()?;
-            }
-        }
-        // A few bursts of faults last longer than a broker's session timeout.
-        let lasts = if world.dice.random_ratio(1, 16) {
-            3_000..4_000
-        } else {
-            20..600
-        };
-        let lasts = world.dice.random_range(lasts);
-        world.run_for(lasts)?;
-        world.end_chaos();
-        let before = world.clients.ledger.lock().commits();
-        world.run_until(1_000, |world| world.clients.ledger.lock().commits() > before)?;
-    }
-    Ok(())
-}
-
-fn crash_at_a_write(world: &mut World) -> Result<(), Violation> {
-    let dice = &mut world.dice;
-    let step = Step {
-        operation: Operation::Write,
-        path_part: WRITES[dice.random_range(0..WRITES.len())],
-        skip: dice.random_range(0..4),
-        after: dice.random_bool(0.5),
-    };
-    let crash = Crash {
-        step,
-        with_power: dice.random_bool(0.3),
-        again_ms: dice.random_range(20..400),
-    };
-    let node = dice.random_range(1..=world.scenario.nodes);
-    world.inflict(Fault::Crash(node, crash))
+    world.bursts(&WRITES, |world| world.clients.ledger.lock().commits())
 }

@@ -20,6 +20,7 @@ mod router;
 mod tests;
 mod verdict;
 
+pub(crate) use application::run as run_application;
 pub(crate) use course::{SETTINGS, chaos, live};
 pub(crate) use ledger::{Ledger, TABLE};
 pub(crate) use router::{Router, Target};

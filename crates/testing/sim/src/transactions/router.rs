@@ -26,7 +26,7 @@ pub(crate) enum Target {
     Leader(Place),
     /// The coordinator of a transactional id.
     Coordinator(&'static str),
-    /// The coordinator of the copy job's group.
+    /// The coordinator of the workload's group.
     Group,
 }
 
@@ -37,6 +37,8 @@ pub(crate) struct Router {
     nodes: BTreeMap<Target, NodeId>,
     /// Whether a request was retried. If so, a broker may still carry out an earlier attempt.
     pub(crate) has_repeated: bool,
+    /// Further errors that the caller handles itself.
+    expected: &'static [ErrorCode],
 }
 
 impl Router {
@@ -45,7 +47,13 @@ impl Router {
             client: Client::new(clients, seed),
             nodes: BTreeMap::new(),
             has_repeated: false,
+            expected: &[],
         }
+    }
+
+    /// Makes requests return these errors, which would otherwise fail the run.
+    pub(crate) fn expecting(self, expected: &'static [ErrorCode]) -> Self {
+        Self { expected, ..self }
     }
 
     /// A client with the same metadata, and connections of its own.
@@ -78,40 +86,56 @@ impl Router {
         code_of: fn(&R::Response) -> Option<i16>,
     ) -> Result<R::Response, ErrorCode> {
         loop {
-            if let Some(node) = self.find(target).await {
-                if let Ok(response) = self.client.call(node, version, request, ANSWER).await {
-                    let code = ErrorCode::from_code(code_of(&response).unwrap_or(-1));
-                    tracing::debug!(now = ?self.client.clients.network.now(), ?target, node, api = R::KEY, version, %code, "response");
-                    match code {
-                        ErrorCode::None => return Ok(response),
-                        ErrorCode::ProducerFenced
-                        | ErrorCode::InvalidProducerEpoch
-                        | ErrorCode::InvalidTxnState
-                        | ErrorCode::TransactionAbortable
-                        | ErrorCode::OutOfOrderSequenceNumber
-                        | ErrorCode::UnstableOffsetCommit => return Err(code),
-                        ErrorCode::ConcurrentTransactions
-                        | ErrorCode::CoordinatorLoadInProgress
-                        | ErrorCode::CoordinatorNotAvailable
-                        | ErrorCode::NotCoordinator
-                        | ErrorCode::NotLeaderOrFollower
-                        | ErrorCode::LeaderNotAvailable
-                        | ErrorCode::NotEnoughReplicas
-                        | ErrorCode::NotEnoughReplicasAfterAppend
-                        | ErrorCode::UnknownTopicOrPartition
-                        | ErrorCode::RequestTimedOut
-                        | ErrorCode::KafkaStorageError => {}
-                        _ => self.odd(format!("node {node} answered API {} v{version} with {code}", R::KEY)),
-                    }
-                }
-                self.has_repeated = true;
-                self.nodes.remove(&target);
+            if let Some((_, answer)) = self.attempt(target, version, request, code_of).await {
+                return answer;
             }
-            self.client.rest(10..120).await;
         }
     }
 
-    async fn find(&mut self, target: Target) -> Option<NodeId> {
+    /// Sends a request once, and returns the node and its final answer. If the request must be repeated, waits for a
+    /// moment and returns `None`.
+    pub(crate) async fn attempt<R: Request + Encodable>(
+        &mut self,
+        target: Target,
+        version: i16,
+        request: &R,
+        code_of: fn(&R::Response) -> Option<i16>,
+    ) -> Option<(NodeId, Result<R::Response, ErrorCode>)> {
+        if let Some(node) = self.find(target).await {
+            if let Ok(response) = self.client.call(node, version, request, ANSWER).await {
+                let code = ErrorCode::from_code(code_of(&response).unwrap_or(-1));
+                tracing::debug!(now = ?self.client.clients.network.now(), ?target, node, api = R::KEY, version, %code, "response");
+                match code {
+                    ErrorCode::None => return Some((node, Ok(response))),
+                    ErrorCode::ProducerFenced
+                    | ErrorCode::InvalidProducerEpoch
+                    | ErrorCode::InvalidTxnState
+                    | ErrorCode::TransactionAbortable
+                    | ErrorCode::OutOfOrderSequenceNumber
+                    | ErrorCode::UnstableOffsetCommit => return Some((node, Err(code))),
+                    _ if self.expected.contains(&code) => return Some((node, Err(code))),
+                    ErrorCode::ConcurrentTransactions
+                    | ErrorCode::CoordinatorLoadInProgress
+                    | ErrorCode::CoordinatorNotAvailable
+                    | ErrorCode::NotCoordinator
+                    | ErrorCode::NotLeaderOrFollower
+                    | ErrorCode::LeaderNotAvailable
+                    | ErrorCode::NotEnoughReplicas
+                    | ErrorCode::NotEnoughReplicasAfterAppend
+                    | ErrorCode::UnknownTopicOrPartition
+                    | ErrorCode::RequestTimedOut
+                    | ErrorCode::KafkaStorageError => {}
+                    _ => self.odd(format!("node {node} answered API {} v{version} with {code}", R::KEY)),
+                }
+            }
+            self.has_repeated = true;
+            self.nodes.remove(&target);
+        }
+        self.client.rest(10..120).await;
+        None
+    }
+
+    pub(crate) async fn find(&mut self, target: Target) -> Option<NodeId> {
         if let Some(node) = self.nodes.get(&target) {
             return Some(*node);
         }

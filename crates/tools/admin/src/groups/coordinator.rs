@@ -1,7 +1,8 @@
 //! FindCoordinator: the broker that handles the requests of a group or a transactional id.
 
 use anyhow::{Context as _, Result};
-use wire::messages::FindCoordinatorRequest;
+use wire::messages::find_coordinator_response::Coordinator;
+use wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 
 use super::retry::retrying;
 use crate::brokers::Brokers;
@@ -39,16 +40,32 @@ pub async fn at_transaction_coordinator<T>(
     .await
 }
 
-async fn coordinator_of(brokers: &mut Brokers, (key_type, kind): (i8, &str), id: &str) -> Result<i32> {
-    let key = str_bytes(id);
-    let request = FindCoordinatorRequest::default()
+/// The request that asks for a group's coordinator.
+pub(crate) fn find_group_coordinator(group: &str) -> FindCoordinatorRequest {
+    request(GROUP, group)
+}
+
+/// The coordinator in the response to [`find_group_coordinator`].
+pub(crate) fn found_group_coordinator(response: FindCoordinatorResponse, group: &str) -> Result<Coordinator> {
+    found(response, GROUP, group)
+}
+
+async fn coordinator_of(brokers: &mut Brokers, key_type: (i8, &str), id: &str) -> Result<i32> {
+    let found = found(brokers.call_any(&request(key_type, id)).await?, key_type, id)?;
+    brokers.add(found.node_id.0, &found.host, found.port);
+    Ok(found.node_id.0)
+}
+
+fn request((key_type, _): (i8, &str), id: &str) -> FindCoordinatorRequest {
+    FindCoordinatorRequest::default()
         .with_key_type(key_type)
-        .with_coordinator_keys(vec![key]);
-    let response = brokers.call_any(&request).await?;
+        .with_coordinator_keys(vec![str_bytes(id)])
+}
+
+fn found(response: FindCoordinatorResponse, (_, kind): (i8, &str), id: &str) -> Result<Coordinator> {
     let found = response.coordinators.into_iter().next();
     let found = found.with_context(|| format!("the FindCoordinator response has no entry for {kind} {id}"))?;
     let what = format!("finding the coordinator of {kind} {id}");
     accepted(&what, found.error_code, found.error_message.as_deref())?;
-    brokers.add(found.node_id.0, &found.host, found.port);
-    Ok(found.node_id.0)
+    Ok(found)
 }

@@ -8,13 +8,18 @@ use super::retry::retrying;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 
+/// The type of share groups (KIP-932).
+pub const SHARE: &str = "share";
+/// The type of streams groups (KIP-1071).
+pub const STREAMS: &str = "streams";
+
 /// A group as its coordinator lists it.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedGroup {
     /// The group id.
     pub group: String,
-    /// `classic` or `consumer`.
+    /// `classic`, `consumer`, [`SHARE`] or [`STREAMS`].
     #[serde(rename = "type")]
     pub kind: String,
     /// The protocol type: `consumer`, `connect`, … It is empty for a group that only commits offsets.

@@ -1,4 +1,4 @@
-//! The members of a group and their assigned partitions, for classic and consumer groups.
+//! The members of a group and their assigned partitions, for groups of all types.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,12 @@ use serde::Serialize;
 use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
 
 use super::coordinator::at_coordinator;
-use super::listing::ListedGroup;
+use super::listing::{ListedGroup, SHARE, STREAMS};
+use super::share::describe_share_group;
+use super::streams::{active_partitions, describe_streams_group};
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
-use crate::message_fields::group_id;
+use crate::message_fields::{by_topic, group_id};
 
 /// A member of a group, with its assigned partitions.
 #[derive(Debug, Clone, Serialize)]
@@ -32,10 +34,50 @@ pub struct GroupMember {
 
 /// The members of a group, from its coordinator.
 pub async fn members_of(brokers: &mut Brokers, group: &ListedGroup) -> Result<Vec<GroupMember>> {
-    at_coordinator(brokers, &group.group, async |brokers, coordinator| {
-        describe(brokers, coordinator, group).await
-    })
-    .await
+    match group.kind.as_str() {
+        SHARE => share_members(brokers, &group.group).await,
+        STREAMS => streams_members(brokers, &group.group).await,
+        _ => {
+            at_coordinator(brokers, &group.group, async |brokers, coordinator| {
+                describe(brokers, coordinator, group).await
+            })
+            .await
+        }
+    }
+}
+
+async fn share_members(brokers: &mut Brokers, group: &str) -> Result<Vec<GroupMember>> {
+    let members = describe_share_group(brokers, group).await?.members.into_iter();
+    let members = members.map(|member| {
+        let topics = member.assignment.topic_partitions.into_iter();
+        GroupMember {
+            member: member.member_id.to_string(),
+            instance: None,
+            client: member.client_id.to_string(),
+            host: member.client_host.to_string(),
+            partitions: topics
+                .map(|topic| (topic.topic_name.to_string(), topic.partitions))
+                .collect(),
+        }
+    });
+    Ok(members.collect())
+}
+
+/// A member's partitions are those that its active tasks read.
+async fn streams_members(brokers: &mut Brokers, group: &str) -> Result<Vec<GroupMember>> {
+    let group = describe_streams_group(brokers, group).await?;
+    let members = group.members.iter().map(|member| {
+        let places = active_partitions(&group, member);
+        let topics = by_topic(places.iter().map(|place| (place, place.1))).into_iter();
+        GroupMember {
+            member: member.member_id.to_string(),
+            instance: member.instance_id.as_ref().map(ToString::to_string),
+            client: member.client_id.to_string(),
+            host: member.client_host.to_string(),
+            partitions: topics.map(|(topic, indexes)| (topic.to_owned(), indexes)).collect(),
+        }
+    });
+    Ok(members.collect())
 }
 
 async fn describe(brokers: &mut Brokers, coordinator: i32, group: &ListedGroup) -> Result<Vec<GroupMember>> {

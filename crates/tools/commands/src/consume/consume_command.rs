@@ -1,7 +1,8 @@
 //! `klamm consume`: prints records, with or without a group, through librdkafka.
 //!
 //! Without a group, the consumer assigns the partitions to itself and commits nothing. With a group, it commits the
-//! offsets of the printed records, so that the next run continues after them.
+//! offsets of the printed records, so that the next run continues after them. `--share` uses Klamm's own share
+//! consumer instead of librdkafka.
 
 use std::process::ExitCode;
 
@@ -18,24 +19,38 @@ use clap::Args;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
-use rdkafka::message::BorrowedMessage;
+use rdkafka::message::Message;
 use tokio::runtime::Runtime;
 use types::ErrorCode;
 use wire::messages::FindCoordinatorRequest;
 
 use super::filter::Filter;
 use super::last::print_last;
+use super::queue::{Acknowledgement, take_from_queue};
 use super::start::{Start, parse_time};
 use super::stream::Stream;
 use crate::partition_faults::missing_partition;
 use crate::record_format::{RecordFormat, json_of};
+
+/// The broker decides which records a share group gets. A filter would accept records that nobody has seen.
+const NOT_WITH_SHARE: [&str; 9] = [
+    "offset",
+    "since",
+    "last",
+    "partition",
+    "isolation_level",
+    "filter",
+    "filter_key",
+    "filter_value",
+    "filter_header",
+];
 
 /// `klamm consume`.
 #[derive(Debug, Args)]
 pub struct ConsumeArgs {
     /// The topics
     #[arg(required = true, value_name = "TOPIC")]
-    topics: Vec<String>,
+    pub(super) topics: Vec<String>,
     /// Start at the oldest record [default: only new records; a group continues at its committed offsets]
     #[arg(long, group = "start")]
     from_beginning: bool,
@@ -58,6 +73,13 @@ pub struct ConsumeArgs {
     /// Join this consumer group and commit offsets
     #[arg(short, long)]
     pub(super) group: Option<String>,
+    /// Make --group a share group, which takes records as from a queue. A record is acknowledged after it was printed.
+    /// The group's configuration sets the start and the isolation level. Not with filters
+    #[arg(long, requires = "group", conflicts_with_all = NOT_WITH_SHARE)]
+    share: bool,
+    /// With --share: what happens to a printed record [default: accept]
+    #[arg(long, value_enum, value_name = "HOW", requires = "share")]
+    pub(super) acknowledge: Option<Acknowledgement>,
     /// Read only this partition; not with --group
     #[arg(short, long, conflicts_with = "group", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
@@ -73,7 +95,8 @@ pub struct ConsumeArgs {
     /// Stop after printing this many records
     #[arg(short = 'n', long)]
     pub(super) max_messages: Option<u64>,
-    /// Stop at the end of all partitions; the topics are then read one after the other
+    /// Stop at the end of all partitions; the topics are then read one after the other. With --share: stop when
+    /// the group has finished every record
     #[arg(short, long)]
     pub(super) exit_at_end: bool,
     /// With read_uncommitted, also print the records of open and aborted transactions
@@ -92,7 +115,21 @@ impl ConsumeArgs {
     /// Reads records and prints them. Returns the exit code.
     pub fn run(mut self, runtime: &Runtime) -> Result<ExitCode> {
         self.connection.take_security(&mut self.properties)?;
+        if let Some(group) = self.share_group() {
+            ensure!(
+                !self.from_beginning,
+                "--from-beginning can't be used with --share, because the start belongs to the group\n\
+                 `klamm group reset-offsets {group} --share --topic TOPIC --to-earliest --execute` sets it"
+            );
+            if let Some((key, _)) = self.properties.first() {
+                bail!("-X {key} can't be used with --share, which takes only properties for TLS and SASL");
+            }
+        }
         runtime.block_on(self.consume())
+    }
+
+    fn share_group(&self) -> Option<&str> {
+        self.group.as_deref().filter(|_| self.share)
     }
 
     async fn consume(self) -> Result<ExitCode> {
@@ -113,7 +150,10 @@ impl ConsumeArgs {
             return Ok(ExitCode::SUCCESS);
         }
         let stop = StopSignal::listen_for_consumer()?;
-        let printed = Stream::new(&self, &stop, leaderless).read(&places).await;
+        let printed = match self.share_group() {
+            Some(group) => take_from_queue(&self, group, &places, &stop).await,
+            None => Stream::new(&self, &stop, leaderless).read(&places).await,
+        };
         // Ctrl-C is the usual way to end this command. After another signal, a script must see that it was cut short.
         match stop.exit_code() {
             Some(code) if !stop.is_interrupt() => Ok(ExitCode::from(code)),
@@ -225,11 +265,16 @@ impl ConsumeArgs {
     pub(super) fn append(
         &self,
         format: &RecordFormat,
-        record: &BorrowedMessage<'_>,
+        record: &impl Message,
+        delivery_count: Option<i16>,
         buffer: &mut Vec<u8>,
     ) -> Result<()> {
         if self.output.is_json() {
-            serde_json::to_writer(&mut *buffer, &json_of(record))?;
+            let mut json = json_of(record);
+            if let Some((object, count)) = json.as_object_mut().zip(delivery_count) {
+                object.insert("deliveryCount".to_owned(), count.into());
+            }
+            serde_json::to_writer(&mut *buffer, &json)?;
             buffer.push(b'\n');
         } else {
             format.write(record, buffer);

@@ -100,7 +100,7 @@ async fn read(
                 deadline = Instant::now() + args.connection.timeout();
                 if window.contains(&record.offset()) && args.filter.matches(&record) {
                     let mut bytes = Vec::new();
-                    args.append(&format, &record, &mut bytes)?;
+                    args.append(&format, &record, None, &mut bytes)?;
                     let records = found.entry(record.partition()).or_default();
                     records.push_back((record.timestamp().to_millis().unwrap_or(-1), bytes));
                     if records.len() > count {

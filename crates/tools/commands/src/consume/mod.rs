@@ -1,12 +1,14 @@
 //! `klamm consume`.
 //!
 //! `consume_command` has the options, `stream` prints records as they arrive, and `last` finds the newest ones. `start`
-//! decides where reading begins, and `filter` which records are printed.
+//! decides where reading begins, and `filter` which records are printed. `queue` reads as a member of a share group.
 
 mod consume_command;
 mod filter;
 mod last;
+mod queue;
 mod start;
 mod stream;
 
 pub use consume_command::ConsumeArgs;
+pub(crate) use start::{assign, list_of, readable};

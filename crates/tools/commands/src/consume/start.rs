@@ -57,7 +57,7 @@ impl Start {
     }
 }
 
-pub(super) fn assign(
+pub(crate) fn assign(
     consumer: &StreamConsumer<Quiet>,
     offsets: impl IntoIterator<Item = (TopicPartition, Offset)>,
 ) -> Result<()> {
@@ -67,7 +67,7 @@ pub(super) fn assign(
 }
 
 /// The offsets that the consumer can read now. With `read_committed`, they end at the last stable offset.
-pub(super) fn readable(
+pub(crate) fn readable(
     consumer: &StreamConsumer<Quiet>,
     places: &[TopicPartition],
     timeout: Duration,
@@ -105,7 +105,7 @@ fn look_up(
     Ok(offsets)
 }
 
-fn list_of(offsets: impl IntoIterator<Item = (TopicPartition, Offset)>) -> Result<TopicPartitionList> {
+pub(crate) fn list_of(offsets: impl IntoIterator<Item = (TopicPartition, Offset)>) -> Result<TopicPartitionList> {
     let mut list = TopicPartitionList::new();
     for ((topic, index), offset) in offsets {
         // `add_partition_offset` would search the whole list for each partition.

@@ -111,7 +111,7 @@ impl<'a> Stream<'a> {
                 Ok(record) => {
                     ended.remove(&record.partition());
                     if args.filter.matches(&record) {
-                        args.append(&format, &record, gathered.bytes())?;
+                        args.append(&format, &record, None, gathered.bytes())?;
                         self.printed += 1;
                     }
                     // A group also commits the records that the filter has skipped.

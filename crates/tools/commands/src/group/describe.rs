@@ -5,14 +5,18 @@ use std::collections::BTreeMap;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{
-    Backlog, CommittedOffset, GroupMember, LATEST, TopicPartition, backlog, committed_offsets, current_leaders,
-    listed_groups, members_of, offsets_at,
+    Backlog, CommittedOffset, GroupMember, LATEST, SHARE, STREAMS, TopicPartition, backlog, committed_offsets,
+    current_leaders, describe_streams_group, listed_groups, members_of, offsets_at,
 };
 use admin::output::{Output, or_dash, table};
 use admin::printable::printable;
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
+
+use super::age::age;
+use super::queue::Queue;
+use super::streams::Streams;
 
 /// `klamm group describe`.
 #[derive(Debug, Args)]
@@ -34,7 +38,19 @@ struct DescribedGroup {
     state: String,
     coordinator: i32,
     members: Vec<GroupMember>,
-    partitions: Vec<DescribedPartition>,
+    #[serde(flatten)]
+    progress: Progress,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+enum Progress {
+    Committed {
+        partitions: Vec<DescribedPartition>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        streams: Option<Streams>,
+    },
+    Queue(Queue),
 }
 
 #[derive(Debug, Serialize)]
@@ -67,15 +83,25 @@ impl DescribeArgs {
         let mut described = Vec::new();
         for group in groups {
             let members = members_of(&mut brokers, &group).await?;
-            let committed = committed_offsets(&mut brokers, &group.group).await?;
-            let partitions = partitions(&mut brokers, &leaders, &members, &committed).await?;
+            let progress = if group.kind == SHARE {
+                Progress::Queue(Queue::of(&mut brokers, &group, &leaders, &members).await?)
+            } else {
+                let committed = committed_offsets(&mut brokers, &group.group).await?;
+                let partitions = partitions(&mut brokers, &leaders, &members, &committed).await?;
+                let mut streams = None;
+                if group.kind == STREAMS {
+                    let described = describe_streams_group(&mut brokers, &group.group).await?;
+                    streams = Some(Streams::of(&described, &leaders));
+                }
+                Progress::Committed { partitions, streams }
+            };
             described.push(DescribedGroup {
                 group: group.group,
                 kind: group.kind,
                 state: group.state,
                 coordinator: group.coordinator,
                 members,
-                partitions,
+                progress,
             });
         }
         self.output.write(&described, |groups| {
@@ -139,10 +165,21 @@ fn text(group: &DescribedGroup) -> String {
         group.members.len(),
         group.coordinator
     );
-    if group.partitions.is_empty() {
-        return format!("{head}\nnothing committed, nothing assigned");
+    match &group.progress {
+        Progress::Queue(queue) => format!("{head}\n{}", queue.text(&group.members)),
+        Progress::Committed { partitions, streams } => {
+            let tasks = streams.as_ref().and_then(Streams::text);
+            let tasks = tasks.map(|tasks| format!("\n\n{tasks}")).unwrap_or_default();
+            format!("{head}\n{}{tasks}", partition_table(partitions))
+        }
     }
-    let rows = group.partitions.iter().map(|one| {
+}
+
+fn partition_table(partitions: &[DescribedPartition]) -> String {
+    if partitions.is_empty() {
+        return "nothing committed, nothing assigned".to_owned();
+    }
+    let rows = partitions.iter().map(|one| {
         [
             one.topic.clone(),
             one.partition.to_string(),
@@ -166,29 +203,5 @@ fn text(group: &DescribedGroup) -> String {
         "host",
         "client",
     ];
-    format!("{head}\n{}", table(&header, rows))
-}
-
-/// Formats a duration in a unit that keeps the number short.
-fn age(ms: u64) -> String {
-    match ms {
-        0..1_000 => format!("{ms} ms"),
-        1_000..120_000 => format!("{} s", ms / 1_000),
-        120_000..7_200_000 => format!("{} min", ms / 60_000),
-        7_200_000..172_800_000 => format!("{} h", ms / 3_600_000),
-        _ => format!("{} d", ms / 86_400_000),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ages_have_two_or_three_digits() {
-        assert_eq!(
-            [0, 999, 1_000, 119_999, 120_000, 7_200_000, 172_800_000].map(age),
-            ["0 ms", "999 ms", "1 s", "119 s", "2 min", "2 h", "2 d"]
-        );
-    }
+    table(&header, rows)
 }

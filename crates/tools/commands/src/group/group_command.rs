@@ -7,19 +7,22 @@ use tokio::runtime::Runtime;
 use super::delete::DeleteArgs;
 use super::describe::DescribeArgs;
 use super::list::ListArgs;
+use super::redrive::RedriveArgs;
 use super::reset_offsets::ResetOffsetsArgs;
 
-/// Commands for consumer groups.
+/// Commands for consumer, share and streams groups.
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {
     /// List the groups.
     List(ListArgs),
-    /// Show members, committed offsets and lag.
+    /// Show members, offsets and lag. Also a share group's records in flight, and a streams group's tasks.
     Describe(DescribeArgs),
-    /// Change the committed offsets of a group that has no members.
+    /// Change the offsets of a group that has no members.
     ResetOffsets(ResetOffsetsArgs),
-    /// Delete groups and their committed offsets. The groups must have no members.
+    /// Delete groups and their offsets. The groups must have no members.
     Delete(DeleteArgs),
+    /// Send a share group's dead letters back to their topic and partition. The next run sends only newer ones.
+    Redrive(RedriveArgs),
 }
 
 impl GroupCommand {
@@ -30,6 +33,7 @@ impl GroupCommand {
             Self::Describe(args) => runtime.block_on(args.run()),
             Self::ResetOffsets(args) => runtime.block_on(args.run()),
             Self::Delete(args) => runtime.block_on(args.run()),
+            Self::Redrive(args) => runtime.block_on(args.run()),
         }
     }
 }

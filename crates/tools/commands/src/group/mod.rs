@@ -1,9 +1,14 @@
-//! The `klamm group` commands, which inspect and manage consumer groups.
+//! The `klamm group` commands, which inspect and manage consumer, share and streams groups.
 
+mod age;
 mod delete;
 mod describe;
 mod group_command;
 mod list;
+mod queue;
+mod queue_settings;
+mod redrive;
 mod reset_offsets;
+mod streams;
 
 pub use group_command::GroupCommand;

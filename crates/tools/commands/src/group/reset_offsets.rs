@@ -1,4 +1,5 @@
-//! `klamm group reset-offsets`: commits new offsets for a group without members.
+//! `klamm group reset-offsets`: commits new offsets for a group without members. A share group gets new start
+//! offsets, and forgets its records in flight.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -8,13 +9,16 @@ use admin::connection::Connection;
 use admin::duration::parse_duration;
 use admin::error_advice::refusal;
 use admin::groups::{
-    CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, commit_offsets, committed_offsets,
-    current_leaders, listed_groups, offsets_at,
+    EARLIEST, FoundOffsets, LATEST, SHARE, TopicPartition, alter_share_offsets, commit_offsets, committed_offsets,
+    current_leaders, listed_groups, offsets_at, share_offsets,
 };
 use admin::output::{Output, or_dash, table};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{ArgGroup, Args};
 use serde::Serialize;
+
+/// The offsets of a group. A share group has partitions without one, until a member fetches from them.
+type Offsets = BTreeMap<TopicPartition, Option<i64>>;
 
 /// `klamm group reset-offsets`.
 #[derive(Debug, Args)]
@@ -51,6 +55,9 @@ pub struct ResetOffsetsArgs {
     /// Reset to the first record that is younger than this, as in 90s, 10m, 2h
     #[arg(long, group = "target", value_name = "TIME", value_parser = parse_duration)]
     by_duration: Option<Duration>,
+    /// If the group doesn't exist, create it as a share group [default: as a consumer group]
+    #[arg(long)]
+    share: bool,
     /// Commit the new offsets [default: only show them]
     #[arg(long)]
     execute: bool,
@@ -94,7 +101,15 @@ impl ResetOffsetsArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let mut brokers = Brokers::reach(&self.connection).await?;
         let listed = listed_groups(&mut brokers).await?;
-        if let Some(group) = listed.iter().find(|group| group.group == self.name) {
+        let listed = listed.iter().find(|group| group.group == self.name);
+        let is_share = listed.map_or(self.share, |group| group.kind == SHARE);
+        if let Some(group) = listed {
+            ensure!(
+                is_share || !self.share,
+                "group {} is a {} group, not a share group",
+                self.name,
+                group.kind
+            );
             ensure!(
                 matches!(group.state.as_str(), "Empty" | "Dead"),
                 "group {} has members (state {}): stop them first, or they overwrite the new offsets",
@@ -102,15 +117,24 @@ impl ResetOffsetsArgs {
                 group.state
             );
         }
-        let before = committed_offsets(&mut brokers, &self.name).await?;
+        let mut before = Offsets::new();
+        if !is_share {
+            let committed = committed_offsets(&mut brokers, &self.name).await?;
+            before.extend(committed.into_iter().map(|(place, it)| (place, Some(it.offset))));
+        } else if listed.is_some() {
+            let starts = share_offsets(&mut brokers, &self.name).await?;
+            before.extend(starts.into_iter().map(|(place, it)| (place, it.start_offset)));
+        }
         let leaders = current_leaders(&mut brokers).await?;
         let wanted = self.wanted(&leaders, &before)?;
         let after = self.targets(&mut brokers, &leaders, &wanted, &before).await?;
-        if self.execute {
+        if self.execute && is_share {
+            alter_share_offsets(&mut brokers, &self.name, &after).await?;
+        } else if self.execute {
             commit_offsets(&mut brokers, &self.name, &after).await?;
         }
         let partitions = after.into_iter().map(|(place, after)| ResetPartition {
-            before: before.get(&place).map(|before| before.offset),
+            before: before.get(&place).copied().flatten(),
             topic: place.0,
             partition: place.1,
             after,
@@ -138,11 +162,7 @@ impl ResetOffsetsArgs {
         })
     }
 
-    fn wanted(
-        &self,
-        leaders: &BTreeMap<TopicPartition, i32>,
-        committed: &BTreeMap<TopicPartition, CommittedOffset>,
-    ) -> Result<BTreeSet<TopicPartition>> {
+    fn wanted(&self, leaders: &BTreeMap<TopicPartition, i32>, committed: &Offsets) -> Result<BTreeSet<TopicPartition>> {
         if self.all_topics {
             let topics: BTreeSet<&str> = committed.keys().map(|(topic, _)| topic.as_str()).collect();
             let of_topics = leaders.keys().filter(|(topic, _)| topics.contains(topic.as_str()));
@@ -181,7 +201,7 @@ impl ResetOffsetsArgs {
         brokers: &mut Brokers,
         leaders: &BTreeMap<TopicPartition, i32>,
         wanted: &BTreeSet<TopicPartition>,
-        committed: &BTreeMap<TopicPartition, CommittedOffset>,
+        committed: &Offsets,
     ) -> Result<BTreeMap<TopicPartition, i64>> {
         let starts = offsets_at(brokers, leaders, wanted, EARLIEST).await?;
         let ends = offsets_at(brokers, leaders, wanted, LATEST).await?;
@@ -211,14 +231,14 @@ impl ResetOffsetsArgs {
             } else if let Some(offset) = self.to_offset {
                 offset
             } else if let Some(records) = self.shift_by {
-                let from = committed.get(place);
+                let from = committed.get(place).copied().flatten();
                 let from = from.with_context(|| {
                     format!(
                         "the group has no committed offset to shift in partition {} of topic {}",
                         place.1, place.0
                     )
                 })?;
-                from.offset.saturating_add(records)
+                from.saturating_add(records)
             } else if since.is_some() {
                 // If no record is at or after that time, use the end offset, as Kafka's tool does.
                 found(&at_time, place)?.unwrap_or(end)

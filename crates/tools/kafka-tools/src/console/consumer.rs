@@ -2,7 +2,6 @@
 //!
 //! Without a group, the consumer is assigned all partitions of the topic and commits nothing.
 
-use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -10,7 +9,7 @@ use admin::brokers::metadata_request;
 use admin::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
 use admin::connection::Connection;
 use admin::error_advice::is_refused_with;
-use admin::output::{note, write_line};
+use admin::output::note;
 use admin::stop_signal::StopSignal;
 use admin::topics::describe_topics;
 use anyhow::{Context as _, Result, bail};
@@ -20,13 +19,14 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use types::ErrorCode;
 
+use super::consumer_options::{self as shared, check_names, named_group, note_timeout, patience};
 use super::message_formatter::MessageFormatter;
-use super::record_lines::{check_deserializer, line_properties};
 use crate::toolkit::client_properties;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, old_command_config};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
+const OLD_CONFIG: &str = "consumer.config";
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,
@@ -43,12 +43,6 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
         "from-beginning",
         "Start at the oldest record if the group has no committed offset.",
     ),
-    value("max-messages", "num_messages", "Stop after this many records."),
-    value(
-        "timeout-ms",
-        "timeout_ms",
-        "Stop when no record arrives within this time.",
-    ),
     flag("skip-message-on-error", "Skip a record that the formatter can't read."),
     value(
         "group",
@@ -56,50 +50,24 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
         "The group to join and to commit offsets for.",
     ),
     value("isolation-level", "level", "read_committed or read_uncommitted."),
-    value(
-        "formatter",
-        "class",
-        "Kafka's DefaultMessageFormatter or TransactionLogMessageFormatter.",
-    ),
-    value(
-        "formatter-property",
-        "prop",
-        "print.key, print.offset, key.separator and others: key=value.",
-    ),
-    value("property", "prop", "(DEPRECATED) Same as --formatter-property."),
-    value("formatter-config", "config file", "A file of such properties."),
-    value(
-        "key-deserializer",
-        "class",
-        "StringDeserializer or ByteArrayDeserializer.",
-    ),
-    value(
-        "value-deserializer",
-        "class",
-        "StringDeserializer or ByteArrayDeserializer.",
-    ),
-    value(
-        "command-property",
-        "consumer_prop",
-        "A property of the consumer: key=value.",
-    ),
-    value(
-        "consumer-property",
-        "consumer_prop",
-        "(DEPRECATED) Same as --command-property.",
-    ),
-    old_command_config("consumer.config", "config file"),
-    flag("enable-systest-events", "Not supported."),
+    shared::MAX_MESSAGES,
+    shared::TIMEOUT_MS,
+    shared::FORMATTER,
+    shared::FORMATTER_PROPERTY,
+    shared::PROPERTY,
+    shared::FORMATTER_CONFIG,
+    shared::KEY_DESERIALIZER,
+    shared::VALUE_DESERIALIZER,
+    shared::COMMAND_PROPERTY,
+    shared::CONSUMER_PROPERTY,
+    shared::SYSTEST_EVENTS,
+    old_command_config(OLD_CONFIG, "config file"),
 ];
 
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     check(options)?;
     let start = start(options)?;
-    let class = options.value("formatter")?;
-    let formatter = MessageFormatter::new(
-        class,
-        &line_properties(options, "formatter-config", "formatter-property")?,
-    )?;
+    let formatter = MessageFormatter::of(options)?;
     let properties = client_properties::read(options)?;
     let group = group(options, &properties)?;
     let bootstrap = options.value("bootstrap-server")?.unwrap_or_default();
@@ -152,25 +120,7 @@ fn check(options: &Options) -> Result<()> {
         return Err(UsageError::of("The partition is required when offset is specified."));
     }
     options.require(&["bootstrap-server"])?;
-    for (new, old) in [
-        ("command-property", "consumer-property"),
-        ("command-config", "consumer.config"),
-        ("formatter-property", "property"),
-    ] {
-        if options.has(new) && options.has(old) {
-            return Err(UsageError::of(format!(
-                "Options --{old} and --{new} cannot be specified together."
-            )));
-        }
-        if options.has(old) {
-            write_line(&format!(
-                "Option --{old} is deprecated and will be removed in a future version. Use --{new} instead."
-            ))?;
-        }
-    }
-    options.refuse(&["enable-systest-events"])?;
-    check_deserializer(options.value("key-deserializer")?)?;
-    check_deserializer(options.value("value-deserializer")?)
+    check_names(options, OLD_CONFIG)
 }
 
 fn start(options: &Options) -> Result<Offset> {
@@ -196,25 +146,13 @@ fn start(options: &Options) -> Result<Offset> {
 
 /// The group from `--group` or the properties.
 fn group(options: &Options, properties: &[(String, String)]) -> Result<Option<String>> {
-    let of_properties = properties
-        .iter()
-        .filter(|(key, _)| key == "group.id")
-        .map(|(_, value)| value.as_str());
-    let named: BTreeSet<&str> = options.value("group")?.into_iter().chain(of_properties).collect();
-    if named.len() > 1 {
-        let names: Vec<String> = named.iter().map(|name| format!("'{name}'")).collect();
-        return Err(UsageError::of(format!(
-            "The group ids provided in different places (directly using '--group', via '--consumer-property', or via \
-             '--consumer.config') do not match. Detected group ids: {}",
-            names.join(", ")
-        )));
-    }
-    if !named.is_empty() && options.has("partition") {
+    let named = named_group(options, properties, OLD_CONFIG)?;
+    if named.is_some() && options.has("partition") {
         return Err(UsageError::of(
             "Options group and partition cannot be specified together.",
         ));
     }
-    let group = named.first().map(|name| (*name).to_owned());
+    let group = named.map(str::to_owned);
     // Subscribing to a pattern needs a group. If none is given, generate a group id, as Kafka's tool does.
     let of_pattern = || format!("console-consumer-{}", rand::random::<u32>() % 100_000);
     Ok(group.or_else(|| options.has("include").then(of_pattern)))
@@ -303,16 +241,6 @@ pub(crate) async fn partitions_of(
     }
 }
 
-/// How long to wait for the next record.
-fn patience(options: &Options) -> Result<Duration> {
-    let millis = options.limit::<i64>("timeout-ms")?;
-    Ok(millis.map_or(Duration::MAX, Duration::from_millis))
-}
-
-fn note_timeout() {
-    note("Error processing message, terminating consumer process: org.apache.kafka.common.errors.TimeoutException");
-}
-
 /// Prints records until `--max-messages` is reached, `--timeout-ms` expires, or a signal arrives. Returns the tool's
 /// exit code.
 async fn read(
@@ -347,7 +275,7 @@ async fn read(
         };
         match received {
             Ok(record) => {
-                if let Err(error) = formatter.write(&record, gathered.bytes()) {
+                if let Err(error) = formatter.write(&record, None, gathered.bytes()) {
                     if !options.has("skip-message-on-error") {
                         break Err(error);
                     }

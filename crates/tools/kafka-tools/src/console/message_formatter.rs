@@ -5,35 +5,51 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, bail};
 use rdkafka::message::Message;
 
-use super::record_lines::LineWriter;
-use crate::dump_log::format_transaction_record;
+use super::record_lines::{LineWriter, line_properties};
+use crate::dump_log::{format_share_group_record, format_share_state_record, format_transaction_record};
+use crate::toolkit::options::Options;
+
+/// Formats the key and value of a record in an internal topic. Returns `None` for a record that isn't printed.
+type FormatInternal = fn(&[u8], Option<&[u8]>) -> Result<Option<String>>;
 
 const DEFAULT: &str = "org.apache.kafka.tools.consumer.DefaultMessageFormatter";
 const TRANSACTION_LOG: &str = "org.apache.kafka.tools.consumer.TransactionLogMessageFormatter";
+const SHARE_GROUP: &str = "org.apache.kafka.tools.consumer.ShareGroupMessageFormatter";
+const SHARE_STATE: &str = "org.apache.kafka.tools.consumer.group.share.ShareGroupStateMessageFormatter";
 
 /// Converts records to output.
 #[derive(Debug)]
 pub(super) enum MessageFormatter {
     Default(LineWriter),
-    /// Prints `__transaction_state` records as JSON objects. As in Kafka, nothing separates the objects.
-    TransactionLog,
+    /// Prints the records of an internal topic as JSON objects. As in Kafka, nothing separates the objects.
+    Internal(FormatInternal),
 }
 
 impl MessageFormatter {
-    pub(super) fn new(class: Option<&str>, properties: &BTreeMap<String, String>) -> Result<Self> {
+    /// The formatter that the options select.
+    pub(super) fn of(options: &Options) -> Result<Self> {
+        let properties = line_properties(options, "formatter-config", "formatter-property")?;
+        Self::new(options.value("formatter")?, &properties)
+    }
+
+    fn new(class: Option<&str>, properties: &BTreeMap<String, String>) -> Result<Self> {
         match class.unwrap_or(DEFAULT) {
             DEFAULT => Ok(Self::Default(LineWriter::new(properties)?)),
-            TRANSACTION_LOG => Ok(Self::TransactionLog),
-            class => bail!("--formatter {class} is not supported by klamm: use {DEFAULT} or {TRANSACTION_LOG}"),
+            TRANSACTION_LOG => Ok(Self::Internal(format_transaction_record)),
+            SHARE_GROUP => Ok(Self::Internal(format_share_group_record)),
+            SHARE_STATE => Ok(Self::Internal(format_share_state_record)),
+            class => bail!(
+                "--formatter {class} is not supported by klamm: use {DEFAULT}, {TRANSACTION_LOG}, {SHARE_GROUP} or {SHARE_STATE}"
+            ),
         }
     }
 
-    pub(super) fn write(&self, record: &impl Message, out: &mut Vec<u8>) -> Result<()> {
+    pub(super) fn write(&self, record: &impl Message, delivery_count: Option<i16>, out: &mut Vec<u8>) -> Result<()> {
         match self {
-            Self::Default(writer) => writer.write(record, out),
-            Self::TransactionLog => {
+            Self::Default(writer) => writer.write(record, delivery_count, out),
+            Self::Internal(format) => {
                 let Some(key) = record.key() else { return Ok(()) };
-                let text = format_transaction_record(key, record.payload())
+                let text = format(key, record.payload())
                     .with_context(|| format!("Could not read record at offset {}", record.offset()))?;
                 out.extend(text.unwrap_or_default().bytes());
             }
@@ -60,7 +76,7 @@ mod tests {
             None,
         );
         let mut out = Vec::new();
-        MessageFormatter::new(Some(TRANSACTION_LOG), &BTreeMap::new())?.write(&record, &mut out)?;
+        MessageFormatter::new(Some(TRANSACTION_LOG), &BTreeMap::new())?.write(&record, None, &mut out)?;
         Ok(String::from_utf8(out)?)
     }
 

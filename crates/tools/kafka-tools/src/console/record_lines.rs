@@ -195,8 +195,8 @@ impl LineWriter {
         })
     }
 
-    /// Formats the record as text and appends it to `out`.
-    pub(super) fn write<M: Message>(&self, record: &M, out: &mut Vec<u8>) {
+    /// Formats the record as text and appends it to `out`. Only share consumers have a delivery count.
+    pub(super) fn write<M: Message>(&self, record: &M, delivery_count: Option<i16>, out: &mut Vec<u8>) {
         let mut parts: Vec<Vec<u8>> = Vec::new();
         let literal = self.null_literal.as_bytes();
         if self.timestamp {
@@ -212,11 +212,11 @@ impl LineWriter {
         if self.offset {
             parts.push(format!("Offset:{}", record.offset()).into_bytes());
         }
-        // The delivery count and the epoch are always printed as NOT_PRESENT, because Kafka's console consumer doesn't
-        // pass them to its formatter either.
         if self.delivery {
-            parts.push(b"Delivery:NOT_PRESENT".to_vec());
+            let count = delivery_count.map_or("NOT_PRESENT".to_owned(), |count| count.to_string());
+            parts.push(format!("Delivery:{count}").into_bytes());
         }
+        // The epoch is always printed as NOT_PRESENT, because Kafka's console consumers don't pass it to their formatter.
         if self.epoch {
             parts.push(b"Epoch:NOT_PRESENT".to_vec());
         }
@@ -254,7 +254,7 @@ pub(super) fn check_deserializer(class: Option<&str>) -> Result<()> {
     match class {
         Some(class) if !PLAIN.contains(&class) => {
             bail!(
-                "{class} is not supported by klamm's kafka-console-consumer: it supports StringDeserializer and ByteArrayDeserializer"
+                "{class} is not supported by klamm's console consumers: they support StringDeserializer and ByteArrayDeserializer"
             )
         }
         Some(_) | None => Ok(()),
@@ -322,7 +322,9 @@ mod tests {
             Some(headers),
         );
         let mut out = Vec::new();
-        LineWriter::new(&properties(pairs)).unwrap().write(&record, &mut out);
+        LineWriter::new(&properties(pairs))
+            .unwrap()
+            .write(&record, None, &mut out);
         String::from_utf8(out).unwrap()
     }
 

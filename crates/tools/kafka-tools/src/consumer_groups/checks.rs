@@ -3,7 +3,8 @@
 use admin::output::note;
 use anyhow::Result;
 
-use crate::toolkit::options::{Options, UsageError};
+use crate::group_tools::checks::{check_reset_conflicts, check_views, refuse_if, require_reset_target, takes_one_of};
+use crate::toolkit::options::Options;
 
 const ACTIONS: [&str; 6] = [
     "list",
@@ -13,51 +14,24 @@ const ACTIONS: [&str; 6] = [
     "delete-offsets",
     "validate-regex",
 ];
-const SCENARIOS: [&str; 8] = [
-    "to-offset",
-    "to-datetime",
-    "by-duration",
-    "to-earliest",
-    "to-latest",
-    "to-current",
-    "shift-by",
-    "from-file",
-];
-const SUB_ACTIONS: [&str; 3] = ["members", "offsets", "state"];
-
 /// Refuses the same combinations as Kafka's tool, with its messages.
 pub(super) fn check(options: &Options) -> Result<()> {
-    options.only_with(&["members", "verbose", "offsets"], &["describe"])?;
-    options.only_with(&["state"], &["describe", "list"])?;
+    check_views(options)?;
     options.only_with(&["type"], &["list"])?;
     if !options.has("validate-regex") {
         options.require(&["bootstrap-server"])?;
     }
-    let usage = |message: String| Err(UsageError::of(message));
-    let has_groups = options.has("group") || options.has("all-groups");
     for action in ["describe", "delete", "reset-offsets"] {
-        if options.has(action) && !has_groups {
-            return usage(format!(
-                "Option [{action}] takes one of these options: [group], [all-groups]"
-            ));
-        }
+        takes_one_of(options, action, &["group", "all-groups"])?;
     }
-    if options.has("describe") {
-        if options.given(&SUB_ACTIONS).count() > 1 {
-            return usage(
-                "Option [describe] takes at most one of these options: [members], [offsets], [state]".to_owned(),
-            );
-        }
-        if options.value("state")?.is_some() {
-            return usage("Option [describe] does not take a value for [state]".to_owned());
-        }
-    }
-    if options.has("delete") && options.has("topic") {
-        return usage("The consumer does not support topic-specific offset deletion from a consumer group.".to_owned());
-    }
-    if options.has("delete-offsets") && !(options.has("group") && options.has("topic")) {
-        return usage("Option [delete-offsets] takes the following options: [group], [topic]".to_owned());
-    }
+    refuse_if(
+        options.has("delete") && options.has("topic"),
+        "The consumer does not support topic-specific offset deletion from a consumer group.",
+    )?;
+    refuse_if(
+        options.has("delete-offsets") && !(options.has("group") && options.has("topic")),
+        "Option [delete-offsets] takes the following options: [group], [topic]",
+    )?;
     if options.has("reset-offsets") {
         check_reset(options)?;
     }
@@ -68,11 +42,7 @@ pub(super) fn check(options: &Options) -> Result<()> {
 }
 
 fn check_reset(options: &Options) -> Result<()> {
-    if options.has("dry-run") && options.has("execute") {
-        return Err(UsageError::of(
-            "Option [reset-offsets] only accepts one of [execute] and [dry-run]",
-        ));
-    }
+    check_reset_conflicts(options)?;
     if !options.has("dry-run") && !options.has("execute") {
         note(
             "WARN: No action will be performed as the --execute option is missing. In version 5.0, this command will require either \
@@ -80,23 +50,7 @@ fn check_reset(options: &Options) -> Result<()> {
              command and want to keep the current default behavior without prompting.",
         );
     }
-    for scenario in SCENARIOS {
-        let others: Vec<&str> = SCENARIOS.into_iter().filter(|other| *other != scenario).collect();
-        options.forbid(scenario, &others)?;
-    }
-    if !options.has_any(&SCENARIOS) {
-        let scenarios: Vec<String> = SCENARIOS.iter().map(|name| format!("[{name}]")).collect();
-        return Err(UsageError::of(format!(
-            "Option '[reset-offsets]' requires one of the following scenarios: [{}]",
-            scenarios.join(", ")
-        )));
-    }
-    if !options.has_any(&["all-topics", "topic", "from-file"]) {
-        return Err(UsageError::of(
-            "One of the reset scopes should be defined: --all-topics, --topic.",
-        ));
-    }
-    Ok(())
+    require_reset_target(options, &["all-topics", "topic"])
 }
 
 #[cfg(test)]
@@ -105,9 +59,7 @@ mod tests {
     use crate::consumer_groups::OPTIONS;
 
     fn refused(line: &str) -> String {
-        let line = format!("--bootstrap-server a:1 {line}");
-        let options = Options::parse(OPTIONS, line.split_whitespace().map(str::to_owned).collect()).unwrap();
-        check(&options).err().map(|error| error.to_string()).unwrap_or_default()
+        crate::group_tools::checks::refusal(OPTIONS, check, line)
     }
 
     #[test]

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
-use admin::error_advice::{Refusal, accepted};
+use admin::error_advice::accepted;
 use admin::groups::{at_coordinator, classic_assignment};
 use admin::message_fields::group_id;
 use admin::output::note;
@@ -14,7 +14,7 @@ use types::ErrorCode;
 use wire::messages::consumer_group_describe_response::{Assignment, Member as ConsumerMember};
 use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
 
-use super::{Wrapped, print_error};
+use crate::group_tools::failure::{print_error, wrapped};
 
 /// Partitions by topic.
 pub(super) type Partitions = BTreeMap<String, Vec<i32>>;
@@ -55,14 +55,11 @@ impl Member {
 
 /// Describes one group. A missing group gives the same error as in Kafka's tool.
 pub(super) async fn described(brokers: &mut Brokers, group: &str) -> Result<DescribedGroup> {
-    let found = at_coordinator(brokers, group, async |brokers, coordinator| {
+    at_coordinator(brokers, group, async |brokers, coordinator| {
         by_either_protocol(brokers, coordinator, group).await
     })
-    .await;
-    match found {
-        Err(error) if error.is::<Refusal>() => Err(Wrapped(error).into()),
-        found => found,
-    }
+    .await
+    .map_err(wrapped)
 }
 
 async fn by_either_protocol(brokers: &mut Brokers, coordinator: i32, group: &str) -> Result<DescribedGroup> {

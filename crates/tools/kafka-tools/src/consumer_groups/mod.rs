@@ -5,14 +5,10 @@
 
 mod checks;
 mod command;
-mod delete;
 mod described;
 mod listing;
 mod offsets_table;
 mod reset;
-mod reset_plan;
 mod state_tables;
-mod time_text;
 
 pub(super) use command::{OPTIONS, run};
-use command::{Wrapped, print_error};

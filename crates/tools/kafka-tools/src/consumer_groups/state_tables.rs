@@ -5,7 +5,7 @@ use admin::output::{or_dash, write_line};
 use anyhow::Result;
 
 use super::described::{DescribedGroup, Member, Partitions, announce, described};
-use crate::toolkit::columns::{MISSING, joined, padded, width};
+use crate::toolkit::columns::{MISSING, padded, partitions_by_topic, width};
 
 pub(super) async fn describe_members(groups: &[String], verbose: bool, brokers: &mut Brokers) -> Result<()> {
     let groups = all(groups, brokers).await?;
@@ -114,18 +114,8 @@ fn members_table(group: &DescribedGroup, verbose: bool) -> String {
     lines.join("\n")
 }
 
-/// Formats partitions by topic, as in `a:0,1;b:2`.
 fn assignment(partitions: &Partitions) -> String {
-    if partitions.values().all(Vec::is_empty) {
-        return MISSING.to_owned();
-    }
-    let topics = partitions.iter().filter(|(_, indexes)| !indexes.is_empty());
-    let topics = topics.map(|(topic, indexes)| {
-        let mut indexes = indexes.clone();
-        indexes.sort_unstable();
-        format!("{topic}:{}", joined(&indexes))
-    });
-    topics.collect::<Vec<_>>().join(";")
+    or_dash(Some(partitions_by_topic(partitions)).filter(|text| !text.is_empty()))
 }
 
 fn state_table(group: &DescribedGroup, address: &str, verbose: bool) -> String {

@@ -37,16 +37,15 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     flag("transaction-log-decoder", "Decode the records of __transaction_state."),
     flag("cluster-metadata-decoder", "Not supported."),
     flag("remote-log-metadata-decoder", "Not supported."),
-    flag("share-group-state-decoder", "Not supported."),
+    flag(
+        "share-group-state-decoder",
+        "Decode the records of __share_group_state.",
+    ),
 ];
 
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     options.require(&["files"])?;
-    options.refuse(&[
-        "cluster-metadata-decoder",
-        "remote-log-metadata-decoder",
-        "share-group-state-decoder",
-    ])?;
+    options.refuse(&["cluster-metadata-decoder", "remote-log-metadata-decoder"])?;
     options.number::<u32>("max-message-size")?;
     let log = LogDump::new(options)?;
     for name in options.value("files")?.unwrap_or_default().split_terminator(',') {

@@ -4,7 +4,7 @@ use admin::printable::printable;
 use anyhow::{Context as _, Result, bail};
 use records::Record;
 
-use super::{group_records, transaction_records};
+use super::{group_records, share_and_streams_records, transaction_records};
 use crate::toolkit::options::Options;
 
 /// Decodes the offset, key and value of a record in an internal topic.
@@ -32,6 +32,9 @@ impl Decoder {
         }
         if options.has("transaction-log-decoder") {
             return Ok(Some(Self::Internal(transaction_records::decode)));
+        }
+        if options.has("share-group-state-decoder") {
+            return Ok(Some(Self::Internal(share_and_streams_records::decode_state)));
         }
         let key = Class::of(options.value("key-decoder-class")?)?;
         let value = Class::of(options.value("value-decoder-class")?)?;

@@ -10,6 +10,7 @@ use coordinator::record::{
 use serde_json::Value;
 use types::{PartitionIndex, TopicId, TopicName};
 
+use super::share_and_streams_records::decode_group;
 use crate::toolkit::json_text::{Object, object};
 
 type ValueDecoder = fn(&[u8]) -> Result<Object>;
@@ -38,7 +39,9 @@ pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(S
         RecordKey::RegularExpression { group_id, pattern } => {
             (group(group_id).with("regularExpression", pattern), resolved_pattern)
         }
-        RecordKey::Unknown { version } => return Ok(unknown_type(version, offset)),
+        RecordKey::Share(_) | RecordKey::Streams(_) | RecordKey::Unknown { .. } => {
+            return decode_group(offset, key, value);
+        }
     };
     record_text(key, data, value, decode_value)
 }
@@ -49,7 +52,7 @@ pub(super) fn record_text(
     key: &[u8],
     key_data: Object,
     value: Option<&[u8]>,
-    decode_value: ValueDecoder,
+    decode_value: impl Fn(&[u8]) -> Result<Object>,
 ) -> Result<(String, Option<String>)> {
     let key = object("type", version_of(key)?.to_string()).with_json("data", key_data);
     let value = match value {
@@ -59,6 +62,25 @@ pub(super) fn record_text(
         None => "<DELETE>".to_owned(),
     };
     Ok((key.to_string(), Some(value)))
+}
+
+/// Like [`record_text`], in the form that the console consumer's formatters print.
+pub(super) fn formatted(
+    key: &[u8],
+    key_data: Object,
+    value: Option<&[u8]>,
+    decode_value: impl Fn(&[u8]) -> Result<Object>,
+) -> Result<String> {
+    let key = object("type", version_of(key)?).with_json("data", key_data);
+    let record = Object::default().with_json("key", key);
+    let record = match value {
+        Some(value) => {
+            let data = decode_value(value)?;
+            record.with_json("value", object("version", version_of(value)?).with_json("data", data))
+        }
+        None => record.with("value", Value::Null),
+    };
+    Ok(record.to_string())
 }
 
 /// The message that is printed instead of the key and value when a record's type is unknown.

@@ -5,7 +5,7 @@ use coordinator::transaction::{TransactionMetadata, TransactionState, decode_key
 use serde_json::Value;
 use types::TransactionVersion;
 
-use super::group_records::{record_text, unknown_type, version_of};
+use super::group_records::{formatted, record_text, unknown_type, version_of};
 use crate::toolkit::json_text::{Object, object};
 
 /// Decodes a record's key and value into JSON text.
@@ -20,16 +20,7 @@ pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(S
 /// A record as Kafka's `TransactionLogMessageFormatter` prints it. `None` for an unknown type.
 pub(crate) fn format_transaction_record(key: &[u8], value: Option<&[u8]>) -> Result<Option<String>> {
     let Some(id) = decode_key(key)? else { return Ok(None) };
-    let key = object("type", version_of(key)?).with_json("data", object("transactionalId", id));
-    let record = Object::default().with_json("key", key);
-    let record = match value {
-        Some(value) => {
-            let data = transaction(value)?;
-            record.with_json("value", object("version", version_of(value)?).with_json("data", data))
-        }
-        None => record.with("value", Value::Null),
-    };
-    Ok(Some(record.to_string()))
+    formatted(key, object("transactionalId", id), value, transaction).map(Some)
 }
 
 fn transaction(bytes: &[u8]) -> Result<Object> {

@@ -16,7 +16,12 @@ use super::options::Options;
 
 /// The alternative names of the option that specifies a file of client properties. `PROPERTY_OPTIONS` has those of the
 /// option that sets a single property.
-const FILE_OPTIONS: [&str; 3] = ["command-config", "producer.config", "consumer.config"];
+const FILE_OPTIONS: [&str; 4] = [
+    "command-config",
+    "producer.config",
+    "consumer.config",
+    "consumer-config",
+];
 const PROPERTY_OPTIONS: [&str; 4] = [
     "producer-props",
     "producer-property",

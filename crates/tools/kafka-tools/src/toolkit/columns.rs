@@ -1,6 +1,44 @@
 //! Lines of padded columns, like Java's `%-15s`. Control characters in cells are escaped.
 
+use std::collections::BTreeMap;
+
 use admin::printable::printable;
+
+/// The width of a column in a [`table`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Width {
+    /// Longer cells shift the rest of their line.
+    Fixed(usize),
+    /// At least this, and as wide as the widest cell below the header.
+    Fit(usize),
+    Hidden,
+}
+
+impl Width {
+    /// Hides the column unless `is_shown`.
+    pub(crate) fn only_if(self, is_shown: bool) -> Self {
+        if is_shown { self } else { Self::Hidden }
+    }
+}
+
+/// A header and rows of padded columns.
+pub(crate) fn table<const N: usize>(
+    columns: [(&str, Width); N],
+    rows: impl IntoIterator<Item = [String; N]>,
+) -> String {
+    let rows: Vec<[String; N]> = rows.into_iter().collect();
+    let widths: [Option<usize>; N] = std::array::from_fn(|at| match columns[at].1 {
+        Width::Fixed(width) => Some(width),
+        Width::Fit(least) => Some(width(least, rows.iter().map(|row| row[at].as_str()))),
+        Width::Hidden => None,
+    });
+    let header = columns.map(|(name, _)| name.to_owned());
+    let lines = [&header].into_iter().chain(&rows).map(|row| {
+        let cells = row.iter().zip(widths);
+        padded(cells.filter_map(|(cell, width)| Some((cell.as_str(), width?))))
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
 
 /// Joins the cells with one space, each padded on the right to its width.
 pub(crate) fn padded<'a>(cells: impl IntoIterator<Item = (&'a str, usize)>) -> String {
@@ -39,11 +77,34 @@ pub(crate) fn joined(ids: &[i32]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
+/// Formats partitions by topic, as in `a:0,1;b:2`.
+pub(crate) fn partitions_by_topic(partitions: &BTreeMap<String, Vec<i32>>) -> String {
+    let topics = partitions.iter().filter(|(_, indexes)| !indexes.is_empty());
+    let topics = topics.map(|(topic, indexes)| {
+        let mut indexes = indexes.clone();
+        indexes.sort_unstable();
+        format!("{topic}:{}", joined(&indexes))
+    });
+    topics.collect::<Vec<_>>().join(";")
+}
+
 #[cfg(test)]
 mod tests {
     use admin::output::or_dash;
 
     use super::*;
+
+    #[test]
+    fn a_column_fits_its_cells_is_fixed_or_is_hidden() {
+        let columns = [
+            ("A", Width::Fit(2)),
+            ("B", Width::Hidden),
+            ("C", Width::Fixed(2)),
+            ("D", Width::Fixed(0)),
+        ];
+        let rows = [["long", "x", "wide", "z"].map(str::to_owned)];
+        assert_eq!(table(columns, rows), "A    C  D\nlong wide z");
+    }
 
     #[test]
     fn cells_are_padded_on_the_right_and_never_cut() {

@@ -1,7 +1,7 @@
 //! The code that the tools share.
 //!
 //! * `options`, `principals`, `topic_filter`: the command line and the formats of its values.
-//! * `connect`, `client_properties`: the connection to a cluster, for admin requests and for librdkafka.
+//! * `connect`, `client_properties`, `share_member`: the connection to a cluster, for admin requests and for clients.
 //! * `columns`, `csv`, `json_text`, `kafka_words`: tables, CSV, JSON and error messages, as Kafka's tools print them.
 
 pub(super) mod client_properties;
@@ -12,4 +12,5 @@ pub(super) mod json_text;
 pub(super) mod kafka_words;
 pub(super) mod options;
 pub(super) mod principals;
+pub(super) mod share_member;
 pub(super) mod topic_filter;

@@ -19,6 +19,7 @@ use super::schedule::Schedule;
 use crate::group_members::note_committed;
 use crate::plan::{OFFSETS_TOPIC, Plan};
 use crate::probe::{Probe, Violation, failure};
+use crate::queue::STATE_TOPIC;
 use crate::recorder::Recorder;
 use crate::replica_files::ReplicaFiles;
 use crate::transactions::Placement;
@@ -114,7 +115,10 @@ impl Injector {
     }
 
     fn draw(&mut self, partition: u32, transaction_coordinator: Option<i32>) -> Option<Fault> {
-        let group = self.plan.group(self.schedule.group(self.plan.groups));
+        let mut group = self.plan.group(self.schedule.group(self.plan.groups));
+        if let Some(queue) = self.plan.queue.as_ref().filter(|_| partition.is_multiple_of(2)) {
+            group.clone_from(&queue.group);
+        }
         let roles = Roles {
             nodes: self.nodes.ids(),
             leader: self.state.leader(&self.plan.topic, partition).ok(),
@@ -221,7 +225,12 @@ impl Injector {
         let brokers = self.nodes.ids().len();
         let asked = || stop.load(Ordering::Relaxed);
         let administered = self.plan.administrator.then(|| self.plan.administered_topic());
-        let more: Vec<&str> = [OFFSETS_TOPIC].into_iter().chain(administered.as_deref()).collect();
+        let share_state = self.plan.queue.as_ref().map(|_| STATE_TOPIC);
+        let more: Vec<&str> = [OFFSETS_TOPIC]
+            .into_iter()
+            .chain(administered.as_deref())
+            .chain(share_state)
+            .collect();
         match self
             .plan
             .wait_until_whole(&self.state, &more, brokers, self.whole_within, asked)

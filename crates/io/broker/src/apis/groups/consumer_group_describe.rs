@@ -13,7 +13,7 @@ use wire::messages::consumer_group_describe_response::{
 };
 use wire::messages::{self, GroupId};
 
-use super::group_answers::{ask, check_group, pick, wire_group, wire_text};
+use super::group_answers::{HIDDEN_TOPICS, ask, check_group, pick, wire_group, wire_text};
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
@@ -80,9 +80,7 @@ fn without_hidden_topics(access: &RequestAccess<'_>, group: DescribedGroup) -> D
         Some(error) => DescribedGroup::default()
             .with_group_id(group.group_id)
             .with_error_code(error.code())
-            .with_error_message(Some(text(
-                "The group has described topic(s) that the client is not authorized to describe.",
-            ))),
+            .with_error_message(Some(text(HIDDEN_TOPICS))),
     }
 }
 

@@ -1,4 +1,4 @@
-//! DeleteGroups (42): deletes groups without members, and their offsets.
+//! DeleteGroups (42): deletes groups without members, and their offsets. A share group's state goes first.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -50,15 +50,37 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response)
 }
 
-async fn delete(broker: &BrokerContext, partition: PartitionIndex, groups: Vec<String>) -> Vec<(String, ErrorCode)> {
-    let answer = broker
-        .groups
-        .ask_partition(partition, GroupRequest::DeleteGroups(groups.clone()))
-        .await;
-    let error = match answer {
-        Ok(GroupResponse::DeleteGroups(answer)) => return answer.results,
+/// Deletes the groups of one shard.
+async fn delete(broker: &BrokerContext, partition: PartitionIndex, groups: Vec<String>) -> HashMap<String, ErrorCode> {
+    let first = ask_shard(broker, partition, groups).await;
+    let mut results: HashMap<String, ErrorCode> = first.results.into_iter().collect();
+    let settled = join_all(first.with_state.iter().map(|group| broker.share_groups.settle(group))).await;
+    let mut emptied = Vec::new();
+    for (group, settled) in first.with_state.into_iter().zip(settled) {
+        match settled {
+            Ok(()) => emptied.push(group),
+            Err(error) => results.extend([(group, error)]),
+        }
+    }
+    if !emptied.is_empty() {
+        results.extend(ask_shard(broker, partition, emptied).await.results);
+    }
+    results
+}
+
+async fn ask_shard(
+    broker: &BrokerContext,
+    partition: PartitionIndex,
+    groups: Vec<String>,
+) -> coordinator::DeleteGroupsResponse {
+    let request = GroupRequest::DeleteGroups(groups.clone());
+    let error = match broker.groups.ask_partition(partition, request).await {
+        Ok(GroupResponse::DeleteGroups(answer)) => return answer,
         Ok(_) => ErrorCode::UnknownServerError,
         Err(error) => error,
     };
-    groups.into_iter().map(|group| (group, error)).collect()
+    coordinator::DeleteGroupsResponse {
+        results: groups.into_iter().map(|group| (group, error)).collect(),
+        with_state: Vec::new(),
+    }
 }

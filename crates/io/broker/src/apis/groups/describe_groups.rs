@@ -66,7 +66,7 @@ async fn describe(
 
 fn to_response(answer: DescribeGroupResponse, version: i16, operations: i32) -> DescribedGroup {
     let missing = answer.error == ErrorCode::GroupIdNotFound && version >= FIRST_VERSION_WITH_MESSAGE;
-    let message = missing.then(|| text(&format!("Group {} not found.", answer.group_id)));
+    let message = answer.message.as_deref().filter(|_| missing).map(text);
     let members = answer.members.into_iter().map(|member| {
         let instance = member
             .group_instance_id
@@ -108,6 +108,7 @@ mod tests {
             assignment: bytes::Bytes::from_static(b"partitions"),
         };
         let answer = DescribeGroupResponse {
+            message: Some("Group g not found.".to_owned()),
             group_id: "g".to_owned(),
             error: ErrorCode::GroupIdNotFound,
             state: GroupState::Dead,

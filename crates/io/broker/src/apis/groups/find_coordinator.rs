@@ -1,14 +1,14 @@
-//! FindCoordinator (10): the broker that leads the key's partition of `__consumer_offsets` or `__transaction_state`.
-//! The first request creates the topic.
-//!
-//! Share groups aren't supported. Their clients get an error that they don't retry.
+//! FindCoordinator (10): the broker that leads the key's partition of `__consumer_offsets`, `__transaction_state` or
+//! `__share_group_state`. The first request creates the topic.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Operation, Resource, ResourceType};
 use coordinator::partition_for;
+use coordinator::share_state::SharePartitionKey;
 use metadata::MetadataImage;
+use metadata::features::serves_share_groups;
 use metadata::levels::Level;
 use tokio::time::timeout;
 use types::{ErrorCode, TopicName};
@@ -20,7 +20,7 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::topics::auto_create::create_topics;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::coordinator::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
@@ -46,10 +46,21 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             GROUP => (Operation::Describe, Resource::group(key)),
             TRANSACTION => (Operation::Describe, Resource::transactional_id(key)),
             SHARE if version >= FIRST_VERSION_WITH_SHARE => (Operation::ClusterAction, Resource::CLUSTER),
-            _ => return Ok(()),
+            _ => {
+                let message = format!("unknown coordinator type {kind}");
+                return Err(ApiError::new(ErrorCode::InvalidRequest, message));
+            }
         };
         let checked = access.check(operation, resource);
-        checked.map_err(|_| denied(resource.resource_type))
+        checked.map_err(|_| denied(resource.resource_type))?;
+        if kind != SHARE {
+            return Ok(key.to_owned());
+        }
+        // The key's text is hashed, so it must be in its one regular form.
+        let invalid = || ApiError::new(ErrorCode::InvalidRequest, "the key must be groupId:topicId:partition");
+        SharePartitionKey::parse(key)
+            .map(|key| key.to_string())
+            .ok_or_else(invalid)
     };
     let keys = if version >= FIRST_VERSION_WITH_KEYS {
         body.coordinator_keys.as_slice()
@@ -63,9 +74,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         Err(denied(ResourceType::Group))
     };
     let find = |key: &str| {
-        permitted(key)?;
+        let key = permitted(key)?;
         let (image, topic) = image.as_ref().map_err(Clone::clone)?;
-        coordinator_of(&broker, image, topic, key, &request.client.listener)
+        coordinator_of(&broker, image, topic, &key, &request.client.listener)
     };
     let answer = |key: &str| find(key).unwrap_or_else(refusal);
     if version >= FIRST_VERSION_WITH_KEYS {
@@ -106,12 +117,7 @@ async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImag
                 "transactions are disabled until the cluster's upgrade is finished: run `klamm cluster upgrade finish`",
             ));
         }
-        _ => {
-            return Err(ApiError::new(
-                ErrorCode::InvalidRequest,
-                format!("unknown coordinator type {kind}"),
-            ));
-        }
+        _ => return image_for_shares(broker).await,
     };
     let present = || {
         let image = broker.shared.image.load_full();
@@ -137,6 +143,24 @@ async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImag
         present().ok_or_else(|| not_yet("the broker is stopping"))
     });
     made.await.unwrap_or_else(|_| Err(not_yet("it is being created")))
+}
+
+/// Like [`image_for`], for the coordinator of share-partitions.
+async fn image_for_shares(broker: &BrokerContext) -> Result<(Arc<MetadataImage>, &'static str), ApiError> {
+    if !serves_share_groups(&broker.shared.image.load()) {
+        return Err(ApiError::new(
+            ErrorCode::InvalidRequest,
+            "share groups are disabled: share.version is 0",
+        ));
+    }
+    let not_yet = |_| {
+        ApiError::new(
+            ErrorCode::CoordinatorNotAvailable,
+            "the share state topic is not there yet",
+        )
+    };
+    broker.share_state.ensure_topic().await.map_err(not_yet)?;
+    Ok((broker.shared.image.load_full(), SHARE_STATE_TOPIC))
 }
 
 fn coordinator_of(

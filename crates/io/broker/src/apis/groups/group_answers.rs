@@ -12,6 +12,10 @@ use crate::apis::exchange::text;
 use crate::context::BrokerContext;
 use crate::coordinator::GroupRequest;
 
+/// The message for a client that may describe a group, but not all topics that are assigned in it.
+pub(crate) const HIDDEN_TOPICS: &str =
+    "The group has described topic(s) that the client is not authorized to describe.";
+
 /// Sends a request to the group's coordinator. `pick` extracts the expected kind of reply.
 ///
 /// # Errors

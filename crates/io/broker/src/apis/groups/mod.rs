@@ -8,7 +8,7 @@ pub(super) mod consumer_group_heartbeat;
 pub(super) mod delete_groups;
 pub(super) mod describe_groups;
 pub(super) mod find_coordinator;
-mod group_answers;
+pub(super) mod group_answers;
 pub(super) mod heartbeat;
 pub(super) mod join_group;
 pub(super) mod leave_group;

@@ -109,7 +109,7 @@ fn is_software_name(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use metadata::proto::{Config, ConfigResourceType};
+    use metadata::proto::{ClusterLevel, Config, ConfigResourceType};
 
     use super::*;
     use crate::apis::fixture::received;
@@ -138,6 +138,26 @@ mod tests {
                     .any(|feature| transactions(&feature.name))
             );
             assert_eq!(received::<ApiVersionsRequest>(version, &response), response);
+        }
+    }
+
+    #[test]
+    fn share_groups_and_streams_groups_are_features_from_level_3_and_their_apis_are_always_listed() {
+        let mut image = MetadataImage::new();
+        for (level, expected) in [(2, [None, None]), (3, [Some(2), Some(1)])] {
+            image.replay(&ClusterLevel { level }.into()).unwrap();
+            let response = response(&image, 4);
+            let finalized = ["share.version", "streams.version"].map(|name| {
+                let mut features = response.finalized_features.iter();
+                Some(
+                    features
+                        .find(|feature| feature.name.as_str() == name)?
+                        .max_version_level,
+                )
+            });
+            assert_eq!(finalized, expected);
+            let keys = response.api_keys.iter().map(|api| api.api_key);
+            assert!(keys.filter(|key| *key >= 76).eq((76..=81).chain(88..=93)));
         }
     }
 

@@ -35,8 +35,8 @@ const REPLICA_STATE_SINCE: i16 = 15;
 /// From this version on, consumers may read from followers (KIP-392).
 const FOLLOWERS_SINCE: i16 = 11;
 
-/// Upper limit for a Fetch request's `max_wait_ms`.
-const WAIT_MAX: Duration = Duration::from_secs(10 * 60);
+/// Upper limit for `max_wait_ms` of Fetch and ShareFetch.
+pub(in crate::apis) const WAIT_MAX: Duration = Duration::from_secs(10 * 60);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

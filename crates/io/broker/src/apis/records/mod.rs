@@ -4,7 +4,7 @@
 //! producer ids.
 
 pub(super) mod check_threads;
-mod current_leader;
+pub(super) mod current_leader;
 pub(super) mod delete_records;
 pub(super) mod describe_producers;
 pub(super) mod fetch;

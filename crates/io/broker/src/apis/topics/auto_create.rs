@@ -8,14 +8,16 @@ use std::time::Duration;
 
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
-use metadata::proto::{ConfigEntry, ControlRequest, CreateTopicItem, CreateTopicsRequest, MutationClient, Origin};
+use metadata::proto::{ControlRequest, CreateTopicItem, CreateTopicsRequest, MutationClient, Origin};
 use tokio::time::Instant;
 use types::{ErrorCode, TopicName};
 
 use crate::apis::controller_call::{ApiError, ask, error_code, mismatched};
 use crate::apis::internal_topics::is_internal;
 use crate::context::BrokerContext;
-use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::coordinator::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
+use crate::own_topics::setting;
+use crate::share_state::state_topic;
 
 /// How long a request waits for the topics that it creates.
 const CREATION_WAIT: Duration = Duration::from_secs(5);
@@ -82,6 +84,7 @@ fn reason(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, message: 
     let setting = match topic.as_str() {
         OFFSETS_TOPIC => "offsets.topic.replication.factor",
         TRANSACTIONS_TOPIC => "transaction.state.log.replication.factor",
+        SHARE_STATE_TOPIC => "share.coordinator.state.topic.replication.factor",
         _ => "default.replication.factor",
     };
     format!("{message}; start more brokers or lower {setting}")
@@ -99,31 +102,28 @@ fn warn_once(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, reason
 pub(in crate::apis) fn item(broker: &BrokerContext, name: &TopicName) -> CreateTopicItem {
     let groups = &broker.config.groups;
     let transactions = &broker.config.transactions;
-    let entry = |key: &str, value: String| ConfigEntry {
-        key: key.to_owned(),
-        value: Some(value),
-    };
     let (partitions, replication_factor, configs) = match name.as_str() {
         OFFSETS_TOPIC => (
             groups.offsets_topic_num_partitions,
             i32::from(groups.offsets_topic_replication_factor),
             vec![
-                entry("cleanup.policy", "compact".to_owned()),
-                entry("compression.type", "producer".to_owned()),
-                entry("segment.bytes", groups.offsets_topic_segment_bytes.to_string()),
+                setting("cleanup.policy", "compact"),
+                setting("compression.type", "producer"),
+                setting("segment.bytes", groups.offsets_topic_segment_bytes),
             ],
         ),
         TRANSACTIONS_TOPIC => (
             transactions.state_log_num_partitions,
             i32::from(transactions.state_log_replication_factor),
             vec![
-                entry("cleanup.policy", "compact".to_owned()),
-                entry("compression.type", "uncompressed".to_owned()),
-                entry("min.insync.replicas", transactions.state_log_min_isr.to_string()),
-                entry("segment.bytes", transactions.state_log_segment_bytes.to_string()),
-                entry("unclean.leader.election.enable", "false".to_owned()),
+                setting("cleanup.policy", "compact"),
+                setting("compression.type", "uncompressed"),
+                setting("min.insync.replicas", transactions.state_log_min_isr),
+                setting("segment.bytes", transactions.state_log_segment_bytes),
+                setting("unclean.leader.election.enable", "false"),
             ],
         ),
+        SHARE_STATE_TOPIC => return state_topic(&broker.config.share_state),
         _ => (-1, -1, Vec::new()),
     };
     CreateTopicItem {

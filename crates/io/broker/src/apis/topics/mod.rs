@@ -6,7 +6,6 @@ pub(super) mod alter_partition_reassignments;
 pub(super) mod auto_create;
 pub(super) mod create_partitions;
 pub(super) mod create_topics;
-pub(super) mod creation_warnings;
 pub(super) mod delete_topics;
 pub(super) mod describe_topic_partitions;
 pub(super) mod elect_leaders;

@@ -32,6 +32,14 @@ impl ClusterView for ImageView {
         self.image.topics().map(|topic| topic.name.clone()).collect()
     }
 
+    fn group_setting(&self, group_id: &str, key: &str) -> Option<String> {
+        let value = self
+            .image
+            .config(&ConfigResource::Group(group_id.to_owned()))
+            .get(key)?;
+        validate_group_config(key, value).is_ok().then(|| value.clone())
+    }
+
     fn overrides(&self, group_id: &str) -> GroupOverrides {
         let set = self.image.config(&ConfigResource::Group(group_id.to_owned()));
         let of_brokers = self.image.broker_config(None);

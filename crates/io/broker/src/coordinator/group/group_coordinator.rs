@@ -1,8 +1,10 @@
 //! The coordinator of groups and committed offsets.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::ServerConfig;
 use coordinator::{
     AssignorKind, ClusterView, CommittedTopic, GroupConfig, GroupProgress, GroupRequest, GroupResponse, GroupShard,
     ListGroupsRequest, OffsetCommitRequest, OffsetCommitResponse,
@@ -12,8 +14,10 @@ use metadata::{ImageDelta, MetadataImage};
 use partition::VerificationGuard;
 use records::NO_SEQUENCE;
 use replicas::{ImageListener, KafkaError, OFFSETS_TOPIC, ReplicaManager};
+use tokio::sync::watch;
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
 
+use super::streams_config::streams_config;
 use crate::coordinator::coordinator_kind::CoordinatorKind;
 use crate::coordinator::coordinator_runtime::CoordinatorRuntime;
 use crate::coordinator::image_view::ImageView;
@@ -29,6 +33,8 @@ pub(super) struct GroupKind {
     /// `offsets.commit.timeout.ms`
     pub(super) commit_timeout: Duration,
     pub(super) metrics: Arc<BrokerMetrics>,
+    /// Receives the share groups whose state must be deleted.
+    pub(super) share_deletions: watch::Sender<BTreeSet<String>>,
 }
 
 impl CoordinatorKind for GroupKind {
@@ -46,6 +52,13 @@ impl CoordinatorKind for GroupKind {
 
     fn commit_timeout(&self) -> Duration {
         self.commit_timeout
+    }
+
+    fn on_committed(&self, _partition: PartitionIndex, shard: &mut GroupShard) {
+        for group_id in shard.share_groups_deleting_state() {
+            self.share_deletions
+                .send_if_modified(|groups| groups.insert(group_id.to_owned()));
+        }
     }
 
     fn is_scrape(request: &GroupRequest) -> bool {
@@ -69,20 +82,29 @@ impl CoordinatorKind for GroupKind {
 #[derive(Debug)]
 pub struct GroupCoordinator {
     runtime: CoordinatorRuntime<GroupKind>,
+    share_deletions: watch::Sender<BTreeSet<String>>,
 }
 
 impl GroupCoordinator {
     /// Creates the coordinator. It loads its groups when the first metadata image arrives.
     #[must_use]
-    pub fn new(replicas: Arc<ReplicaManager>, config: &config::GroupConfig, metrics: Arc<BrokerMetrics>) -> Arc<Self> {
+    pub fn new(replicas: Arc<ReplicaManager>, config: &ServerConfig, metrics: Arc<BrokerMetrics>) -> Arc<Self> {
+        let share_deletions = watch::Sender::new(BTreeSet::new());
         let kind = GroupKind {
             config: group_config(config),
-            commit_timeout: config.offsets_commit_timeout,
+            commit_timeout: config.groups.offsets_commit_timeout,
             metrics,
+            share_deletions: share_deletions.clone(),
         };
         Arc::new(Self {
             runtime: CoordinatorRuntime::new(kind, replicas),
+            share_deletions,
         })
+    }
+
+    /// The share groups whose state must be deleted, as the shards have reported them.
+    pub(super) fn share_deletions(&self) -> &watch::Sender<BTreeSet<String>> {
+        &self.share_deletions
     }
 
     /// Sends a request to the shard of a group and waits for its response, which may take as long as a rebalance.
@@ -216,7 +238,9 @@ impl ImageListener for GroupCoordinator {
     }
 }
 
-fn group_config(config: &config::GroupConfig) -> GroupConfig {
+fn group_config(server: &ServerConfig) -> GroupConfig {
+    let config = &server.groups;
+    let share_defaults = MetadataImage::default().share_group_settings("", &server.share);
     GroupConfig {
         min_session_timeout_ms: milliseconds(config.min_session_timeout),
         max_session_timeout_ms: milliseconds(config.max_session_timeout),
@@ -235,9 +259,13 @@ fn group_config(config: &config::GroupConfig) -> GroupConfig {
         consumer_downgrade: config.consumer_downgrade,
         consumer_default_assignor: AssignorKind::from_name(config.consumer_default_assignor)
             .unwrap_or(AssignorKind::Uniform),
+        share_session_timeout_ms: milliseconds(share_defaults.session_timeout),
+        share_max_size: server.share.max_size as usize,
+        streams: streams_config(server),
     }
 }
 
-fn milliseconds(duration: Duration) -> i32 {
+/// A timeout as the coordinators and the protocol count it.
+pub(crate) fn milliseconds(duration: Duration) -> i32 {
     i32::try_from(duration.as_millis()).unwrap_or(i32::MAX)
 }

@@ -34,6 +34,7 @@ impl Shard {
             config: GroupConfig::default(),
             commit_timeout: Duration::from_secs(5),
             metrics: Arc::clone(metrics),
+            share_deletions: tokio::sync::watch::Sender::default(),
         };
         Self::begin(kind, log, 0, topics)
     }

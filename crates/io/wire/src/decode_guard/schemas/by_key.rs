@@ -1,9 +1,8 @@
 //! Finds the schema of an API's request.
 
-use kafka_protocol::messages::ApiKey;
-
-use super::{configs, groups, node, records, security, topics, transactions};
+use super::{configs, groups, node, records, security, share, streams, topics, transactions};
 use crate::decode_guard::schema::Schema;
+use crate::messages::ApiKey;
 
 /// The schema of an API's requests.
 pub(in crate::decode_guard) fn of(api_key: i16) -> Option<&'static Schema> {
@@ -71,6 +70,16 @@ pub(in crate::decode_guard) fn of(api_key: i16) -> Option<&'static Schema> {
         ApiKey::DescribeTopicPartitions => &topics::DESCRIBE_TOPIC_PARTITIONS,
         ApiKey::AddRaftVoter => &node::ADD_RAFT_VOTER,
         ApiKey::RemoveRaftVoter => &node::REMOVE_RAFT_VOTER,
+        ApiKey::ShareGroupHeartbeat => &share::SHARE_GROUP_HEARTBEAT,
+        ApiKey::ShareGroupDescribe => &share::SHARE_GROUP_DESCRIBE,
+        ApiKey::ShareFetch => &share::SHARE_FETCH,
+        ApiKey::ShareAcknowledge => &share::SHARE_ACKNOWLEDGE,
+        ApiKey::DescribeShareGroupOffsets => &share::DESCRIBE_SHARE_GROUP_OFFSETS,
+        ApiKey::AlterShareGroupOffsets => &share::ALTER_SHARE_GROUP_OFFSETS,
+        ApiKey::DeleteShareGroupOffsets => &share::DELETE_SHARE_GROUP_OFFSETS,
+        ApiKey::StreamsGroupHeartbeat => &streams::STREAMS_GROUP_HEARTBEAT,
+        ApiKey::StreamsGroupDescribe => &streams::STREAMS_GROUP_DESCRIBE,
+        ApiKey::StreamsGroupTopologyDescriptionUpdate => &streams::STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE,
         _ => return None,
     };
     Some(schema)

@@ -8,6 +8,8 @@ mod groups;
 mod node;
 mod records;
 mod security;
+mod share;
+mod streams;
 mod topics;
 mod transactions;
 

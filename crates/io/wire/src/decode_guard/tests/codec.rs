@@ -1,8 +1,9 @@
 //! Calls the codec by API key.
 
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::messages::{self, ApiKey};
 use kafka_protocol::protocol::{Decodable, Encodable};
+
+use crate::messages::{self, ApiKey};
 
 /// The result of decoding a body.
 pub(super) struct Decoded {
@@ -97,6 +98,16 @@ macro_rules! by_key {
             ApiKey::DescribeTopicPartitions => $call::<messages::DescribeTopicPartitionsRequest>($($argument),*),
             ApiKey::AddRaftVoter => $call::<messages::AddRaftVoterRequest>($($argument),*),
             ApiKey::RemoveRaftVoter => $call::<messages::RemoveRaftVoterRequest>($($argument),*),
+            ApiKey::ShareGroupHeartbeat => $call::<messages::ShareGroupHeartbeatRequest>($($argument),*),
+            ApiKey::ShareGroupDescribe => $call::<messages::ShareGroupDescribeRequest>($($argument),*),
+            ApiKey::ShareFetch => $call::<messages::ShareFetchRequest>($($argument),*),
+            ApiKey::ShareAcknowledge => $call::<messages::ShareAcknowledgeRequest>($($argument),*),
+            ApiKey::DescribeShareGroupOffsets => $call::<messages::DescribeShareGroupOffsetsRequest>($($argument),*),
+            ApiKey::AlterShareGroupOffsets => $call::<messages::AlterShareGroupOffsetsRequest>($($argument),*),
+            ApiKey::DeleteShareGroupOffsets => $call::<messages::DeleteShareGroupOffsetsRequest>($($argument),*),
+            ApiKey::StreamsGroupHeartbeat => $call::<messages::StreamsGroupHeartbeatRequest>($($argument),*),
+            ApiKey::StreamsGroupDescribe => $call::<messages::StreamsGroupDescribeRequest>($($argument),*),
+            ApiKey::StreamsGroupTopologyDescriptionUpdate => $call::<messages::StreamsGroupTopologyDescriptionUpdateRequest>($($argument),*),
             other => unreachable!("{other:?} is not served"),
         }
     };

@@ -5,7 +5,6 @@ mod bodies;
 mod codec;
 
 use bytes::Bytes;
-use kafka_protocol::messages::ApiKey;
 use proptest::prelude::*;
 
 use self::bodies::{Entropy, body_of};
@@ -13,6 +12,7 @@ use self::codec::decode;
 use super::*;
 use crate::apis::served_apis;
 use crate::beyond_codec::request_codec_version;
+use crate::messages::ApiKey;
 
 /// Each supported pair of API key and version, except the versions that the codec must decode as if they were another
 /// version.

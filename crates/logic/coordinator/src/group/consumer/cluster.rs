@@ -43,6 +43,11 @@ pub trait ClusterView {
 
     /// The group's own configuration, which overrides the broker's settings.
     fn overrides(&self, group_id: &str) -> GroupOverrides;
+
+    /// One key of the group's own configuration, if it has a valid value.
+    fn group_setting(&self, _group_id: &str, _key: &str) -> Option<String> {
+        None
+    }
 }
 
 /// Decides which topics a member's client is authorized to describe. The member's regular expression matches only

@@ -12,7 +12,6 @@ mod embedded;
 mod reconcile;
 mod state;
 mod target;
-mod timers;
 
 pub use assignor::AssignorKind;
 pub use cluster::{ClusterView, GroupOverrides, TopicFilter, TopicView};
@@ -23,7 +22,6 @@ pub(crate) use embedded::{
 pub(crate) use reconcile::{Reconciliation, next_assignment};
 pub use state::ConsumerGroupState;
 pub(crate) use target::{metadata_hash, new_targets, resolve_pattern};
-pub(crate) use timers::{ConsumerDue, ConsumerTimers};
 
 #[cfg(test)]
 mod tests;

@@ -15,7 +15,7 @@ pub type Assignment = BTreeMap<TopicId, BTreeSet<PartitionIndex>>;
 pub type HeldPartitions = BTreeMap<TopicId, BTreeMap<PartitionIndex, i32>>;
 
 /// The smallest encoded size of a topic: its id and an empty array of partitions.
-const LEAST_TOPIC_BYTES: usize = 18;
+pub(super) const LEAST_TOPIC_BYTES: usize = 18;
 const LEAST_PARTITION_BYTES: usize = 4;
 /// The smallest encoded size of a protocol: an empty name, empty metadata and no tags.
 const LEAST_PROTOCOL_BYTES: usize = 3;
@@ -128,7 +128,7 @@ pub struct ResolvedPattern {
     pub resolved_at: TimestampMs,
 }
 
-fn value(bytes: &[u8]) -> Result<Reader<'_>, RecordError> {
+pub(super) fn value(bytes: &[u8]) -> Result<Reader<'_>, RecordError> {
     Reader::versioned(bytes, 0, 0).map(|(reader, _)| reader)
 }
 
@@ -275,7 +275,7 @@ impl ClassicMember {
 // Kafka stores these states as 0 to 2, and Klamm as 1 to 3. Klamm keeps its own codes, because its release 0.1 already
 // wrote them. The record version doesn't distinguish the two numberings.
 impl MemberState {
-    fn from_code(code: i8) -> Self {
+    pub(crate) fn from_code(code: i8) -> Self {
         match code {
             1 => Self::Stable,
             2 => Self::Unrevoked,
@@ -284,7 +284,7 @@ impl MemberState {
         }
     }
 
-    fn code(self) -> i8 {
+    pub(crate) fn code(self) -> i8 {
         match self {
             Self::Stable => 1,
             Self::Unrevoked => 2,
@@ -334,29 +334,40 @@ impl CurrentAssignment {
 /// The value has an unknown version, or is malformed.
 pub fn decode_target(bytes: &[u8]) -> Result<Assignment, RecordError> {
     let mut reader = value(bytes)?;
-    let mut target = Assignment::new();
-    for _ in 0..reader.count(LEAST_TOPIC_BYTES)? {
-        let topic = topic_id(&mut reader)?;
-        let partitions = partitions(&mut reader)?;
-        reader.tags(|_, _| ())?;
-        target.entry(topic).or_default().extend(partitions);
-    }
+    let target = assignment(&mut reader)?;
     reader.tags(|_, _| ())?;
     Ok(target)
 }
 
-/// Writes a `ConsumerGroupTargetAssignmentMemberValue`.
+/// Writes a `ConsumerGroupTargetAssignmentMemberValue`. `ShareGroupTargetAssignmentMemberValue` has the same layout.
 #[must_use]
 pub fn encode_target(target: &Assignment) -> Bytes {
-    let mut writer = Writer::flexible(0).count(target.len());
-    for (topic, partitions) in target {
-        writer = writer.uuid(topic.0.as_bytes()).count(partitions.len());
-        for partition in partitions {
-            writer = writer.i32(partition.0);
-        }
-        writer = writer.tags(&[]);
+    put_assignment(Writer::flexible(0), target).tags(&[]).finish()
+}
+
+pub(super) fn assignment(reader: &mut Reader<'_>) -> Result<Assignment, RecordError> {
+    let mut assignment = Assignment::new();
+    for _ in 0..reader.count(LEAST_TOPIC_BYTES)? {
+        let topic = topic_id(reader)?;
+        let partitions = partitions(reader)?;
+        reader.tags(|_, _| ())?;
+        assignment.entry(topic).or_default().extend(partitions);
     }
-    writer.tags(&[]).finish()
+    Ok(assignment)
+}
+
+pub(super) fn put_assignment(writer: Writer, assignment: &Assignment) -> Writer {
+    let writer = writer.count(assignment.len());
+    assignment.iter().fold(writer, |writer, (topic, partitions)| {
+        put_partitions(writer.uuid(topic.0.as_bytes()), partitions).tags(&[])
+    })
+}
+
+pub(super) fn put_partitions(writer: Writer, partitions: &BTreeSet<PartitionIndex>) -> Writer {
+    let writer = writer.count(partitions.len());
+    partitions
+        .iter()
+        .fold(writer, |writer, partition| writer.i32(partition.0))
 }
 
 impl ResolvedPattern {
@@ -388,22 +399,22 @@ impl ResolvedPattern {
     }
 }
 
-fn names(reader: &mut Reader<'_>) -> Result<BTreeSet<TopicName>, RecordError> {
+pub(super) fn names(reader: &mut Reader<'_>) -> Result<BTreeSet<TopicName>, RecordError> {
     (0..reader.count(1)?)
         .map(|_| Ok(TopicName::new(reader.string()?)))
         .collect()
 }
 
-fn put_names(writer: Writer, names: &BTreeSet<TopicName>) -> Writer {
+pub(super) fn put_names(writer: Writer, names: &BTreeSet<TopicName>) -> Writer {
     let writer = writer.count(names.len());
     names.iter().fold(writer, |writer, name| writer.string(name.as_str()))
 }
 
-fn topic_id(reader: &mut Reader<'_>) -> Result<TopicId, RecordError> {
+pub(super) fn topic_id(reader: &mut Reader<'_>) -> Result<TopicId, RecordError> {
     reader.uuid().map(|id| TopicId(Uuid::from_bytes(id)))
 }
 
-fn partitions(reader: &mut Reader<'_>) -> Result<Vec<PartitionIndex>, RecordError> {
+pub(super) fn partitions(reader: &mut Reader<'_>) -> Result<Vec<PartitionIndex>, RecordError> {
     (0..reader.count(LEAST_PARTITION_BYTES)?)
         .map(|_| reader.i32().map(PartitionIndex))
         .collect()

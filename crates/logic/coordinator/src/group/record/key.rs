@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use types::{PartitionIndex, TopicName};
 
+use super::ShareKey;
 use crate::encoding::{Reader, RecordError, Writer};
+use crate::group::streams::StreamsKey;
 
 /// A record's key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,6 +62,10 @@ pub enum RecordKey {
         /// The regular expression with which members subscribe to topics.
         pattern: String,
     },
+    /// The keys of share groups (KIP-932), v10 to v15.
+    Share(ShareKey),
+    /// The keys of streams groups (KIP-1071), v17 and v19 to v23.
+    Streams(StreamsKey),
     /// A key of an unknown kind. Replay skips its record.
     Unknown {
         /// The key's version.
@@ -105,7 +111,10 @@ impl RecordKey {
                 group_id: reader.string()?.to_owned(),
                 pattern: reader.string()?.to_owned(),
             }),
-            version => Ok(Self::Unknown { version }),
+            version => match ShareKey::decode(version, &mut reader)? {
+                Some(key) => Ok(Self::Share(key)),
+                None => Ok(StreamsKey::decode(version, &mut reader)?.map_or(Self::Unknown { version }, Self::Streams)),
+            },
         }
     }
 

@@ -5,7 +5,9 @@
 //! - 0 and 1: a committed offset;
 //! - 2: the metadata of a classic group;
 //! - 3 to 8, and 16: consumer groups (KIP-848), of which 4 is obsolete;
-//! - others, such as those of share and streams groups, are skipped.
+//! - 10 to 15: share groups (KIP-932);
+//! - 17, and 19 to 23: streams groups (KIP-1071), whose formats are in [`crate::streams`];
+//! - others are skipped.
 //!
 //! A value starts with its own version. Like Kafka 4, Klamm writes offsets and classic groups as v3, and an offset with
 //! a client's expiry time as v1. Klamm reads v0 to v4. Decoding never panics, and its allocations are bounded by the
@@ -15,6 +17,7 @@ mod consumer_group;
 mod group_metadata;
 mod key;
 mod offset_commit;
+mod share_group;
 
 pub use consumer_group::{
     Assignment, ClassicMember, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, MemberSubscription,
@@ -23,6 +26,7 @@ pub use consumer_group::{
 pub use group_metadata::{GroupMetadata, PersistedMember};
 pub use key::RecordKey;
 pub use offset_commit::CommittedOffset;
+pub use share_group::{ShareAssignment, ShareEntry, ShareEpoch, ShareKey, ShareSubscription, ShareTopic, ShareTopics};
 
 #[cfg(test)]
 mod tests;

@@ -41,6 +41,8 @@ pub struct DescribeGroupResponse {
     /// The error code, or NONE on success. For an unknown group, the code depends on
     /// [`crate::DescribeGroupRequest::api_version`].
     pub error: ErrorCode,
+    /// Why the group wasn't found.
+    pub message: Option<String>,
     /// The group's state, or `Dead` if the group doesn't exist.
     pub state: GroupState,
     /// The protocol type, such as `consumer`. Empty for a group that only stores offsets.
@@ -62,6 +64,7 @@ impl DescribeGroupResponse {
         Self {
             group_id,
             error,
+            message: None,
             state: GroupState::Dead,
             protocol_type: String::new(),
             protocol_data: String::new(),
@@ -74,16 +77,20 @@ impl DescribeGroupResponse {
 const FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND: i16 = 6;
 
 impl GroupShard {
-    /// Describes a group and its members.
+    /// Describes a classic group and its members.
     pub fn describe_group(&self, token: ReplyToken, request: DescribeGroupRequest) -> GroupEffects {
         let DescribeGroupRequest { api_version, group_id } = request;
-        let Some(group) = self.groups.get(group_id.as_str()) else {
+        let Some(group) = self.groups.classic(group_id.as_str()) else {
             let error = if api_version >= FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND {
                 ErrorCode::GroupIdNotFound
             } else {
                 ErrorCode::None
             };
-            return GroupEffects::read(token, DescribeGroupResponse::dead(group_id, error));
+            let response = DescribeGroupResponse {
+                message: Some(self.groups.not_found(&group_id, "classic")),
+                ..DescribeGroupResponse::dead(group_id, error)
+            };
+            return GroupEffects::read(token, response);
         };
         // The protocol is only reported for a Stable group, because a rebalance may still change it.
         let protocol = group.protocol.as_deref().filter(|_| group.state == GroupState::Stable);
@@ -98,6 +105,7 @@ impl GroupShard {
         let response = DescribeGroupResponse {
             group_id,
             error: ErrorCode::None,
+            message: None,
             state: group.state,
             protocol_type: group.protocol_type.clone().unwrap_or_default(),
             protocol_data: protocol.unwrap_or_default().to_owned(),

@@ -1,8 +1,6 @@
 //! The members and committed offsets of all groups of one partition of `__consumer_offsets`, for metrics.
 
-use std::collections::BTreeSet;
-
-use types::{ErrorCode, Offset, PartitionIndex, TopicName};
+use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicName};
 
 use super::GroupShard;
 use crate::{CoordinatorResponse, GroupEffects, ReplyToken};
@@ -16,6 +14,8 @@ pub struct GroupProgress {
     pub members: usize,
     /// The group's committed offsets, by topic.
     pub offsets: Vec<(TopicName, Vec<(PartitionIndex, Offset)>)>,
+    /// The partitions for which a share group has state. Empty for the other kinds of groups.
+    pub share_partitions: Vec<(TopicId, TopicName, Vec<PartitionIndex>)>,
 }
 
 /// The member counts and committed offsets of all groups in one partition of `__consumer_offsets`, ordered by group id.
@@ -32,10 +32,14 @@ impl GroupShard {
     /// Returns the member counts and offsets of all groups. The response doesn't wait for records to be committed,
     /// because metrics are needed most while replication stalls.
     pub fn group_progress(&self, token: ReplyToken) -> GroupEffects {
-        let ids: BTreeSet<_> = self.groups.keys().chain(self.consumer_groups.keys()).collect();
-        let groups = ids.into_iter().map(|id| {
-            let consumers = self.consumer_groups.get(id).map(|group| group.members.len());
-            let classic = self.groups.get(id).map(|group| group.members.len());
+        let groups = self.groups.iter().map(|(id, group)| {
+            let shared = self
+                .groups
+                .share(id)
+                .into_iter()
+                .flat_map(|group| &group.topics.initialized);
+            let shared =
+                shared.map(|(id, topic)| (*id, topic.name.clone(), topic.partitions.iter().copied().collect()));
             let topics = self.offsets.get(id).into_iter().flatten();
             let offsets = topics.map(|(topic, partitions)| {
                 let offsets = partitions.iter().map(|(index, committed)| (*index, committed.offset));
@@ -43,8 +47,9 @@ impl GroupShard {
             });
             GroupProgress {
                 group_id: id.to_string(),
-                members: consumers.or(classic).unwrap_or(0),
+                members: group.member_count(),
                 offsets: offsets.collect(),
+                share_partitions: shared.collect(),
             }
         });
         let mut effects = GroupEffects::default();

@@ -1,8 +1,8 @@
 //! A group shard: the state of the groups of one partition of `__consumer_offsets`.
 //!
-//! Durable state (`metadata`, `offsets`, `pending_offsets`) changes only when the partition's records are replayed. All
-//! other state is rebuilt from the durable state when another broker becomes the coordinator. Invariants, checked by
-//! `check_invariants`:
+//! Durable state (`metadata`, `offsets`, `pending_offsets`, and all groups but the classic ones) changes only when the
+//! partition's records are replayed. All other state is rebuilt from the durable state when another broker becomes the
+//! coordinator. Invariants, checked by `check_invariants`:
 //! - SHARD-1: a group's generation is never below the one in its last record.
 //! - SHARD-2: the committed offset of a partition is that of its last record outside of open and aborted transactions.
 //!   Every committed or pending offset belongs to an existing group.
@@ -12,17 +12,20 @@
 //!   assignment in that record.
 //! - SHARD-5 to SHARD-8 are in `group/classic/classic_group.rs`.
 //! - SHARD-9: the shard's timer never fires later than the next deadline of any group.
-//! - SHARD-10: a group id belongs to a classic group or to a consumer group, never to both.
-//! - CGR-1 to CGR-4 are in `group/consumer/consumer_group.rs`.
+//! - SHARD-10: only a classic group has a classic group's metadata record.
+//! - CGR-1 to CGR-4 are in `group/consumer/consumer_group.rs`, SGR-1 to SGR-4 in `group/share/share_group.rs`, and
+//!   STR-1 to STR-3 in `group/streams`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use types::{Offset, PartitionIndex, TimestampMs, TopicName};
 
 use crate::group::classic::{ClassicGroup, GroupId, Turn};
-use crate::group::consumer::{ConsumerGroup, ConsumerTimers};
+use crate::group::kinds::Groups;
 use crate::group::pending_offsets::PendingOffsets;
 use crate::group::record::{CommittedOffset, GroupMetadata};
+use crate::group::streams::StreamsMemory;
+use crate::group::timers::MemberTimers;
 use crate::{GroupConfig, GroupEffects};
 
 /// The committed offsets of a group.
@@ -41,10 +44,16 @@ pub struct GroupShard {
     pub(super) last_offset: Option<Offset>,
     /// Whether the shard serves requests. It does so from `on_load_finished` until `on_unload`.
     pub(super) active: bool,
-    pub(super) groups: BTreeMap<GroupId, ClassicGroup>,
-    /// The groups that use the consumer protocol (KIP-848).
-    pub(crate) consumer_groups: BTreeMap<GroupId, ConsumerGroup>,
-    pub(super) consumer_timers: BTreeMap<GroupId, ConsumerTimers>,
+    /// The value of `last_offset` when loading had finished.
+    pub(super) loaded_until: Option<Offset>,
+    pub(crate) groups: Groups,
+    /// The timers of all groups but the classic ones. A group's first timer starts before its records are replayed.
+    pub(super) member_timers: BTreeMap<GroupId, MemberTimers>,
+    pub(super) streams_memory: BTreeMap<GroupId, StreamsMemory>,
+    /// When a check for expired offsets first found each of these streams groups without members and offsets.
+    pub(super) unused_since: BTreeMap<GroupId, TimestampMs>,
+    /// The share groups with topics whose state is being deleted.
+    pub(super) deleting_state: BTreeSet<GroupId>,
     /// The classic groups whose assignment record isn't committed yet, ordered by the offset of that record.
     pub(super) uncommitted: BTreeSet<(Offset, GroupId)>,
     /// When each group's timers are checked next. The check may be early, because a heartbeat extends a session without
@@ -66,9 +75,12 @@ impl GroupShard {
             pending_offsets: PendingOffsets::default(),
             last_offset: None,
             active: false,
-            groups: BTreeMap::new(),
-            consumer_groups: BTreeMap::new(),
-            consumer_timers: BTreeMap::new(),
+            loaded_until: None,
+            groups: Groups::default(),
+            member_timers: BTreeMap::new(),
+            streams_memory: BTreeMap::new(),
+            unused_since: BTreeMap::new(),
+            deleting_state: BTreeSet::new(),
             uncommitted: BTreeSet::new(),
             timers: BTreeSet::new(),
             armed: BTreeMap::new(),
@@ -123,7 +135,7 @@ impl GroupShard {
             self.remove_if_unused(group_id);
         }
         self.arm(group_id);
-        if !self.groups.is_empty() || !self.consumer_groups.is_empty() {
+        if !self.groups.is_empty() {
             self.schedule_expiry(turn.now);
         }
         turn.effects
@@ -138,7 +150,7 @@ impl GroupShard {
     /// Removes a classic group that has no members, no offsets and no metadata record in the log. Kafka keeps such a
     /// group until its next check for expired offsets.
     pub(super) fn remove_if_unused(&mut self, group_id: &str) {
-        if self.groups.get(group_id).is_some_and(|group| self.is_unused(group)) {
+        if self.groups.classic(group_id).is_some_and(|group| self.is_unused(group)) {
             self.groups.remove(group_id);
             self.arm(group_id);
         }
@@ -150,9 +162,11 @@ impl GroupShard {
     }
 
     pub(super) fn arm(&mut self, group_id: &str) {
-        let classic = self.groups.get(group_id).and_then(ClassicGroup::next_due);
-        let consumer = self.consumer_timers.get(group_id).and_then(ConsumerTimers::next_due);
-        let due = classic.map(|(at, _)| at).or(consumer.map(|(at, _)| at));
+        let classic = self.groups.classic(group_id).and_then(ClassicGroup::next_due);
+        let members = self.member_timers.get(group_id).and_then(MemberTimers::next_due);
+        let streams = self.streams_memory.get(group_id).and_then(StreamsMemory::next_due);
+        let others = members.map(|(at, _)| at).into_iter().chain(streams).min();
+        let due = classic.map(|(at, _)| at).or(others);
         if self.armed.get(group_id).copied() == due {
             return;
         }
@@ -196,6 +210,6 @@ impl GroupShard {
         self.metadata == other.metadata
             && self.offsets == other.offsets
             && self.pending_offsets == other.pending_offsets
-            && self.consumer_groups == other.consumer_groups
+            && self.groups.same_durable_state(&other.groups)
     }
 }

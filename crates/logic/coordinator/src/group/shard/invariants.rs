@@ -8,7 +8,8 @@ use thiserror::Error;
 use super::GroupShard;
 use crate::GroupState;
 use crate::group::classic::{ClassicGroup, GroupId};
-use crate::group::consumer::ConsumerTimers;
+use crate::group::kinds::Group;
+use crate::group::timers::MemberTimers;
 
 /// An invariant that doesn't hold. This is always a bug.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -35,8 +36,9 @@ impl GroupShard {
             detail,
         };
         let mut parked = BTreeSet::new();
-        for (group_id, group) in &self.groups {
-            let own = group.violated_invariant().or_else(|| self.broken_by(group_id, group));
+        for group in self.groups.all_classic() {
+            let group_id = &group.id;
+            let own = self.broken_by(group_id, group);
             let twice = group
                 .members
                 .values()
@@ -47,18 +49,23 @@ impl GroupShard {
                 return Err(broken_in(group_id, broken));
             }
         }
-        for (group_id, group) in &self.consumer_groups {
-            let both = self.groups.contains_key(group_id) || self.metadata.contains_key(group_id);
-            let both = both.then_some(("SHARD-10", "a classic group and a consumer group have the same id"));
-            let due = self.consumer_timers.get(group_id).and_then(ConsumerTimers::next_due);
+        for (group_id, group) in self.groups.iter() {
+            let both = !matches!(group, Group::Classic(_)) && self.metadata.contains_key(group_id);
+            let both = both.then_some((
+                "SHARD-10",
+                "a classic group and a group of another kind have the same id",
+            ));
+            let due = self.member_timers.get(group_id).and_then(MemberTimers::next_due);
             let late = due.is_some_and(|(due, _)| self.armed_at(group_id).is_none_or(|armed| armed > due));
             let late = late.then_some(("SHARD-9", "no timer is set for a deadline of the group"));
             if let Some(broken) = group.violated_invariant().or(both).or(late) {
                 return Err(broken_in(group_id, broken));
             }
         }
-        let known = |id: &GroupId| self.groups.contains_key(id) || self.consumer_groups.contains_key(id);
-        if let Some(group_id) = self.groups_with_offsets().find(|id| self.active && !known(id)) {
+        if let Some(group_id) = self
+            .groups_with_offsets()
+            .find(|id| self.active && !self.groups.contains(id))
+        {
             let detail = "offsets are stored for a group that doesn't exist";
             return Err(broken_in(group_id, ("SHARD-2", detail)));
         }

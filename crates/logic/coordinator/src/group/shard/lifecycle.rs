@@ -47,39 +47,30 @@ impl CoordinatorShard for GroupShard {
     /// full session timeout.
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &dyn ClusterView) -> GroupEffects {
         self.active = true;
-        for (id, record) in &self.metadata {
-            self.groups
-                .insert(id.clone(), ClassicGroup::from_record(id.clone(), record, now));
-        }
-        for id in self.offsets.keys().chain(self.pending_offsets.group_ids()) {
-            if self.consumer_groups.contains_key(id) {
-                continue;
-            }
-            self.groups
-                .entry(id.clone())
-                .or_insert_with(|| ClassicGroup::new(id.clone(), now));
-        }
+        self.loaded_until = self.last_offset;
         let mut turn = self.turn(now);
         let max_size = usize::try_from(self.config.max_size).unwrap_or(0);
-        for group in self.groups.values_mut() {
+        for (id, record) in &self.metadata {
+            if self.groups.contains(id) {
+                continue;
+            }
+            let mut group = ClassicGroup::from_record(id.clone(), record, now);
             // A group that exceeds a lowered `group.max.size` rebalances, and keeps the members that join first. A
             // group without a leader rebalances, too. Such a group was converted from a consumer group, and its members
             // haven't rejoined yet.
-            let record = self.metadata.get(&group.id);
-            let leaderless = record.is_some_and(|record| record.leader.is_none() && !record.members.is_empty());
+            let leaderless = record.leader.is_none() && !record.members.is_empty();
             if group.members.len() > max_size || leaderless {
                 group.prepare_rebalance(&mut turn);
             }
+            self.groups.insert_classic(group);
         }
-        self.start_consumer_timers(now, cluster);
-        for id in self
-            .groups
-            .keys()
-            .chain(self.consumer_groups.keys())
-            .cloned()
-            .collect::<Vec<_>>()
-        {
-            self.arm(&id);
+        for id in self.offsets.keys().chain(self.pending_offsets.group_ids()) {
+            if !self.groups.contains(id) {
+                self.groups.insert_classic(ClassicGroup::new(id.clone(), now));
+            }
+        }
+        for id in self.groups.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.restore_timers(now, &id, cluster);
         }
         self.settle("", turn)
     }
@@ -112,7 +103,7 @@ impl CoordinatorShard for GroupShard {
         while let Some((offset, group_id)) = self.uncommitted.first().filter(|(at, _)| *at < high_watermark).cloned() {
             self.uncommitted.remove(&(offset, group_id.clone()));
             let mut turn = self.turn(now);
-            if let (Some(group), Some(record)) = (self.groups.get_mut(&group_id), self.metadata.get(&group_id))
+            if let (Some(group), Some(record)) = (self.groups.classic_mut(&group_id), self.metadata.get(&group_id))
                 // Skips an assignment that a later rebalance has made stale: the group no longer waits for this record.
                 && group.assignment_at == Some(offset)
                 && group.generation == record.generation
@@ -146,14 +137,14 @@ impl CoordinatorShard for GroupShard {
         let group_id = match failed.undo {
             Undo::Nothing => {
                 // The failed operation may have left an empty group that has no record. Such groups are removed.
-                let unused = self.groups.values().filter(|group| self.is_unused(group));
+                let unused = self.groups.all_classic().filter(|group| self.is_unused(group));
                 for id in unused.map(|group| group.id.clone()).collect::<Vec<_>>() {
                     self.remove_if_unused(&id);
                 }
                 return effects;
             }
             Undo::Assignment { group_id, generation } => {
-                if let Some(group) = self.groups.get_mut(&group_id)
+                if let Some(group) = self.groups.classic_mut(&group_id)
                     && group.state == GroupState::CompletingRebalance
                     && group.generation == generation
                 {
@@ -162,9 +153,9 @@ impl CoordinatorShard for GroupShard {
                 }
                 group_id
             }
-            Undo::Consumers(groups) => {
+            Undo::Timers(groups) => {
                 for group_id in groups {
-                    self.restore_consumer_timers(now, &group_id, cluster);
+                    self.restore_timers(now, &group_id, cluster);
                 }
                 return effects;
             }
@@ -173,7 +164,7 @@ impl CoordinatorShard for GroupShard {
                 for member in before.members.values_mut() {
                     member.restart_session(now);
                 }
-                self.groups.insert(group_id.clone(), *before);
+                self.groups.insert_classic(*before);
                 group_id
             }
         };
@@ -186,7 +177,7 @@ impl CoordinatorShard for GroupShard {
         self.disarm_all();
         self.uncommitted.clear();
         let mut effects = GroupEffects::default();
-        for group in std::mem::take(&mut self.groups).into_values() {
+        for group in self.groups.take_classic() {
             for (member_id, mut member) in group.members {
                 member.refuse_waiting(&mut effects, ErrorCode::NotCoordinator, &member_id);
             }
@@ -195,14 +186,18 @@ impl CoordinatorShard for GroupShard {
     }
 
     fn missing_topics(&self, cluster: &dyn ClusterView) -> Vec<CommittedTopic> {
-        self.deleted_topics(cluster)
+        let mut missing = self.deleted_topics(cluster);
+        missing.extend(self.deleted_share_topics(cluster));
+        missing
     }
 
     fn on_topics_deleted(&self, topics: &[CommittedTopic]) -> Vec<CoordinatorRecord> {
-        self.tombstones_of(topics)
+        let mut records = self.tombstones_of(topics);
+        records.extend(self.forget_share_topics(topics));
+        records
     }
 
     fn entry_count(&self) -> usize {
-        self.groups.len() + self.consumer_groups.len()
+        self.groups.len()
     }
 }

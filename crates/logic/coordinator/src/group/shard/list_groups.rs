@@ -3,7 +3,6 @@
 use types::ErrorCode;
 
 use super::GroupShard;
-use crate::group::classic::CONSUMER;
 use crate::{CoordinatorResponse, GroupEffects, ReplyToken};
 
 /// ListGroups (key 16).
@@ -24,7 +23,7 @@ pub struct ListedGroup {
     pub protocol_type: String,
     /// The name of the group's state, such as `Stable`.
     pub state: &'static str,
-    /// `classic` or `consumer`.
+    /// `classic`, `consumer`, `share` or `streams`.
     pub group_type: &'static str,
 }
 
@@ -46,43 +45,22 @@ impl CoordinatorResponse for ListGroupsResponse {
     }
 }
 
-/// Kafka's names for the types of groups.
-const CLASSIC_TYPE: &str = "classic";
-const CONSUMER_TYPE: &str = "consumer";
-
 impl GroupShard {
     /// Lists groups by state (KIP-518) and type (KIP-848). An unknown state or type in a filter matches no group.
     pub fn list_groups(&self, token: ReplyToken, request: &ListGroupsRequest) -> GroupEffects {
         let matches = |filter: &[String], name: &str| {
-            filter.is_empty() || filter.iter().any(|wanted| wanted.trim().eq_ignore_ascii_case(name))
+            filter.is_empty() || filter.iter().any(|wanted| is_name_of(wanted.trim(), name))
         };
-        let mut groups = Vec::new();
-        if matches(&request.types, CLASSIC_TYPE) {
-            for group in self
-                .groups
-                .values()
-                .filter(|group| matches(&request.states, group.state.name()))
-            {
-                groups.push(ListedGroup {
-                    group_id: group.id.to_string(),
-                    protocol_type: group.protocol_type.clone().unwrap_or_default(),
-                    state: group.state.name(),
-                    group_type: CLASSIC_TYPE,
-                });
-            }
-        }
-        if matches(&request.types, CONSUMER_TYPE) {
-            let listed = self.consumer_groups.values().map(|group| (group, group.state().name()));
-            for (group, state) in listed.filter(|(_, state)| matches(&request.states, state)) {
-                groups.push(ListedGroup {
-                    group_id: group.id.to_string(),
-                    protocol_type: CONSUMER.to_owned(),
-                    state,
-                    group_type: CONSUMER_TYPE,
-                });
-            }
-        }
-        groups.sort_by(|left, right| left.group_id.cmp(&right.group_id));
+        let listed = self.groups.iter().filter(|(_, group)| {
+            matches(&request.types, group.type_name()) && matches(&request.states, group.state_name())
+        });
+        let listed = listed.map(|(id, group)| ListedGroup {
+            group_id: id.to_string(),
+            protocol_type: group.protocol_type().to_owned(),
+            state: group.state_name(),
+            group_type: group.type_name(),
+        });
+        let groups = listed.collect();
         GroupEffects::read(
             token,
             ListGroupsResponse {
@@ -90,5 +68,22 @@ impl GroupShard {
                 groups,
             },
         )
+    }
+}
+
+/// Whether a filter's entry means this state or type. Kafka's brokers spell one state of streams groups differently
+/// from its clients, so both spellings count.
+fn is_name_of(wanted: &str, name: &str) -> bool {
+    wanted.eq_ignore_ascii_case(name) || (name == "NotReady" && wanted.eq_ignore_ascii_case("not_ready"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_name_of;
+
+    #[test]
+    fn not_ready_has_two_spellings() {
+        assert!(is_name_of("notready", "NotReady") && is_name_of("NOT_READY", "NotReady"));
+        assert!(!is_name_of("not_ready", "Stable"));
     }
 }

@@ -1,7 +1,8 @@
 //! A group shard holds the groups of one partition of `__consumer_offsets`. Each operation has its own file, with its
 //! request and response.
 //!
-//! The operations of one protocol are in `classic/` and `consumer/`. Those on committed offsets are in `offsets/`.
+//! The operations of one protocol are in `classic/`, `consumer/`, `share/` and `streams/`. Those on committed offsets
+//! are in `offsets/`.
 
 mod classic;
 mod consumer;
@@ -14,6 +15,8 @@ mod lifecycle;
 mod list_groups;
 mod offsets;
 mod replay;
+mod share;
+mod streams;
 mod tick;
 
 pub use classic::{
@@ -36,3 +39,10 @@ pub use offsets::{
     OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit,
     PartitionResult, Stability, TopicPartitions, TxnOffsetCommitResponse,
 };
+pub use share::{
+    AlterShareOffsetsRequest, AlterShareOffsetsResponse, DeleteShareOffsetsRequest, DeleteShareOffsetsResponse,
+    DescribedShareGroup, DescribedShareMember, ShareGroupDescribeResponse, ShareGroupHeartbeatRequest,
+    ShareGroupHeartbeatResponse, ShareMembership, ShareRefusal, ShareStateDone, ShareStateDoneResponse, ShareStateWork,
+    ShareStateWorkResponse, StateToCreate, TopicDeletion,
+};
+pub use streams::*;

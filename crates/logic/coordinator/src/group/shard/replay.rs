@@ -7,15 +7,15 @@ use std::sync::Arc;
 use types::{Offset, ProducerId, TimestampMs};
 
 use super::GroupShard;
-use crate::GroupState;
 use crate::encoding::RecordError;
 use crate::group::classic::{ClassicGroup, GroupId};
 use crate::group::pending_offsets::ReadPartition;
 use crate::group::record::{CommittedOffset, GroupMetadata, RecordKey};
+use crate::group::streams::StreamsGroup;
+use crate::{CoordinatorRecord, GroupState};
 
 impl GroupShard {
-    /// Applies one record. Only offset commits can be part of a transaction. The records of share groups and streams
-    /// groups are skipped.
+    /// Applies one record. Only offset commits can be part of a transaction.
     pub(super) fn replay_record(
         &mut self,
         transaction: Option<ProducerId>,
@@ -41,6 +41,8 @@ impl GroupShard {
                 Some(value) => self.replay_group(&group_id, GroupMetadata::decode(value)?, offset),
                 None => self.replay_group_tombstone(&group_id),
             },
+            RecordKey::Share(key) => self.replay_share(&key, value)?,
+            RecordKey::Streams(key) => self.replay_streams(key, value)?,
             RecordKey::Unknown { .. } => {}
             consumer => self.replay_consumer(consumer, value)?,
         }
@@ -90,8 +92,7 @@ impl GroupShard {
 
     /// Returns the group id as an `Arc` that all of the shard's maps share.
     pub(super) fn group_id(&self, group_id: &str) -> Arc<str> {
-        let known = self.groups.get_key_value(group_id).map(|(id, _)| id);
-        let known = known.or_else(|| self.consumer_groups.get_key_value(group_id).map(|(id, _)| id));
+        let known = self.groups.id(group_id);
         let known = known.or_else(|| self.offsets.get_key_value(group_id).map(|(id, _)| id));
         let known = known.or_else(|| self.metadata.get_key_value(group_id).map(|(id, _)| id));
         known.cloned().unwrap_or_else(|| Arc::from(group_id))
@@ -99,22 +100,58 @@ impl GroupShard {
 
     /// Creates a simple group (one that only stores offsets) if an offset is committed for an unknown group.
     fn materialize_simple_group(&mut self, group_id: &str, committed: &CommittedOffset) {
-        let known = self.groups.contains_key(group_id) || self.consumer_groups.contains_key(group_id);
-        if self.active && !known {
+        if self.active && !self.groups.contains(group_id) {
             let id = self.group_id(group_id);
             self.groups
-                .insert(id.clone(), ClassicGroup::new(id, committed.commit_timestamp));
+                .insert_classic(ClassicGroup::new(id, committed.commit_timestamp));
         }
     }
 
-    /// Creates an empty classic group if a removed consumer group still has offsets. The new group holds the offsets
-    /// until they expire.
-    pub(super) fn materialize_if_offsets(&mut self, group_id: &str) {
-        if self.active && self.has_offsets(group_id) && !self.groups.contains_key(group_id) {
-            let id = self.group_id(group_id);
-            let since = self.last_commit_of(group_id);
-            self.groups.insert(id.clone(), ClassicGroup::new(id, since));
+    /// The streams group to which a replayed value belongs. It is created in place of any other group with this id.
+    pub(super) fn streams_group_mut(&mut self, group_id: &str) -> &mut StreamsGroup {
+        self.unused_since.remove(group_id);
+        let id = self.claim_id(group_id);
+        self.groups.streams_or_new(&id)
+    }
+
+    /// Removes the classic group with this id, because a record of another kind of group is being replayed.
+    pub(super) fn claim_id(&mut self, group_id: &str) -> GroupId {
+        let id = self.group_id(group_id);
+        if self.groups.classic(group_id).is_some() {
+            self.groups.remove(group_id);
+            self.arm(group_id);
         }
+        id
+    }
+
+    /// The tombstones with which an empty classic group makes room for a group of another kind. Its offsets stay.
+    /// Returns `None` unless the id belongs to an empty classic group.
+    pub(super) fn vacate_classic(&self, group_id: &str) -> Option<Vec<CoordinatorRecord>> {
+        self.groups
+            .classic(group_id)
+            .filter(|group| group.state == GroupState::Empty)?;
+        let tombstone = || CoordinatorRecord::tombstone(RecordKey::encode_group_metadata(group_id));
+        Some(
+            self.metadata
+                .contains_key(group_id)
+                .then(tombstone)
+                .into_iter()
+                .collect(),
+        )
+    }
+
+    /// Applies the last tombstone of a consumer, share or streams group. If the group still has offsets, an empty
+    /// classic group holds them until they expire.
+    pub(super) fn remove_group(&mut self, group_id: &str) {
+        self.groups.remove(group_id);
+        self.unused_since.remove(group_id);
+        self.deleting_state.remove(group_id);
+        self.forget_timers(group_id);
+        if self.active && self.has_offsets(group_id) {
+            let group = ClassicGroup::new(self.group_id(group_id), self.last_commit_of(group_id));
+            self.groups.insert_classic(group);
+        }
+        self.arm(group_id);
     }
 
     fn last_commit_of(&self, group_id: &str) -> TimestampMs {
@@ -128,17 +165,18 @@ impl GroupShard {
     fn replay_group(&mut self, group_id: &str, record: GroupMetadata, offset: Offset) {
         let id = self.group_id(group_id);
         let vacant = |group: &ClassicGroup| group.state == GroupState::Empty && group.pending.is_empty();
-        if self.active && !record.members.is_empty() && self.groups.get(group_id).is_none_or(vacant) {
+        let is_free = !self.groups.contains(group_id) || self.groups.classic(group_id).is_some_and(vacant);
+        if self.active && !record.members.is_empty() && is_free {
             // A consumer group was just converted to a classic group. Its members must join again.
             let mut turn = self.turn(record.current_state_timestamp.unwrap_or_default());
             let mut group = ClassicGroup::from_record(id.clone(), &record, turn.now);
             group.prepare_rebalance(&mut turn);
             debug_assert!(turn.effects.is_empty(), "the group has no waiting members yet");
-            self.groups.insert(id.clone(), group);
+            self.groups.insert_classic(group);
             self.arm(group_id);
         }
         // In CompletingRebalance, a record of the current generation can only be the leader's assignment.
-        if let Some(group) = self.groups.get_mut(group_id)
+        if let Some(group) = self.groups.classic_mut(group_id)
             && group.state == GroupState::CompletingRebalance
             && group.generation == record.generation
         {
@@ -153,7 +191,7 @@ impl GroupShard {
     fn replay_group_tombstone(&mut self, group_id: &str) {
         self.metadata.remove(group_id);
         let has_offsets = self.has_offsets(group_id);
-        if let Some(group) = self.groups.get_mut(group_id)
+        if let Some(group) = self.groups.classic_mut(group_id)
             && group.state == GroupState::Empty
         {
             if has_offsets {

@@ -8,6 +8,8 @@ mod member_epochs;
 mod offsets;
 mod random_consumers;
 mod random_members;
+mod share;
 mod shell;
 mod static_members;
+mod streams;
 mod transactions;

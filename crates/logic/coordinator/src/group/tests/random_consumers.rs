@@ -187,7 +187,7 @@ impl World {
     /// Checks that the coordinator lists every partition that a member reads as held by that member. A removed member
     /// that doesn't know of its removal yet is exempt.
     fn check(&self) {
-        let Some(group) = self.shell.shard.consumer_groups.get("g") else {
+        let Some(group) = self.shell.shard.groups.consumer("g") else {
             return;
         };
         for (at, client) in self.clients.iter().enumerate().filter(|(_, client)| client.alive) {
@@ -266,7 +266,7 @@ proptest! {
             .flat_map(|(topic, partitions)| (0..partitions).map(move |partition| (topic, PartitionIndex(partition))))
             .collect();
         prop_assert_eq!(read, wanted);
-        if let Some(group) = world.shell.shard.consumer_groups.get("g") {
+        if let Some(group) = world.shell.shard.groups.consumer("g") {
             let alive = world.clients.iter().filter(|client| client.alive).count();
             prop_assert_eq!(group.members.len(), alive);
             let stable = matches!(group.state(), ConsumerGroupState::Stable | ConsumerGroupState::Empty);

@@ -6,7 +6,7 @@ use thiserror::Error;
 use types::{BrokerId, TopicNameError};
 
 use crate::control::partitions::min_isr_change;
-use crate::control::topics::coordinator_topics::keep_compacted;
+use crate::control::topics::coordinator_topics::keep_state;
 use crate::control::{ConfigRules, ControlContext, Decision};
 use crate::image::{ConfigMap, ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, config_record};
 use crate::proto::{
@@ -131,7 +131,7 @@ pub fn altered(
     rules.validate(&resource, &judged)?;
     check_min_isr(&resource, before, &mut after, item.replace_all)?;
     if let ConfigResource::Topic(name) = &resource {
-        keep_compacted(name.as_str(), before, &mut after).map_err(AlterConfigsError::InvalidConfig)?;
+        keep_state(name.as_str(), before, &mut after).map_err(AlterConfigsError::InvalidConfig)?;
     }
     Ok((resource, after))
 }

@@ -1,10 +1,16 @@
 //! Tests of changing feature levels.
 
+use config::{ShareConfig, StreamsConfig};
 use types::ErrorCode;
 
 use super::cluster::Cluster;
-use crate::features::{GROUP_VERSION, KAFKA_FEATURES, KafkaFeature};
-use crate::image::MetadataImage;
+use super::levels::raise;
+use crate::features::{
+    GROUP_VERSION, KAFKA_FEATURES, KafkaFeature, SHARE_VERSION, STREAMS_VERSION, serves_dead_letters,
+    serves_share_groups, serves_streams_groups,
+};
+use crate::image::{ConfigResource, MetadataImage, config_record};
+use crate::levels::{Level, Release};
 use crate::proto::control_request::Request;
 use crate::proto::{FeatureUpdate, UpdateFeaturesRequest, UpgradeType};
 
@@ -35,7 +41,7 @@ fn a_level_goes_up_by_upgrades_and_down_by_downgrades_only() {
         refused
     );
     assert_eq!(update(&mut cluster, GROUP_VERSION, 0, UpgradeType::Unknown), refused);
-    assert_eq!(update(&mut cluster, "share.version", 1, UpgradeType::Upgrade), refused);
+    assert_eq!(update(&mut cluster, "other.version", 1, UpgradeType::Upgrade), refused);
     assert_eq!(group.level(&cluster.image), 1);
     assert_eq!(update(&mut cluster, GROUP_VERSION, 0, UpgradeType::SafeDowngrade), 0);
     assert_eq!(group.level(&cluster.image), 0);
@@ -80,4 +86,39 @@ fn one_invalid_update_leaves_all_features_unchanged() {
     };
     assert_ne!(cluster.request(Request::UpdateFeatures(request)).error_code, 0);
     assert_eq!(cluster.image.finalized_level(GROUP_VERSION), None);
+}
+
+/// Whether share groups, their dead letters and streams groups are enabled.
+fn served(image: &MetadataImage) -> [bool; 3] {
+    let streams = serves_streams_groups(image, &StreamsConfig::default());
+    [serves_share_groups(image), serves_dead_letters(image), streams]
+}
+
+#[test]
+fn share_groups_and_streams_groups_come_with_the_finished_upgrade() {
+    let mut cluster = Cluster::at(Level::SECURITY, 1);
+    assert_eq!(served(&cluster.image), [false; 3]);
+    assert_ne!(update(&mut cluster, SHARE_VERSION, 1, UpgradeType::Upgrade), 0);
+    assert_eq!(raise(&mut cluster, 3, Some(Release::current())), "");
+    assert_eq!(served(&cluster.image), [true; 3]);
+    assert_eq!(update(&mut cluster, STREAMS_VERSION, 0, UpgradeType::SafeDowngrade), 0);
+    assert_eq!(update(&mut cluster, SHARE_VERSION, 0, UpgradeType::SafeDowngrade), 0);
+    assert_eq!(served(&cluster.image), [false; 3]);
+    assert_eq!(update(&mut cluster, SHARE_VERSION, 1, UpgradeType::Upgrade), 0);
+    assert_eq!(served(&cluster.image), [true, false, false]);
+}
+
+#[test]
+fn a_group_has_its_dead_letter_topic_only_at_share_version_2() {
+    let mut cluster = Cluster::at(Level::KEEP_AND_HEAL, 1);
+    let group = ConfigResource::Group("g".to_owned());
+    let record = config_record(&group, "errors.deadletterqueue.topic.name", Some("dlq.g"));
+    cluster.image.replay(&record).unwrap();
+    let topic = |image: &MetadataImage| {
+        let settings = image.share_group_settings("g", &ShareConfig::default());
+        settings.dead_letters.map(|letters| letters.topic)
+    };
+    assert_eq!(topic(&cluster.image), Some("dlq.g".into()));
+    assert_eq!(update(&mut cluster, SHARE_VERSION, 1, UpgradeType::SafeDowngrade), 0);
+    assert_eq!(topic(&cluster.image), None);
 }

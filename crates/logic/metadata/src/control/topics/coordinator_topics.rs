@@ -1,35 +1,53 @@
-//! Rules for the topics in which coordinators store offsets, groups and transactions. They refuse changes that would
-//! lose this state without an error.
+//! Rules for the topics in which coordinators store offsets, groups, transactions and the state of share groups. They
+//! refuse changes that would lose this state without an error.
 
 use crate::image::ConfigMap;
 
 const CLEANUP_POLICY: &str = "cleanup.policy";
-const COMPACT: &str = "compact";
+/// The only key of [`required_configs`] that isn't added if it is missing, since Kafka's topic doesn't have it.
+const RETENTION_BYTES: &str = "retention.bytes";
 
-/// Whether a coordinator stores its state in this topic. The hash of a group id or transactional id, modulo the
-/// partition count, selects the partition. So the count must never change.
-pub(crate) fn is_coordinator_topic(name: &str) -> bool {
-    matches!(name, "__consumer_offsets" | "__transaction_state")
+/// The configurations that a coordinator's topic needs. Other topics need none.
+fn required_configs(name: &str) -> &'static [(&'static str, &'static str)] {
+    match name {
+        // Retention would delete the only record of an old offset.
+        "__consumer_offsets" | "__transaction_state" => &[(CLEANUP_POLICY, "compact")],
+        // Compaction would drop all but the last update of a share-partition. The coordinator itself deletes the
+        // records that a snapshot has replaced.
+        "__share_group_state" => &[
+            (CLEANUP_POLICY, "delete"),
+            ("retention.ms", "-1"),
+            (RETENTION_BYTES, "-1"),
+        ],
+        _ => &[],
+    }
 }
 
-/// Keeps retention away from a coordinator's topic, because it would delete the only record of an old offset. A missing
-/// `cleanup.policy` becomes `compact`, since the brokers' default is usually `delete`. A policy that an earlier release
-/// has stored in `before` doesn't block other changes.
+/// Whether a coordinator stores its state in this topic. The hash of a key such as the group id, modulo the partition
+/// count, selects the partition. So the count must never change.
+pub(crate) fn is_coordinator_topic(name: &str) -> bool {
+    !required_configs(name).is_empty()
+}
+
+/// Keeps the cleanup that would lose state away from a coordinator's topic. A missing value is added, since the brokers'
+/// default is usually another. A value that an earlier release has stored in `before` doesn't block other changes.
 ///
 /// # Errors
-/// The change sets another policy than `compact`.
-pub(crate) fn keep_compacted(name: &str, before: &ConfigMap, after: &mut ConfigMap) -> Result<(), String> {
-    if !is_coordinator_topic(name) {
-        return Ok(());
-    }
-    match after.get(CLEANUP_POLICY) {
-        None => {
-            after.insert(CLEANUP_POLICY.to_owned(), COMPACT.to_owned());
-            Ok(())
+/// The change sets another value than the required one.
+pub(crate) fn keep_state(name: &str, before: &ConfigMap, after: &mut ConfigMap) -> Result<(), String> {
+    for &(key, required) in required_configs(name) {
+        match after.get(key) {
+            None if key == RETENTION_BYTES => {}
+            None => {
+                after.insert(key.to_owned(), required.to_owned());
+            }
+            Some(value) if value.trim() == required || before.get(key) == Some(value) => {}
+            Some(value) => {
+                return Err(format!(
+                    "{name} needs {key}={required}, not '{value}': otherwise its coordinators lose state that is still in use"
+                ));
+            }
         }
-        Some(policy) if policy.trim() == COMPACT || before.get(CLEANUP_POLICY) == Some(policy) => Ok(()),
-        Some(policy) => Err(format!(
-            "{name} needs {CLEANUP_POLICY}={COMPACT}, not '{policy}': otherwise its coordinators lose state that is still in use"
-        )),
     }
+    Ok(())
 }

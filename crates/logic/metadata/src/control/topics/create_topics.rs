@@ -6,7 +6,7 @@ use thiserror::Error;
 use types::{BrokerId, TopicName};
 
 use crate::control::topics::assignment::{AssignmentError, check_replicas, partition_records};
-use crate::control::topics::coordinator_topics::keep_compacted;
+use crate::control::topics::coordinator_topics::keep_state;
 use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
@@ -173,7 +173,7 @@ fn create(
     let name = TopicName::new(&item.name);
     check_name(image, &name, earlier)?;
     let mut configs = topic_configs(&name, &item.configs, context)?;
-    keep_compacted(&item.name, &ConfigMap::new(), &mut configs).map_err(CreateTopicError::InvalidConfig)?;
+    keep_state(&item.name, &ConfigMap::new(), &mut configs).map_err(CreateTopicError::InvalidConfig)?;
     let assignments = if item.assignments.is_empty() {
         automatic(image, item, earlier, context)?
     } else {

@@ -6,4 +6,7 @@ mod groups;
 mod kills;
 mod min_isr;
 mod open_files;
+mod queue_leaders;
+mod queues;
+mod share_groups;
 mod shutdown;

@@ -39,6 +39,30 @@ fn data_of_release_0_2_is_whole_after_a_kill() {
     upgrade(with_acls(), "0.2/killed.tar.gz");
 }
 
+#[test]
+fn share_groups_store_nothing_until_the_upgrade_is_finished() {
+    let (mut cluster, answers) = unpack(with_acls(), "0.2/clean.tar.gz");
+    start(&mut cluster, &answers);
+    let reset = "group reset-offsets workers --share -t events --to-earliest --execute";
+    let take = "consume events --share -g workers -n 1";
+    let stored = || {
+        [
+            run(&cluster, "kafka-groups --list"),
+            run(&cluster, "kafka-topics --list"),
+        ]
+    };
+    let before = stored();
+    for command in [reset, take] {
+        let output = cluster.klamm(&command.split(' ').collect::<Vec<_>>()).unwrap();
+        assert!(!output.status.success(), "{command}: {output:?}");
+    }
+    assert_eq!(stored(), before);
+
+    run(&cluster, "cluster upgrade finish --yes");
+    run(&cluster, reset);
+    assert_eq!(run(&cluster, take).len(), 1);
+}
+
 fn with_acls() -> ClusterBuilder {
     ClusterBuilder::new(1)
         .property(

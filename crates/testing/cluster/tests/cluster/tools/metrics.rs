@@ -27,7 +27,7 @@ fn samples(cluster: &Cluster, path: &str) -> anyhow::Result<Vec<(String, f64)>> 
 
 /// Waits until the metrics match each `(text, sum)` pair in `expected`. The values of all series whose name or labels
 /// contain `text` must add up to `sum`. A sum of `None` means that no series may match.
-fn wait_for_sums(cluster: &Cluster, path: &str, expected: &[(&str, Option<u32>)]) {
+pub(crate) fn wait_for_sums(cluster: &Cluster, path: &str, expected: &[(&str, Option<u32>)]) {
     wait_until("the metrics", SECONDS, || {
         let samples = samples(cluster, path)?;
         for (text, expected) in expected {
@@ -95,8 +95,8 @@ fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
         .filter(|line| !line.contains("_linux_") && !line.starts_with("klamm_security_"))
     {
         let name = line.split(['{', ' ']).next().unwrap();
-        // This metric has a series only while a transaction hangs.
-        if name == "klamm_partition_late_transaction_start_offset" {
+        // These metrics have series only while a transaction hangs, or while there is a share group.
+        if name == "klamm_partition_late_transaction_start_offset" || name.starts_with("klamm_share_group_") {
             continue;
         }
         assert!(

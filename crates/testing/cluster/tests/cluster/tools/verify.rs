@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use cluster::{can_cut_power, klamm_binary};
-use history::{Entry, Event, TransactionEvent};
+use history::{Entry, Event, QueueEvent, TransactionEvent};
 
 fn klamm_verify(arguments: &[&str]) -> Output {
     let mut command = Command::new(klamm_binary().unwrap());
@@ -48,6 +48,8 @@ fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
         "--seed",
         "4",
         "--overlap",
+        "--share-members",
+        "2",
         "--rate",
         "1500",
         "--out",
@@ -64,6 +66,14 @@ fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
     assert_eq!(summary["totals"]["acked"], summary["totals"]["in_the_log"]);
     assert!(
         summary["totals"]["transactions"]["copies"].as_u64() > Some(0),
+        "{summary}"
+    );
+    assert!(
+        summary["totals"]["queue"]["accepted"].as_u64() > Some(1_000),
+        "{summary}"
+    );
+    assert!(
+        summary["totals"]["queue"]["dead_letters"].as_u64() > Some(0),
         "{summary}"
     );
     let page = std::fs::read_to_string(out.join("report.html")).unwrap();
@@ -124,6 +134,15 @@ fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
         _ => false,
     });
     check(torn, "TXN-1");
+    // Falsify the history so that the share group has passed a record that no member got.
+    let skipped = falsify(&history, |event| match event {
+        Event::Queue(QueueEvent::Passed { offset, .. }) => {
+            *offset += 1;
+            true
+        }
+        _ => false,
+    });
+    check(skipped, "SHR-1");
 }
 
 /// Cuts the power of all nodes at once, under load.

@@ -58,6 +58,7 @@ impl MockRun {
             rate: None,
             transactions: false,
             administrator: false,
+            queue: None,
             properties: Vec::new(),
         };
         if swallow == Swallow::Commits {

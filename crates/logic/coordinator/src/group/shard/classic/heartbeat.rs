@@ -60,12 +60,12 @@ impl GroupShard {
         if request.group_id.is_empty() {
             return Err(ErrorCode::InvalidGroupId);
         }
-        if self.consumer_groups.contains_key(request.group_id.as_str()) {
+        if self.groups.consumer(&request.group_id).is_some() {
             return self.heartbeat_consumer_group(now, request, cluster);
         }
         let group = self
             .groups
-            .get_mut(request.group_id.as_str())
+            .classic_mut(request.group_id.as_str())
             .ok_or(ErrorCode::UnknownMemberId)?;
         group.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
         if request.generation_id != group.generation {
@@ -86,7 +86,7 @@ impl GroupShard {
         let armed_at = self.armed_at(group_id);
         let member = self
             .groups
-            .get_mut(group_id)
+            .classic_mut(group_id)
             .and_then(|group| group.members.get_mut(member_id));
         if let Some(member) = member {
             member.restart_session(now);

@@ -8,7 +8,8 @@ use types::{ErrorCode, TimestampMs, Uuid};
 
 use crate::encoding::MAX_STRING_BYTES;
 use crate::group::classic::{ClassicGroup, Member, Turn};
-use crate::group::consumer::{ClusterView, ConsumerGroup};
+use crate::group::consumer::ClusterView;
+use crate::group::kinds::Group;
 use crate::group::shard::GroupShard;
 use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
@@ -140,23 +141,27 @@ impl GroupShard {
         let mut names = BTreeSet::new();
         request.protocols.retain(|protocol| names.insert(protocol.name.clone()));
 
-        if let Some(group) = self.consumer_groups.get(request.group_id.as_str()) {
-            return if group.members.is_empty() {
-                remove_empty_consumer_group(group, token, &request)
-            } else {
-                self.join_consumer_group(now, token, &request, cluster)
-            };
+        match self.groups.get(&request.group_id) {
+            None | Some(Group::Classic(_)) => {}
+            Some(group @ (Group::Consumer(_) | Group::Streams(_))) if group.is_empty() => {
+                return remove_empty_group(group, token, &request);
+            }
+            Some(Group::Consumer(_)) => return self.join_consumer_group(now, token, &request, cluster),
+            Some(Group::Share(_) | Group::Streams(_)) => {
+                turn.refuse_join(token, ErrorCode::InconsistentGroupProtocol, "");
+                return turn.effects;
+            }
         }
         let group_id = request.group_id.clone();
-        if !self.groups.contains_key(group_id.as_str()) {
+        if !self.groups.contains(&group_id) {
             if !request.member_id.is_empty() {
                 turn.refuse_join(token, ErrorCode::UnknownMemberId, &request.member_id);
                 return turn.effects;
             }
             let id: Arc<str> = Arc::from(group_id.as_str());
-            self.groups.insert(id.clone(), ClassicGroup::new(id, now));
+            self.groups.insert_classic(ClassicGroup::new(id, now));
         }
-        if let Some(group) = self.groups.get_mut(group_id.as_str()) {
+        if let Some(group) = self.groups.classic_mut(group_id.as_str()) {
             if !accepts(group, &request.member_id, turn.config.max_size) {
                 group.expel(&mut turn, &request.member_id);
                 turn.refuse_join(token, ErrorCode::GroupMaxSizeReached, "");
@@ -196,9 +201,9 @@ impl GroupShard {
     }
 }
 
-/// Removes a consumer group without members, so that the classic protocol can use its id. The JoinGroup gets
+/// Removes a consumer or streams group without members, so that the classic protocol can use its id. The JoinGroup gets
 /// COORDINATOR_LOAD_IN_PROGRESS, so the client retries and creates a classic group.
-fn remove_empty_consumer_group(group: &ConsumerGroup, token: ReplyToken, request: &JoinGroupRequest) -> GroupEffects {
+fn remove_empty_group(group: &Group, token: ReplyToken, request: &JoinGroupRequest) -> GroupEffects {
     let mut effects = GroupEffects {
         records: group.tombstones(),
         ..GroupEffects::default()

@@ -65,7 +65,7 @@ impl GroupShard {
         request: LeaveGroupRequest,
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
-        if self.consumer_groups.contains_key(request.group_id.as_str()) {
+        if self.groups.consumer(&request.group_id).is_some() {
             return self.leave_consumer_group(now, token, request, cluster);
         }
         let mut turn = self.turn(now);
@@ -80,7 +80,7 @@ impl GroupShard {
             );
             return turn.effects;
         }
-        let mut group = self.groups.get_mut(request.group_id.as_str());
+        let mut group = self.groups.classic_mut(request.group_id.as_str());
         let mut members = Vec::new();
         for LeavingMember {
             member_id,

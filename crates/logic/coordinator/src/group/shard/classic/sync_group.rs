@@ -79,7 +79,7 @@ impl GroupShard {
         request: SyncGroupRequest,
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
-        if self.consumer_groups.contains_key(request.group_id.as_str()) {
+        if self.groups.consumer(&request.group_id).is_some() {
             return self.sync_consumer_group(now, token, &request, cluster);
         }
         let mut turn = self.turn(now);
@@ -87,7 +87,7 @@ impl GroupShard {
         let refusal = if group_id.is_empty() {
             Err(ErrorCode::InvalidGroupId)
         } else {
-            match self.groups.get_mut(group_id.as_str()) {
+            match self.groups.classic_mut(group_id.as_str()) {
                 Some(group) if group.state != GroupState::Empty => sync(group, &mut turn, token, request),
                 Some(_) | None => Err(ErrorCode::UnknownMemberId),
             }

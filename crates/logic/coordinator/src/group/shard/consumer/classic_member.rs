@@ -38,7 +38,7 @@ impl GroupShard {
         match self.on_classic_join(now, request, cluster) {
             Ok((draft_records, response, replaced)) => {
                 let id = self.group_id(&request.group_id);
-                let timers = self.consumer_timers.entry(id).or_default();
+                let timers = self.member_timers.entry(id).or_default();
                 if let Some(replaced) = replaced {
                     timers.forget(&replaced);
                 }
@@ -49,7 +49,7 @@ impl GroupShard {
                 timers.start_rebalance(&response.member_id, response.generation_id, until);
                 self.arm(&request.group_id);
                 effects.records = draft_records;
-                effects.undo = Undo::Consumers(vec![Arc::from(request.group_id.as_str())]);
+                effects.undo = Undo::Timers(vec![Arc::from(request.group_id.as_str())]);
                 effects.reply_committed(token, response);
             }
             Err((error, member_id)) => effects.reply(token, JoinGroupResponse::error(error, &member_id)),
@@ -66,8 +66,8 @@ impl GroupShard {
     ) -> Result<(Vec<crate::CoordinatorRecord>, JoinGroupResponse, Option<String>), (ErrorCode, String)> {
         let refuse = |error: ErrorCode| (error, request.member_id.clone());
         let group = self
-            .consumer_groups
-            .get(request.group_id.as_str())
+            .groups
+            .consumer(request.group_id.as_str())
             .ok_or_else(|| refuse(ErrorCode::UnknownMemberId))?;
         let is_new = request.member_id.is_empty();
         let member_id = if is_new {
@@ -155,7 +155,7 @@ impl GroupShard {
         match self.on_classic_sync(now, request, cluster) {
             Ok((response, session_timeout_ms)) => {
                 let id = self.group_id(&request.group_id);
-                let timers = self.consumer_timers.entry(id).or_default();
+                let timers = self.member_timers.entry(id).or_default();
                 timers.stop_rebalance(&request.member_id);
                 timers.restart_session(&request.member_id, now.plus_timeout(session_timeout_ms));
                 effects.reply_committed(token, response);
@@ -214,7 +214,7 @@ impl GroupShard {
         (member_id, instance_id): (&str, Option<&str>),
         generation_id: i32,
     ) -> Result<(&ConsumerGroup, &ConsumerMember, &ClassicMember), ErrorCode> {
-        let group = self.consumer_groups.get(group_id).ok_or(ErrorCode::UnknownMemberId)?;
+        let group = self.groups.consumer(group_id).ok_or(ErrorCode::UnknownMemberId)?;
         let (member, classic) = classic_member(group, member_id, instance_id)?;
         if generation_id != member.current.epoch {
             return Err(ErrorCode::IllegalGeneration);
@@ -240,7 +240,7 @@ impl GroupShard {
         let rebalancing = is_rebalancing(group, &request.member_id, member)
             || self.is_to_be_assigned(group, now, cluster.overrides(&request.group_id));
         let id = self.group_id(&request.group_id);
-        self.consumer_timers
+        self.member_timers
             .entry(id)
             .or_default()
             .restart_session(&request.member_id, session);
@@ -257,12 +257,12 @@ impl GroupShard {
 
     /// Starts the rebalance timeout of a member that must join again. Repeated heartbeats don't restart it.
     fn expect_join(&mut self, now: TimestampMs, group_id: &str, member_id: &str) {
-        let group = self.consumer_groups.get(group_id);
+        let group = self.groups.consumer(group_id);
         let Some(member) = group.and_then(|group| group.members.get(member_id)) else {
             return;
         };
         let (epoch, timeout) = (member.current.epoch, member.subscription.rebalance_timeout_ms);
-        if let Some(timers) = self.consumer_timers.get_mut(group_id)
+        if let Some(timers) = self.member_timers.get_mut(group_id)
             && !timers.is_rebalancing(member_id)
         {
             timers.start_rebalance(member_id, epoch, now.plus_timeout(timeout));
@@ -281,7 +281,7 @@ impl GroupShard {
         let mut effects = GroupEffects::default();
         let mut members = Vec::new();
         let mut gone = Vec::new();
-        if let Some(group) = self.consumer_groups.get(request.group_id.as_str()) {
+        if let Some(group) = self.groups.consumer(request.group_id.as_str()) {
             let mut draft = Draft::new(Cow::Borrowed(group));
             for LeavingMember {
                 member_id,
@@ -308,9 +308,9 @@ impl GroupShard {
                 self.downgrade_if_classic(&mut draft, now, cluster);
             }
             effects.records = draft.records;
-            effects.undo = Undo::Consumers(vec![group.id.clone()]);
+            effects.undo = Undo::Timers(vec![group.id.clone()]);
         }
-        if let Some(timers) = self.consumer_timers.get_mut(request.group_id.as_str()) {
+        if let Some(timers) = self.member_timers.get_mut(request.group_id.as_str()) {
             gone.iter().for_each(|member_id| timers.forget(member_id));
         }
         self.arm(&request.group_id);

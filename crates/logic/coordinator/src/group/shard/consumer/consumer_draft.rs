@@ -21,7 +21,7 @@ pub(super) struct Draft<'a> {
 
 impl ConsumerGroup {
     /// The tombstones that remove the group with all its records, except for its offsets.
-    pub(in crate::group::shard) fn tombstones(&self) -> Vec<CoordinatorRecord> {
+    pub(crate) fn tombstones(&self) -> Vec<CoordinatorRecord> {
         let mut draft = Draft::new(Cow::Borrowed(self));
         draft.remove_group();
         draft.records

@@ -2,6 +2,7 @@
 
 use types::ErrorCode;
 
+use crate::group::classic::CONSUMER;
 use crate::group::record::{Assignment, HeldPartitions, MemberSubscription};
 use crate::group::shard::GroupShard;
 use crate::{ConsumerGroupState, CoordinatorResponse, GroupEffects, ReplyToken};
@@ -56,15 +57,11 @@ impl CoordinatorResponse for ConsumerGroupDescribeResponse {
 }
 
 impl GroupShard {
-    /// Describes a consumer group and its members. The id of a classic group gets GROUP_ID_NOT_FOUND.
+    /// Describes a consumer group and its members. The id of another kind of group gets GROUP_ID_NOT_FOUND.
     pub fn consumer_group_describe(&self, token: ReplyToken, request: ConsumerGroupDescribeRequest) -> GroupEffects {
         let group_id = request.group_id;
-        let Some(group) = self.consumer_groups.get(group_id.as_str()) else {
-            let message = if self.groups.contains_key(group_id.as_str()) {
-                format!("Group {group_id} is not a consumer group.")
-            } else {
-                format!("Group {group_id} not found.")
-            };
+        let Some(group) = self.groups.consumer(group_id.as_str()) else {
+            let message = self.groups.not_found(&group_id, CONSUMER);
             return GroupEffects::read(
                 token,
                 ConsumerGroupDescribeResponse::error(group_id, ErrorCode::GroupIdNotFound, Some(message)),

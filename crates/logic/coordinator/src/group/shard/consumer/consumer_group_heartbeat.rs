@@ -10,11 +10,12 @@ use super::consumer_draft::Draft;
 use super::consumer_group_describe::all_held;
 use super::consumer_place::find_member;
 use super::consumer_request::{check, is_full, updated};
+use crate::group::classic::CONSUMER;
 use crate::group::consumer::{
     AWAY, AssignorKind, ClusterView, ConsumerGroup, GroupOverrides, Reconciliation, TopicFilter, new_targets,
     next_assignment,
 };
-use crate::group::record::{Assignment, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, RecordKey};
+use crate::group::record::{Assignment, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState};
 use crate::group::shard::GroupShard;
 use crate::group::undo::Undo;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
@@ -133,7 +134,7 @@ impl GroupShard {
                     self.hand_over_members(now, &request.group_id, &mut effects);
                 }
                 self.update_consumer_timers(now, &request.group_id, &outcome, cluster);
-                effects.undo = Undo::Consumers(vec![self.group_id(&request.group_id)]);
+                effects.undo = Undo::Timers(vec![self.group_id(&request.group_id)]);
                 effects.records = outcome.records;
                 effects.reply_committed(token, outcome.response);
             }
@@ -218,7 +219,7 @@ impl GroupShard {
 
     /// Whether the group's subscribed topics were already checked against the current cluster metadata.
     fn has_seen(&self, group_id: &str, cluster: &dyn ClusterView) -> bool {
-        self.consumer_timers
+        self.member_timers
             .get(group_id)
             .is_some_and(|timers| timers.seen_version == Some(cluster.version()))
     }
@@ -268,10 +269,13 @@ impl GroupShard {
         cluster: &dyn ClusterView,
     ) -> Result<(Draft<'_>, bool), Refusal> {
         let group_id = request.group_id.as_str();
-        if let Some(group) = self.consumer_groups.get(group_id) {
+        if let Some(group) = self.groups.consumer(group_id) {
             return Ok((Draft::new(Cow::Borrowed(group)), false));
         }
-        let classic = self.groups.get(group_id);
+        let classic = self.groups.classic(group_id);
+        if classic.is_none() && self.groups.contains(group_id) {
+            return Err((ErrorCode::GroupIdNotFound, self.groups.not_found(group_id, CONSUMER)));
+        }
         // An empty classic group is replaced even if it has pending member ids. The clients that hold these ids may
         // join the consumer group as classic members.
         if let Some(classic) = classic.filter(|group| group.state != GroupState::Empty) {
@@ -286,9 +290,9 @@ impl GroupShard {
             return Err((ErrorCode::GroupIdNotFound, format!("Group {group_id} not found.")));
         }
         let mut draft = Draft::new(Cow::Owned(ConsumerGroup::new(self.group_id(group_id))));
-        if self.metadata.contains_key(group_id) {
-            draft.put_tombstone(RecordKey::encode_group_metadata(group_id));
-        }
+        draft
+            .records
+            .extend(self.vacate_classic(group_id).into_iter().flatten());
         Ok((draft, false))
     }
 
@@ -371,7 +375,7 @@ impl GroupShard {
     ) {
         let session = self.consumer_session_timeout_ms(group_id, cluster);
         let id = self.group_id(group_id);
-        let timers = self.consumer_timers.entry(id).or_default();
+        let timers = self.member_timers.entry(id).or_default();
         if let Some(replaced) = &outcome.replaced {
             timers.forget(replaced);
         }

@@ -9,8 +9,7 @@ use crate::group::record::{
 use crate::group::shard::GroupShard;
 
 impl GroupShard {
-    /// Applies a record of a consumer group. Ignores the records of offsets and classic groups, which the caller
-    /// handles.
+    /// Applies a record of a consumer group. Ignores all other records, which the caller handles.
     pub(in crate::group::shard) fn replay_consumer(
         &mut self,
         key: RecordKey,
@@ -19,12 +18,8 @@ impl GroupShard {
         match key {
             RecordKey::ConsumerGroup { group_id } => match value.map(GroupEpoch::decode).transpose()? {
                 Some(epoch) => self.consumer_group_mut(&group_id).epoch = epoch,
-                None => {
-                    self.consumer_groups.remove(group_id.as_str());
-                    self.consumer_timers.remove(group_id.as_str());
-                    self.materialize_if_offsets(&group_id);
-                    self.arm(&group_id);
-                }
+                None if self.groups.consumer(&group_id).is_some() => self.remove_group(&group_id),
+                None => {}
             },
             RecordKey::ConsumerMember { group_id, member_id } => {
                 match value.map(MemberSubscription::decode).transpose()? {
@@ -62,24 +57,23 @@ impl GroupShard {
                     }),
                 }
             }
-            RecordKey::OffsetCommit { .. } | RecordKey::GroupMetadata { .. } | RecordKey::Unknown { .. } => {}
+            RecordKey::OffsetCommit { .. }
+            | RecordKey::GroupMetadata { .. }
+            | RecordKey::Share(_)
+            | RecordKey::Streams(_)
+            | RecordKey::Unknown { .. } => {}
         }
         Ok(())
     }
 
-    /// Returns the consumer group, and creates it if it is missing. A classic group with the same id is removed.
+    /// Returns the consumer group, and creates it if it is missing. Another kind of group with the same id is removed.
     fn consumer_group_mut(&mut self, group_id: &str) -> &mut ConsumerGroup {
-        let id = self.group_id(group_id);
-        if self.groups.remove(group_id).is_some() {
-            self.arm(group_id);
-        }
-        self.consumer_groups
-            .entry(id.clone())
-            .or_insert_with(|| ConsumerGroup::new(id))
+        let id = self.claim_id(group_id);
+        self.groups.consumer_or_new(&id)
     }
 
     fn known_mut(&mut self, group_id: &str, change: impl FnOnce(&mut ConsumerGroup)) {
-        if let Some(group) = self.consumer_groups.get_mut(group_id) {
+        if let Some(group) = self.groups.consumer_mut(group_id) {
             change(group);
         }
     }

@@ -7,9 +7,10 @@ use types::TimestampMs;
 
 use super::consumer_draft::Draft;
 use crate::CoordinatorRecord;
-use crate::group::consumer::{ClusterView, ConsumerDue, ConsumerGroup, ConsumerTimers};
+use crate::group::consumer::{ClusterView, ConsumerGroup};
 use crate::group::record::MemberState;
 use crate::group::shard::GroupShard;
+use crate::group::timers::{MemberDue, MemberTimers};
 
 impl GroupShard {
     /// Removes the members whose session or rebalance timeout has expired. The returned records fit into one batch.
@@ -19,24 +20,16 @@ impl GroupShard {
         group_id: &str,
         cluster: &dyn ClusterView,
     ) -> Vec<CoordinatorRecord> {
-        let mut overdue = Vec::new();
-        while let Some(due) = self
-            .consumer_timers
-            .get_mut(group_id)
-            .and_then(|timers| timers.take_due(now))
-        {
-            overdue.push(due);
-        }
-        let Some(group) = self.consumer_groups.get(group_id) else {
-            self.consumer_timers.remove(group_id);
+        let overdue = self.take_overdue(now, group_id);
+        let Some(group) = self.groups.consumer(group_id) else {
             return Vec::new();
         };
         let mut draft = Draft::new(Cow::Borrowed(group));
         let mut gone = Vec::new();
         for due in overdue {
             let member_id = match due {
-                ConsumerDue::Session(member_id) => member_id,
-                ConsumerDue::Rebalance { member_id, epoch } => {
+                MemberDue::Session(member_id) => member_id,
+                MemberDue::Rebalance { member_id, epoch } => {
                     let member = draft.group.members.get(&member_id);
                     if member.is_none_or(|member| member.current.epoch != epoch) {
                         continue;
@@ -54,13 +47,13 @@ impl GroupShard {
             self.downgrade_if_classic(&mut draft, now, cluster);
         }
         let records = draft.records;
-        if let Some(timers) = self.consumer_timers.get_mut(group_id) {
+        if let Some(timers) = self.member_timers.get_mut(group_id) {
             gone.iter().for_each(|member_id| timers.forget(member_id));
         }
         records
     }
 
-    /// Makes the group's timers match its members again, after appending the group's records to the log has failed.
+    /// Makes the group's timers match its members after loading or after a refused append.
     pub(in crate::group::shard) fn restore_consumer_timers(
         &mut self,
         now: TimestampMs,
@@ -68,23 +61,10 @@ impl GroupShard {
         cluster: &dyn ClusterView,
     ) {
         let session_timeout_ms = self.consumer_session_timeout_ms(group_id, cluster);
-        if let Some(group) = self.consumer_groups.get(group_id) {
-            let timers = self.consumer_timers.entry(group.id.clone()).or_default();
+        if let Some(group) = self.groups.consumer(group_id) {
+            let timers = self.member_timers.entry(group.id.clone()).or_default();
             timers.retain(|member_id| group.members.contains_key(member_id));
             timers.seen_version = None;
-            start_timers(timers, group, now, session_timeout_ms);
-        } else {
-            self.consumer_timers.remove(group_id);
-        }
-        self.arm(group_id);
-    }
-
-    /// Starts the timers of all consumer groups after the coordinator has loaded its partition. Every member gets a
-    /// full session timeout, and a full rebalance timeout if it is revoking partitions.
-    pub(in crate::group::shard) fn start_consumer_timers(&mut self, now: TimestampMs, cluster: &dyn ClusterView) {
-        for (group_id, group) in &self.consumer_groups {
-            let session_timeout_ms = self.consumer_session_timeout_ms(group_id, cluster);
-            let timers = self.consumer_timers.entry(group_id.clone()).or_default();
             start_timers(timers, group, now, session_timeout_ms);
         }
     }
@@ -98,7 +78,7 @@ impl GroupShard {
 
 /// Starts the missing timers: a session for each member, and a rebalance timeout for each that is revoking
 /// partitions.
-fn start_timers(timers: &mut ConsumerTimers, group: &ConsumerGroup, now: TimestampMs, session_timeout_ms: i32) {
+fn start_timers(timers: &mut MemberTimers, group: &ConsumerGroup, now: TimestampMs, session_timeout_ms: i32) {
     for (member_id, member) in &group.members {
         let classic = member.subscription.classic.as_ref();
         let session = classic.map_or(session_timeout_ms, |classic| classic.session_timeout_ms);

@@ -134,10 +134,10 @@ impl GroupShard {
     /// REBALANCE_IN_PROGRESS, and every member gets a new session timer.
     pub(super) fn hand_over_members(&mut self, now: TimestampMs, group_id: &str, effects: &mut GroupEffects) {
         let id = self.group_id(group_id);
-        let Some(group) = self.groups.get_mut(group_id) else {
+        let Some(group) = self.groups.classic_mut(group_id) else {
             return;
         };
-        let timers = self.consumer_timers.entry(id).or_default();
+        let timers = self.member_timers.entry(id).or_default();
         for (member_id, member) in &mut group.members {
             member.refuse_waiting(effects, ErrorCode::RebalanceInProgress, member_id);
             timers.restart_session(member_id, now.plus_timeout(member.session_timeout_ms));

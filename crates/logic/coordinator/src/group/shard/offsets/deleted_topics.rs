@@ -26,7 +26,11 @@ impl CommittedTopic {
 }
 
 /// Whether `id` is known, and isn't the id of the topic that has this name now, or of one that it was rescued from.
-pub(super) fn is_of_deleted_topic(name: &TopicName, id: Option<TopicId>, cluster: &dyn ClusterView) -> bool {
+pub(in crate::group::shard) fn is_of_deleted_topic(
+    name: &TopicName,
+    id: Option<TopicId>,
+    cluster: &dyn ClusterView,
+) -> bool {
     id.is_some_and(|id| {
         cluster
             .topic(name)

@@ -10,6 +10,7 @@ mod txn_offset_commit;
 
 pub use complete_transaction::CompleteTransactionResponse;
 pub use deleted_topics::CommittedTopic;
+pub(super) use deleted_topics::is_of_deleted_topic;
 pub use offset_commit::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit, PartitionResult};
 pub use offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 pub use offset_fetch::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};

@@ -1,12 +1,13 @@
 //! OffsetCommit. Members of a classic group must commit with the current generation. Clients that aren't members may
-//! only commit while the group is empty. Members of a consumer group may commit with an older member epoch, for
-//! partitions that they have held since that epoch (KIP-1251).
+//! only commit while the group is empty. Members of a consumer or streams group may commit with an older member epoch,
+//! for partitions that they have held since that epoch (KIP-1251). A share group has no committed offsets.
 
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicName};
 
 use super::deleted_topics::is_of_deleted_topic;
 use crate::encoding::MAX_STRING_BYTES;
 use crate::group::consumer::{ClusterView, ConsumerGroup, ConsumerMember};
+use crate::group::kinds::Group;
 use crate::group::record::{CommittedOffset, HeldPartitions, RecordKey};
 use crate::group::shard::GroupShard;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
@@ -174,7 +175,7 @@ impl GroupShard {
     /// Renews the session of the classic member that commits offsets. The commit shows that the member is alive, even
     /// if it is busy processing records.
     fn restart_session_of_committer(&mut self, now: TimestampMs, request: &OffsetCommitRequest) {
-        let state = self.groups.get(request.group_id.as_str()).map(|group| group.state);
+        let state = self.groups.classic(request.group_id.as_str()).map(|group| group.state);
         if matches!(state, Some(GroupState::Stable | GroupState::PreparingRebalance)) {
             self.restart_session(now, &request.group_id, &request.member_id);
         }
@@ -197,21 +198,18 @@ impl GroupShard {
         let is_producer = committer == Committer::Producer;
         let names_member =
             request.generation_id >= 0 || !request.member_id.is_empty() || request.group_instance_id.is_some();
-        if is_producer && !names_member {
-            return Ok(());
-        }
-        if let Some(group) = self.consumer_groups.get(request.group_id.as_str()) {
-            return self.validate_member_commit(group, request, committer, cluster);
-        }
-        let Some(group) = self.groups.get(request.group_id.as_str()) else {
-            return if request.generation_id < 0 {
-                // The group needn't exist. Replaying the commit creates a group that only stores offsets.
-                Ok(())
-            } else if is_producer || request.api_version >= FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND {
-                Err(ErrorCode::GroupIdNotFound)
-            } else {
-                Err(ErrorCode::IllegalGeneration)
-            };
+        let group = match self.groups.get(&request.group_id) {
+            Some(Group::Share(_)) => return Err(ErrorCode::GroupIdNotFound),
+            _ if is_producer && !names_member => return Ok(()),
+            Some(Group::Consumer(group)) => return self.validate_member_commit(group, request, committer, cluster),
+            Some(Group::Streams(group)) => return group.validate_offset_commit(request, is_producer),
+            Some(Group::Classic(group)) => group,
+            // The group needn't exist. Replaying the commit creates a group that only stores offsets.
+            None if request.generation_id < 0 => return Ok(()),
+            None if is_producer || request.api_version >= FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND => {
+                return Err(ErrorCode::GroupIdNotFound);
+            }
+            None => return Err(ErrorCode::IllegalGeneration),
         };
         if request.generation_id < 0 && group.state == GroupState::Empty {
             return Ok(());

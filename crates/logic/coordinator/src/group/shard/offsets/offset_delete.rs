@@ -2,6 +2,7 @@
 
 use types::ErrorCode;
 
+use crate::group::kinds::Group;
 use crate::group::record::RecordKey;
 use crate::group::shard::GroupShard;
 use crate::{
@@ -39,12 +40,13 @@ impl GroupShard {
     /// Deletes committed offsets, and the pending offsets of open transactions. As in Kafka, a partition without an
     /// offset gets no error.
     pub fn offset_delete(&self, token: ReplyToken, request: OffsetDeleteRequest) -> GroupEffects {
-        let consumers = self.consumer_groups.get(request.group_id.as_str());
-        let refusal = match self.groups.get(request.group_id.as_str()) {
-            None if consumers.is_some() => None,
-            None => Some(ErrorCode::GroupIdNotFound),
-            Some(group) if group.state != GroupState::Empty && !group.is_consumers() => Some(ErrorCode::NonEmptyGroup),
-            Some(_) => None,
+        let group = self.groups.get(&request.group_id);
+        let refusal = match group {
+            None | Some(Group::Share(_)) => Some(ErrorCode::GroupIdNotFound),
+            Some(Group::Classic(group)) if group.state != GroupState::Empty && !group.is_consumers() => {
+                Some(ErrorCode::NonEmptyGroup)
+            }
+            Some(Group::Classic(_) | Group::Consumer(_) | Group::Streams(_)) => None,
         };
         if let Some(error) = refusal {
             return GroupEffects::read(
@@ -55,13 +57,11 @@ impl GroupShard {
                 },
             );
         }
-        let group = self.groups.get(request.group_id.as_str());
         let held = self.offsets.get(request.group_id.as_str());
         let mut effects = GroupEffects::default();
         let mut partitions = Vec::new();
         for each in request.topics {
-            let subscribed = group.is_some_and(|group| group.is_subscribed_to(each.topic.as_str()))
-                || consumers.is_some_and(|group| group.is_subscribed_to(&each.topic));
+            let subscribed = group.is_some_and(|group| group.needs_offsets_of(&each.topic));
             let error = if subscribed {
                 ErrorCode::GroupSubscribedToTopic
             } else {

@@ -4,16 +4,21 @@
 //! - for a group that only stores offsets: at the commit;
 //! - for an empty classic group: when the group becomes empty;
 //! - for a stable classic group of consumers: at the commit, but only for topics that no member is subscribed to;
-//! - for a consumer group (KIP-848): at the commit, but only for topics that no member is subscribed to;
+//! - for a consumer or streams group: at the commit, but only for topics that no member is subscribed to;
 //! - for any other group: never, so its offsets don't expire.
 //!
 //! While an open transaction has an offset for a partition, neither that partition's committed offset nor the group
 //! expires (KAFKA-19163).
+//!
+//! A share group never expires. A streams group stays for at least one more interval between checks. Its members may
+//! only have paused, and GROUP_ID_NOT_FOUND would end them.
+
+use std::collections::BTreeMap;
 
 use types::{TimestampMs, TopicName};
 
-use crate::group::classic::{ClassicGroup, GroupId};
-use crate::group::consumer::ConsumerGroup;
+use crate::group::classic::GroupId;
+use crate::group::kinds::Group;
 use crate::group::record::{CommittedOffset, RecordKey};
 use crate::group::shard::GroupShard;
 use crate::{CoordinatorRecord, GroupState};
@@ -26,69 +31,37 @@ impl GroupShard {
     /// Writes tombstones for expired offsets, and schedules the next check for expired offsets.
     pub(in crate::group::shard) fn expire_offsets(&mut self, now: TimestampMs, records: &mut Vec<CoordinatorRecord>) {
         let limit = records.len() + MAX_TOMBSTONES;
-        for group in self.groups.values() {
+        let interval_ms = self.config.offsets_retention_check_interval_ms.max(1);
+        let mut unused_since = BTreeMap::new();
+        for (id, group) in self.groups.iter() {
             if records.len() >= limit {
                 break;
             }
-            let all_expired = self.expire_group_offsets(group, now, limit, records);
-            if all_expired && group.state == GroupState::Empty && self.metadata.contains_key(&group.id) {
-                records.push(CoordinatorRecord::tombstone(RecordKey::encode_group_metadata(
-                    &group.id,
-                )));
+            let is_needed = |topic: &TopicName| group.needs_offsets_of(topic);
+            let is_expired = |committed: &CommittedOffset| {
+                let since = retention_start(group, committed);
+                since.is_some_and(|since| self.is_expired(committed, since, now))
+            };
+            if !self.expire_offsets_of(id, limit, records, is_needed, is_expired) || !group.is_empty() {
+                continue;
             }
-        }
-        for group in self.consumer_groups.values() {
-            if records.len() >= limit {
-                break;
-            }
-            let all_expired = self.expire_consumer_offsets(group, now, limit, records);
-            if all_expired && group.members.is_empty() {
+            let expires = match group {
+                Group::Classic(_) => self.metadata.contains_key(id),
+                Group::Consumer(_) => true,
+                Group::Share(_) => false,
+                Group::Streams(_) => {
+                    let since = self.unused_since.get(id).copied().unwrap_or(now);
+                    unused_since.insert(id.clone(), since);
+                    now.since(since) >= interval_ms
+                }
+            };
+            if expires {
                 records.extend(group.tombstones());
             }
         }
-        let full = records.len() >= limit;
-        let interval = if full {
-            1
-        } else {
-            self.config.offsets_retention_check_interval_ms.max(1)
-        };
-        let any = !self.groups.is_empty() || !self.consumer_groups.is_empty();
-        self.expiry_at = any.then(|| now.plus_ms(interval));
-    }
-
-    fn expire_group_offsets(
-        &self,
-        group: &ClassicGroup,
-        now: TimestampMs,
-        limit: usize,
-        records: &mut Vec<CoordinatorRecord>,
-    ) -> bool {
-        let is_needed = |topic: &TopicName| group.is_subscribed_to(topic.as_str());
-        self.expire_offsets_of(&group.id, limit, records, is_needed, |committed| {
-            let since = if group.protocol_type.is_none() {
-                committed.commit_timestamp
-            } else if group.state == GroupState::Empty {
-                group.current_state_timestamp.unwrap_or(committed.commit_timestamp)
-            } else if group.state == GroupState::Stable && group.is_consumers() && group.subscribed_topics.is_some() {
-                committed.commit_timestamp
-            } else {
-                return false;
-            };
-            self.is_expired(committed, since, now)
-        })
-    }
-
-    fn expire_consumer_offsets(
-        &self,
-        group: &ConsumerGroup,
-        now: TimestampMs,
-        limit: usize,
-        records: &mut Vec<CoordinatorRecord>,
-    ) -> bool {
-        let is_needed = |topic: &TopicName| group.is_subscribed_to(topic);
-        self.expire_offsets_of(&group.id, limit, records, is_needed, |committed| {
-            self.is_expired(committed, committed.commit_timestamp, now)
-        })
+        self.unused_since = unused_since;
+        let pause_ms = if records.len() >= limit { 1 } else { interval_ms };
+        self.expiry_at = (!self.groups.is_empty()).then(|| now.plus_ms(pause_ms));
     }
 
     /// Writes tombstones for one group's expired offsets. Returns whether the group has no offsets left.
@@ -120,6 +93,23 @@ impl GroupShard {
         match committed.expire_timestamp {
             Some(expires) => now >= expires,
             None => now.since(since) >= self.config.offsets_retention_ms,
+        }
+    }
+}
+
+/// When the retention period of a group's offset has begun. `None` if the offset doesn't expire.
+fn retention_start(group: &Group, committed: &CommittedOffset) -> Option<TimestampMs> {
+    match group {
+        Group::Classic(group) if group.protocol_type.is_some() => {
+            if group.state == GroupState::Empty {
+                return group.current_state_timestamp.or(Some(committed.commit_timestamp));
+            }
+            let knows_topics =
+                group.state == GroupState::Stable && group.is_consumers() && group.subscribed_topics.is_some();
+            knows_topics.then_some(committed.commit_timestamp)
+        }
+        Group::Classic(_) | Group::Consumer(_) | Group::Share(_) | Group::Streams(_) => {
+            Some(committed.commit_timestamp)
         }
     }
 }

@@ -4,6 +4,7 @@
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 
 use super::deleted_topics::is_of_deleted_topic;
+use crate::group::kinds::Group;
 use crate::group::record::{CommittedOffset, RecordKey};
 use crate::group::shard::GroupShard;
 use crate::{ClusterView, CoordinatorRecord, CoordinatorResponse, GroupEffects, ReplyToken};
@@ -159,10 +160,14 @@ impl GroupShard {
 
     /// Refuses a member with a stale epoch, because its partitions may already belong to another member.
     fn validate_offset_fetch(&self, request: &OffsetFetchRequest) -> Result<(), ErrorCode> {
-        let (Some((member_id, epoch)), Some(group)) =
-            (&request.member, self.consumer_groups.get(request.group_id.as_str()))
-        else {
+        let Some((member_id, epoch)) = &request.member else {
             return Ok(());
+        };
+        let group = match self.groups.get(&request.group_id) {
+            Some(Group::Consumer(group)) => group,
+            Some(Group::Streams(group)) => return group.validate_offset_fetch(Some(member_id), *epoch),
+            // As in Kafka, a share group is answered like a group that doesn't exist: without offsets and errors.
+            Some(Group::Classic(_) | Group::Share(_)) | None => return Ok(()),
         };
         let member = group.members.get(member_id).ok_or(ErrorCode::UnknownMemberId)?;
         if member.current.epoch == *epoch {

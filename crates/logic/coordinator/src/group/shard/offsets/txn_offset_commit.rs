@@ -31,9 +31,11 @@ impl GroupShard {
         request: OffsetCommitRequest,
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
+        // As in Kafka, a share group is refused with GROUP_ID_NOT_FOUND in every version.
+        let is_share_group = self.groups.share(&request.group_id).is_some();
         let verdict = match self.validate_offset_commit(&request, Committer::Producer, cluster) {
             Err(ErrorCode::GroupIdNotFound | ErrorCode::StaleMemberEpoch)
-                if request.api_version < FIRST_VERSION_WITH_EXACT_ERRORS =>
+                if request.api_version < FIRST_VERSION_WITH_EXACT_ERRORS && !is_share_group =>
             {
                 Err(ErrorCode::IllegalGeneration)
             }

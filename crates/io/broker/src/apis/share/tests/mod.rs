@@ -1,0 +1,6 @@
+//! ShareFetch and ShareAcknowledge on a single broker, with a real log and a real share coordinator. The clock is paused.
+
+mod fetching;
+mod queue;
+mod sessions;
+mod storing;

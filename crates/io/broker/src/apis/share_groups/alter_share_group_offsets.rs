@@ -1,0 +1,86 @@
+//! AlterShareGroupOffsets (91, KIP-932): sets the start offsets of a share group without members.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use access::{Operation, Resource};
+use coordinator::ShareRefusal;
+use metadata::MetadataImage;
+use types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition};
+use wire::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic as AskedTopic;
+use wire::messages::alter_share_group_offsets_response::{
+    AlterShareGroupOffsetsResponsePartition as Partition, AlterShareGroupOffsetsResponseTopic as Topic,
+};
+use wire::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse};
+
+use super::share_answers::{check_served, message_of, reason_for};
+use crate::apis::access::RequestAccess;
+use crate::apis::exchange::{Handled, decode, respond};
+use crate::apis::groups::group_answers::check_group;
+use crate::context::{ApiRequest, BrokerContext};
+
+pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+    let header = request.header;
+    let access = RequestAccess::new(&broker, &request.client, header.api_key);
+    let body: AlterShareGroupOffsetsRequest = decode(&header, request.body)?;
+    let response = AlterShareGroupOffsetsResponse::default();
+    let response = match alter(&broker, &access, body).await {
+        Ok(topics) => response.with_responses(topics),
+        Err(refusal) => response
+            .with_error_code(refusal.error.code())
+            .with_error_message(reason_for(&refusal)),
+    };
+    respond(&header, &response)
+}
+
+async fn alter(
+    broker: &BrokerContext,
+    access: &RequestAccess<'_>,
+    body: AlterShareGroupOffsetsRequest,
+) -> Result<Vec<Topic>, ShareRefusal> {
+    check_served(broker)?;
+    check_group(access, Operation::Read, &body.group_id)?;
+    let image = broker.shared.image.load_full();
+    let found: Vec<Vec<Found>> = body.topics.iter().map(|topic| find(access, &image, topic)).collect();
+    let offsets: BTreeMap<TopicIdPartition, Offset> = found.iter().flatten().flatten().copied().collect();
+    let altered = broker.share_groups.alter(&body.group_id.0, offsets).await?;
+    let topics = body.topics.into_iter().zip(found).map(|(topic, found)| {
+        let is_forbidden = found.contains(&Err(ErrorCode::TopicAuthorizationFailed));
+        let known = image
+            .topic(&topic.topic_name.0)
+            .filter(|_| !is_forbidden && !found.is_empty());
+        let partitions = topic.partitions.iter().zip(found).map(|(partition, found)| {
+            let result = found.and_then(|(id, _)| *altered.get(&id).unwrap_or(&Err(ErrorCode::UnknownServerError)));
+            let error = result.err().unwrap_or(ErrorCode::None);
+            Partition::default()
+                .with_partition_index(partition.partition_index)
+                .with_error_code(error.code())
+                .with_error_message(message_of(error))
+        });
+        Topic::default()
+            .with_topic_id(known.map(|topic| topic.id.0).unwrap_or_default())
+            .with_partitions(partitions.collect())
+            .with_topic_name(topic.topic_name)
+    });
+    Ok(topics.collect())
+}
+
+/// A requested partition with its new start offset, or the reason why it can't be altered.
+type Found = Result<(TopicIdPartition, Offset), ErrorCode>;
+
+fn find(access: &RequestAccess<'_>, image: &MetadataImage, asked: &AskedTopic) -> Vec<Found> {
+    let permitted = access.check(Operation::Read, Resource::topic(&asked.topic_name.0));
+    let topic = image.topic(&asked.topic_name.0);
+    let found = asked.partitions.iter().map(|asked| {
+        permitted?;
+        let partition = PartitionIndex(asked.partition_index);
+        let topic = topic.filter(|topic| topic.partition(partition).is_some());
+        let topic_id = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?.id;
+        // -1 asks the partition's leader to apply `share.auto.offset.reset` again.
+        if asked.start_offset < -1 {
+            return Err(ErrorCode::InvalidRequest);
+        }
+        Ok((TopicIdPartition { topic_id, partition }, Offset(asked.start_offset)))
+    });
+    found.collect()
+}

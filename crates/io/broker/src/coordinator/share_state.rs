@@ -1,0 +1,133 @@
+//! The share coordinator. The module `share_state` finds it, and sends it the requests of this broker.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::ShareStateConfig;
+use coordinator::share_state::{
+    SharePartitionKey, ShareStateCluster, ShareStateRequest, ShareStateResponse, ShareStateSettings, ShareStateShard,
+};
+use metadata::{ImageDelta, MetadataImage};
+use replicas::{ReplicaManager, SHARE_STATE_TOPIC};
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId};
+
+use super::coordinator_kind::CoordinatorKind;
+use super::coordinator_runtime::CoordinatorRuntime;
+use super::image_view::ImageView;
+use super::shard_metrics::LoadMetrics;
+use crate::metrics::ShareMetrics;
+
+#[derive(Debug)]
+struct ShareStateKind {
+    config: ShareStateConfig,
+    metrics: ShareMetrics,
+    replicas: Arc<ReplicaManager>,
+}
+
+impl ShareStateCluster for ImageView {
+    fn partition_count(&self, topic_id: TopicId) -> Option<i32> {
+        self.image.topic_by_id(topic_id).map(|topic| topic.partition_count())
+    }
+}
+
+impl CoordinatorKind for ShareStateKind {
+    type Shard = ShareStateShard;
+    const TOPIC: &'static str = SHARE_STATE_TOPIC;
+
+    fn new_shard(&self, _: LeaderEpoch) -> ShareStateShard {
+        ShareStateShard::new(ShareStateSettings {
+            updates_per_snapshot: self.config.updates_per_snapshot,
+            prune_interval_ms: self.config.prune_interval.as_millis().try_into().unwrap_or(i64::MAX),
+        })
+    }
+
+    fn cluster(image: &ImageView) -> &(dyn ShareStateCluster + 'static) {
+        image
+    }
+
+    fn commit_timeout(&self) -> Duration {
+        self.config.write_timeout
+    }
+
+    fn metrics(&self) -> LoadMetrics {
+        let metrics = self.metrics.clone();
+        LoadMetrics {
+            loading: metrics.loading,
+            load_seconds: metrics.load_seconds.0,
+            loaded_records: metrics.loaded_records,
+            entries: metrics.states,
+        }
+    }
+
+    fn on_committed(&self, partition: PartitionIndex, shard: &mut ShareStateShard) {
+        if let Some(before) = shard.take_obsolete() {
+            self.prune(partition, before);
+        }
+    }
+}
+
+impl ShareStateKind {
+    /// Deletes the records below `before` in the background. After a failure, the shard's next round deletes them.
+    ///
+    /// The log is synced first. Otherwise a power cut could keep the new log start and lose the snapshots after it.
+    fn prune(&self, index: PartitionIndex, before: Offset) {
+        let Ok(partition) = self.replicas.partition_by_name(SHARE_STATE_TOPIC, index) else {
+            return;
+        };
+        let leader_epoch = partition.status().leader_epoch;
+        let pool = self.replicas.pool_of(partition.directory()).clone();
+        let prune = move || {
+            if partition.flush().is_ok()
+                && partition.status().leader_epoch == leader_epoch
+                && let Err(error) = partition.delete_records(before)
+            {
+                tracing::debug!(topic = SHARE_STATE_TOPIC, partition = %index, %error, "failed to prune the log");
+            }
+        };
+        tokio::spawn(async move { pool.run(prune).await });
+    }
+}
+
+/// Stores the states whose partition of `__share_group_state` this broker leads.
+#[derive(Debug)]
+pub(crate) struct ShareCoordinator {
+    runtime: CoordinatorRuntime<ShareStateKind>,
+}
+
+impl ShareCoordinator {
+    /// Creates the coordinator. It loads its states when the first metadata image arrives.
+    pub(crate) fn new(replicas: &Arc<ReplicaManager>, config: ShareStateConfig, metrics: ShareMetrics) -> Self {
+        let kind = ShareStateKind {
+            config,
+            metrics,
+            replicas: Arc::clone(replicas),
+        };
+        Self {
+            runtime: CoordinatorRuntime::new(kind, Arc::clone(replicas)),
+        }
+    }
+
+    /// The partition of `__share_group_state` that holds a state. Fails with NOT_COORDINATOR while the topic doesn't
+    /// exist.
+    pub(crate) fn partition_of(&self, key: &SharePartitionKey) -> Result<PartitionIndex, ErrorCode> {
+        self.runtime.partition_of(&key.to_string())
+    }
+
+    /// Passes a request to the shard of `partition`, which must be the partition of its key.
+    pub(crate) async fn ask(&self, partition: PartitionIndex, request: ShareStateRequest) -> ShareStateResponse {
+        self.runtime.ask(partition, request).await?
+    }
+
+    /// The lock for creating `__share_group_state`.
+    pub(crate) fn creation(&self) -> &tokio::sync::Mutex<()> {
+        self.runtime.creation()
+    }
+
+    pub(crate) fn on_image(&self, image: &MetadataImage, delta: &ImageDelta) {
+        self.runtime.on_image(image, delta);
+        if !delta.topics_deleted.is_empty() {
+            let deleted: Vec<TopicId> = delta.topics_deleted.keys().copied().collect();
+            self.runtime.on_topics_deleted(&deleted);
+        }
+    }
+}

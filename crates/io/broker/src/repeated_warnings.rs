@@ -1,0 +1,57 @@
+//! Limits how often the broker logs the same reason for a failure, such as that of a topic creation.
+//!
+//! Such work is retried several times a second, for any number of topics. Each reason is logged once per [`REPEATED_AFTER`],
+//! regardless of the number of requests and topics.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// A reason that still applies is logged again after this time, so that the warning survives log file rotation.
+const REPEATED_AFTER: Duration = Duration::from_secs(600);
+/// Maximum number of remembered failure reasons. While the list is full of recent ones, new reasons aren't logged.
+const REASONS_MAX: usize = 32;
+
+/// The recently logged reasons, each with the time when it was logged, oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct RepeatedWarnings(Mutex<VecDeque<(Instant, String)>>);
+
+impl RepeatedWarnings {
+    /// Whether to log the reason now. If it returns true, the reason is also recorded as logged.
+    pub(crate) fn is_due(&self, reason: &str, now: Instant) -> bool {
+        let mut logged = self.0.lock();
+        logged.retain(|(at, _)| now.duration_since(*at) < REPEATED_AFTER);
+        if logged.len() >= REASONS_MAX || logged.iter().any(|(_, known)| known == reason) {
+            return false;
+        }
+        logged.push_back((now, reason.to_owned()));
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_is_logged_once_until_it_is_old() {
+        let warnings = RepeatedWarnings::default();
+        let now = Instant::now();
+        assert!(warnings.is_due("one broker", now));
+        assert!(!warnings.is_due("one broker", now + REPEATED_AFTER / 2));
+        assert!(warnings.is_due("two brokers", now + REPEATED_AFTER / 2));
+        assert!(warnings.is_due("one broker", now + REPEATED_AFTER));
+        assert!(!warnings.is_due("two brokers", now + REPEATED_AFTER));
+    }
+
+    #[test]
+    fn any_number_of_reasons_gives_a_bounded_number_of_lines() {
+        let warnings = RepeatedWarnings::default();
+        let now = Instant::now();
+        let lines = (0..1_000).filter(|reason| warnings.is_due(&reason.to_string(), now));
+        assert_eq!(lines.count(), REASONS_MAX);
+        assert!(warnings.is_due("later", now + REPEATED_AFTER));
+    }
+}

@@ -1,0 +1,241 @@
+//! The records of one ShareFetch, from all partitions of its session. It waits until there are some.
+//!
+//! The partitions take turns in being first, because the first one may use up the member's limits.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use replicas::Partition;
+use share::{AcquireMode, AcquireRequest, AcquiredRange};
+use tokio::time::{Instant, timeout_at};
+use types::{ErrorCode, TopicIdPartition};
+
+use super::acquiring::Supply;
+use super::led_partition::{Ending, LedPartition};
+use super::sessions::{Session, SessionTurn};
+use super::share_partitions::SharePartitions;
+use super::waiters::Waiter;
+
+/// What a member asks of one fetch.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FetchLimits {
+    pub(crate) mode: AcquireMode,
+    pub(crate) max_records: i64,
+    pub(crate) batch_size: i64,
+    pub(crate) min_bytes: usize,
+    pub(crate) max_bytes: usize,
+    /// The end of the wait.
+    pub(crate) deadline: Instant,
+}
+
+/// The answer for a partition that has records or an error.
+#[derive(Debug)]
+pub(crate) struct PartitionRecords {
+    pub(crate) id: TopicIdPartition,
+    pub(crate) error: ErrorCode,
+    pub(crate) acquired: Vec<AcquiredRange>,
+    /// The whole batches that have the acquired records.
+    pub(crate) batches: Vec<Bytes>,
+}
+
+impl PartitionRecords {
+    /// The size of the batches.
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.batches.iter().map(Bytes::len).sum()
+    }
+}
+
+/// One partition of a fetch.
+struct Target {
+    id: TopicIdPartition,
+    led: Option<Arc<LedPartition>>,
+}
+
+/// A fetch in progress.
+struct Fetch<'a, A> {
+    partitions: &'a SharePartitions,
+    session: &'a Session,
+    limits: FetchLimits,
+    may_read: A,
+    /// Set once the fetch queues up at its partitions.
+    waiter: Option<Waiter>,
+}
+
+/// Takes a fetch out of all queues, also if its connection has ended.
+struct Targets {
+    all: Vec<Target>,
+    queued: Option<Waiter>,
+}
+
+impl Drop for Targets {
+    fn drop(&mut self) {
+        if let Some(waiter) = &self.queued {
+            let leds = self.all.iter().filter_map(|target| target.led.as_ref());
+            leds.for_each(|led| led.remove_waiter(waiter));
+        }
+    }
+}
+
+/// What one look at all partitions has brought.
+#[derive(Default)]
+struct Round {
+    answers: Vec<PartitionRecords>,
+    records: i64,
+    bytes: usize,
+    is_loading: bool,
+    has_room: bool,
+}
+
+impl SharePartitions {
+    /// Acquires records for the session's member, and waits for some if there are none. `may_read` checks that a
+    /// partition exists, and that the client may read it.
+    pub(crate) async fn fetch(
+        &self,
+        turn: &SessionTurn,
+        limits: FetchLimits,
+        may_read: impl Fn(TopicIdPartition) -> Result<(), ErrorCode>,
+    ) -> Vec<PartitionRecords> {
+        let session = &*turn.session;
+        let all = turn.partitions.iter().map(|id| Target { id: *id, led: None });
+        let mut targets = Targets {
+            all: all.collect(),
+            queued: None,
+        };
+        let Some(first) = (session.rotation.fetch_add(1, Ordering::Relaxed)).checked_rem(targets.all.len()) else {
+            return Vec::new();
+        };
+        targets.all.rotate_left(first);
+        let mut fetch = Fetch {
+            partitions: self,
+            session,
+            limits,
+            may_read,
+            waiter: None,
+        };
+        while !session.is_over() {
+            let is_last = Instant::now() >= limits.deadline;
+            let round = fetch.round(&mut targets.all, is_last).await;
+            if is_last || fetch.is_enough(&round, targets.all.len()) {
+                return round.answers;
+            }
+            if fetch.waiter.is_some() {
+                let _ = timeout_at(limits.deadline, session.wake.notified()).await;
+            } else {
+                // The next round queues up before it looks, so it can't miss a change.
+                fetch.waiter = Some(Waiter {
+                    wake: Arc::clone(&session.wake),
+                    takes_any: limits.min_bytes <= 1,
+                });
+                targets.queued.clone_from(&fetch.waiter);
+            }
+        }
+        Vec::new()
+    }
+}
+
+impl<A: Fn(TopicIdPartition) -> Result<(), ErrorCode>> Fetch<'_, A> {
+    /// Whether to respond now. A moved leader is reported at once. Other errors may last, so they wait with the healthy
+    /// partitions, or the client would spin.
+    fn is_enough(&self, round: &Round, partitions: usize) -> bool {
+        let has_moved = |answer: &PartitionRecords| answer.error == ErrorCode::NotLeaderOrFollower;
+        round.records > 0
+            || round.answers.len() == partitions
+            || round.answers.iter().any(has_moved)
+            || (self.limits.min_bytes == 0 && round.has_room && !round.is_loading)
+    }
+
+    async fn round(&self, targets: &mut [Target], is_last: bool) -> Round {
+        if self.limits.min_bytes > 1 && !is_last {
+            let round = self.measure(targets).await;
+            if round.bytes < self.limits.min_bytes {
+                return round;
+            }
+        }
+        let mut round = Round::default();
+        for target in targets {
+            let request = AcquireRequest {
+                member: &self.session.member,
+                mode: self.limits.mode,
+                max_records: self.limits.max_records - round.records,
+                batch_size: self.limits.batch_size,
+                max_bytes: self.limits.max_bytes.saturating_sub(round.bytes),
+                min_one_batch: round.bytes == 0,
+            };
+            // Also a partition that gets no turn is loaded, so that `latest` is resolved when its member arrives.
+            let supply = match self.find(target) {
+                Ok(_) if request.max_records <= 0 || request.max_bytes == 0 => continue,
+                Ok((led, replica)) => led.acquire(&replica, &request).await,
+                Err(error) => Err(error),
+            };
+            let Some(delivery) = round.note(target.id, supply).filter(|got| !got.acquired.is_empty()) else {
+                continue;
+            };
+            let answer = PartitionRecords {
+                id: target.id,
+                error: ErrorCode::None,
+                acquired: delivery.acquired,
+                batches: delivery.batches,
+            };
+            round.records += answer.acquired.iter().map(AcquiredRange::records).sum::<i64>();
+            round.bytes += answer.size_bytes();
+            round.answers.push(answer);
+        }
+        round
+    }
+
+    /// Adds up the bytes that are ready, without acquiring a record.
+    async fn measure(&self, targets: &mut [Target]) -> Round {
+        let mut round = Round::default();
+        for target in targets {
+            let supply = match self.find(target) {
+                Ok((led, replica)) => led.ready_bytes(&replica, self.limits.min_bytes - round.bytes).await,
+                Err(error) => Err(error),
+            };
+            round.bytes += round.note(target.id, supply).unwrap_or(0);
+            if round.bytes >= self.limits.min_bytes {
+                break;
+            }
+        }
+        round
+    }
+
+    /// The target's share-partition and replica. Loads the share-partition if needed, and queues a waiting fetch there.
+    fn find<'t>(&self, target: &'t mut Target) -> Result<(&'t LedPartition, Arc<Partition>), ErrorCode> {
+        let id = target.id;
+        let replica = (self.may_read)(id).and_then(|()| self.partitions.services.replica(id))?;
+        let led = match target.led.take().map(|led| (led.ending(), led)) {
+            Some((None, led)) => led,
+            Some((Some(Ending::Failed(error)), led)) => {
+                target.led = Some(led);
+                return Err(error);
+            }
+            Some((Some(Ending::Unloaded), _)) | None => self.partitions.get_or_load(&self.session.group, &replica)?,
+        };
+        if let Some(waiter) = &self.waiter {
+            led.add_waiter(waiter, &replica);
+        }
+        Ok((target.led.insert(led), replica))
+    }
+}
+
+impl Round {
+    /// Notes why a partition has nothing, or returns what it has.
+    fn note<T>(&mut self, id: TopicIdPartition, supply: Result<Supply<T>, ErrorCode>) -> Option<T> {
+        match supply {
+            Ok(Supply::Open(found)) => {
+                self.has_room = true;
+                return Some(found);
+            }
+            Ok(Supply::Full) => {}
+            Ok(Supply::NotServing) => self.is_loading = true,
+            Err(error) => self.answers.push(PartitionRecords {
+                id,
+                error,
+                acquired: Vec::new(),
+                batches: Vec::new(),
+            }),
+        }
+        None
+    }
+}

@@ -1,0 +1,318 @@
+//! One share-partition that this broker leads: its rules under a lock, with the requests that wait for it.
+//!
+//! - LED-1: an acknowledgement is answered with success only when its write is committed.
+//! - LED-2: the state in memory belongs to one unbroken leadership. Another leader may have changed the stored state.
+//! - LED-3: a waiting fetch doesn't poll. It is woken when there are records for it, or when the share-partition ends.
+//!
+//! The lock may be held while the replica's lock is taken, and never the other way round.
+
+use std::sync::Arc;
+
+use coordinator::share_state::SharePartitionKey;
+use parking_lot::{Mutex, MutexGuard};
+use partition::{ReadRole, ReadView};
+use replicas::{Partition, ReadWaiter};
+use share::{AckBatch, AckRefusal, SharePartition, Totals, WriteProgress};
+use tokio::sync::{Notify, oneshot};
+use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
+
+use super::read_ahead::ReadAhead;
+use super::services::{GroupSettings, Services};
+use super::waiters::{Waiter, Waiters};
+
+/// Why a partition's acknowledgements have failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AckFailure {
+    /// The rules refuse them.
+    Refused(AckRefusal),
+    /// The partition isn't served here, or the write has failed.
+    Code(ErrorCode),
+}
+
+impl AckFailure {
+    pub(crate) fn code(self) -> ErrorCode {
+        match self {
+            Self::Refused(refusal) => refusal.code(),
+            Self::Code(code) => code,
+        }
+    }
+}
+
+/// The refusal of acknowledgements for a share-partition that isn't loaded. No member holds a record of it.
+pub(super) fn nothing_held(batches: &[AckBatch<'_>]) -> AckRefusal {
+    AckRefusal::NotHeld(batches.first().map_or(Offset::ZERO, |batch| batch.first))
+}
+
+/// Acknowledgements that are applied, and may still wait for their write.
+#[derive(Debug, Default)]
+pub(crate) struct PendingAck(Option<oneshot::Receiver<Result<(), ErrorCode>>>);
+
+impl PendingAck {
+    /// Waits until the acknowledgements are stored (LED-1).
+    pub(crate) async fn stored(self) -> Result<(), AckFailure> {
+        let Some(written) = self.0 else { return Ok(()) };
+        let written = written.await.unwrap_or(Err(ErrorCode::NotLeaderOrFollower));
+        written.map_err(AckFailure::Code)
+    }
+}
+
+/// The requests that wait for one write.
+pub(super) type WriteWaiters = Vec<oneshot::Sender<Result<(), ErrorCode>>>;
+
+/// How a share-partition has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    /// A fetch may load it again.
+    Unloaded,
+    /// It couldn't be loaded. The fetches that waited for it answer with this error.
+    Failed(ErrorCode),
+}
+
+/// A share-partition of which this broker is the leader.
+#[derive(Debug)]
+pub(super) struct LedPartition {
+    pub(super) key: SharePartitionKey,
+    pub(super) services: Arc<Services>,
+    /// Tells the task that it has something to do.
+    pub(super) prompt: Notify,
+    /// Tells the task that the high watermark or the replica's role has changed.
+    pub(super) log_changed: ReadWaiter,
+    state: Mutex<LedState>,
+}
+
+/// What a [`LedPartition`] keeps under its lock.
+#[derive(Debug)]
+pub(super) struct LedState {
+    /// `None` until it is loaded.
+    pub(super) share: Option<SharePartition>,
+    pub(super) ending: Option<Ending>,
+    pub(super) settings: GroupSettings,
+    pub(super) leader_epoch: LeaderEpoch,
+    pub(super) read_ahead: ReadAhead,
+    waiters: Waiters,
+    /// Whether `log_changed` is registered with the replica.
+    is_watching: bool,
+    pub(super) for_write_in_flight: WriteWaiters,
+    pub(super) for_next_write: WriteWaiters,
+    /// When the task wakes by itself.
+    pub(super) timer: TimestampMs,
+    /// Whether a fetch has come since the task last cleared this field.
+    pub(super) is_used: bool,
+    /// Whether no member uses it. The task then unloads it as soon as all is stored.
+    pub(super) is_abandoned: bool,
+}
+
+impl LedPartition {
+    /// A share-partition that its task is about to load.
+    pub(super) fn new(key: SharePartitionKey, leader_epoch: LeaderEpoch, services: Arc<Services>) -> Self {
+        let state = LedState {
+            share: None,
+            ending: None,
+            settings: services.settings(&key.group_id),
+            leader_epoch,
+            read_ahead: ReadAhead::new(Arc::clone(&services.read_ahead_bytes)),
+            waiters: Waiters::default(),
+            is_watching: false,
+            for_write_in_flight: Vec::new(),
+            for_next_write: Vec::new(),
+            timer: TimestampMs(0),
+            is_used: true,
+            is_abandoned: false,
+        };
+        Self {
+            key,
+            services,
+            prompt: Notify::new(),
+            log_changed: ReadWaiter::default(),
+            state: Mutex::new(state),
+        }
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, LedState> {
+        self.state.lock()
+    }
+
+    pub(super) fn ending(&self) -> Option<Ending> {
+        self.lock().ending
+    }
+
+    /// Looks at the rules, if they are loaded.
+    pub(super) fn inspect<T>(&self, look: impl FnOnce(&SharePartition) -> T) -> Option<T> {
+        self.lock().serving().map(|share| look(share))
+    }
+
+    /// What has happened to records since the last call.
+    pub(super) fn take_totals(&self) -> Totals {
+        let mut state = self.lock();
+        state
+            .share
+            .as_mut()
+            .map(SharePartition::take_totals)
+            .unwrap_or_default()
+    }
+
+    /// Applies a member's acknowledgements. `None` if the share-partition has ended.
+    pub(super) fn acknowledge(&self, member: &str, batches: &[AckBatch<'_>]) -> Option<Result<PendingAck, AckRefusal>> {
+        let mut state = self.lock();
+        if state.ending.is_some() {
+            return None;
+        }
+        let progress = match &mut state.share {
+            Some(share) => share.acknowledge(member, batches, self.services.now()),
+            None => Err(nothing_held(batches)),
+        };
+        let pending = progress.map(|progress| {
+            PendingAck(progress.map(|progress| {
+                let (sender, receiver) = oneshot::channel();
+                match progress {
+                    WriteProgress::InFlight => state.for_write_in_flight.push(sender),
+                    WriteProgress::Next => state.for_next_write.push(sender),
+                }
+                receiver
+            }))
+        });
+        self.prompt_if_needed(&mut state);
+        self.wake_if_ready(&mut state);
+        Some(pending)
+    }
+
+    /// Releases the records of a member whose session has ended.
+    pub(super) fn on_session_end(&self, member: &str, was_last: bool) {
+        let mut state = self.lock();
+        state.is_abandoned |= was_last;
+        if let Some(share) = state.serving() {
+            share.on_session_end(member, self.services.now());
+        }
+        self.prompt_if_needed(&mut state);
+    }
+
+    /// Follows new metadata: the group's settings, and the partition's leadership.
+    pub(super) fn on_image(&self, settings: GroupSettings, has_partition_changed: bool) {
+        let mut state = self.lock();
+        let old = std::mem::replace(&mut state.settings, settings);
+        if old.isolation != settings.isolation {
+            state.read_ahead.clear();
+        }
+        if let Some(share) = &mut state.share {
+            share.set_rules(settings.rules);
+        }
+        if has_partition_changed {
+            self.check_replica(&mut state);
+        }
+        if old != settings {
+            self.wake_if_ready(&mut state);
+        }
+    }
+
+    /// The replica's high watermark or role has changed.
+    pub(super) fn on_log_change(&self) {
+        let mut state = self.lock();
+        state.is_watching = false;
+        self.wake_if_ready(&mut state);
+    }
+
+    /// Queues a fetch. It must look for records once more after this call, and before it waits.
+    pub(super) fn add_waiter(&self, waiter: &Waiter, replica: &Partition) {
+        let mut state = self.lock();
+        if state.ending.is_some() {
+            waiter.wake.notify_one();
+            return;
+        }
+        state.waiters.add(waiter);
+        self.watch(&mut state, replica);
+    }
+
+    /// Removes a fetch from the queue, and passes its turn on (WAITERS-1).
+    pub(super) fn remove_waiter(&self, waiter: &Waiter) {
+        let mut state = self.lock();
+        state.waiters.remove(waiter);
+        self.wake_if_ready(&mut state);
+    }
+
+    /// Starts serving. All waiting fetches are woken, because some of them wait for nothing else.
+    pub(super) fn on_loaded(&self, load: impl FnOnce(share::ShareRules) -> SharePartition) {
+        let mut state = self.lock();
+        state.share = Some(load(state.settings.rules));
+        state.waiters.wake_all();
+    }
+
+    /// Stops serving. Acknowledgements that wait for their write are answered with NOT_LEADER_OR_FOLLOWER.
+    pub(super) fn end(&self, state: &mut LedState, ending: Ending) {
+        state.ending.get_or_insert(ending);
+        state.waiters.wake_all();
+        state.for_write_in_flight.clear();
+        state.for_next_write.clear();
+        state.read_ahead.clear();
+        self.prompt.notify_one();
+    }
+
+    /// Ends the share-partition, so that the next fetch reads the stored state again.
+    pub(super) fn unload(&self) {
+        self.end(&mut self.lock(), Ending::Unloaded);
+    }
+
+    /// The replica's offsets. Ends the share-partition if the leadership was lost or interrupted (LED-2).
+    pub(super) fn view(&self, state: &mut LedState, replica: &Partition) -> Option<ReadView> {
+        let view = replica.read_view();
+        // In the very next epoch, no other broker can have led in between. So the members keep their records.
+        let is_unbroken = matches!(view.leader_epoch.0.checked_sub(state.leader_epoch.0), Some(0 | 1));
+        if view.role == ReadRole::Follower || !is_unbroken {
+            self.end(state, Ending::Unloaded);
+            return None;
+        }
+        state.leader_epoch = view.leader_epoch;
+        Some(view)
+    }
+
+    /// Wakes the task if there is a write to begin, an earlier timer, or a reason to unload.
+    pub(super) fn prompt_if_needed(&self, state: &mut LedState) {
+        let (timer, is_abandoned) = (state.timer, state.is_abandoned);
+        let has_work =
+            |share: &mut SharePartition| share.wants_write() || share.next_due().is_some_and(|due| due < timer);
+        if is_abandoned || state.serving().is_some_and(has_work) {
+            self.prompt.notify_one();
+        }
+    }
+
+    /// Wakes the next waiting fetch if there are records for it (LED-3).
+    pub(super) fn wake_if_ready(&self, state: &mut LedState) {
+        if state.waiters.is_empty() {
+            return;
+        }
+        let Some(view) = self.check_replica(state) else { return };
+        let visible_end = view.visible_end(state.settings.isolation);
+        let wanted = state.serving().and_then(|share| share.wanted(1));
+        if wanted.is_some_and(|wanted| wanted.start < visible_end) {
+            state.waiters.wake_next();
+        }
+    }
+
+    /// As [`Self::view`]. For waiting fetches, it first registers for changes, so that it can't miss one.
+    pub(super) fn check_replica(&self, state: &mut LedState) -> Option<ReadView> {
+        let Ok(replica) = self.services.replica(self.key.partition) else {
+            self.end(state, Ending::Unloaded);
+            return None;
+        };
+        self.watch(state, &replica);
+        self.view(state, &replica)
+    }
+
+    fn watch(&self, state: &mut LedState, replica: &Partition) {
+        if !state.is_watching && !state.waiters.is_empty() {
+            state.is_watching = true;
+            replica.wake_on_change(&self.log_changed);
+        }
+    }
+}
+
+impl LedState {
+    /// The rules, if they are loaded and haven't ended.
+    pub(super) fn serving(&mut self) -> Option<&mut SharePartition> {
+        self.share.as_mut().filter(|_| self.ending.is_none())
+    }
+
+    /// Whether a fetch waits.
+    pub(super) fn has_waiters(&self) -> bool {
+        !self.waiters.is_empty()
+    }
+}

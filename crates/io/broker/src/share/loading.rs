@@ -1,0 +1,119 @@
+//! Reads a share-partition's stored state. A group that sees the partition for the first time gets its start offset.
+//!
+//! SHARE-LOAD-1: the start offset of `share.auto.offset.reset` is stored before the first record goes out. Otherwise
+//! the next leader would resolve `latest` again, and skip records that were delivered and never acknowledged.
+
+use std::time::Duration;
+
+use config::ShareOffsetReset;
+use coordinator::share_state::ShareState;
+use partition::IsolationLevel;
+use replicas::{KafkaError, ListOffsetsTarget};
+use share::{RecordState, SharePartition, StateBatch};
+use tokio::time::sleep;
+use types::{ErrorCode, LeaderEpoch, Offset};
+
+use super::led_partition::LedPartition;
+use super::services::millis;
+
+/// The pause before the coordinator or the log is asked again.
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// A refused load is tried this often. The state may be about to be made, and the wait keeps clients from spinning.
+const REFUSALS_MAX: u32 = 5;
+
+/// The epochs that every write of a share-partition carries. The coordinator refuses writes with older ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Epochs {
+    pub(super) state: i32,
+    pub(super) leader: LeaderEpoch,
+}
+
+impl LedPartition {
+    /// Loads the share-partition. Retries while the coordinator is away, so the caller must drop the future when it is
+    /// no longer needed. The error is one that clients expect of a fetch.
+    pub(super) async fn load(&self) -> Result<Epochs, ErrorCode> {
+        let mut resolved = None;
+        let mut refusals = 0;
+        loop {
+            let error = match self.try_load(&mut resolved).await {
+                Ok(epochs) => return Ok(epochs),
+                Err(error) => error,
+            };
+            if !matches!(
+                error,
+                ErrorCode::CoordinatorNotAvailable | ErrorCode::OffsetNotAvailable
+            ) {
+                refusals += 1;
+            }
+            if refusals == REFUSALS_MAX {
+                return Err(match error {
+                    ErrorCode::UnknownTopicOrPartition | ErrorCode::KafkaStorageError => error,
+                    _ => ErrorCode::NotLeaderOrFollower,
+                });
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// `resolved` keeps the start offset of an earlier try, with the state epoch that it was meant for. Records that
+    /// arrive while the coordinator is away aren't skipped then.
+    async fn try_load(&self, resolved: &mut Option<(i32, Offset)>) -> Result<Epochs, ErrorCode> {
+        let leader_epoch = self.lock().leader_epoch;
+        let stored = self.services.state.read(&self.key, leader_epoch).await?;
+        let mut stored = stored.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let epochs = Epochs {
+            state: stored.state_epoch,
+            leader: leader_epoch,
+        };
+        if stored.start_offset < Offset::ZERO {
+            let start_offset = match resolved.filter(|(epoch, _)| *epoch == epochs.state) {
+                Some((_, offset)) => offset,
+                None => self.reset_offset().await?,
+            };
+            *resolved = Some((epochs.state, start_offset));
+            stored = ShareState {
+                state_epoch: epochs.state,
+                leader_epoch,
+                start_offset,
+                delivery_complete_count: 0,
+                batches: Vec::new(),
+            };
+            self.services.state.write(&self.key, stored.clone()).await?;
+        }
+        let batches = stored.batches.iter().map(|batch| StateBatch {
+            first: batch.first_offset,
+            last: batch.last_offset,
+            // An unknown state must not hide a record.
+            state: RecordState::from_code(batch.delivery_state).unwrap_or(RecordState::Available),
+            delivery_count: batch.delivery_count,
+        });
+        let batches: Vec<StateBatch> = batches.collect();
+        self.on_loaded(|rules| SharePartition::load(stored.start_offset, &batches, rules));
+        Ok(epochs)
+    }
+
+    /// The offset that the group's `share.auto.offset.reset` stands for now.
+    async fn reset_offset(&self) -> Result<Offset, ErrorCode> {
+        let offset_reset = self.lock().settings.offset_reset;
+        let replica = self.services.replica(self.key.partition)?;
+        let pool = self.services.replicas.reads_of(replica.directory());
+        let list = async |target| {
+            let listed = replica.list_offset(target, IsolationLevel::ReadUncommitted, None, pool);
+            let listed = listed.await.map_err(|error| error.code())?;
+            Ok::<_, ErrorCode>(listed.map(|(_, offset, _)| offset))
+        };
+        let offset = match offset_reset {
+            ShareOffsetReset::Earliest => list(ListOffsetsTarget::Earliest).await?,
+            ShareOffsetReset::Latest => list(ListOffsetsTarget::Latest).await?,
+            ShareOffsetReset::ByDuration(duration) => {
+                // The end is taken first, so that a record that arrives during the search isn't skipped.
+                let latest = list(ListOffsetsTarget::Latest).await?;
+                let since = self.services.replicas.shared().clock.now().plus_ms(-millis(duration));
+                list(ListOffsetsTarget::At(since.max(types::TimestampMs(0))))
+                    .await?
+                    .or(latest)
+            }
+        };
+        offset.ok_or(ErrorCode::OffsetNotAvailable)
+    }
+}

@@ -1,0 +1,82 @@
+//! What all share-partitions of a broker use: replicas, the stored state, dead letters, settings and the time.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::time::Duration;
+
+use config::{ServerConfig, ShareOffsetReset};
+use partition::IsolationLevel;
+use replicas::{Partition, ReplicaManager};
+use share::ShareRules;
+use tokio::time::Instant;
+use types::{ErrorCode, TimestampMs, TopicIdPartition};
+
+use crate::dead_letters::DeadLetters;
+use crate::share_state::ShareStateClient;
+
+/// The parts of the broker that share-partitions use.
+#[derive(Debug)]
+pub(super) struct Services {
+    pub(super) replicas: Arc<ReplicaManager>,
+    pub(super) config: Arc<ServerConfig>,
+    pub(super) state: Arc<ShareStateClient>,
+    pub(super) dead_letters: Arc<DeadLetters>,
+    /// The zero of [`Self::now`].
+    pub(super) began: Instant,
+    /// The size of all batches that share-partitions have read ahead.
+    pub(super) read_ahead_bytes: Arc<AtomicUsize>,
+    pub(super) failed_writes: AtomicU64,
+}
+
+/// The settings of a group that its share-partitions follow.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct GroupSettings {
+    pub(super) rules: ShareRules,
+    pub(super) isolation: IsolationLevel,
+    pub(super) offset_reset: ShareOffsetReset,
+}
+
+impl Services {
+    /// The time for locks and delays. It is monotonic, because a jump of the wall clock would end all locks at once.
+    pub(super) fn now(&self) -> TimestampMs {
+        TimestampMs(millis(self.began.elapsed()))
+    }
+
+    /// The instant at which [`Self::now`] reaches `time`.
+    pub(super) fn instant(&self, time: TimestampMs) -> Instant {
+        self.began + Duration::from_millis(time.0.unsigned_abs())
+    }
+
+    /// The group's settings in the current metadata.
+    pub(super) fn settings(&self, group: &str) -> GroupSettings {
+        let image = self.replicas.shared().image.load();
+        let settings = image.share_group_settings(group, &self.config.share);
+        GroupSettings {
+            rules: ShareRules {
+                lock_ms: millis(settings.record_lock_duration),
+                delivery_limit: settings.delivery_count_limit,
+                window: settings.max_record_locks.into(),
+                may_renew: settings.renew_enabled,
+                has_dead_letters: settings.dead_letters.is_some(),
+                retry_delay_ms: millis(settings.retry_delay),
+                retry_delay_max_ms: millis(settings.retry_delay_max),
+            },
+            isolation: if settings.read_committed {
+                IsolationLevel::ReadCommitted
+            } else {
+                IsolationLevel::ReadUncommitted
+            },
+            offset_reset: settings.auto_offset_reset,
+        }
+    }
+
+    /// This broker's replica of the partition.
+    pub(super) fn replica(&self, id: TopicIdPartition) -> Result<Arc<Partition>, ErrorCode> {
+        self.replicas.partition(id).ok_or_else(|| self.replicas.refusal(id))
+    }
+}
+
+/// A duration in milliseconds.
+pub(super) fn millis(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}

@@ -1,0 +1,280 @@
+//! All share-partitions and share sessions of a broker.
+//!
+//! A share-partition is loaded by its first fetch. It is unloaded when the leadership moves, when its stored state is
+//! altered or deleted, and when no member uses it and all is stored.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use config::ServerConfig;
+use coordinator::share_state::SharePartitionKey;
+use metadata::{ImageDelta, MetadataImage};
+use parking_lot::{Mutex, RwLock};
+use partition::ReadRole;
+use replicas::{ImageListener, Partition, ReplicaManager};
+use share::{AckBatch, SharePartition, Totals, WindowDescription};
+use tokio::time::Instant;
+use types::{ErrorCode, Offset, TopicIdPartition};
+
+use super::led_partition::{AckFailure, LedPartition, PendingAck, nothing_held};
+use super::services::Services;
+use super::sessions::{Session, SessionRequest, SessionTurn, Sessions};
+use super::task;
+use crate::dead_letters::DeadLetters;
+use crate::share_state::ShareStateClient;
+
+/// The state of one loaded share-partition, for metrics.
+#[derive(Debug, Clone)]
+pub(crate) struct ShareGauges {
+    /// The group's id.
+    pub(crate) group: Arc<str>,
+    /// The partition.
+    pub(crate) partition: TopicIdPartition,
+    /// The number of records that members hold.
+    pub(crate) acquired: i64,
+}
+
+/// A broker's numbers about queues, for metrics. All but the first two count from the broker's start.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ShareCounts {
+    /// Open share sessions.
+    pub sessions: u64,
+    /// Loaded share-partitions.
+    pub partitions: u64,
+    /// Records that were handed to members.
+    pub acquired: u64,
+    /// Records that members have accepted.
+    pub accepted: u64,
+    /// Records that members have released, also by the end of their sessions.
+    pub released: u64,
+    /// Records that members have rejected.
+    pub rejected: u64,
+    /// Records whose locks members have renewed.
+    pub renewed: u64,
+    /// Records whose locks have run out.
+    pub expired: u64,
+    /// Records that were given up at the delivery limit.
+    pub over_limit: u64,
+    /// Writes of a share-partition's state that have failed.
+    pub failed_writes: u64,
+}
+
+/// The share-partitions of one group.
+type OfGroup = BTreeMap<TopicIdPartition, Arc<LedPartition>>;
+
+/// The share-partitions by group. Each task removes its own.
+#[derive(Debug, Default)]
+struct Loaded {
+    by_group: RwLock<BTreeMap<Arc<str>, OfGroup>>,
+    /// What was taken from the share-partitions so far.
+    totals: Mutex<Totals>,
+}
+
+/// The queues that this broker serves.
+#[derive(Debug)]
+pub(crate) struct SharePartitions {
+    pub(super) services: Arc<Services>,
+    loaded: Arc<Loaded>,
+    sessions: Mutex<Sessions>,
+}
+
+impl SharePartitions {
+    /// Creates the state of a broker that serves no queue yet.
+    pub(crate) fn new(
+        replicas: Arc<ReplicaManager>,
+        config: Arc<ServerConfig>,
+        state: Arc<ShareStateClient>,
+        dead_letters: Arc<DeadLetters>,
+    ) -> Arc<Self> {
+        let services = Services {
+            replicas,
+            config,
+            state,
+            dead_letters,
+            began: Instant::now(),
+            read_ahead_bytes: Arc::default(),
+            failed_writes: 0.into(),
+        };
+        Arc::new(Self {
+            services: Arc::new(services),
+            loaded: Arc::default(),
+            sessions: Mutex::default(),
+        })
+    }
+
+    /// Opens, continues or closes a request's session. After the acknowledgements of a closing request, the caller must
+    /// call [`Self::end_session`].
+    pub(crate) fn begin(&self, request: &SessionRequest<'_>) -> Result<SessionTurn, ErrorCode> {
+        let most = self.services.config.share.max_sessions as usize;
+        self.sessions.lock().begin(request, most)
+    }
+
+    /// Releases all that the member of a closed session still holds on this broker.
+    pub(crate) fn end_session(&self, turn: &SessionTurn) {
+        self.release(&turn.session);
+    }
+
+    /// Ends the sessions that a connection has opened.
+    pub(crate) fn on_connection_end(&self, connection: u64) {
+        let ended = self.sessions.lock().on_connection_end(connection);
+        ended.iter().for_each(|session| self.release(session));
+    }
+
+    /// Applies a member's acknowledgements for one partition. [`share::check_batches`] must have passed them.
+    pub(crate) fn acknowledge(
+        &self,
+        turn: &SessionTurn,
+        id: TopicIdPartition,
+        batches: &[AckBatch<'_>],
+    ) -> Result<PendingAck, AckFailure> {
+        let Session { group, member, .. } = &*turn.session;
+        let led = self.loaded.get(group, id);
+        if let Some(applied) = led.and_then(|led| led.acknowledge(member, batches)) {
+            return applied.map_err(AckFailure::Refused);
+        }
+        self.log_end(group, id).map_err(AckFailure::Code)?;
+        Err(AckFailure::Refused(nothing_held(batches)))
+    }
+
+    /// How long the group's members hold a record, in milliseconds.
+    pub(crate) fn lock_timeout_ms(&self, group: &str) -> i32 {
+        i32::try_from(self.services.settings(group).rules.lock_ms).unwrap_or(i32::MAX)
+    }
+
+    /// The records in flight. `None` if the share-partition isn't loaded on this broker.
+    pub(crate) fn describe(&self, group: &str, id: TopicIdPartition) -> Option<WindowDescription> {
+        let now = self.services.now();
+        self.loaded.get(group, id)?.inspect(|share| share.describe(now))
+    }
+
+    /// The offset up to which the group may read. Fails if this broker doesn't lead the partition.
+    pub(crate) fn log_end(&self, group: &str, id: TopicIdPartition) -> Result<Offset, ErrorCode> {
+        let view = self.services.replica(id)?.read_view();
+        if view.role == ReadRole::Follower {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        Ok(view.visible_end(self.services.settings(group).isolation))
+    }
+
+    /// Forgets a share-partition whose stored state was altered or deleted, also if it is being loaded.
+    pub(crate) fn unload(&self, group: &str, id: TopicIdPartition) {
+        if let Some(led) = self.loaded.get(group, id) {
+            led.unload();
+        }
+    }
+
+    /// The state of each loaded share-partition, by group and partition.
+    pub(crate) fn gauges(&self) -> Vec<ShareGauges> {
+        let gauges = |led: Arc<LedPartition>| {
+            Some(ShareGauges {
+                group: Arc::clone(&led.key.group_id),
+                partition: led.key.partition,
+                acquired: led.inspect(SharePartition::acquired_records)?,
+            })
+        };
+        self.loaded.all().into_iter().filter_map(gauges).collect()
+    }
+
+    /// The broker's numbers about queues.
+    pub(crate) fn counts(&self) -> ShareCounts {
+        let all = self.loaded.all();
+        all.iter().for_each(|led| self.loaded.collect_totals(led));
+        let totals = *self.loaded.totals.lock();
+        ShareCounts {
+            sessions: self.sessions.lock().count() as u64,
+            partitions: all.len() as u64,
+            acquired: totals.acquired,
+            accepted: totals.accepted,
+            released: totals.released,
+            rejected: totals.rejected,
+            renewed: totals.renewed,
+            expired: totals.expired,
+            over_limit: totals.over_limit,
+            failed_writes: self.services.failed_writes.load(Ordering::Relaxed),
+        }
+    }
+
+    /// The group's share-partition of a replica. Starts loading it if there is none.
+    pub(super) fn get_or_load(&self, group: &Arc<str>, replica: &Partition) -> Result<Arc<LedPartition>, ErrorCode> {
+        let (id, is_alive) = (replica.id(), |led: &Arc<LedPartition>| led.ending().is_none());
+        if let Some(led) = self.loaded.get(group, id).filter(is_alive) {
+            return Ok(led);
+        }
+        // The role and the settings are read under this lock, so that `on_image` sees all that has older ones.
+        let mut by_group = self.loaded.by_group.write();
+        let leader_epoch = replica.leader_epoch().ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let of_group = by_group.entry(Arc::clone(group)).or_default();
+        if let Some(led) = of_group.get(&id).cloned().filter(is_alive) {
+            return Ok(led);
+        }
+        let key = SharePartitionKey::new(Arc::clone(group), id);
+        let led = Arc::new(LedPartition::new(key, leader_epoch, Arc::clone(&self.services)));
+        of_group.insert(id, Arc::clone(&led));
+        let (loaded, served) = (Arc::clone(&self.loaded), Arc::clone(&led));
+        tokio::spawn(async move {
+            task::run(&served).await;
+            loaded.remove(&served);
+        });
+        Ok(led)
+    }
+
+    fn release(&self, session: &Session) {
+        let was_last = !self.sessions.lock().has_group(&session.group);
+        let by_group = self.loaded.by_group.read();
+        for led in by_group.get(&session.group).into_iter().flat_map(BTreeMap::values) {
+            led.on_session_end(&session.member, was_last);
+        }
+    }
+}
+
+impl ImageListener for SharePartitions {
+    fn on_image(&self, _: &Arc<MetadataImage>, delta: &ImageDelta) {
+        for (group, of_group) in self.loaded.by_group.read().iter() {
+            let settings = self.services.settings(group);
+            for (id, led) in of_group {
+                let has_changed =
+                    delta.partitions_changed.contains(id) || delta.topics_deleted.contains_key(&id.topic_id);
+                led.on_image(settings, has_changed);
+            }
+        }
+    }
+}
+
+impl Drop for SharePartitions {
+    fn drop(&mut self) {
+        self.loaded.all().iter().for_each(|led| led.unload());
+    }
+}
+
+impl Loaded {
+    fn get(&self, group: &str, id: TopicIdPartition) -> Option<Arc<LedPartition>> {
+        self.by_group.read().get(group)?.get(&id).cloned()
+    }
+
+    fn all(&self) -> Vec<Arc<LedPartition>> {
+        let by_group = self.by_group.read();
+        by_group.values().flat_map(BTreeMap::values).cloned().collect()
+    }
+
+    fn collect_totals(&self, led: &LedPartition) {
+        let taken = led.take_totals();
+        *self.totals.lock() += taken;
+    }
+
+    /// Removes a share-partition that has ended, unless a newer one has taken its place.
+    fn remove(&self, led: &Arc<LedPartition>) {
+        self.collect_totals(led);
+        let SharePartitionKey { group_id, partition } = &led.key;
+        let mut by_group = self.by_group.write();
+        let Some(of_group) = by_group.get_mut(group_id) else {
+            return;
+        };
+        if of_group.get(partition).is_some_and(|known| Arc::ptr_eq(known, led)) {
+            of_group.remove(partition);
+        }
+        if of_group.is_empty() {
+            by_group.remove(group_id);
+        }
+    }
+}

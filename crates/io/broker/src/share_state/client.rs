@@ -1,0 +1,237 @@
+//! Sends requests to the share coordinator of their share-partition, which may be this broker or another one.
+
+use std::sync::Arc;
+
+use config::ShareStateConfig;
+use coordinator::share_state::{
+    FreshState, SharePartitionKey, ShareState, ShareStateRequest, ShareStateResponse, StateOperation, StateWrite,
+};
+use metadata::levels::Level;
+use metadata::proto::CreateTopicItem;
+use metadata::{ImageDelta, MetadataImage};
+use replicas::{BrokerShared, ControllerClient, ImageListener, ReplicaManager, SHARE_STATE_TOPIC};
+use rpc::proto::ShareCall;
+use tokio::time::{Instant, timeout};
+use types::{ErrorCode, LeaderEpoch, Offset};
+
+use super::messages::{call_about, operation_to_call, state_from_message};
+use super::retries::retry;
+use crate::broker::BrokerEnvironment;
+use crate::coordinator::ShareCoordinator;
+use crate::metrics::ShareMetrics;
+use crate::own_topics::{create_topic, setting};
+use crate::peer_calls::LeaderCalls;
+use crate::repeated_warnings::RepeatedWarnings;
+
+/// The way to the stored states of share-partitions. Holds this broker's share coordinator.
+///
+/// Each call follows the coordinator's moves, and returns when its result is committed. After
+/// `share.coordinator.write.timeout.ms` it fails with COORDINATOR_NOT_AVAILABLE, and may still take effect. Until the
+/// cluster's upgrade is finished, each call fails with UNSUPPORTED_VERSION.
+#[derive(Debug)]
+pub(crate) struct ShareStateClient {
+    coordinator: ShareCoordinator,
+    /// The streams for all calls about share groups.
+    pub(crate) calls: Arc<LeaderCalls<ShareCall>>,
+    pub(super) shared: Arc<BrokerShared>,
+    controllers: Arc<ControllerClient>,
+    config: ShareStateConfig,
+    warnings: RepeatedWarnings,
+}
+
+impl ShareStateClient {
+    pub(crate) fn new(
+        environment: &BrokerEnvironment,
+        replicas: &Arc<ReplicaManager>,
+        controllers: &Arc<ControllerClient>,
+        metrics: &ShareMetrics,
+    ) -> Arc<Self> {
+        let config = environment.config.share_state;
+        Arc::new(Self {
+            coordinator: ShareCoordinator::new(replicas, config, metrics.clone()),
+            calls: Arc::new(LeaderCalls::new(environment, replicas.shared())),
+            shared: Arc::clone(replicas.shared()),
+            controllers: Arc::clone(controllers),
+            config,
+            warnings: RepeatedWarnings::default(),
+        })
+    }
+
+    /// Returns the state to the partition's leader, and fences earlier leaders. `None`: there is no state.
+    ///
+    /// # Errors
+    /// FENCED_LEADER_EPOCH if a later leader has read the state.
+    pub(crate) async fn read(&self, key: &SharePartitionKey, leader_epoch: LeaderEpoch) -> ShareStateResponse {
+        self.ask(key, StateOperation::Read(leader_epoch)).await
+    }
+
+    /// Stores a change by the leader that has read the state last.
+    ///
+    /// # Errors
+    /// FENCED_LEADER_EPOCH, or FENCED_STATE_EPOCH if the state was reset or deleted since that read.
+    pub(crate) async fn write(&self, key: &SharePartitionKey, write: StateWrite) -> Result<(), ErrorCode> {
+        self.ask(key, StateOperation::Write(write)).await.map(drop)
+    }
+
+    /// Makes the state unless there is one. Returns the state epoch that is stored then.
+    ///
+    /// # Errors
+    /// UNKNOWN_TOPIC_OR_PARTITION.
+    pub(crate) async fn create(
+        &self,
+        key: &SharePartitionKey,
+        state_epoch: i32,
+        start_offset: Offset,
+    ) -> Result<i32, ErrorCode> {
+        self.ensure_topic().await?;
+        let fresh = FreshState {
+            state_epoch,
+            start_offset,
+        };
+        let stored = self.ask(key, StateOperation::Create(fresh)).await?;
+        Ok(stored.ok_or(ErrorCode::UnknownServerError)?.state_epoch)
+    }
+
+    /// Replaces the state, unless it has this state epoch already.
+    ///
+    /// # Errors
+    /// FENCED_STATE_EPOCH if the stored epoch is higher, or UNKNOWN_TOPIC_OR_PARTITION.
+    pub(crate) async fn reset(
+        &self,
+        key: &SharePartitionKey,
+        state_epoch: i32,
+        start_offset: Offset,
+    ) -> Result<(), ErrorCode> {
+        self.ensure_topic().await?;
+        let fresh = FreshState {
+            state_epoch,
+            start_offset,
+        };
+        self.ask(key, StateOperation::Reset(fresh)).await.map(drop)
+    }
+
+    /// Deletes the state if there is one, unless its state epoch is above this one.
+    pub(crate) async fn delete(&self, key: &SharePartitionKey, state_epoch: i32) -> Result<(), ErrorCode> {
+        self.ask(key, StateOperation::Delete(state_epoch)).await.map(drop)
+    }
+
+    /// The state without its batches. `None`: there is no state.
+    pub(crate) async fn summary(&self, key: &SharePartitionKey) -> Result<Option<ShareState>, ErrorCode> {
+        self.ask(key, StateOperation::Summarize).await
+    }
+
+    /// Creates `__share_group_state` if it is missing, and waits until this broker's metadata has it.
+    pub(crate) async fn ensure_topic(&self) -> Result<(), ErrorCode> {
+        self.check_level()?;
+        if self.has_topic() {
+            return Ok(());
+        }
+        let created = timeout(self.config.write_timeout, async {
+            let _turn = self.coordinator.creation().lock().await;
+            if !self.has_topic() {
+                create_topic(&self.controllers, state_topic(&self.config)).await?;
+            }
+            let _ = self.calls.image_changes().wait_for(|()| self.has_topic()).await;
+            Ok::<(), String>(())
+        });
+        let Err(reason) = created.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)? else {
+            return Ok(());
+        };
+        if self.warnings.is_due(&reason, Instant::now()) {
+            tracing::warn!(
+                topic = SHARE_STATE_TOPIC,
+                reason,
+                share.coordinator.state.topic.replication.factor = self.config.topic_replication_factor,
+                "failed to create a topic that share groups are waiting for"
+            );
+        }
+        Err(ErrorCode::CoordinatorNotAvailable)
+    }
+
+    /// Passes another broker's request to this broker's coordinator.
+    pub(super) async fn ask_here(&self, key: SharePartitionKey, operation: StateOperation) -> ShareStateResponse {
+        let shard = self.coordinator.partition_of(&key)?;
+        self.coordinator.ask(shard, ShareStateRequest { key, operation }).await
+    }
+
+    /// Refuses until the cluster's upgrade is finished. Until then a node may be rolled back to a release without share
+    /// groups.
+    pub(super) fn check_level(&self) -> Result<(), ErrorCode> {
+        let is_served = self.shared.image.load().level() >= Level::KEEP_AND_HEAL;
+        is_served.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
+    }
+
+    fn has_topic(&self) -> bool {
+        self.shared.image.load().topic(SHARE_STATE_TOPIC).is_some()
+    }
+
+    async fn ask(&self, key: &SharePartitionKey, operation: StateOperation) -> ShareStateResponse {
+        self.check_level()?;
+        let operation = &operation;
+        let attempt = || async move {
+            let response = self.attempt(key, operation).await;
+            let is_passing = response.as_ref().is_err_and(|error| self.may_pass(key, *error));
+            (!is_passing).then_some(response)
+        };
+        retry(&self.calls, self.config.write_timeout, attempt).await
+    }
+
+    async fn attempt(&self, key: &SharePartitionKey, operation: &StateOperation) -> ShareStateResponse {
+        let Ok(shard) = self.coordinator.partition_of(key) else {
+            // Without the topic there are no states.
+            return match operation {
+                StateOperation::Read(_) | StateOperation::Delete(_) | StateOperation::Summarize => Ok(None),
+                StateOperation::Write(_) => Err(ErrorCode::FencedStateEpoch),
+                StateOperation::Create(_) | StateOperation::Reset(_) => Err(ErrorCode::NotCoordinator),
+            };
+        };
+        let coordinator = self.calls.leadership(SHARE_STATE_TOPIC, shard);
+        let coordinator = coordinator.ok_or(ErrorCode::NotCoordinator)?;
+        if self.calls.is_local(coordinator) {
+            let (key, operation) = (key.clone(), operation.clone());
+            return self.coordinator.ask(shard, ShareStateRequest { key, operation }).await;
+        }
+        let call = call_about(key, operation_to_call(operation));
+        let reply = self.calls.call(coordinator, call).await?;
+        Ok(reply.state.as_ref().map(state_from_message))
+    }
+
+    /// Whether a later attempt may succeed. The coordinator's metadata may be behind this broker's, so it may lack the
+    /// cluster's level or the partition.
+    fn may_pass(&self, key: &SharePartitionKey, error: ErrorCode) -> bool {
+        match error {
+            ErrorCode::NotCoordinator
+            | ErrorCode::CoordinatorLoadInProgress
+            | ErrorCode::CoordinatorNotAvailable
+            | ErrorCode::NetworkException
+            | ErrorCode::UnsupportedVersion => true,
+            ErrorCode::UnknownTopicOrPartition => self.shared.image.load().partition(key.partition).is_some(),
+            _ => false,
+        }
+    }
+}
+
+impl ImageListener for ShareStateClient {
+    fn on_image(&self, image: &Arc<MetadataImage>, delta: &ImageDelta) {
+        self.coordinator.on_image(image, delta);
+        self.calls.on_image();
+    }
+}
+
+/// The request that creates `__share_group_state`, with the settings of KIP-932.
+pub(crate) fn state_topic(config: &ShareStateConfig) -> CreateTopicItem {
+    CreateTopicItem {
+        name: SHARE_STATE_TOPIC.to_owned(),
+        partitions: config.topic_num_partitions,
+        replication_factor: config.topic_replication_factor.into(),
+        assignments: Vec::new(),
+        configs: vec![
+            setting("cleanup.policy", "delete"),
+            setting("compression.type", "producer"),
+            setting("min.insync.replicas", config.topic_min_isr),
+            setting("retention.ms", -1),
+            setting("segment.bytes", config.topic_segment_bytes),
+        ],
+        wait_for_replication: true,
+    }
+}

@@ -1,0 +1,164 @@
+//! Calls to the leader of a share-partition, which may be this broker or another one.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use coordinator::share_state::{NO_START_OFFSET, SharePartitionKey, ShareState};
+use replicas::ReplicaManager;
+use rpc::proto::NoArguments;
+use rpc::proto::share_call::Call;
+use share::{RangeDescription, RecordState};
+use types::{ErrorCode, LeaderEpoch, Offset, TopicName};
+use wire::{InFlightRange, InFlightState, ShareWindow};
+
+use super::ShareStateClient;
+use super::messages::call_about;
+use super::retries::retry;
+use crate::share::SharePartitions;
+
+/// How long a call follows the moves of the partition's leader.
+const LEADER_WAIT: Duration = Duration::from_secs(2);
+
+/// How far a share group has come in one partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ShareProgress {
+    /// The stored start offset, or -1.
+    pub(crate) start_offset: Offset,
+    /// The epoch of the last leader that has read the state. As in Kafka, it is 0 if none has.
+    pub(crate) leader_epoch: LeaderEpoch,
+    /// The number of records that aren't finished, or -1 if it is unknown.
+    pub(crate) lag: i64,
+    /// The records in flight, if the leader has answered.
+    pub(crate) window: Option<ShareWindow>,
+}
+
+/// The number of records below `end_offset` that the group hasn't finished. `None` before the first start offset.
+pub(crate) fn lag_of(state: &ShareState, end_offset: Offset) -> Option<i64> {
+    let (start, finished) = (state.start_offset.0, i64::from(state.delivery_complete_count));
+    (start >= 0 && finished >= 0).then(|| end_offset.0.saturating_sub(start).saturating_sub(finished).max(0))
+}
+
+/// The way to the share-partitions in the memory of their leaders.
+#[derive(Debug)]
+pub(crate) struct ShareLeaders {
+    pub(super) state: Arc<ShareStateClient>,
+    pub(super) replicas: Arc<ReplicaManager>,
+    partitions: Arc<SharePartitions>,
+}
+
+impl ShareLeaders {
+    pub(crate) fn new(
+        state: &Arc<ShareStateClient>,
+        replicas: &Arc<ReplicaManager>,
+        partitions: &Arc<SharePartitions>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            state: Arc::clone(state),
+            replicas: Arc::clone(replicas),
+            partitions: Arc::clone(partitions),
+        })
+    }
+
+    /// The stored start offset, with the lag and the window.
+    ///
+    /// # Errors
+    /// As [`ShareStateClient::summary`].
+    pub(crate) async fn progress(&self, key: &SharePartitionKey) -> Result<ShareProgress, ErrorCode> {
+        let mut progress = ShareProgress {
+            start_offset: NO_START_OFFSET,
+            leader_epoch: LeaderEpoch(0),
+            lag: -1,
+            window: None,
+        };
+        if let Some(state) = self.state.summary(key).await? {
+            progress.start_offset = state.start_offset;
+            progress.leader_epoch = state.leader_epoch.max(LeaderEpoch(0));
+            if state.start_offset != NO_START_OFFSET {
+                progress.window = self.describe(key).await.ok();
+                let end_offset = progress.window.as_ref().map(|window| window.end_offset);
+                progress.lag = end_offset.and_then(|end| lag_of(&state, end)).unwrap_or(-1);
+            }
+        }
+        Ok(progress)
+    }
+
+    /// Makes the leader drop the share-partition, so that it reads the state again. Call it after the state was reset or
+    /// deleted. A partition without a leader needs nothing, because its next leader reads the state anyway.
+    ///
+    /// # Errors
+    /// COORDINATOR_NOT_AVAILABLE if the leader doesn't answer.
+    pub(crate) async fn forget(&self, key: &SharePartitionKey) -> Result<(), ErrorCode> {
+        let calls = &self.state.calls;
+        let attempt = || async move {
+            let topic = self.topic_of(key);
+            let leader = topic.as_ref();
+            let leader = leader.and_then(|topic| calls.leadership(topic.as_str(), key.partition.partition));
+            // This broker may still hold the share-partition of an earlier leadership.
+            self.forget_here(key);
+            match leader {
+                Some(leader) if leader.leader.is_some() && !calls.is_local(leader) => {
+                    let call = call_about(key, Call::Forget(NoArguments {}));
+                    calls.call(leader, call).await.ok().map(|_| Ok(()))
+                }
+                _ => Some(Ok(())),
+            }
+        };
+        retry(calls, LEADER_WAIT, attempt).await
+    }
+
+    async fn describe(&self, key: &SharePartitionKey) -> Result<ShareWindow, ErrorCode> {
+        let calls = &self.state.calls;
+        let attempt = || async move {
+            let Some(topic) = self.topic_of(key) else {
+                return Some(Err(ErrorCode::UnknownTopicOrPartition));
+            };
+            let leader = calls.leadership(topic.as_str(), key.partition.partition)?;
+            if calls.is_local(leader) {
+                return self.describe_here(key).ok().map(Ok);
+            }
+            let call = call_about(key, Call::DescribeWindow(NoArguments {}));
+            let reply = calls.call(leader, call).await.ok()?;
+            Some(ShareWindow::decode(&reply.window).ok_or(ErrorCode::UnknownServerError))
+        };
+        retry(calls, LEADER_WAIT, attempt).await
+    }
+
+    pub(super) fn describe_here(&self, key: &SharePartitionKey) -> Result<ShareWindow, ErrorCode> {
+        let end_offset = self.partitions.log_end(&key.group_id, key.partition)?;
+        let window = self.partitions.describe(&key.group_id, key.partition);
+        let ranges = window.iter().flat_map(|window| &window.ranges).map(in_flight);
+        Ok(ShareWindow {
+            end_offset,
+            ranges: ranges.collect(),
+        })
+    }
+
+    pub(super) fn forget_here(&self, key: &SharePartitionKey) {
+        self.partitions.unload(&key.group_id, key.partition);
+    }
+
+    fn topic_of(&self, key: &SharePartitionKey) -> Option<TopicName> {
+        let image = self.state.shared.image.load();
+        let topic = image.topic_by_id(key.partition.topic_id)?;
+        Some(topic.name.clone())
+    }
+}
+
+fn in_flight(range: &RangeDescription) -> InFlightRange {
+    let time_left = range.time_left.unwrap_or_default();
+    InFlightRange {
+        first_offset: range.first,
+        last_offset: range.last,
+        state: match range.state {
+            RecordState::Available if time_left.is_zero() => InFlightState::Available,
+            RecordState::Available => InFlightState::Delayed,
+            RecordState::Acquired => InFlightState::Acquired,
+            RecordState::Acknowledged => InFlightState::Acknowledged,
+            RecordState::Archiving => InFlightState::Archiving,
+            RecordState::Archived => InFlightState::Archived,
+        },
+        delivery_count: range.delivery_count,
+        member_id: range.member.as_deref().unwrap_or_default().to_owned(),
+        time_left_ms: time_left.as_millis().try_into().unwrap_or(i64::MAX),
+    }
+}

@@ -1,0 +1,14 @@
+//! The calls between brokers about share-partitions.
+//!
+//! `client` reaches the share coordinator, which stores their states. `leaders` reaches the leader of a partition, which
+//! has the records in flight. `service` answers the calls of other brokers, also those that bring dead letters.
+
+mod client;
+mod leaders;
+mod messages;
+mod retries;
+mod service;
+
+pub(crate) use client::{ShareStateClient, state_topic};
+pub(crate) use leaders::{ShareLeaders, lag_of};
+pub(crate) use messages::call_about;

@@ -1,0 +1,39 @@
+//! Repeats a call while its coordinator or leader moves.
+
+use std::time::Duration;
+
+use rpc::proto::ShareCall;
+use tokio::time::timeout;
+use types::ErrorCode;
+
+use crate::peer_calls::LeaderCalls;
+
+/// The first and the longest pause between two attempts. New metadata ends a pause early. The pauses are short because
+/// nothing signals that a new coordinator has loaded its log.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(50));
+
+/// Repeats `attempt` until it returns `Some`.
+///
+/// # Errors
+/// The attempt's error, or COORDINATOR_NOT_AVAILABLE after `limit`.
+pub(super) async fn retry<T, Attempt>(
+    calls: &LeaderCalls<ShareCall>,
+    limit: Duration,
+    attempt: impl Fn() -> Attempt,
+) -> Result<T, ErrorCode>
+where
+    Attempt: Future<Output = Option<Result<T, ErrorCode>>>,
+{
+    let attempts = async {
+        let (mut pause, mut images) = (PAUSES.0, calls.image_changes());
+        loop {
+            if let Some(result) = attempt().await {
+                return result;
+            }
+            let _ = timeout(pause, images.changed()).await;
+            pause = (pause * 2).min(PAUSES.1);
+        }
+    };
+    let result = timeout(limit, attempts).await;
+    result.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
+}

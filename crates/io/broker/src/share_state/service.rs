@@ -1,0 +1,49 @@
+//! Answers the calls of other brokers, as the share coordinator or as a partition's leader.
+
+use async_trait::async_trait;
+use coordinator::share_state::StateOperation;
+use rpc::proto::share_call::Call;
+use rpc::proto::{ShareCall, ShareReply};
+use rpc::{Link, ShareService};
+use types::{ErrorCode, LeaderEpoch};
+
+use super::ShareLeaders;
+use super::messages::{fresh_from_message, key_of, state_from_message, state_to_message};
+use crate::dead_letters::append_letters;
+
+#[async_trait]
+impl ShareService for ShareLeaders {
+    async fn calls(&self, link: Link<ShareReply, ShareCall>) {
+        self.state.calls.serve(link, |call| self.answer(call)).await;
+    }
+}
+
+impl ShareLeaders {
+    async fn answer(&self, call: ShareCall) -> Result<ShareReply, ErrorCode> {
+        self.state.check_level()?;
+        let (key, mut reply) = (key_of(&call)?, ShareReply::default());
+        let operation = match call.call.ok_or(ErrorCode::UnsupportedVersion)? {
+            Call::Create(fresh) => StateOperation::Create(fresh_from_message(fresh)),
+            Call::Reset(fresh) => StateOperation::Reset(fresh_from_message(fresh)),
+            Call::Read(leader_epoch) => StateOperation::Read(LeaderEpoch(leader_epoch)),
+            Call::Write(write) => StateOperation::Write(state_from_message(&write)),
+            Call::Delete(state_epoch) => StateOperation::Delete(state_epoch),
+            Call::Summarize(_) => StateOperation::Summarize,
+            Call::DescribeWindow(_) => {
+                reply.window = self.describe_here(&key)?.encode();
+                return Ok(reply);
+            }
+            Call::Forget(_) => {
+                self.forget_here(&key);
+                return Ok(reply);
+            }
+            Call::AppendLetters(batch) => {
+                append_letters(&self.replicas, key.partition, batch).await?;
+                return Ok(reply);
+            }
+        };
+        let state = self.state.ask_here(key, operation).await?;
+        reply.state = state.as_ref().map(state_to_message);
+        Ok(reply)
+    }
+}

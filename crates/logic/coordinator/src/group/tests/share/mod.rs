@@ -1,0 +1,8 @@
+//! Tests of share groups.
+
+mod members;
+mod neighbours;
+mod queue;
+mod random_steps;
+mod records;
+mod states;

@@ -1,0 +1,9 @@
+//! Tests of streams groups (KIP-1071).
+
+mod application;
+mod assignments;
+mod life;
+mod members;
+mod random_threads;
+mod records;
+mod topics;

@@ -1,0 +1,199 @@
+//! The records of `__share_group_state`, in Kafka's format (`ShareSnapshotKey`, `ShareUpdateKey` and their values).
+
+use bytes::Bytes;
+use types::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition, Uuid};
+
+use super::state::{SharePartitionKey, ShareState, StateBatch};
+use crate::encoding::{Reader, RecordError, Writer};
+
+const SNAPSHOT: i16 = 0;
+const UPDATE: i16 = 1;
+/// The tag of `DeliveryCompleteCount`. Like Kafka, the encoder leaves out its default.
+const COMPLETE_COUNT_TAG: u32 = 0;
+const COMPLETE_COUNT_DEFAULT: i32 = -1;
+/// The size of an encoded state batch without tagged fields.
+const BATCH_BYTES: usize = 20;
+
+/// The key of a record in `__share_group_state`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RecordKey {
+    /// The value is a [`ShareSnapshotValue`]. A tombstone deletes the share-partition's state.
+    Snapshot(SharePartitionKey),
+    /// The value is a [`ShareUpdateValue`].
+    Update(SharePartitionKey),
+    /// A record type that this release doesn't know.
+    Unknown(i16),
+}
+
+impl RecordKey {
+    /// Reads a key.
+    ///
+    /// # Errors
+    /// The bytes are malformed.
+    pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
+        let mut reader = Reader::new(bytes);
+        let kind = match reader.i16()? {
+            SNAPSHOT => Self::Snapshot,
+            UPDATE => Self::Update,
+            unknown => return Ok(Self::Unknown(unknown)),
+        };
+        let group_id = reader.string()?;
+        let partition = TopicIdPartition {
+            topic_id: TopicId(Uuid::from_bytes(reader.uuid()?)),
+            partition: PartitionIndex(reader.i32()?),
+        };
+        Ok(kind(SharePartitionKey::new(group_id, partition)))
+    }
+
+    /// The key's bytes.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        let (kind, key) = match self {
+            Self::Snapshot(key) => (SNAPSHOT, key),
+            Self::Update(key) => (UPDATE, key),
+            Self::Unknown(kind) => return Writer::new(*kind).finish(),
+        };
+        Writer::new(kind)
+            .string(&key.group_id)
+            .uuid(key.partition.topic_id.0.as_bytes())
+            .i32(key.partition.partition.0)
+            .finish()
+    }
+}
+
+/// The whole state of a share-partition. It makes all earlier records of that share-partition obsolete.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ShareSnapshotValue {
+    /// Counts the snapshots of the share-partition.
+    pub snapshot_epoch: i32,
+    /// The state.
+    pub state: ShareState,
+    /// When a snapshot first had this state.
+    pub create_timestamp: TimestampMs,
+    /// When this record was written.
+    pub write_timestamp: TimestampMs,
+}
+
+impl ShareSnapshotValue {
+    /// Reads a value.
+    ///
+    /// # Errors
+    /// The bytes are malformed, or have an unknown version.
+    pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
+        let (mut reader, _) = Reader::versioned(bytes, 0, 0)?;
+        let (snapshot_epoch, state_epoch, leader_epoch) = (reader.i32()?, reader.i32()?, LeaderEpoch(reader.i32()?));
+        let start_offset = Offset(reader.i64()?);
+        let (create_timestamp, write_timestamp) = (TimestampMs(reader.i64()?), TimestampMs(reader.i64()?));
+        let (batches, delivery_complete_count) = read_end(&mut reader)?;
+        Ok(Self {
+            snapshot_epoch,
+            state: ShareState {
+                state_epoch,
+                leader_epoch,
+                start_offset,
+                delivery_complete_count,
+                batches,
+            },
+            create_timestamp,
+            write_timestamp,
+        })
+    }
+
+    /// The value's bytes.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        let writer = Writer::flexible(0)
+            .i32(self.snapshot_epoch)
+            .i32(self.state.state_epoch)
+            .i32(self.state.leader_epoch.0)
+            .i64(self.state.start_offset.0)
+            .i64(self.create_timestamp.0)
+            .i64(self.write_timestamp.0);
+        write_end(writer, &self.state.batches, self.state.delivery_complete_count)
+    }
+}
+
+/// A change of a share-partition's state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ShareUpdateValue {
+    /// The epoch of the snapshot that the update follows.
+    pub snapshot_epoch: i32,
+    /// The epoch of the leader that has made the change.
+    pub leader_epoch: LeaderEpoch,
+    /// The start offset, or -1 if it doesn't change.
+    pub start_offset: Offset,
+    /// The number of finished records from the start offset on. -1 if it is unknown.
+    pub delivery_complete_count: i32,
+    /// The changed batches.
+    pub batches: Vec<StateBatch>,
+}
+
+impl ShareUpdateValue {
+    /// Reads a value.
+    ///
+    /// # Errors
+    /// The bytes are malformed, or have an unknown version.
+    pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
+        let (mut reader, _) = Reader::versioned(bytes, 0, 0)?;
+        let (snapshot_epoch, leader_epoch) = (reader.i32()?, LeaderEpoch(reader.i32()?));
+        let start_offset = Offset(reader.i64()?);
+        let (batches, delivery_complete_count) = read_end(&mut reader)?;
+        Ok(Self {
+            snapshot_epoch,
+            leader_epoch,
+            start_offset,
+            delivery_complete_count,
+            batches,
+        })
+    }
+
+    /// The value's bytes.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        let writer = Writer::flexible(0)
+            .i32(self.snapshot_epoch)
+            .i32(self.leader_epoch.0)
+            .i64(self.start_offset.0);
+        write_end(writer, &self.batches, self.delivery_complete_count)
+    }
+}
+
+/// Reads the fields with which both values end: the batches, and the number of finished records.
+fn read_end(reader: &mut Reader<'_>) -> Result<(Vec<StateBatch>, i32), RecordError> {
+    let count = reader.count(BATCH_BYTES)?;
+    let mut batches = Vec::with_capacity(count);
+    for _ in 0..count {
+        batches.push(StateBatch {
+            first_offset: Offset(reader.i64()?),
+            last_offset: Offset(reader.i64()?),
+            delivery_state: reader.i8()?,
+            delivery_count: reader.i16()?,
+        });
+        reader.tags(|_, _| {})?;
+    }
+    let mut complete_count = Ok(COMPLETE_COUNT_DEFAULT);
+    reader.tags(|tag, field| {
+        if tag == COMPLETE_COUNT_TAG {
+            complete_count = field.i32();
+        }
+    })?;
+    Ok((batches, complete_count?))
+}
+
+fn write_end(writer: Writer, batches: &[StateBatch], complete_count: i32) -> Bytes {
+    let writer = batches.iter().fold(writer.count(batches.len()), |writer, batch| {
+        writer
+            .i64(batch.first_offset.0)
+            .i64(batch.last_offset.0)
+            .i8(batch.delivery_state)
+            .i16(batch.delivery_count)
+            .tags(&[])
+    });
+    let tag = (complete_count != COMPLETE_COUNT_DEFAULT).then(|| {
+        (
+            COMPLETE_COUNT_TAG,
+            Bytes::copy_from_slice(&complete_count.to_be_bytes()),
+        )
+    });
+    writer.tags(tag.as_slice()).finish()
+}

@@ -1,0 +1,169 @@
+//! The stored state of one share-partition, and how a write is merged into it.
+
+use std::sync::Arc;
+
+use types::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicIdPartition};
+
+/// The start offset of a share-partition whose leader hasn't applied `share.auto.offset.reset` yet. In a write it means
+/// that the start offset doesn't change.
+pub const NO_START_OFFSET: Offset = Offset(-1);
+
+pub(super) const AVAILABLE: i8 = 0;
+pub(super) const ACKNOWLEDGED: i8 = 2;
+pub(super) const ARCHIVING: i8 = 3;
+pub(super) const ARCHIVED: i8 = 4;
+
+/// One partition as one share group sees it. Its text form is the key that selects the coordinator.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
+#[display("{group_id}:{}:{}", partition.topic_id, partition.partition)]
+pub struct SharePartitionKey {
+    /// The share group.
+    pub group_id: Arc<str>,
+    /// The partition that the group reads.
+    pub partition: TopicIdPartition,
+}
+
+impl SharePartitionKey {
+    /// The key of a group's share-partition.
+    #[must_use]
+    pub fn new(group_id: impl Into<Arc<str>>, partition: TopicIdPartition) -> Self {
+        Self {
+            group_id: group_id.into(),
+            partition,
+        }
+    }
+
+    /// Reads the text form `group:topicId:partition`. The group id may contain colons.
+    #[must_use]
+    pub fn parse(key: &str) -> Option<Self> {
+        let mut parts = key.rsplitn(3, ':');
+        let partition = PartitionIndex(parts.next()?.parse().ok()?);
+        let topic_id = TopicId::parse(parts.next()?)?;
+        let group_id = parts.next().filter(|group_id| !group_id.trim().is_empty())?;
+        Some(Self::new(group_id, TopicIdPartition { topic_id, partition }))
+    }
+}
+
+/// Neighbouring offsets with the same stored state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StateBatch {
+    /// The first offset.
+    pub first_offset: Offset,
+    /// The last offset, inclusive.
+    pub last_offset: Offset,
+    /// 0 available, 2 acknowledged, 3 archiving or 4 archived.
+    pub delivery_state: i8,
+    /// How often the records were delivered.
+    pub delivery_count: i16,
+}
+
+impl StateBatch {
+    /// Whether the batch has offsets, and a state that may be stored.
+    pub(super) fn is_valid(&self) -> bool {
+        (Offset::ZERO..=self.last_offset).contains(&self.first_offset)
+            && self.delivery_count >= 0
+            && matches!(self.delivery_state, AVAILABLE | ACKNOWLEDGED | ARCHIVING | ARCHIVED)
+    }
+}
+
+/// The stored state of a share-partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ShareState {
+    /// Raised when the group's offsets are altered, which fences all leaders.
+    pub state_epoch: i32,
+    /// The epoch of the last leader that has read the state. -1 if none has.
+    pub leader_epoch: LeaderEpoch,
+    /// All records below this offset are finished. It may be [`NO_START_OFFSET`].
+    pub start_offset: Offset,
+    /// The number of finished records from the start offset on. -1 if it is unknown.
+    pub delivery_complete_count: i32,
+    /// The states from the start offset on, ascending and disjoint. An offset without a batch is available.
+    pub batches: Vec<StateBatch>,
+}
+
+/// A leader's change of a state. It has the epochs with which the leader has read, and only the changed batches.
+pub type StateWrite = ShareState;
+
+impl ShareState {
+    /// The state of a share-partition that nobody has read yet.
+    pub(super) fn fresh(state_epoch: i32, start_offset: Offset) -> Self {
+        Self {
+            state_epoch,
+            leader_epoch: LeaderEpoch(-1),
+            start_offset: start_offset.max(NO_START_OFFSET),
+            delivery_complete_count: if start_offset < Offset::ZERO { -1 } else { 0 },
+            batches: Vec::new(),
+        }
+    }
+
+    /// The start offset and the number of finished records after a write of these two. The number counts from the start
+    /// offset, so they are compared as a pair (SST-2).
+    pub(super) fn progress_with(&self, start_offset: Offset, delivery_complete_count: i32) -> (Offset, i32) {
+        let start_offset = if start_offset < Offset::ZERO {
+            self.start_offset
+        } else {
+            start_offset
+        };
+        (start_offset, delivery_complete_count).max((self.start_offset, self.delivery_complete_count))
+    }
+
+    /// Merges a change into the state. The order of changes doesn't matter, nor does their repetition (SST-2).
+    pub(super) fn merge(&mut self, start_offset: Offset, delivery_complete_count: i32, batches: &[StateBatch]) {
+        (self.start_offset, self.delivery_complete_count) = self.progress_with(start_offset, delivery_complete_count);
+        self.batches.extend_from_slice(batches);
+        self.batches = combine(std::mem::take(&mut self.batches), self.start_offset);
+    }
+}
+
+/// Turns any batches into ascending and disjoint ones that begin at `start_offset` or later. Where batches overlap, the
+/// most advanced state and the highest count remain.
+pub(super) fn combine(mut batches: Vec<StateBatch>, start_offset: Offset) -> Vec<StateBatch> {
+    batches.retain_mut(|batch| {
+        batch.first_offset = batch.first_offset.max(start_offset);
+        batch.first_offset <= batch.last_offset
+    });
+    if batches.len() < 2 {
+        return batches;
+    }
+    // All offsets between two neighbouring cuts have the same state.
+    let bounds = |batch: &StateBatch| [batch.first_offset, batch.last_offset.next()];
+    let mut cuts: Vec<Offset> = batches.iter().flat_map(bounds).collect();
+    cuts.sort();
+    cuts.dedup();
+    let mut pieces: Vec<Option<(i8, i16)>> = vec![None; cuts.len()];
+    for batch in &batches {
+        let [from, to] = bounds(batch).map(|bound| cuts.partition_point(|cut| *cut < bound));
+        for piece in &mut pieces[from..to] {
+            let (state, count) = piece.unwrap_or((batch.delivery_state, batch.delivery_count));
+            let state = std::cmp::max_by_key(state, batch.delivery_state, |state| advancement(*state));
+            *piece = Some((state, count.max(batch.delivery_count)));
+        }
+    }
+    batches.clear();
+    for (piece, between) in pieces.into_iter().zip(cuts.windows(2)) {
+        let Some((delivery_state, delivery_count)) = piece else {
+            continue;
+        };
+        let (first_offset, last_offset) = (between[0], between[1].plus(-1));
+        match batches.last_mut() {
+            Some(last)
+                if last.last_offset.next() == first_offset
+                    && (last.delivery_state, last.delivery_count) == (delivery_state, delivery_count) =>
+            {
+                last.last_offset = last_offset;
+            }
+            _ => batches.push(StateBatch {
+                first_offset,
+                last_offset,
+                delivery_state,
+                delivery_count,
+            }),
+        }
+    }
+    batches
+}
+
+/// Orders the states so that a record only moves up: the final states come last.
+fn advancement(state: i8) -> (bool, i8) {
+    (matches!(state, ACKNOWLEDGED | ARCHIVED), state)
+}

@@ -1,0 +1,186 @@
+//! Loads a share-partition from its stored state, and writes its changes.
+//!
+//! One write is in flight at a time. All changes that come meanwhile go into the next one.
+
+use types::Offset;
+
+use crate::range::{DeadLetterCause, Durability, InFlight, RecordState, State};
+use crate::rules::ShareRules;
+use crate::share_partition::SharePartition;
+use crate::totals::Totals;
+use crate::window::Window;
+
+/// The stored state of adjacent offsets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct StateBatch {
+    /// The first offset.
+    pub first: Offset,
+    /// The last offset, inclusive.
+    pub last: Offset,
+    /// The records' state.
+    pub state: RecordState,
+    /// How often they were delivered.
+    pub delivery_count: i16,
+}
+
+/// One write of a share-partition's state.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct StoredState {
+    /// All records below this offset are finished.
+    pub start_offset: Offset,
+    /// The number of finished records above the start offset.
+    pub delivery_complete_count: i32,
+    /// The ranges that have changed, in ascending order.
+    pub batches: Vec<StateBatch>,
+}
+
+/// The write that must be committed before all changes so far are stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WriteProgress {
+    /// The write in flight.
+    InFlight,
+    /// The write that [`SharePartition::begin_write`] returns next.
+    Next,
+}
+
+impl SharePartition {
+    /// Loads a share-partition. The offsets between the stored batches were acquired and never finished, or never
+    /// acquired. They are available (SHR-1). Retry delays aren't stored, so they end here.
+    #[must_use]
+    pub fn load(start_offset: Offset, batches: &[StateBatch], rules: ShareRules) -> Self {
+        let mut window = Window::new(start_offset);
+        for batch in batches {
+            let offsets = batch.first..batch.last.next();
+            for range in window.cut_out(&offsets) {
+                range.deliveries = batch.delivery_count.max(0);
+                range.state = loaded_state(batch, &rules);
+                if range.state == State::Available && range.deliveries > 0 {
+                    range.companions = offsets.clone();
+                }
+            }
+        }
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::ShareHolesForgotten) {
+            let holes = window.ranges_mut().iter_mut().filter(|range| range.deliveries == 0);
+            holes.for_each(|hole| hole.state = State::Archived);
+        }
+        window.tidy();
+        Self {
+            rules,
+            stored_start: window.start(),
+            window,
+            writing: None,
+            totals: Totals::default(),
+        }
+    }
+
+    /// The write that an acknowledgement must wait for. `None` if all changes are stored.
+    #[must_use]
+    pub fn write_progress(&self) -> Option<WriteProgress> {
+        let is_unwritten = |range: &InFlight| range.durability == Durability::Unwritten;
+        let written_start = self.writing.unwrap_or(self.stored_start);
+        if written_start != self.window.start() || self.window.ranges().iter().any(is_unwritten) {
+            Some(WriteProgress::Next)
+        } else {
+            self.writing.map(|_| WriteProgress::InFlight)
+        }
+    }
+
+    /// Whether [`Self::begin_write`] would return a write.
+    #[must_use]
+    pub fn wants_write(&self) -> bool {
+        self.writing.is_none() && self.write_progress().is_some()
+    }
+
+    /// The changes to write now. The caller reports the outcome to [`Self::on_write_committed`] or
+    /// [`Self::on_write_failed`].
+    #[must_use]
+    pub fn begin_write(&mut self) -> Option<StoredState> {
+        if !self.wants_write() {
+            return None;
+        }
+        self.writing = Some(self.window.start());
+        let mut batches: Vec<StateBatch> = Vec::new();
+        let ranges = self.window.ranges_mut().iter_mut();
+        for range in ranges.filter(|range| range.durability == Durability::Unwritten) {
+            range.durability = Durability::Writing;
+            let batch = stored_batch(range);
+            let continues = |previous: &&mut StateBatch| {
+                previous.last.next() == batch.first
+                    && (previous.state, previous.delivery_count) == (batch.state, batch.delivery_count)
+            };
+            match batches.last_mut().filter(continues) {
+                Some(previous) => previous.last = batch.last,
+                None => batches.push(batch),
+            }
+        }
+        Some(StoredState {
+            start_offset: self.window.start(),
+            delivery_complete_count: i32::try_from(self.finished_records()).unwrap_or(i32::MAX),
+            batches,
+        })
+    }
+
+    /// The write in flight is committed.
+    pub fn on_write_committed(&mut self) {
+        self.stored_start = self.writing.unwrap_or(self.stored_start);
+        self.end_write(Durability::Stored);
+    }
+
+    /// The write in flight may or may not be stored. Its changes go into the next write.
+    pub fn on_write_failed(&mut self) {
+        self.end_write(Durability::Unwritten);
+    }
+
+    fn end_write(&mut self, outcome: Durability) {
+        self.writing = None;
+        let ranges = self.window.ranges_mut().iter_mut();
+        for range in ranges.filter(|range| range.durability == Durability::Writing) {
+            range.durability = outcome;
+        }
+        self.window.tidy();
+    }
+}
+
+fn loaded_state(batch: &StateBatch, rules: &ShareRules) -> State {
+    match batch.state {
+        RecordState::Available | RecordState::Acquired => State::Available,
+        RecordState::Acknowledged => State::Acknowledged,
+        // The cause isn't stored.
+        RecordState::Archiving => State::Archiving {
+            cause: if batch.delivery_count >= rules.delivery_limit {
+                DeadLetterCause::DeliveryLimit
+            } else {
+                DeadLetterCause::Rejected
+            },
+            is_sent: false,
+        },
+        RecordState::Archived => State::Archived,
+    }
+}
+
+fn stored_batch(range: &InFlight) -> StateBatch {
+    let batch = StateBatch {
+        first: range.offsets.start,
+        last: range.offsets.end.plus(-1),
+        state: range.record_state(),
+        delivery_count: range.deliveries,
+    };
+    #[cfg(feature = "bugs")]
+    match batch.state {
+        RecordState::Available if bugs::is_planted(bugs::Bug::ShareCountsNotStored) => {
+            return StateBatch {
+                delivery_count: 0,
+                ..batch
+            };
+        }
+        RecordState::Archiving if bugs::is_planted(bugs::Bug::ShareArchivedBeforeLetter) => {
+            return StateBatch {
+                state: RecordState::Archived,
+                ..batch
+            };
+        }
+        _ => {}
+    }
+    batch
+}

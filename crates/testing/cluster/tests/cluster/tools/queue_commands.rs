@@ -1,0 +1,186 @@
+//! Klamm's own commands for share groups, on one node.
+
+use std::process::{Child, Command, Stdio};
+
+use cluster::{Cluster, ClusterBuilder, klamm_binary, wait_until};
+use serde_json::{Value, json};
+
+const DEAD_LETTERS: &str = "-c errors.deadletterqueue.topic.name=dlq.jobs";
+const TAKE: &str = "consume jobs --share -g workers";
+
+fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+fn run(cluster: &Cluster, line: &str) -> String {
+    let output = cluster.klamm(&words(line)).unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "klamm {line}: {said}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn json_of(cluster: &Cluster, line: &str) -> Value {
+    cluster.klamm_json(&words(line)).unwrap()
+}
+
+fn assert_refused(cluster: &Cluster, line: &str, reason: &str) {
+    let output = cluster.klamm(&words(line)).unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        !output.status.success() && said.contains(reason),
+        "klamm {line}: {said}"
+    );
+}
+
+/// A node with the topics `jobs` and `dlq.jobs`, and the share group `workers` with these settings.
+fn queue(settings: &str) -> Cluster {
+    let builder = ClusterBuilder::new(1).property("share.coordinator.state.topic.num.partitions", "1");
+    let builder = builder.property("transaction.state.log.num.partitions", "1");
+    let cluster = builder.start().unwrap();
+    run(&cluster, "topic create jobs -p 2");
+    run(
+        &cluster,
+        "topic create dlq.jobs -p 1 -c errors.deadletterqueue.group.enable=true",
+    );
+    run(&cluster, &format!("config alter group workers {settings}"));
+    run(
+        &cluster,
+        "group reset-offsets workers --share -t jobs --to-earliest --execute",
+    );
+    cluster
+}
+
+/// Waits until the description of partition 1 fulfils the condition, and returns it.
+fn partition_when(cluster: &Cluster, is_reached: impl Fn(&Value) -> bool) -> Value {
+    wait_until("the state of jobs-1", 30, || {
+        let partition = json_of(cluster, "group describe workers")[0]["partitions"][1].take();
+        anyhow::ensure!(is_reached(&partition), "{partition}");
+        Ok(Some(partition))
+    })
+    .unwrap()
+}
+
+/// Rejects records, and waits for their dead letters.
+fn reject(cluster: &Cluster, count: u32) {
+    run(cluster, &format!("{TAKE} --acknowledge reject -n {count}"));
+    partition_when(cluster, |partition| partition["lag"] == 0);
+}
+
+/// A process that is killed when the test ends.
+struct Killed(Child);
+
+impl Drop for Killed {
+    fn drop(&mut self) {
+        self.0.kill().unwrap();
+        self.0.wait().unwrap();
+    }
+}
+
+#[test]
+fn a_record_that_was_not_written_out_is_shown_in_flight_and_comes_again() {
+    let cluster = queue("-c share.delivery.count.limit=4");
+    // The record is larger than a pipe, and nothing reads the pipe.
+    let value = "x".repeat(100_000);
+    run(&cluster, &format!("produce jobs -p 1 {value}"));
+    let blocked = Command::new(klamm_binary().unwrap())
+        .args(words(&format!("{TAKE} -f %v%v%v%v%v%v%v%v%v%v%v%v")))
+        .env("KLAMM_BOOTSTRAP", cluster.bootstrap())
+        .stdout(Stdio::piped())
+        .spawn();
+    let mut blocked = Killed(blocked.unwrap());
+    let held = partition_when(&cluster, |partition| partition["inFlight"][0]["state"] == "acquired");
+    let group = json_of(&cluster, "group describe workers")[0].take();
+    assert_eq!(held["inFlight"][0]["member"], group["members"][0]["member"]);
+    assert!(held["inFlight"][0]["timeLeftMs"].is_u64() && held["lag"] == 1, "{held}");
+    assert_eq!(
+        json!([group["type"], group["settings"]["deliveryLimit"]]),
+        json!(["share", 4])
+    );
+    assert!(run(&cluster, "group describe workers").contains("klamm-cli"));
+    assert_refused(&cluster, "group delete workers", "NON_EMPTY_GROUP");
+    assert_refused(
+        &cluster,
+        "group reset-offsets workers --all-topics --to-latest",
+        "has members",
+    );
+
+    drop(blocked.0.stdout.take());
+    wait_until("the end of the command", 30, || Ok(blocked.0.try_wait()?)).unwrap();
+    let again = json_of(&cluster, &format!("{TAKE} -n 1"));
+    assert_eq!(json!([again["offset"], again["deliveryCount"]]), json!([0, 2]));
+}
+
+#[test]
+fn a_queue_is_read_delayed_reset_and_deleted() {
+    let cluster = queue("-c klamm.share.retry.delay.ms=200000");
+    run(&cluster, "produce jobs -p 1 a b c");
+    assert_eq!(run(&cluster, &format!("{TAKE} -n 1 --acknowledge release")), "a\n");
+    let next = json_of(&cluster, &format!("{TAKE} -n 1"));
+    assert_eq!(json!([next["value"], next["deliveryCount"]]), json!(["b", 1]));
+    let waiting = partition_when(&cluster, |partition| partition["lag"] == 2);
+    assert_eq!(waiting["inFlight"][0]["state"], "delayed");
+    assert!(run(&cluster, "group describe").contains("jobs-1 has a lag of 2, and no member"));
+
+    run(&cluster, "group reset-offsets workers -t jobs:1 --shift-by 1 --execute");
+    assert_eq!(run(&cluster, &format!("{TAKE} --exit-at-end")), "b\nc\n");
+    assert_refused(&cluster, &format!("{TAKE} --filter a"), "cannot be used with");
+    assert_refused(&cluster, &format!("{TAKE} --from-beginning"), "reset-offsets workers");
+    assert_eq!(json_of(&cluster, "group list")[0]["type"], "share");
+    run(&cluster, "group delete workers");
+
+    let measured = json_of(&cluster, "bench queue --members 3 --poll-records 10 --records 3000");
+    assert_eq!(json!([measured["accepted"], measured["failed"]]), json!([3_000, 0]));
+    assert!(measured["recordsPerSecond"].as_f64().unwrap() > 0.0, "{measured}");
+    assert_eq!(json_of(&cluster, "group list"), json!([]));
+}
+
+#[test]
+fn dead_letters_go_back_once_from_their_copy_or_from_the_source() {
+    let cluster = queue(DEAD_LETTERS);
+    run(&cluster, "produce jobs -p 1 --fixed-key k1 --header trace=1 bare");
+    reject(&cluster, 1);
+    run(
+        &cluster,
+        "config alter group workers -c errors.deadletterqueue.copy.record.enable=true",
+    );
+    run(&cluster, "produce jobs -p 1 --fixed-key k2 --header trace=2 copied");
+    reject(&cluster, 1);
+    run(&cluster, "produce dlq.jobs stranger");
+
+    let both = json!([{"topic": "jobs", "partition": 1, "records": 2}]);
+    for (options, sent) in [("--dry-run", &both), ("", &both), ("", &json!([]))] {
+        let result = json_of(&cluster, &format!("group redrive workers {options}"));
+        assert_eq!(result["partitions"], *sent, "{options}");
+    }
+    let again = run(&cluster, &format!("{TAKE} --exit-at-end -f %p,%k,%v,%h"));
+    assert_eq!(again, "1,k1,bare,trace=1\n1,k2,copied,trace=2\n");
+
+    // The headers name an offset that the topic doesn't have.
+    let headers = ["topic=jobs", "partition=1", "offset=99", "group=workers"];
+    let headers = headers
+        .map(|header| format!("--header __dlq.errors.{header}"))
+        .join(" ");
+    let produce = format!("produce dlq.jobs {headers} --empty-as-null");
+    let produced = cluster.klamm(&[words(&produce), vec![""]].concat()).unwrap();
+    assert!(produced.status.success(), "{produced:?}");
+    for _ in 0..2 {
+        assert_refused(&cluster, "group redrive workers", "jobs-1 has no record at offset 99");
+    }
+    assert_eq!(
+        json_of(&cluster, "group redrive workers --skip-unsendable")["unsendable"],
+        1
+    );
+    assert_eq!(json_of(&cluster, "group redrive workers")["unsendable"], 0);
+
+    run(&cluster, "topic create dlq.closed -p 1");
+    for (topic, problem) in [
+        ("jobs", "doesn't begin with dlq."),
+        ("dlq.missing", "doesn't exist"),
+        ("dlq.closed", "doesn't allow them"),
+    ] {
+        let setting = format!("errors.deadletterqueue.topic.name={topic}");
+        run(&cluster, &format!("config alter group workers -c {setting}"));
+        let described = run(&cluster, "group describe workers");
+        assert!(described.contains(problem), "{described}");
+    }
+}

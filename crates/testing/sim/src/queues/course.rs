@@ -1,0 +1,216 @@
+//! The phases of a run with a share group: start, faults, recovery, and the drained queue.
+
+use std::sync::atomic::Ordering;
+
+use rand::Rng;
+use records::{Record, Tail, batches};
+
+use super::administrator::Administrator;
+use super::ledger::{Conduct, GroupSettings};
+use super::story::Story;
+use super::{contents, counts, finished, holders, member, start_offset};
+use crate::clients::{TOPIC, Writer};
+use crate::faults::FaultPlan;
+use crate::invariants::Violation;
+use crate::transactions::{Router, TABLE, run_application};
+use crate::view::{SHARE_STATE_TOPIC, event_partitions, partitions_of};
+use crate::world::{Scenario, Workload, World};
+use crate::{run, transactions};
+
+/// The dead-letter topic.
+pub(crate) const LETTERS: &str = "dlq.events";
+/// The time for which a record is locked, the delivery limit, and the size of the window. They are small, so that short
+/// runs reach them.
+pub(super) const LOCK_MS: u64 = 1_000;
+pub(super) const DELIVERY_LIMIT: i16 = 4;
+pub(super) const WINDOW: usize = 100;
+/// The number of members at a time.
+const MEMBERS: usize = 4;
+/// A process may crash at a write to a file whose path contains one of these fragments.
+const WRITES: [&str; 5] = [
+    SHARE_STATE_TOPIC,
+    SHARE_STATE_TOPIC,
+    LETTERS,
+    "__consumer_offsets",
+    "events-",
+];
+
+/// The brokers' settings. Snapshots come early, so that the coordinator prunes its log.
+pub(crate) fn settings() -> String {
+    format!(
+        "{}group.share.min.record.lock.duration.ms={LOCK_MS}\n\
+         group.share.record.lock.duration.ms={LOCK_MS}\n\
+         group.share.delivery.count.limit={DELIVERY_LIMIT}\n\
+         group.share.partition.max.record.locks={WINDOW}\n\
+         group.share.min.heartbeat.interval.ms=200\n\
+         group.share.heartbeat.interval.ms=200\n\
+         group.share.min.session.timeout.ms=1200\n\
+         group.share.session.timeout.ms=1200\n\
+         group.share.assignment.interval.ms=100\n\
+         share.coordinator.state.topic.num.partitions=1\n\
+         share.coordinator.snapshot.update.records.per.snapshot=20\n\
+         share.coordinator.state.topic.prune.interval.ms=1500\n\
+         share.coordinator.cold.partition.snapshot.interval.ms=2000\n",
+        transactions::SETTINGS
+    )
+}
+
+impl Scenario {
+    /// The scenario for this seed, with a share group instead of the ordinary consumers.
+    #[must_use]
+    pub fn with_queues(seed: u64) -> Self {
+        Self {
+            workload: Workload::Queues,
+            partitions: 2,
+            chaos_ms: 5_000,
+            churn: false,
+            ..Self::from_seed(seed)
+        }
+    }
+}
+
+/// Runs the phases. A cluster forms, and the members work while `middle` injects faults. Then the queue must drain.
+pub(crate) fn live(world: &mut World, middle: fn(&mut World) -> Result<(), Violation>) -> Result<(), Violation> {
+    let outcome = start_clients(world)
+        .and_then(|()| middle(world))
+        .and_then(|()| drain(world));
+    match outcome {
+        // A queue that doesn't drain may be the result of a violation, which says more.
+        Err(violation) if violation.id == "LIVE" && world.is_settled() => judge(world).and(Err(violation)),
+        outcome => outcome.and_then(|()| judge(world)),
+    }
+}
+
+/// Injects short faults in bursts, or longer ones at any time. An administrator acts in some of the runs.
+pub(crate) fn chaos(world: &mut World) -> Result<(), Violation> {
+    if world.dice.random_ratio(1, 3) {
+        let administrator = world.queue_administrator();
+        world.start_client(administrator.delete_records());
+    }
+    if world.dice.random_ratio(1, 3) {
+        let administrator = world.queue_administrator();
+        world.start_client(administrator.alter_offsets());
+    }
+    if world.scenario.faults == FaultPlan::NONE || world.dice.random_bool(0.5) {
+        return run::chaos(world);
+    }
+    world.bursts(&WRITES, |world| world.queue.lock().confirmed())
+}
+
+impl World {
+    pub(super) fn queue_administrator(&mut self) -> Administrator {
+        Administrator::new(self.clients.clone(), self.queue.clone(), self.seed())
+    }
+}
+
+fn start_clients(world: &mut World) -> Result<(), Violation> {
+    let dice = &mut world.dice;
+    let has_transactions = dice.random_bool(0.5);
+    world.queue.lock().settings = GroupSettings {
+        read_committed: dice.random_ratio(2, 3),
+        has_letters: dice.random_ratio(3, 4),
+        starts_at_latest: dice.random_ratio(1, 4),
+        has_retry_delay: dice.random_ratio(1, 4),
+    };
+    let (clients, seed, partitions) = (world.clients.clone(), world.seed(), world.scenario.partitions);
+    let administrator = world.queue_administrator();
+    world.perform("creating the topics", async move {
+        let accepts_letters = [("errors.deadletterqueue.group.enable", "true".to_owned())];
+        clients.create_topic(seed, TOPIC, partitions, &[], None).await;
+        clients.create_topic(seed, LETTERS, 1, &accepts_letters, None).await;
+        if has_transactions {
+            let compacted = [("cleanup.policy", "compact".to_owned())];
+            clients.create_topic(seed, TABLE, 1, &compacted, None).await;
+        }
+        administrator.configure().await;
+    })?;
+    world.wait("the cluster did not form", World::all_in_sync)?;
+    for partition in 0..partitions {
+        let writer = Writer {
+            id: 1_000 + i64::from(partition),
+            partition,
+            idempotent: true,
+            pause_ms: 160,
+            seed: world.seed(),
+        };
+        world.spawn(world.clients.clone().write(writer));
+    }
+    if has_transactions {
+        let router = Router::new(world.clients.clone(), world.seed());
+        world.spawn(run_application(router, "writer"));
+    }
+    for _ in 0..MEMBERS {
+        let seed = world.seed();
+        world.spawn(member::run(world.clients.clone(), world.queue.clone(), seed));
+    }
+    let administrator = world.queue_administrator();
+    world.spawn(administrator.describe());
+    // In some runs the faults hit the first use of the group.
+    if world.dice.random_ratio(1, 4) {
+        return Ok(());
+    }
+    world.wait("no record was acknowledged", |world| world.queue.lock().confirmed() > 0)
+}
+
+/// Ends the faults and the producers. Then the start offsets must reach the ends of the partitions.
+fn drain(world: &mut World) -> Result<(), Violation> {
+    world.end_chaos();
+    world.note(format_args!("the chaos is over"));
+    let before = world.queue.lock().confirmed();
+    world.wait("the queue did not recover", |world| {
+        world.queue.lock().confirmed() > before && world.all_in_sync()
+    })?;
+    world.clients.stop.store(true, Ordering::Relaxed);
+    world.wait("the clients did not stop", |world| world.writing() == 0)?;
+    world.queue.lock().conduct = Conduct::Draining;
+    let since_ms = world.now_ms;
+    let is_drained = |world: &World| {
+        let queue = world.queue.lock();
+        queue.ends.iter().all(|(partition, end)| {
+            let described = queue.last_described(*partition);
+            described.is_some_and(|it| it.exchange.sent_ms > since_ms && (it.position.1, it.lag) == (*end, 0))
+        })
+    };
+    if !world.run_until(run::SETTLE_MS, |world| is_drained(world) && world.is_settled())? {
+        let queue = world.queue.lock();
+        let described: Vec<_> = queue.ends.keys().map(|it| queue.last_described(*it)).collect();
+        let why = format!(
+            "the queue did not drain to {:?}: {described:?}, {:?}",
+            queue.ends, queue.settings
+        );
+        return Err(Violation::new("LIVE", why));
+    }
+    world.look()?;
+    world.wait("a replica stays unreadable", |world| {
+        world.invariants.committed().saw_everything()
+    })
+}
+
+fn judge(world: &World) -> Result<(), Violation> {
+    let Some(image) = world.invariants.newest() else {
+        return Ok(());
+    };
+    let (queue, epochs, committed) = (
+        world.queue.lock(),
+        world.clients.epochs.lock(),
+        world.invariants.committed(),
+    );
+    let letters = partitions_of(image, LETTERS)
+        .into_iter()
+        .flat_map(|id| committed.bytes(id));
+    let letters = letters.flat_map(|it| batches(it, Tail::Whole)).flatten();
+    let letters: Vec<Record> = letters.flat_map(|batch| batch.records()).flatten().flatten().collect();
+    for id in event_partitions(image) {
+        let story = Story::new(&queue, &epochs, committed, id, &letters)?;
+        for check in [
+            contents::check,
+            start_offset::check,
+            counts::check,
+            holders::check,
+            finished::check,
+        ] {
+            check(&story)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,169 @@
+//! `--share`: takes records from a queue, as a member of a share group.
+//!
+//! A record is acknowledged only after it was written to standard output, as PRINT-1 demands of offsets. If the write
+//! fails, the end of the session releases the record.
+
+use std::time::Duration;
+
+use admin::brokers::Brokers;
+use admin::groups::{TopicPartition, share_offsets};
+use admin::output::{note, write_bytes};
+use admin::share_consumer::{Ack, AckOutcome, AcquireMode, ShareConsumer, ShareOptions, ShareRecord};
+use admin::stop_signal::StopSignal;
+use anyhow::{Result, ensure};
+use clap::ValueEnum;
+use rdkafka::message::{Header, OwnedHeaders, OwnedMessage, Timestamp};
+
+use super::consume_command::ConsumeArgs;
+
+/// With `--exit-at-end`, the lag is checked after this time without a record.
+const IDLE: Duration = Duration::from_millis(200);
+/// Kafka's default lock. It counts until a broker has named the group's own.
+const LOCK: Duration = Duration::from_secs(30);
+
+/// What happens to a printed record.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(super) enum Acknowledgement {
+    /// The record is done.
+    Accept,
+    /// The record comes again, up to the group's delivery limit.
+    Release,
+    /// The record is given up, and goes to the group's dead-letter topic if there is one.
+    Reject,
+}
+
+/// One run of the command.
+struct Queue<'a> {
+    args: &'a ConsumeArgs,
+    group: &'a str,
+    consumer: ShareConsumer,
+    /// The number of printed records whose acknowledgement has failed.
+    unacknowledged: usize,
+}
+
+/// Prints records until the requested end, or until a stop signal arrives. `places` are the topics' partitions.
+pub(super) async fn take_from_queue(
+    args: &ConsumeArgs,
+    group: &str,
+    places: &[TopicPartition],
+    stop: &StopSignal,
+) -> Result<()> {
+    let mut options = ShareOptions::new(group, args.topics.clone());
+    // A record that is acquired and not printed would lose one of its deliveries.
+    if args.max_messages.is_some() {
+        options.mode = AcquireMode::RecordLimit;
+    }
+    let poll_records = options.max_records;
+    let mut queue = Queue {
+        args,
+        group,
+        consumer: ShareConsumer::join(&args.connection, options).await?,
+        unacknowledged: 0,
+    };
+    let printed = queue.print(places, poll_records, stop).await;
+    let unacknowledged = queue.unacknowledged + warn_of_failures(&queue.consumer.close().await);
+    printed?;
+    ensure!(
+        unacknowledged == 0,
+        "{unacknowledged} printed records weren't acknowledged, and may be delivered again"
+    );
+    Ok(())
+}
+
+impl Queue<'_> {
+    async fn print(&mut self, places: &[TopicPartition], poll_records: i32, stop: &StopSignal) -> Result<()> {
+        let args = self.args;
+        let ack = match args.acknowledge {
+            None | Some(Acknowledgement::Accept) => Ack::Accept,
+            Some(Acknowledgement::Release) => Ack::Release,
+            Some(Acknowledgement::Reject) => Ack::Reject,
+        };
+        let mut brokers = Brokers::reach(&args.connection).await?;
+        let mut left = args.max_messages.unwrap_or(u64::MAX);
+        while left > 0 {
+            if let Ok(left) = i32::try_from(left) {
+                self.consumer.limit_records(left.min(poll_records));
+            }
+            let mut polled = tokio::select! {
+                biased;
+                _ = stop.received() => break,
+                polled = self.consumer.poll(IDLE) => polled?,
+            };
+            self.unacknowledged += warn_of_failures(&polled.outcomes);
+            if polled.records.is_empty() {
+                if args.exit_at_end && is_finished(&mut brokers, self.group, places).await? {
+                    break;
+                }
+                continue;
+            }
+            polled.records.truncate(usize::try_from(left).unwrap_or(usize::MAX));
+            self.write(&polled.records).await?;
+            left -= polled.records.len() as u64;
+            for record in &polled.records {
+                self.consumer.acknowledge(record, ack);
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the records to standard output. Their locks are renewed while a slow reader blocks the write.
+    async fn write(&mut self, records: &[ShareRecord]) -> Result<()> {
+        let (format, mut bytes) = (self.args.record_format(), Vec::new());
+        for record in records {
+            let deliveries = Some(record.delivery_count);
+            self.args.append(&format, &message_of(record), deliveries, &mut bytes)?;
+        }
+        let mut writing = tokio::task::spawn_blocking(move || write_bytes(bytes));
+        loop {
+            let pause = self.consumer.lock_timeout().unwrap_or(LOCK) / 3;
+            if let Ok(written) = tokio::time::timeout(pause, &mut writing).await {
+                return written?;
+            }
+            for record in records {
+                self.consumer.acknowledge(record, Ack::Renew);
+            }
+            self.unacknowledged += warn_of_failures(&self.consumer.commit().await);
+        }
+    }
+}
+
+/// Whether the group has finished every record of these partitions.
+async fn is_finished(brokers: &mut Brokers, group: &str, places: &[TopicPartition]) -> Result<bool> {
+    let offsets = share_offsets(brokers, group).await?;
+    let has_no_lag = |place| offsets.get(place).is_some_and(|offset| offset.lag == Some(0));
+    Ok(places.iter().all(has_no_lag))
+}
+
+/// Reports failed acknowledgements, and returns the number of their records. A failed renewal doesn't count, because
+/// the record's acknowledgement may still be in time.
+fn warn_of_failures(outcomes: &[AckOutcome]) -> usize {
+    let mut failed = 0;
+    for outcome in outcomes {
+        let records = outcome.acks.iter().filter(|(_, ack)| *ack != Ack::Renew).count();
+        if let Some(error) = outcome.error().filter(|_| records > 0) {
+            note(&format!("warning: {error:#}"));
+            failed += records;
+        }
+    }
+    failed
+}
+
+/// The record in the form that the output formats take.
+fn message_of(shared: &ShareRecord) -> OwnedMessage {
+    let record = &shared.record;
+    let headers = record.headers.iter().fold(OwnedHeaders::new(), |headers, header| {
+        headers.insert(Header {
+            key: &String::from_utf8_lossy(&header.key),
+            value: header.value.as_deref(),
+        })
+    });
+    OwnedMessage::new(
+        record.value.as_deref().map(<[u8]>::to_vec),
+        record.key.as_deref().map(<[u8]>::to_vec),
+        shared.topic.to_string(),
+        Timestamp::CreateTime(record.timestamp.0),
+        shared.partition,
+        shared.offset(),
+        Some(headers),
+    )
+}

@@ -1,0 +1,76 @@
+//! The settings of a share group that decide how its records are delivered.
+
+use std::str::FromStr;
+
+use admin::brokers::Brokers;
+use admin::configs::{ConfigEntry, ConfigResource, ResourceType, describe_each};
+use admin::error_advice::is_refused_with;
+use anyhow::Result;
+use serde::Serialize;
+use types::ErrorCode;
+
+/// The group's key for its dead-letter topic.
+pub(super) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+/// The topic's key that allows dead letters.
+const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
+/// The brokers' key for the start of a dead-letter topic's name.
+const DEAD_LETTER_PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
+
+/// A field is `None` if the cluster doesn't have the setting.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct QueueSettings {
+    pub(super) lock_ms: Option<u64>,
+    pub(super) delivery_limit: Option<i16>,
+    /// The greatest number of offsets in a partition's window.
+    pub(super) window: Option<i64>,
+    pub(super) retry_delay_ms: Option<u64>,
+    pub(super) dead_letter_topic: Option<String>,
+}
+
+impl QueueSettings {
+    /// Reads the group's effective settings.
+    pub(super) async fn of(brokers: &mut Brokers, group: &str) -> Result<Self> {
+        let entries = entries_of(brokers, ResourceType::Group, group).await?;
+        Ok(Self {
+            lock_ms: value(&entries, "share.record.lock.duration.ms"),
+            delivery_limit: value(&entries, "share.delivery.count.limit"),
+            window: value(&entries, "share.partition.max.record.locks"),
+            retry_delay_ms: value(&entries, "klamm.share.retry.delay.ms"),
+            dead_letter_topic: value(&entries, DEAD_LETTER_TOPIC).filter(|name: &String| !name.is_empty()),
+        })
+    }
+
+    /// Says why the dead-letter topic takes no letters. `None` if it does, or if the user may not see the settings.
+    pub(super) async fn dead_letter_fault(&self, brokers: &mut Brokers, broker: i32) -> Option<String> {
+        let topic = self.dead_letter_topic.as_deref()?;
+        let of_broker = entries_of(brokers, ResourceType::Broker, &broker.to_string()).await;
+        let prefix: String = value(&of_broker.unwrap_or_default(), DEAD_LETTER_PREFIX).unwrap_or_default();
+        if !topic.starts_with(&prefix) {
+            return Some(format!(
+                "dead letters are dropped, because the name {topic} doesn't begin with {prefix} ({DEAD_LETTER_PREFIX})"
+            ));
+        }
+        match entries_of(brokers, ResourceType::Topic, topic).await {
+            Ok(entries) if value(&entries, TAKES_DEAD_LETTERS) == Some(false) => Some(format!(
+                "dead letters are dropped, because topic {topic} doesn't allow them: \
+                 `klamm config alter topic {topic} -c {TAKES_DEAD_LETTERS}=true`"
+            )),
+            Err(error) if is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) => Some(format!(
+                "topic {topic} doesn't exist, so dead letters are dropped unless the brokers may create it: \
+                 `klamm topic create {topic} -c {TAKES_DEAD_LETTERS}=true`"
+            )),
+            Ok(_) | Err(_) => None,
+        }
+    }
+}
+
+async fn entries_of(brokers: &mut Brokers, kind: ResourceType, name: &str) -> Result<Vec<ConfigEntry>> {
+    let mut described = describe_each(brokers, &[ConfigResource::new(kind, name)]).await?;
+    Ok(described.pop().unwrap_or_default())
+}
+
+fn value<T: FromStr>(entries: &[ConfigEntry], key: &str) -> Option<T> {
+    let entry = entries.iter().find(|entry| entry.key == key)?;
+    entry.value.as_deref()?.trim().parse().ok()
+}

@@ -1,0 +1,273 @@
+//! The options of `klamm group redrive`, the course of a run, and its result.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use admin::brokers::Brokers;
+use admin::clients::CODECS;
+use admin::connection::Connection;
+use admin::groups::{SHARE, TopicPartition, committed_offsets, listed_groups, share_offsets};
+use admin::output::{Output, note, table};
+use admin::printable::printable;
+use admin::topics::describe_topics;
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::Args;
+use serde::Serialize;
+
+use super::letter::{Content, Letter};
+use super::reader::Reader;
+use super::sender::Sender;
+use crate::group::queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};
+
+/// A transaction ends after this many records, or when it has this many bytes.
+const RECORDS_MAX: usize = 1_000;
+const BYTES_MAX: usize = 4 << 20;
+/// A run remembers this many letters, to recognise a second letter of one record.
+const REMEMBERED_MAX: usize = 1_000_000;
+/// The number of unsendable letters that are named one by one.
+const NOTES_MAX: u64 = 10;
+
+/// `klamm group redrive`.
+#[derive(Debug, Args)]
+pub struct RedriveArgs {
+    /// The share group. The consumer group and the transactional id klamm-redrive-NAME keep the progress
+    name: String,
+    /// The topic with the letters [default: the group's errors.deadletterqueue.topic.name]
+    #[arg(long, value_name = "TOPIC")]
+    from: Option<String>,
+    /// Pass over letters whose record or topic is gone [default: stop at the first]
+    #[arg(long)]
+    skip_unsendable: bool,
+    /// Compression codec, for records that are too large for their topic without one
+    #[arg(short = 'z', long, value_parser = CODECS, default_value = "none")]
+    codec: String,
+    /// Count the letters without sending them
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    connection: Connection,
+    #[command(flatten)]
+    output: Output,
+}
+
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Redriven {
+    group: String,
+    dead_letter_topic: String,
+    executed: bool,
+    partitions: Vec<RedrivenPartition>,
+    /// Second letters of one record.
+    duplicates: u64,
+    /// Letters whose record or topic is gone.
+    unsendable: u64,
+    /// Records that aren't letters of this group.
+    foreign: u64,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct RedrivenPartition {
+    topic: String,
+    partition: i32,
+    records: u64,
+}
+
+/// One run of the command.
+struct Run<'a> {
+    args: &'a RedriveArgs,
+    /// The group's partitions. Nothing is read from or written to others, because a letter's headers prove nothing:
+    /// any producer of the dead-letter topic can write them.
+    queues: BTreeSet<TopicPartition>,
+    letters: Reader,
+    sources: Reader,
+    /// The offsets that the sources held when they were first read.
+    extents: BTreeMap<TopicPartition, Range<i64>>,
+    /// `None` in a dry run.
+    sender: Option<Sender>,
+    seen: BTreeSet<(i64, u64)>,
+    sent: BTreeMap<TopicPartition, u64>,
+    result: Redriven,
+}
+
+impl RedriveArgs {
+    pub(crate) async fn run(self) -> Result<()> {
+        let (group, shown) = (&self.name, printable(&self.name));
+        let mut brokers = Brokers::reach(&self.connection).await?;
+        let listed = listed_groups(&mut brokers).await?;
+        ensure!(
+            listed.iter().any(|it| it.group == *group && it.kind == SHARE),
+            "no share group {shown}; see `klamm group list`"
+        );
+        let topic = match &self.from {
+            Some(topic) => Some(topic.clone()),
+            None => QueueSettings::of(&mut brokers, group).await?.dead_letter_topic,
+        };
+        let topic =
+            topic.with_context(|| format!("group {shown} has no {DEAD_LETTER_TOPIC}: name a topic with --from"))?;
+        let described = describe_topics(&mut self.connection.connect().await?, std::slice::from_ref(&topic)).await?;
+        let partitions = described.iter().flat_map(|topic| &topic.partitions);
+        let places: Vec<TopicPartition> = partitions.map(|it| (topic.clone(), it.partition)).collect();
+
+        let id = format!("klamm-redrive-{group}");
+        // Without the permission on this group, librdkafka would only report a time-out.
+        committed_offsets(&mut brokers, &id).await?;
+        let letters = Reader::new(&self.connection, &id, !self.dry_run)?;
+        let sender = (!self.dry_run).then(|| Sender::new(&self.connection, &id, letters.group()?, &self.codec));
+        let mut run = Run {
+            args: &self,
+            sender: sender.transpose()?,
+            queues: share_offsets(&mut brokers, group).await?.into_keys().collect(),
+            letters,
+            sources: Reader::new(&self.connection, &id, false)?,
+            extents: BTreeMap::new(),
+            seen: BTreeSet::new(),
+            sent: BTreeMap::new(),
+            result: Redriven {
+                group: group.clone(),
+                dead_letter_topic: topic,
+                executed: !self.dry_run,
+                ..Redriven::default()
+            },
+        };
+        let ended = run.all(&places, &id).await;
+        if ended.is_ok() || !run.sent.is_empty() {
+            self.output.write(&run.into_result(), text)?;
+        }
+        ended
+    }
+}
+
+impl Run<'_> {
+    /// Sends the letters that exist now. A record that fails again at once is left to the next run.
+    async fn all(&mut self, places: &[TopicPartition], progress_group: &str) -> Result<()> {
+        let committed = self.letters.committed(places);
+        let committed = committed.with_context(|| format!("reading the offsets of group {progress_group} failed"))?;
+        for (place, held) in self.letters.extents(places)? {
+            let start = committed.get(&place.1).copied();
+            let start = start.filter(|next| (held.start..=held.end).contains(next));
+            if held.end > 0 {
+                self.partition(&place, start.unwrap_or(held.start)..held.end).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the letters at these offsets. It commits even without letters, so that the progress doesn't expire.
+    async fn partition(&mut self, place: &TopicPartition, mut unread: Range<i64>) -> Result<()> {
+        let (mut records, mut bytes) = (Vec::new(), 0);
+        while !unread.is_empty() {
+            // A new leader may end the partition early. So only what was read counts as progress.
+            let found = self.letters.first_from(place, unread.start).await?;
+            let Some((offset, content)) = found.filter(|(offset, _)| unread.contains(offset)) else {
+                break;
+            };
+            unread.start = offset + 1;
+            let Some(mut letter) = Letter::parse(content, &self.args.name) else {
+                self.result.foreign += 1;
+                continue;
+            };
+            match self.record_of(&mut letter).await? {
+                Ok(content) if self.is_first(&letter, &content) => {
+                    bytes += content.size_bytes();
+                    records.push((letter.source, content));
+                }
+                Ok(_) => self.result.duplicates += 1,
+                Err(reason) => {
+                    let fault = format!("the letter at offset {offset} of {}-{} {reason}", place.0, place.1);
+                    if !self.args.skip_unsendable && !self.args.dry_run {
+                        self.commit(records, place, offset)?;
+                        bail!("{}\n--skip-unsendable passes over such letters", printable(&fault));
+                    }
+                    self.result.unsendable += 1;
+                    if self.result.unsendable <= NOTES_MAX {
+                        note(&printable(&fault));
+                    }
+                }
+            }
+            if records.len() >= RECORDS_MAX || bytes >= BYTES_MAX {
+                self.commit(std::mem::take(&mut records), place, unread.start)?;
+                bytes = 0;
+            }
+        }
+        self.commit(records, place, unread.start)
+    }
+
+    /// The letter's record, or the reason why it can't be sent.
+    async fn record_of(&mut self, letter: &mut Letter) -> Result<Result<Content, String>> {
+        let (source, offset) = (&letter.source, letter.source_offset);
+        let name = format!("{}-{}", source.0, source.1);
+        if !self.queues.contains(source) {
+            return Ok(Err(format!("belongs to {name}, which isn't a partition of the group")));
+        }
+        if let Some(copy) = letter.copy.take() {
+            return Ok(Ok(copy));
+        }
+        if !self.extents.contains_key(source) {
+            self.extents.extend(self.sources.extents(std::slice::from_ref(source))?);
+        }
+        if self.extents.get(source).is_some_and(|held| held.contains(&offset))
+            && let Some((found, content)) = self.sources.first_from(source, offset).await?
+            && found == offset
+        {
+            return Ok(Ok(content));
+        }
+        Ok(Err(format!("has no copy, and {name} has no record at offset {offset}")))
+    }
+
+    fn is_first(&mut self, letter: &Letter, content: &Content) -> bool {
+        if self.seen.len() >= REMEMBERED_MAX {
+            self.seen.clear();
+        }
+        self.seen.insert(letter.identity(content))
+    }
+
+    fn commit(&mut self, records: Vec<(TopicPartition, Content)>, place: &TopicPartition, next: i64) -> Result<()> {
+        if let Some(sender) = &self.sender {
+            let failed = || {
+                format!(
+                    "sending the letters of {}-{} below offset {next} failed",
+                    place.0, place.1
+                )
+            };
+            sender.send(&records, place, next).with_context(failed)?;
+        }
+        for (source, _) in records {
+            *self.sent.entry(source).or_default() += 1;
+        }
+        Ok(())
+    }
+
+    fn into_result(self) -> Redriven {
+        let partitions = self
+            .sent
+            .into_iter()
+            .map(|((topic, partition), records)| RedrivenPartition {
+                topic,
+                partition,
+                records,
+            });
+        Redriven {
+            partitions: partitions.collect(),
+            ..self.result
+        }
+    }
+}
+
+fn text(result: &Redriven) -> String {
+    let rows = result.partitions.iter();
+    let rows = rows.map(|one| [one.topic.clone(), one.partition.to_string(), one.records.to_string()]);
+    let mut lines = vec![match (result.partitions.is_empty(), result.executed) {
+        (true, _) => format!("{} has no new letters to send", printable(&result.dead_letter_topic)),
+        (false, true) => table(&["topic", "partition", "sent back"], rows),
+        (false, false) => table(&["topic", "partition", "to send back"], rows),
+    }];
+    for (count, what) in [
+        (result.duplicates, "second letters of one record"),
+        (result.unsendable, "letters whose record or topic is gone"),
+        (result.foreign, "records that aren't letters of this group"),
+    ] {
+        lines.extend((count > 0).then(|| format!("{what}: {count}")));
+    }
+    lines.join("\n")
+}

@@ -1,0 +1,129 @@
+//! A dead letter (KIP-1191), and the record that goes back for it.
+
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::str::FromStr;
+
+use admin::groups::TopicPartition;
+use rdkafka::message::{Headers as _, Message};
+use wire::dead_letter::{GROUP, OFFSET, PARTITION, TOPIC, is_letter_header};
+
+/// What a record's producer has given it.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Content {
+    pub(super) key: Option<Vec<u8>>,
+    pub(super) value: Option<Vec<u8>>,
+    pub(super) headers: Vec<(String, Option<Vec<u8>>)>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Letter {
+    pub(super) source: TopicPartition,
+    pub(super) source_offset: i64,
+    /// `None` if the letter has no copy of the record.
+    pub(super) copy: Option<Content>,
+}
+
+impl Content {
+    pub(super) fn of(record: &impl Message) -> Self {
+        let headers = record.headers().into_iter().flat_map(|headers| headers.iter());
+        let headers = headers.map(|header| (header.key.to_owned(), header.value.map(<[u8]>::to_vec)));
+        Self {
+            key: record.key().map(<[u8]>::to_vec),
+            value: record.payload().map(<[u8]>::to_vec),
+            headers: headers.collect(),
+        }
+    }
+
+    pub(super) fn size_bytes(&self) -> usize {
+        let size = |bytes: &Option<Vec<u8>>| bytes.as_ref().map_or(0, Vec::len);
+        let headers = self.headers.iter().map(|(name, value)| name.len() + size(value));
+        size(&self.key) + size(&self.value) + headers.sum::<usize>()
+    }
+
+    /// The value of the first header with this name.
+    fn header<T: FromStr>(&self, name: &str) -> Option<T> {
+        let (_, value) = self.headers.iter().find(|(key, _)| key == name)?;
+        std::str::from_utf8(value.as_deref()?).ok()?.parse().ok()
+    }
+}
+
+impl Letter {
+    /// `None` if the record isn't a letter of this group. Several groups may share a dead-letter topic.
+    pub(super) fn parse(mut content: Content, group: &str) -> Option<Self> {
+        content.header(GROUP).filter(|name: &String| name == group)?;
+        let source = (content.header(TOPIC)?, content.header(PARTITION)?);
+        let source_offset = content.header(OFFSET).filter(|offset| *offset >= 0)?;
+        content.headers.retain(|(name, _)| !is_letter_header(name));
+        Some(Self {
+            source,
+            source_offset,
+            copy: (content.key.is_some() || content.value.is_some()).then_some(content),
+        })
+    }
+
+    /// Equal for two letters of one record, which a failover can cause. The content counts, because a topic that was
+    /// created again has other records at the same offsets.
+    pub(super) fn identity(&self, content: &Content) -> (i64, u64) {
+        let mut hasher = DefaultHasher::new();
+        (&self.source, content).hash(&mut hasher);
+        (self.source_offset, hasher.finish())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::dead_letter::DELIVERY_COUNT;
+
+    use super::*;
+
+    const HEADERS: [(&str, &str); 6] = [
+        (TOPIC, "jobs"),
+        (PARTITION, "3"),
+        (OFFSET, "17"),
+        (GROUP, "workers"),
+        (DELIVERY_COUNT, "5"),
+        ("trace", "a"),
+    ];
+
+    fn content(key: Option<&str>, value: Option<&str>, headers: &[(&str, &str)]) -> Content {
+        let headers = headers.iter().map(|&(name, value)| (name.into(), Some(value.into())));
+        Content {
+            key: key.map(Into::into),
+            value: value.map(Into::into),
+            headers: headers.collect(),
+        }
+    }
+
+    #[test]
+    fn the_copy_keeps_only_the_records_own_headers() {
+        for (key, value) in [(Some("k"), Some("v")), (Some("k"), None), (None, Some(""))] {
+            let letter = Letter::parse(content(key, value, &HEADERS), "workers").unwrap();
+            assert_eq!((&letter.source, letter.source_offset), (&("jobs".to_owned(), 3), 17));
+            assert_eq!(letter.copy, Some(content(key, value, &[("trace", "a")])));
+        }
+        let without = Letter::parse(content(None, None, &HEADERS), "workers").unwrap();
+        assert_eq!(without.copy, None);
+    }
+
+    #[test]
+    fn other_groups_letters_and_plain_records_are_not_letters() {
+        assert_eq!(Letter::parse(content(None, None, &HEADERS), "others"), None);
+        for at in 0..4 {
+            let mut headers = HEADERS.to_vec();
+            headers.remove(at);
+            assert_eq!(Letter::parse(content(None, None, &headers), "workers"), None);
+        }
+    }
+
+    #[test]
+    fn two_letters_are_one_only_for_the_same_record() {
+        let identity = |deliveries, value| {
+            let mut headers = HEADERS;
+            headers[4].1 = deliveries;
+            let letter = Letter::parse(content(None, Some(value), &headers), "workers").unwrap();
+            letter.identity(letter.copy.as_ref().unwrap())
+        };
+        assert_eq!(identity("1", "a"), identity("2", "a"));
+        assert_ne!(identity("1", "a"), identity("1", "b"));
+    }
+}

@@ -1,0 +1,85 @@
+//! Writes records and the progress in the dead-letter topic in one transaction.
+
+use std::time::Duration;
+
+use admin::clients::{Deliveries, enqueue};
+use admin::connection::{CLIENT_ID, Connection};
+use admin::groups::TopicPartition;
+use anyhow::{Context as _, Result};
+use rdkafka::config::ClientConfig;
+use rdkafka::consumer::ConsumerGroupMetadata;
+use rdkafka::message::{Header, OwnedHeaders};
+use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
+use rdkafka::topic_partition_list::Offset;
+
+use super::letter::Content;
+use crate::consume::list_of;
+
+/// The open transaction of a killed run holds `read_committed` consumers back for this time, or until the next run.
+const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) struct Sender {
+    producer: ThreadedProducer<Deliveries>,
+    group: ConsumerGroupMetadata,
+}
+
+impl Sender {
+    /// Fences an earlier run with this transactional id. Its last transaction has ended when this returns.
+    pub(super) fn new(connection: &Connection, id: &str, group: ConsumerGroupMetadata, codec: &str) -> Result<Self> {
+        let mut config = ClientConfig::new();
+        config
+            .set("bootstrap.servers", connection.bootstrap())
+            .set("client.id", CLIENT_ID)
+            .set("transactional.id", id)
+            .set("transaction.timeout.ms", TRANSACTION_TIMEOUT.as_millis().to_string())
+            .set("compression.codec", codec)
+            // Only the topic limits a record's size. Small batches also fit a topic with a low limit.
+            .set("message.max.bytes", "1000000000")
+            .set("batch.size", "16384");
+        let producer: ThreadedProducer<Deliveries> = connection.create(&config, Deliveries::default())?;
+        producer
+            .init_transactions(connection.timeout())
+            .with_context(|| format!("starting the producer with the transactional id {id} failed"))?;
+        Ok(Self { producer, group })
+    }
+
+    /// Writes the records, and commits `next` as the group's offset in the partition `letters`.
+    pub(super) fn send(
+        &self,
+        records: &[(TopicPartition, Content)],
+        letters: &TopicPartition,
+        next: i64,
+    ) -> Result<()> {
+        self.producer.begin_transaction()?;
+        let committed = self.fill_and_commit(records, letters, next);
+        if committed.is_err() {
+            // If the abort fails too, the next run or the transaction's timeout ends the transaction.
+            let _ = self.producer.abort_transaction(TRANSACTION_TIMEOUT);
+        }
+        committed
+    }
+
+    fn fill_and_commit(
+        &self,
+        records: &[(TopicPartition, Content)],
+        letters: &TopicPartition,
+        next: i64,
+    ) -> Result<()> {
+        for ((topic, partition), content) in records {
+            let headers = content
+                .headers
+                .iter()
+                .fold(OwnedHeaders::new(), |headers, (key, value)| {
+                    let value = value.as_deref();
+                    headers.insert(Header { key, value })
+                });
+            let mut record = BaseRecord::to(topic).partition(*partition).headers(headers);
+            (record.key, record.payload) = (content.key.as_deref(), content.value.as_deref());
+            enqueue(&self.producer, record)?;
+        }
+        let offsets = list_of([(letters.clone(), Offset::Offset(next))])?;
+        self.producer
+            .send_offsets_to_transaction(&offsets, &self.group, TRANSACTION_TIMEOUT)?;
+        Ok(self.producer.commit_transaction(TRANSACTION_TIMEOUT)?)
+    }
+}

@@ -1,0 +1,10 @@
+//! `kafka-share-groups` (`ShareGroupCommand`).
+//!
+//! Like Apache Kafka's tool, this tool prints most errors of the cluster to standard output, and still exits with 0.
+
+mod checks;
+mod command;
+mod describe;
+mod offsets;
+
+pub(super) use command::{OPTIONS, run};

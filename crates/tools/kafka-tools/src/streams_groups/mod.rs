@@ -1,0 +1,9 @@
+//! `kafka-streams-groups` (`StreamsGroupCommand`).
+
+mod changes;
+mod checks;
+mod command;
+mod describe;
+mod topics;
+
+pub(super) use command::{OPTIONS, run};
