@@ -24,6 +24,7 @@ use crate::group::classic::{ClassicGroup, GroupId, Turn};
 use crate::group::kinds::Groups;
 use crate::group::pending_offsets::PendingOffsets;
 use crate::group::record::{CommittedOffset, GroupMetadata};
+use crate::group::share::UsedEpochs;
 use crate::group::streams::StreamsMemory;
 use crate::group::timers::MemberTimers;
 use crate::{GroupConfig, GroupEffects};
@@ -54,6 +55,7 @@ pub struct GroupShard {
     pub(super) unused_since: BTreeMap<GroupId, TimestampMs>,
     /// The share groups with topics whose state is being deleted.
     pub(super) deleting_state: BTreeSet<GroupId>,
+    pub(super) used_share_epochs: UsedEpochs,
     /// The classic groups whose assignment record isn't committed yet, ordered by the offset of that record.
     pub(super) uncommitted: BTreeSet<(Offset, GroupId)>,
     /// When each group's timers are checked next. The check may be early, because a heartbeat extends a session without
@@ -81,6 +83,7 @@ impl GroupShard {
             streams_memory: BTreeMap::new(),
             unused_since: BTreeMap::new(),
             deleting_state: BTreeSet::new(),
+            used_share_epochs: UsedEpochs::default(),
             uncommitted: BTreeSet::new(),
             timers: BTreeSet::new(),
             armed: BTreeMap::new(),

@@ -9,7 +9,9 @@ mod share_group;
 #[cfg(test)]
 mod tests;
 mod topics;
+mod used_epochs;
 
 pub(crate) use assignor::{ASSIGNOR, new_targets};
 pub(crate) use draft::ShareDraft;
 pub(crate) use share_group::{ShareGroup, ShareMember};
+pub(crate) use used_epochs::UsedEpochs;

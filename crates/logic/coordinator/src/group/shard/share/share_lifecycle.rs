@@ -23,7 +23,10 @@ impl GroupShard {
         let (group_id, entry) = (key.group_id.as_str(), &key.entry);
         match (self.groups.share_mut(group_id), value) {
             (Some(group), Some(value)) => group.set(entry, value)?,
-            (Some(_), None) if *entry == ShareEntry::Group => self.remove_group(group_id),
+            (Some(group), None) if *entry == ShareEntry::Group => {
+                self.used_share_epochs.note(group_id, group.epoch.epoch);
+                self.remove_group(group_id);
+            }
             (Some(group), None) => group.clear(entry),
             (None, Some(value)) => {
                 let mut group = ShareGroup::new(self.group_id(group_id));

@@ -59,7 +59,9 @@ impl GroupShard {
         Ok(ShareDraft::new(if self.groups.contains(group_id) {
             Cow::Borrowed(self.share_group(group_id)?)
         } else {
-            Cow::Owned(ShareGroup::new(self.group_id(group_id)))
+            let mut group = ShareGroup::new(self.group_id(group_id));
+            group.epoch.epoch = self.used_share_epochs.first_unused(group_id);
+            Cow::Owned(group)
         }))
     }
 }

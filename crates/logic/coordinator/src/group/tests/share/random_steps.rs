@@ -1,6 +1,7 @@
-//! Members come and go at random, while topics change, offsets are deleted, appends fail, commits lag and coordinators
-//! fail over. The calls of an earlier coordinator arrive late. At every moment, each partition that the group lists as
-//! initialized has its state. In the end every subscribed partition has a member, and every member has work.
+//! Members come and go at random, while topics change, offsets or the group are deleted, appends fail, commits lag and
+//! coordinators fail over. The calls of an earlier coordinator arrive late. At every moment, each partition that the
+//! group lists as initialized has its state. In the end every subscribed partition has a member, and every member has
+//! work.
 
 use std::collections::BTreeSet;
 
@@ -24,6 +25,7 @@ enum Step {
     /// The calls of an earlier coordinator arrive.
     LateWork,
     DeleteOffsets(usize),
+    DeleteGroup,
     Grow(usize, i32),
     DeleteTopic(usize),
     NoticeDeletedTopics,
@@ -41,6 +43,7 @@ fn step() -> impl Strategy<Value = Step> {
         16 => Just(Step::Work),
         1 => Just(Step::LateWork),
         5 => (0..TOPICS.len()).prop_map(Step::DeleteOffsets),
+        5 => Just(Step::DeleteGroup),
         1 => (0..TOPICS.len(), 1..5).prop_map(|(topic, partitions)| Step::Grow(topic, partitions)),
         1 => (0..TOPICS.len()).prop_map(Step::DeleteTopic),
         1 => Just(Step::NoticeDeletedTopics),
@@ -80,6 +83,9 @@ impl World {
             Step::DeleteOffsets(topic) => {
                 self.queue
                     .submit(GroupRequest::DeleteShareOffsets(deletion_of(&[TOPICS[topic]])));
+            }
+            Step::DeleteGroup => {
+                self.queue.submit(GroupRequest::DeleteGroups(vec!["g".into()]));
             }
             Step::Grow(topic, partitions) => shell.cluster.set(TOPICS[topic], partitions),
             Step::DeleteTopic(topic) => shell.cluster.delete(TOPICS[topic]),

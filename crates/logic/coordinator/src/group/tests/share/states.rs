@@ -136,7 +136,31 @@ fn a_group_goes_after_its_state_and_does_not_come_back() {
     assert!(queue.states.is_empty());
     queue.fail_over();
     assert_eq!(queue.shell.shard.entry_count(), 0);
-    assert_eq!(queue.beat(joining("a", &["t"])).member_epoch, 3);
+    assert!(queue.beat(joining("a", &["t"])).assignment.is_some());
+}
+
+#[test]
+fn a_late_deletion_spares_the_state_of_a_new_group_with_the_same_id() {
+    let beginnings: [fn(&mut Queue); 2] = [
+        |queue| queue.visit(&["t"]),
+        |queue| {
+            queue.alter(queue.partitions(&[("t", &[0])])).unwrap();
+            queue.settle();
+        },
+    ];
+    for begin_again in beginnings {
+        let mut queue = Queue::new(&[("t", 1)]);
+        queue.visit(&["t"]);
+        queue.delete_group();
+        let late = queue.work();
+        queue.fail_over();
+        queue.settle();
+        assert_eq!(queue.delete_group(), ErrorCode::None);
+        queue.fail_over();
+        begin_again(&mut queue);
+        queue.carry_out(&late);
+        assert_eq!(queue.states.len(), 1);
+    }
 }
 
 #[test]
