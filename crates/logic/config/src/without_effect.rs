@@ -116,10 +116,6 @@ const INSTEAD: &[(&[&str], &str)] = &[
         TRANSACTIONS,
     ),
     (
-        &["group.share.assignment.interval.ms"],
-        "a share group gets its new assignment at once: nothing needs to be set",
-    ),
-    (
         &["group.share.assignors", "group.streams.assignors"],
         "Java classes can't be loaded: share groups use the assignor simple, and streams groups sticky",
     ),

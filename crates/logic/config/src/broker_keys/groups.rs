@@ -52,8 +52,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The most members of a classic group.";
     "group.min.session.timeout.ms": Int = "6000", Any; ReadOnly Acts;
         "The shortest session timeout that a member of a classic group can request.";
-    "group.share.assignment.interval.ms": Int = "1000", AtLeast(0); ClusterWide Accepts;
-        "The shortest time between two assignments of one share group.";
+    "group.share.assignment.interval.ms": Int = "1000", AtLeast(0); ClusterWide Acts;
+        "The shortest time between two assignments of one share group. One that moves partitions never waits.";
     "group.share.assignors": List = "simple", NonEmptyList; ReadOnly Accepts;
         "Assignors of share groups.";
     "group.share.delivery.count.limit": Int = "5", Between(2, 10); ReadOnly Acts;

@@ -10,6 +10,7 @@ use crate::share_offset_reset::ShareOffsetReset;
 use crate::sources::properties::Properties;
 use crate::value;
 
+const ASSIGNMENT_INTERVAL: &str = "group.share.assignment.interval.ms";
 const DEAD_LETTER_PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 const DEAD_LETTER_AUTO_CREATE: &str = "errors.deadletterqueue.auto.create.topics.enable";
 /// The default of `klamm.share.retry.delay.max.ms`.
@@ -37,6 +38,8 @@ pub struct ShareGroupSettings {
     pub session_timeout: Duration,
     /// The heartbeat interval of the members.
     pub heartbeat_interval: Duration,
+    /// The shortest time between two assignments, unless the later one brings a member other partitions.
+    pub assignment_interval: Duration,
     /// How long an acquired record is locked for its member.
     pub record_lock_duration: Duration,
     /// The most deliveries of one record.
@@ -109,9 +112,14 @@ impl ShareConfig {
         let (usual, bounds) = (&self.group_defaults, &self.group_bounds);
         let time = |key, usual| layers.milliseconds(key, bounds).unwrap_or(usual);
         let reset = layers.text("share.auto.offset.reset").and_then(ShareOffsetReset::parse);
+        let assignment_interval = layers.milliseconds_of_broker(ASSIGNMENT_INTERVAL);
         ShareGroupSettings {
             session_timeout: time("share.session.timeout.ms", usual.session_timeout),
             heartbeat_interval: time("share.heartbeat.interval.ms", usual.heartbeat_interval),
+            assignment_interval: time(
+                "share.assignment.interval.ms",
+                assignment_interval.unwrap_or(usual.assignment_interval),
+            ),
             record_lock_duration: time("share.record.lock.duration.ms", usual.record_lock_duration),
             delivery_count_limit: layers
                 .number("share.delivery.count.limit", bounds)
@@ -151,6 +159,7 @@ impl ShareGroupSettings {
         Self {
             session_timeout: reader.milliseconds("group.share.session.timeout.ms"),
             heartbeat_interval: reader.milliseconds("group.share.heartbeat.interval.ms"),
+            assignment_interval: reader.milliseconds(ASSIGNMENT_INTERVAL),
             record_lock_duration: reader.milliseconds("group.share.record.lock.duration.ms"),
             delivery_count_limit: reader.short("group.share.delivery.count.limit"),
             max_record_locks: reader.size("group.share.partition.max.record.locks").unwrap_or(1),

@@ -44,6 +44,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         client_id: header.client_id.clone().unwrap_or_default(),
         client_host: format!("/{}", request.client.address),
         session_timeout_ms: milliseconds(settings.session_timeout),
+        assignment_interval_ms: milliseconds(settings.assignment_interval),
         is_repeated: false,
     };
     let response = messages::ShareGroupHeartbeatResponse::default();

@@ -1,8 +1,10 @@
 //! ShareGroupHeartbeat (KIP-932). Members join and leave with it, report their subscription, and receive their
 //! assignment.
 //!
-//! Every change gets a new target assignment at once. Kafka waits for `group.share.assignment.interval.ms`, which would
-//! leave a new member idle until its second heartbeat.
+//! A target assignment that moves partitions is made at once. Kafka waits for `group.share.assignment.interval.ms`,
+//! which would leave a new member idle until its second heartbeat. Here only the other assignments wait for it.
+
+use std::collections::BTreeMap;
 
 use types::{ErrorCode, PartitionIndex, TimestampMs, TopicName};
 
@@ -10,7 +12,7 @@ use super::share_refusal::{ShareRefusal, share_response};
 use crate::encoding::MAX_STRING_BYTES;
 use crate::group::record::{Assignment, ShareAssignment, ShareEntry, ShareSubscription, TargetEpoch, encode_target};
 use crate::group::shard::GroupShard;
-use crate::group::share::{ShareDraft, ShareMember, new_targets};
+use crate::group::share::{ShareDraft, ShareGroup, ShareMember, new_targets};
 use crate::group::undo::Undo;
 use crate::{ClusterView, CoordinatorRecord, GroupEffects, ReplyToken};
 
@@ -40,6 +42,8 @@ pub struct ShareGroupHeartbeatRequest {
     pub client_host: String,
     /// The group's session timeout, in milliseconds.
     pub session_timeout_ms: i32,
+    /// The group's `share.assignment.interval.ms`.
+    pub assignment_interval_ms: i32,
     /// Whether the broker repeats a heartbeat that has waited for state. It doesn't bring back a member that has left
     /// meanwhile.
     pub is_repeated: bool,
@@ -171,7 +175,10 @@ impl GroupShard {
             follow_topics(&mut draft, has_changed, cluster);
         }
         if draft.group.epoch.epoch > draft.group.target_epoch.epoch {
-            assign(&mut draft, now, cluster);
+            let targets = new_targets(&draft.group, cluster);
+            if !is_too_early(&draft.group, now, request, cluster) || moves_partitions(&draft.group, &targets, cluster) {
+                assign(&mut draft, targets, now);
+            }
         }
         let membership = take_target(&mut draft, request, before.current, cluster);
         Ok((draft.records, membership))
@@ -223,9 +230,42 @@ fn follow_topics(draft: &mut ShareDraft<'_>, has_changed: bool, cluster: &dyn Cl
     draft.set_topics(&topics);
 }
 
-/// Computes the target assignment for the group's epoch. Only changed targets are written.
-fn assign(draft: &mut ShareDraft<'_>, now: TimestampMs, cluster: &dyn ClusterView) {
-    for (member_id, target) in new_targets(&draft.group, cluster) {
+/// Whether the group waits for states to be created or deleted.
+fn waits_for_state(group: &ShareGroup, cluster: &dyn ClusterView) -> bool {
+    let topics = &group.topics;
+    !topics.deleting.is_empty() || topics.initializing.keys().any(|id| cluster.name_of(*id).is_some())
+}
+
+/// Whether the last assignment is recent, or new states are about to need another one.
+fn is_too_early(
+    group: &ShareGroup,
+    now: TimestampMs,
+    request: &ShareGroupHeartbeatRequest,
+    cluster: &dyn ClusterView,
+) -> bool {
+    // `made_at` is in the future if the previous coordinator's clock was ahead.
+    let (made_at, interval_ms) = (group.target_epoch.made_at, request.assignment_interval_ms);
+    let is_recent = made_at <= now && now.since(made_at) < interval_ms.into();
+    interval_ms > 0 && (is_recent || waits_for_state(group, cluster))
+}
+
+/// Whether a member is new, or its target changes by more than deleted topics.
+fn moves_partitions(group: &ShareGroup, targets: &BTreeMap<String, Assignment>, cluster: &dyn ClusterView) -> bool {
+    targets.iter().any(|(member_id, target)| {
+        let before = group.targets.get(member_id);
+        before.is_none_or(|before| without_deleted_topics(before, cluster) != *target)
+    })
+}
+
+fn without_deleted_topics(assignment: &Assignment, cluster: &dyn ClusterView) -> Assignment {
+    let mut assignment = assignment.clone();
+    assignment.retain(|id, _| cluster.name_of(*id).is_some());
+    assignment
+}
+
+/// Stores the target assignment for the group's epoch. Only changed targets are written.
+fn assign(draft: &mut ShareDraft<'_>, targets: BTreeMap<String, Assignment>, now: TimestampMs) {
+    for (member_id, target) in targets {
         if draft.group.targets.get(&member_id) != Some(&target) {
             draft.put(&ShareEntry::Target(member_id), encode_target(&target));
         }
@@ -247,8 +287,9 @@ fn take_target(
     let mut is_news = request.topics.is_some() || request.member_epoch != before.epoch;
     let mut current = before;
     let epoch = draft.group.target_epoch.epoch;
-    if current.epoch != epoch {
-        let assigned = draft.group.targets.get(&request.member_id).cloned().unwrap_or_default();
+    if current.epoch != epoch || current.assigned.keys().any(|id| cluster.name_of(*id).is_none()) {
+        let target = draft.group.targets.get(&request.member_id);
+        let assigned = target.map_or_else(Assignment::new, |target| without_deleted_topics(target, cluster));
         is_news |= assigned != current.assigned;
         current = ShareAssignment {
             epoch,
@@ -260,11 +301,9 @@ fn take_target(
         let entry = ShareEntry::Current(request.member_id.clone());
         draft.records.push(draft.group.record(&entry, Some(current.encode())));
     }
-    let topics = &draft.group.topics;
     ShareMembership {
         member_epoch: epoch,
         assignment: is_news.then_some(current.assigned),
-        waits_for_state: !topics.deleting.is_empty()
-            || topics.initializing.keys().any(|id| cluster.name_of(*id).is_some()),
+        waits_for_state: waits_for_state(&draft.group, cluster),
     }
 }

@@ -3,7 +3,8 @@
 //!
 //! A call of an earlier coordinator may arrive late. It never resets a queue that is in use:
 //! - creating never changes a state that exists;
-//! - deleting spares a state with a higher state epoch, and the group's epoch rises before new state is created.
+//! - deleting spares a state with a higher state epoch, and the group's epoch rises before new state is created;
+//! - a new group starts above the epochs of a deleted group with its id.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -113,8 +114,8 @@ impl GroupShard {
         };
         let mut effects = GroupEffects::read(token, ShareStateWorkResponse(Ok(work)));
         if !topics.deleting.is_empty() {
-            // Committing a record proves that this broker is still the coordinator. A replaced one could delete the
-            // state of a new group with the same id, whose epochs start again.
+            // Committing a record proves that this broker is still the coordinator. A replaced one would go on
+            // repeating a deletion that its successor has finished.
             effects
                 .records
                 .push(group.record(&ShareEntry::Topics, Some(topics.encode())));
@@ -149,7 +150,9 @@ impl GroupShard {
         for id in &done.deleted {
             topics.deleting.remove(id);
         }
-        let is_to_be_assigned = !group.members.is_empty() && topics.initialized != group.topics.initialized;
+        // An assignment that is still due will cover the new partitions.
+        let is_assigned = !group.members.is_empty() && group.target_epoch.epoch == group.epoch.epoch;
+        let is_to_be_assigned = is_assigned && topics.initialized != group.topics.initialized;
         let mut draft = ShareDraft::new(Cow::Borrowed(group));
         draft.set_topics(&topics);
         // A state that an earlier group of this id left behind may have a higher epoch. The group's epoch must pass it,

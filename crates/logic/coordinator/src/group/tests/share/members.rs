@@ -2,7 +2,7 @@
 
 use types::ErrorCode;
 
-use super::queue::{Queue, SESSION_MS, heartbeat, joining};
+use super::queue::{INTERVAL_MS, Queue, SESSION_MS, heartbeat, joining};
 use crate::group::record::Assignment;
 use crate::*;
 
@@ -46,14 +46,18 @@ fn members_with_different_subscriptions_get_only_their_topics() {
     assert_eq!(queue.beat(heartbeat("a", first.member_epoch)).assignment, None);
 }
 
-/// A new topic or partition raises the epoch twice, as in Kafka: for the metadata, and for the state.
+/// Without an assignment interval, a new topic or partition raises the epoch twice, as in Kafka: for the metadata, and
+/// for the state.
 #[test]
 fn the_assignment_follows_the_topics() {
     let mut queue = Queue::new(&[]);
     assert_eq!(queue.beat(joining("a", &["t", "u"])).member_epoch, 2);
     let mut expect = |change: fn(&mut Queue), from, to, topics: &[(&str, &[i32])]| {
         change(&mut queue);
-        let membership = queue.beat(heartbeat("a", from));
+        let membership = queue.beat(ShareGroupHeartbeatRequest {
+            assignment_interval_ms: 0,
+            ..heartbeat("a", from)
+        });
         assert_eq!(membership.member_epoch, to);
         assert_eq!(membership.assignment, Some(queue.partitions(topics)));
     };
@@ -77,6 +81,24 @@ fn the_assignment_follows_the_topics() {
         11,
         &[("t", &[0]), ("u", &[0, 1])],
     );
+}
+
+#[test]
+fn only_an_assignment_that_moves_nothing_waits_for_the_interval() {
+    let mut queue = Queue::new(&[]);
+    assert_eq!(queue.beat(joining("a", &["t"])).member_epoch, 2);
+    let beat = |queue: &mut Queue, epoch| {
+        let membership = queue.beat(heartbeat("a", epoch));
+        (membership.member_epoch, membership.assignment)
+    };
+    queue.shell.cluster.set("t", 1);
+    assert_eq!(beat(&mut queue, 2), (3, Some(queue.partitions(&[("t", &[0])]))));
+
+    queue.shell.cluster.delete("t");
+    assert_eq!(beat(&mut queue, 3), (3, Some(Assignment::new())));
+    assert_eq!(beat(&mut queue, 3), (3, None));
+    queue.shell.pass(INTERVAL_MS.into());
+    assert_eq!(beat(&mut queue, 3), (4, None));
 }
 
 #[test]

@@ -10,6 +10,7 @@ use crate::group::tests::shell::Shell;
 use crate::*;
 
 pub(super) const SESSION_MS: i32 = 45_000;
+pub(super) const INTERVAL_MS: i32 = 1_000;
 
 /// Sends a request to the shard, and returns its response.
 macro_rules! ask {
@@ -34,6 +35,7 @@ pub(super) fn heartbeat(member_id: &str, epoch: i32) -> ShareGroupHeartbeatReque
         client_id: "c".into(),
         client_host: "/h".into(),
         session_timeout_ms: SESSION_MS,
+        assignment_interval_ms: INTERVAL_MS,
         is_repeated: false,
     }
 }
