@@ -27,7 +27,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let image = broker.shared.image.load_full();
     let settings = image.streams_group_settings(&body.group_id.0, &broker.config.streams);
     let response = match heartbeat(&broker, &request, to_request(&request, body, &settings)).await {
-        Ok(answer) => to_response(&answer, &settings).with_member_id(member_id),
+        Ok(answer) => to_response(&answer, &settings, request.header.api_version).with_member_id(member_id),
         Err(refusal) => messages::StreamsGroupHeartbeatResponse::default()
             .with_error_code(refusal.code.code())
             .with_error_message(refusal.text()),
@@ -93,6 +93,7 @@ fn check_topics(access: &RequestAccess<'_>, topology: &Topology) -> Result<(), A
 fn to_response(
     answer: &StreamsGroupHeartbeatResponse,
     settings: &StreamsGroupSettings,
+    version: i16,
 ) -> messages::StreamsGroupHeartbeatResponse {
     let response = messages::StreamsGroupHeartbeatResponse::default().with_member_epoch(answer.member_epoch);
     if answer.member_epoch < 0 {
@@ -105,10 +106,15 @@ fn to_response(
     });
     let tasks = |role| answer.tasks.as_ref().map(|tasks| wire_tasks(tasks, role));
     let endpoints = answer.endpoints.as_ref();
-    // As in Kafka 4.4, version 0 always has 0 as the acceptable recovery lag. Its clients don't read it.
+    // As in Kafka 4.3, version 0 has 0 as this interval and as the acceptable recovery lag. Its clients read neither.
+    let task_offset_interval_ms = if version == 0 {
+        0
+    } else {
+        milliseconds(settings.task_offset_interval)
+    };
     response
         .with_heartbeat_interval_ms(milliseconds(settings.heartbeat_interval))
-        .with_task_offset_interval_ms(milliseconds(settings.task_offset_interval))
+        .with_task_offset_interval_ms(task_offset_interval_ms)
         .with_acceptable_recovery_lag(settings.acceptable_recovery_lag)
         .with_status(Some(statuses.collect()))
         .with_active_tasks(tasks(Role::Active))
@@ -144,4 +150,16 @@ fn wire_partitions(inputs: &InputPartitions) -> Vec<told::TopicPartition> {
             .with_partitions(partitions.iter().map(|partition| partition.0).collect())
     });
     topics.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_clients_that_report_task_offsets_get_their_interval() {
+        let answer = StreamsGroupHeartbeatResponse::error(ErrorCode::None, None);
+        let told = [0, 1].map(|version| to_response(&answer, &StreamsGroupSettings::default(), version));
+        assert_eq!(told.map(|response| response.task_offset_interval_ms), [0, 60_000]);
+    }
 }

@@ -122,7 +122,9 @@ impl GroupShard {
         let is_changed = (next.as_ref()).is_some_and(|next| next.assigned != member.current.assigned);
         let current = next.unwrap_or(member.current);
         // A member reports its tasks again after a failed heartbeat. The lost response may have had its assignment.
-        let differs = owned.is_some_and(|owned| !owned.iter().eq(current.assigned.keys()));
+        // A member that sends the epoch of its last step has had that step's response, if the step raised the epoch.
+        let may_have_missed = request.member_epoch != current.epoch || current.previous_epoch == current.epoch;
+        let differs = may_have_missed && owned.is_some_and(|owned| !owned.iter().eq(current.assigned.keys()));
         let are_endpoints_current = draft.records.is_empty()
             && memory.is_some_and(|memory| memory.endpoints.is_current)
             && memory.and_then(|memory| memory.configured.as_ref().map(|known| known.version))

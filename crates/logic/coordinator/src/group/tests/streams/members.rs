@@ -120,6 +120,20 @@ fn a_lost_response_is_repeated_and_other_epochs_are_fenced() {
 }
 
 #[test]
+fn tasks_are_sent_again_only_if_their_response_may_be_lost() {
+    let (mut shell, mut a, mut b) = second_has_joined();
+    a.beat(&mut shell);
+    a.beat(&mut shell);
+    // Taking over a released task leaves the epoch as it is.
+    let lost = send(&mut shell, b.request());
+    assert_eq!((lost.member_epoch, &lost.tasks), (b.epoch, &Some(tasks(&[1], &[]))));
+    assert_eq!(b.beat(&mut shell), lost);
+
+    a.tasks.clear();
+    assert_eq!(a.beat(&mut shell).tasks, None);
+}
+
+#[test]
 fn an_older_epoch_may_commit_only_for_tasks_that_the_member_has_held_since() {
     const ACCEPTED: [ErrorCode; 2] = [ErrorCode::None; 2];
     const STALE: [ErrorCode; 2] = [ErrorCode::StaleMemberEpoch, ErrorCode::IllegalGeneration];
