@@ -110,7 +110,11 @@ impl<'a> Story<'a> {
         {
             if stored.state_epoch.is_none() {
                 self.taken_up = self.taken_up.or(Some(stored).filter(|_| era == Era::Altered));
-            } else if state_epoch.is_some() && stored.state_epoch > state_epoch && self.is_alteration(stored) {
+            } else if stored.state_epoch > state_epoch
+                // An alteration may create the state. No leader has read it then.
+                && (state_epoch.is_some() || stored.leader_epoch == LeaderEpoch::NONE)
+                && self.is_alteration(stored)
+            {
                 (era, self.taken_up) = (Era::Altered, None);
             }
             state_epoch = state_epoch.max(stored.state_epoch);

@@ -5,7 +5,8 @@ use bugs::Bug;
 use super::chaos;
 use crate::faults::Fault;
 use crate::invariants::Violation;
-use crate::tests::{assert_found, run_one_seed_twice, run_seeds};
+use crate::run::run;
+use crate::tests::{assert_found, assert_kept, run_one_seed_twice, run_seeds};
 use crate::world::{Scenario, World};
 
 #[test]
@@ -27,6 +28,12 @@ fn queue_seeds() {
     ] {
         assert!(reports.iter().any(|it| it.faults.contains_key(kind)), "no {kind}");
     }
+}
+
+/// In this seed the administrator comes before the first member. A change in timing may give it other events.
+#[test]
+fn an_alteration_may_create_the_group() {
+    assert_kept(335, &run(Scenario::with_queues(335), 0));
 }
 
 /// Kills the leader of each partition, while members hold some records and have returned others.
