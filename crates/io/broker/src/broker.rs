@@ -171,7 +171,7 @@ impl Broker {
             Arc::clone(&share_state),
             dead_letters,
         );
-        let share_leaders = ShareLeaders::new(&share_state, &replicas, &share_partitions);
+        let share_leaders = ShareLeaders::start(&share_state, &replicas, &share_partitions);
         let share_groups = ShareGroups::start(
             Arc::clone(&groups),
             Arc::clone(&share_state),

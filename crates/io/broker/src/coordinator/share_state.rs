@@ -1,5 +1,6 @@
 //! The share coordinator. The module `share_state` finds it, and sends it the requests of this broker.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use coordinator::share_state::{
     SharePartitionKey, ShareStateCluster, ShareStateRequest, ShareStateResponse, ShareStateSettings, ShareStateShard,
 };
 use metadata::{ImageDelta, MetadataImage};
+use parking_lot::Mutex;
 use replicas::{ReplicaManager, SHARE_STATE_TOPIC};
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
@@ -17,11 +19,15 @@ use super::image_view::ImageView;
 use super::shard_metrics::LoadMetrics;
 use crate::metrics::ShareMetrics;
 
+/// The share-partitions with records that wait for their dead letters, as each shard has last reported them.
+type Archiving = Arc<Mutex<BTreeMap<PartitionIndex, BTreeSet<SharePartitionKey>>>>;
+
 #[derive(Debug)]
 struct ShareStateKind {
     config: ShareStateConfig,
     metrics: ShareMetrics,
     replicas: Arc<ReplicaManager>,
+    archiving: Archiving,
 }
 
 impl ShareStateCluster for ImageView {
@@ -63,6 +69,11 @@ impl CoordinatorKind for ShareStateKind {
         if let Some(before) = shard.take_obsolete() {
             self.prune(partition, before);
         }
+        let mut archiving = self.archiving.lock();
+        let reported = archiving.entry(partition).or_default();
+        if reported != shard.archiving() {
+            reported.clone_from(shard.archiving());
+        }
     }
 }
 
@@ -92,18 +103,22 @@ impl ShareStateKind {
 #[derive(Debug)]
 pub(crate) struct ShareCoordinator {
     runtime: CoordinatorRuntime<ShareStateKind>,
+    archiving: Archiving,
 }
 
 impl ShareCoordinator {
     /// Creates the coordinator. It loads its states when the first metadata image arrives.
     pub(crate) fn new(replicas: &Arc<ReplicaManager>, config: ShareStateConfig, metrics: ShareMetrics) -> Self {
+        let archiving = Archiving::default();
         let kind = ShareStateKind {
             config,
             metrics,
             replicas: Arc::clone(replicas),
+            archiving: Arc::clone(&archiving),
         };
         Self {
             runtime: CoordinatorRuntime::new(kind, Arc::clone(replicas)),
+            archiving,
         }
     }
 
@@ -116,6 +131,13 @@ impl ShareCoordinator {
     /// Passes a request to the shard of `partition`, which must be the partition of its key.
     pub(crate) async fn ask(&self, partition: PartitionIndex, request: ShareStateRequest) -> ShareStateResponse {
         self.runtime.ask(partition, request).await?
+    }
+
+    /// The share-partitions of this coordinator with records that wait for their dead letters.
+    pub(crate) fn archiving(&self) -> Vec<SharePartitionKey> {
+        let mut archiving = self.archiving.lock();
+        archiving.retain(|partition, _| self.runtime.led_partition(*partition).is_some());
+        archiving.values().flatten().cloned().collect()
     }
 
     /// The lock for creating `__share_group_state`.

@@ -1,7 +1,7 @@
 //! All share-partitions and share sessions of a broker.
 //!
-//! A share-partition is loaded by its first fetch. It is unloaded when the leadership moves, when its stored state is
-//! altered or deleted, and when no member uses it and all is stored.
+//! A share-partition is loaded by its first fetch, or for dead letters that wait. It is unloaded when the leadership
+//! moves, when its stored state is altered or deleted, and when no member uses it and all is stored.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -155,6 +155,13 @@ impl SharePartitions {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         Ok(view.visible_end(self.services.settings(group).isolation))
+    }
+
+    /// Starts loading a share-partition without a fetch, if this broker leads the partition.
+    pub(crate) fn load(&self, group: &Arc<str>, id: TopicIdPartition) {
+        if let Ok(replica) = self.services.replica(id) {
+            let _ = self.get_or_load(group, &replica);
+        }
     }
 
     /// Forgets a share-partition whose stored state was altered or deleted, also if it is being loaded.

@@ -8,12 +8,14 @@ use replicas::ReplicaManager;
 use rpc::proto::NoArguments;
 use rpc::proto::share_call::Call;
 use share::{RangeDescription, RecordState};
+use tokio::time::timeout;
 use types::{ErrorCode, LeaderEpoch, Offset, TopicName};
 use wire::{InFlightRange, InFlightState, ShareWindow};
 
 use super::ShareStateClient;
 use super::messages::call_about;
 use super::retries::retry;
+use super::waiting_letters::remind_leaders;
 use crate::share::SharePartitions;
 
 /// How long a call follows the moves of the partition's leader.
@@ -26,6 +28,8 @@ pub(crate) struct ShareProgress {
     pub(crate) start_offset: Offset,
     /// The epoch of the last leader that has read the state. As in Kafka, it is 0 if none has.
     pub(crate) leader_epoch: LeaderEpoch,
+    /// Whether a leader has read the state since it was created or reset.
+    pub(crate) is_read: bool,
     /// The number of records that aren't finished, or -1 if it is unknown.
     pub(crate) lag: i64,
     /// The records in flight, if the leader has answered.
@@ -47,16 +51,19 @@ pub(crate) struct ShareLeaders {
 }
 
 impl ShareLeaders {
-    pub(crate) fn new(
+    /// Starts the task that reminds leaders of waiting dead letters. It ends when the result is dropped.
+    pub(crate) fn start(
         state: &Arc<ShareStateClient>,
         replicas: &Arc<ReplicaManager>,
         partitions: &Arc<SharePartitions>,
     ) -> Arc<Self> {
-        Arc::new(Self {
+        let this = Arc::new(Self {
             state: Arc::clone(state),
             replicas: Arc::clone(replicas),
             partitions: Arc::clone(partitions),
-        })
+        });
+        tokio::spawn(remind_leaders(Arc::downgrade(&this)));
+        this
     }
 
     /// The stored start offset, with the lag and the window.
@@ -67,12 +74,14 @@ impl ShareLeaders {
         let mut progress = ShareProgress {
             start_offset: NO_START_OFFSET,
             leader_epoch: LeaderEpoch(0),
+            is_read: false,
             lag: -1,
             window: None,
         };
         if let Some(state) = self.state.summary(key).await? {
             progress.start_offset = state.start_offset;
             progress.leader_epoch = state.leader_epoch.max(LeaderEpoch(0));
+            progress.is_read = state.leader_epoch != LeaderEpoch::NONE;
             if state.start_offset != NO_START_OFFSET {
                 progress.window = self.describe(key).await.ok();
                 let end_offset = progress.window.as_ref().map(|window| window.end_offset);
@@ -106,6 +115,20 @@ impl ShareLeaders {
         retry(calls, LEADER_WAIT, attempt).await
     }
 
+    /// Asks the leader once to load the share-partition. A failure is left to the next call.
+    pub(super) async fn load(&self, key: &SharePartitionKey) {
+        let (calls, topic) = (&self.state.calls, self.topic_of(key));
+        let leader = topic.as_ref();
+        match leader.and_then(|topic| calls.leadership(topic.as_str(), key.partition.partition)) {
+            Some(leader) if calls.is_local(leader) => self.load_here(key),
+            Some(leader) => {
+                let call = call_about(key, Call::Load(NoArguments {}));
+                let _ = timeout(LEADER_WAIT, calls.call(leader, call)).await;
+            }
+            None => {}
+        }
+    }
+
     async fn describe(&self, key: &SharePartitionKey) -> Result<ShareWindow, ErrorCode> {
         let calls = &self.state.calls;
         let attempt = || async move {
@@ -131,6 +154,10 @@ impl ShareLeaders {
             end_offset,
             ranges: ranges.collect(),
         })
+    }
+
+    pub(super) fn load_here(&self, key: &SharePartitionKey) {
+        self.partitions.load(&key.group_id, key.partition);
     }
 
     pub(super) fn forget_here(&self, key: &SharePartitionKey) {

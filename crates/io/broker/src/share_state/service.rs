@@ -37,6 +37,10 @@ impl ShareLeaders {
                 self.forget_here(&key);
                 return Ok(reply);
             }
+            Call::Load(_) => {
+                self.load_here(&key);
+                return Ok(reply);
+            }
             Call::AppendLetters(batch) => {
                 append_letters(&self.replicas, key.partition, batch).await?;
                 return Ok(reply);

@@ -35,6 +35,8 @@ pub struct ShareStateSettings {
 pub struct ShareStateShard {
     settings: ShareStateSettings,
     entries: BTreeMap<SharePartitionKey, Entry>,
+    /// The entries with records that wait for their dead letters.
+    archiving: BTreeSet<SharePartitionKey>,
     /// The requests for the next tick, in order of arrival.
     queued: VecDeque<(ReplyToken, ShareStateRequest)>,
     pruning: Pruning,
@@ -72,6 +74,7 @@ impl ShareStateShard {
         Self {
             settings,
             entries: BTreeMap::new(),
+            archiving: BTreeSet::new(),
             queued: VecDeque::new(),
             pruning: Pruning::default(),
             paused_until: TimestampMs(0),
@@ -89,6 +92,20 @@ impl ShareStateShard {
     #[must_use]
     pub fn state(&self, key: &SharePartitionKey) -> Option<&ShareState> {
         self.entries.get(key).map(|entry| &entry.stored.state)
+    }
+
+    /// The share-partitions with records that wait for their dead letters.
+    #[must_use]
+    pub fn archiving(&self) -> &BTreeSet<SharePartitionKey> {
+        &self.archiving
+    }
+
+    fn note_archiving(&mut self, key: SharePartitionKey) {
+        if self.state(&key).is_some_and(ShareState::is_archiving) {
+            self.archiving.insert(key);
+        } else {
+            self.archiving.remove(&key);
+        }
     }
 
     fn replay_update(&mut self, key: SharePartitionKey, update: &ShareUpdateValue, offset: Offset) {
@@ -159,22 +176,26 @@ impl CoordinatorShard for ShareStateShard {
 
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>, offset: Offset) -> Result<(), RecordError> {
         self.last_offset = Some(offset);
-        let replaced = match (RecordKey::decode(key)?, value) {
+        let key = RecordKey::decode(key)?;
+        let replaced = match (&key, value) {
             (RecordKey::Snapshot(key), Some(value)) => {
                 let entry = Entry {
                     stored: ShareSnapshotValue::decode(value)?,
                     first_needed: offset,
                     updates: 0,
                 };
-                self.entries.insert(key, entry)
+                self.entries.insert(key.clone(), entry)
             }
-            (RecordKey::Snapshot(key), None) => self.entries.remove(&key),
+            (RecordKey::Snapshot(key), None) => self.entries.remove(key),
             (RecordKey::Update(key), Some(value)) => {
-                self.replay_update(key, &ShareUpdateValue::decode(value)?, offset);
+                self.replay_update(key.clone(), &ShareUpdateValue::decode(value)?, offset);
                 None
             }
             (RecordKey::Update(_), None) | (RecordKey::Unknown(_), _) => None,
         };
+        if let RecordKey::Snapshot(key) | RecordKey::Update(key) = key {
+            self.note_archiving(key);
+        }
         self.pruning.on_record(offset, replaced.map(|entry| entry.first_needed));
         Ok(())
     }

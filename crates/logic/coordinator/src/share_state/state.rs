@@ -96,6 +96,11 @@ impl ShareState {
         }
     }
 
+    /// Whether any record waits for its dead letter.
+    pub(super) fn is_archiving(&self) -> bool {
+        self.batches.iter().any(|batch| batch.delivery_state == ARCHIVING)
+    }
+
     /// The start offset and the number of finished records after a write of these two. The number counts from the start
     /// offset, so they are compared as a pair (SST-2).
     pub(super) fn progress_with(&self, start_offset: Offset, delivery_complete_count: i32) -> (Offset, i32) {

@@ -142,6 +142,18 @@ fn hex(bytes: &[u8]) -> String {
 
 /// The expected bytes were written by Kafka 4.4's `ShareCoordinatorRecordSerde`.
 #[test]
+fn a_state_is_listed_while_a_record_waits_for_its_dead_letter() {
+    let archived = Write(state(0, 1, &[batch(1, 1, ARCHIVED, 1)]));
+    for ending in [archived, Write(state(2, 0, &[])), Reset(fresh(2, 0)), Delete(1)] {
+        let mut shell = Shell::in_use();
+        shell.ask(0, Write(state(0, 0, &[batch(1, 1, ARCHIVING, 1)]))).unwrap();
+        assert_eq!(*shell.loaded(0, shell.log.len()).archiving(), [key(0)].into());
+        shell.ask(0, ending).unwrap();
+        assert!(shell.shard.archiving().is_empty());
+    }
+}
+
+#[test]
 fn records_have_kafkas_bytes() {
     let batches = [batch(10, 12, ACKNOWLEDGED, 1), batch(14, 14, AVAILABLE, 3)];
     let snapshot = ShareSnapshotValue {

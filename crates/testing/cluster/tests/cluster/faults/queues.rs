@@ -120,6 +120,8 @@ fn a_rejected_record_waits_for_its_dead_letter_through_a_kill_of_all_nodes() {
     );
 
     restart_all(&mut cluster);
+    // No member fetches, so only the share coordinator knows of the waiting record.
+    wait_for_sums(&cluster, "metrics", &[(LAG, Some(0))]);
     assert_eq!(take(&cluster, "--exit-at-end"), [""; 0]);
     let letters = run(&cluster, "consume dlq.jobs --from-beginning --exit-at-end -f %v,%h");
     assert!(letters.lines().all(|letter| letter.ends_with("trace=7")), "{letters}");

@@ -26,6 +26,7 @@ use crate::apis::fixture::{LoneBroker, topic_id_of};
 /// Group ids may contain the colon that separates the parts of a coordinator key.
 pub(super) const GROUP: &str = "a:b";
 pub(super) const TOPIC: &str = "jobs";
+pub(super) const LETTERS: &str = "dlq.jobs";
 pub(super) const LOCK: Duration = Duration::from_secs(30);
 /// The wait of a fetch. It is shorter than a lock.
 pub(super) const WAIT: Duration = Duration::from_secs(10);
@@ -48,7 +49,7 @@ impl Queue {
 
     /// A queue with the default settings.
     pub(super) async fn at_latest() -> Self {
-        let lone = LoneBroker::with_topics(&[TOPIC]).await;
+        let lone = LoneBroker::with_topics(&[TOPIC, LETTERS]).await;
         lone.finish_upgrade().await;
         let topic_id = uuid_bytes(topic_id_of(SHARE_STATE_TOPIC).0);
         let topic = proto::Topic {
@@ -70,9 +71,21 @@ impl Queue {
     }
 
     pub(super) async fn set(&self, key: &str, value: &str) {
+        self.configure(ConfigResourceType::Group, GROUP, key, value).await;
+    }
+
+    /// Gives the group a dead-letter topic.
+    pub(super) async fn enable_letters(&self) {
+        self.set("errors.deadletterqueue.topic.name", LETTERS).await;
+        let accepts = "errors.deadletterqueue.group.enable";
+        self.configure(ConfigResourceType::Topic, LETTERS, accepts, "true")
+            .await;
+    }
+
+    async fn configure(&self, kind: ConfigResourceType, name: &str, key: &str, value: &str) {
         let config = proto::Config {
-            resource_type: ConfigResourceType::Group.into(),
-            resource_name: GROUP.to_owned(),
+            resource_type: kind.into(),
+            resource_name: name.to_owned(),
             key: key.to_owned(),
             value: Some(value.to_owned()),
         };
@@ -111,7 +124,7 @@ impl Queue {
         self.move_leader(1).await;
     }
 
-    async fn change(&self, topic: &str, leader: Option<i32>, isr: Vec<i32>) {
+    pub(super) async fn change(&self, topic: &str, leader: Option<i32>, isr: Vec<i32>) {
         let image = self.lone.context().shared.image.load_full();
         let old = image.topic(topic).unwrap().partition(PartitionIndex(0)).unwrap();
         let change = PartitionChange {

@@ -2,11 +2,11 @@
 
 use std::pin::pin;
 
-use share::AckType::{Accept, Release};
+use share::AckType::{Accept, Reject, Release};
 use tokio::time::sleep;
-use types::{ErrorCode, Offset};
+use types::{ErrorCode, Offset, PartitionIndex};
 
-use super::queue::{GROUP, LOCK, Queue, VERSION, acquired, assert_waits, at_once, key};
+use super::queue::{GROUP, LETTERS, LOCK, Queue, VERSION, acquired, assert_waits, at_once, key};
 use crate::apis::exchange::text;
 
 #[tokio::test(start_paused = true)]
@@ -71,6 +71,27 @@ async fn holes_come_once_each_after_a_change_of_the_leader() {
     }
     assert_eq!(b.fetch(2).await, []);
     assert_eq!(a.acknowledge(0, 0, Accept).await, ErrorCode::InvalidRecordState);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_leader_writes_a_waiting_dead_letter_although_no_member_fetches() {
+    let queue = Queue::new().await;
+    queue.enable_letters().await;
+    queue.produce(1).await;
+    let mut member = queue.member("a");
+    assert_eq!(member.fetch(1).await, [(0, 0, 1)]);
+    queue.change(LETTERS, Some(2), vec![2]).await;
+    member.must(Reject, 0, 0).await;
+    queue.interrupt_leadership().await;
+    assert_eq!(queue.stored_start().await, 0);
+
+    queue.change(LETTERS, Some(1), vec![1]).await;
+    sleep(3 * LOCK).await;
+    let broker = queue.lone.context();
+    let letters = broker.replicas.partition_by_name(LETTERS, PartitionIndex(0)).unwrap();
+    assert_eq!(letters.read_view().high_watermark, Offset(1));
+    assert_eq!(queue.stored_start().await, 1);
+    assert_eq!(broker.share_partitions.counts().partitions, 0);
 }
 
 #[tokio::test(start_paused = true)]
