@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::groups::{TopicPartition, share_offsets};
+use admin::groups::{LATEST, TopicPartition, current_leaders, offsets_at, share_offsets};
 use admin::output::{note, write_bytes};
 use admin::share_consumer::{Ack, AckOutcome, AcquireMode, ShareConsumer, ShareOptions, ShareRecord};
 use admin::stop_signal::StopSignal;
@@ -130,8 +130,21 @@ impl Queue<'_> {
 /// Whether the group has finished every record of these partitions.
 async fn is_finished(brokers: &mut Brokers, group: &str, places: &[TopicPartition]) -> Result<bool> {
     let offsets = share_offsets(brokers, group).await?;
-    let has_no_lag = |place| offsets.get(place).is_some_and(|offset| offset.lag == Some(0));
-    Ok(places.iter().all(has_no_lag))
+    let mut unknown = Vec::new();
+    for place in places {
+        match offsets.get(place).and_then(|offset| offset.lag) {
+            Some(0) => {}
+            Some(_) => return Ok(false),
+            None => unknown.push(place.clone()),
+        }
+    }
+    if unknown.is_empty() {
+        return Ok(true);
+    }
+    // A partition that never had a record has no start offset, and so no lag.
+    let leaders = current_leaders(brokers).await?;
+    let ends = offsets_at(brokers, &leaders, &unknown, LATEST).await?;
+    Ok(unknown.iter().all(|place| matches!(ends.get(place), Some(Ok(Some(0))))))
 }
 
 /// Reports failed acknowledgements, and returns the number of their records. A failed renewal doesn't count, because

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use access::{Operation, Resource};
 use coordinator::share_state::SharePartitionKey;
 use futures::future::join_all;
-use types::{ErrorCode, PartitionIndex, TopicIdPartition};
+use types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition};
 use wire::SHARE_WINDOW_TAG;
 use wire::messages::describe_share_group_offsets_request::{
     DescribeShareGroupOffsetsRequestGroup as AskedGroup, DescribeShareGroupOffsetsRequestTopic as AskedTopic,
@@ -131,6 +131,11 @@ impl Lookup<'_> {
             Err(ErrorCode::UnknownTopicOrPartition) => return unknown,
             Err(error) => return with_error(unknown, error),
         };
+        // Kafka stores a start offset with the first acknowledgement, so a partition that never had records has none.
+        let is_unused = progress.window.as_ref().is_some_and(|it| it.end_offset == Offset::ZERO);
+        if is_unused && progress.start_offset == Offset::ZERO && progress.is_read && !self.wants_window {
+            return unknown.with_leader_epoch(progress.leader_epoch.0);
+        }
         let partition = unknown
             .with_start_offset(progress.start_offset.0)
             .with_leader_epoch(progress.leader_epoch.0)

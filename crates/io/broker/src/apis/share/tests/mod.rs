@@ -1,6 +1,7 @@
 //! ShareFetch and ShareAcknowledge on a single broker, with a real log and a real share coordinator. The clock is paused.
 
 mod fetching;
+mod offsets;
 mod queue;
 mod sessions;
 mod storing;
