@@ -34,6 +34,7 @@ pub struct Retriever {
 enum Source {
     Grant(Box<Grant>),
     File(PathBuf),
+    Given(Secret),
     Unsecured(unsecured::Options),
 }
 
@@ -64,6 +65,7 @@ impl Retriever {
         let named = |error: OAuthError| error.about(&setting.key);
         let source = match &setting.value {
             TokenSource::File(path) => Source::File(path.clone()),
+            TokenSource::Given(token) => Source::Given(token.clone()),
             TokenSource::Unsecured(options) => {
                 unsecured::create(options, 0).map_err(named)?;
                 Source::Unsecured(options.clone())
@@ -102,6 +104,7 @@ impl Retriever {
         let token = match &self.source {
             Source::Grant(grant) => grant.token(now_ms).await.map_err(|error| error.about(&grant.endpoint)),
             Source::File(path) => from_file(path).await.map_err(|error| error.about(path.display())),
+            Source::Given(token) => Ok(token.clone()),
             Source::Unsecured(options) => unsecured::create(options, now_ms),
         };
         token.map_err(|error| error.about(&self.key))

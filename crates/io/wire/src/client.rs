@@ -2,20 +2,22 @@
 //!
 //! The operator's commands use it with Klamm and with Apache Kafka. Brokers use gRPC among each other.
 //!
-//! The client trusts its broker more than a broker trusts its clients, so responses are decoded without the validation
-//! (decode guard) that requests get. Three checks detect a wrong peer before decoding: the limit on the frame size, the
-//! connection's first bytes, and the correlation id.
+//! Three checks detect a wrong peer: the limit on the frame size, the connection's first bytes, and the correlation id.
+//! The decode guard then checks the response, so that a broken server can't make the codec allocate without a bound.
 
+use std::pin::Pin;
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, RequestHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, Request, StrBytes};
 use tls::HandshakeError;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncRead, AsyncWriteExt, ReadBuf};
 use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
 
+use crate::decode_guard::check_response;
 use crate::{ApiKey, ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened, varint};
 
 /// The largest accepted response. Kafka's own clients have no limit. A Metadata response for a hundred thousand
@@ -98,6 +100,16 @@ impl Client {
         };
         client.ranges = client.api_versions(deadline).await?;
         Ok(client)
+    }
+
+    /// Whether a call can succeed: no earlier one has failed or was cancelled, and the broker hasn't closed the
+    /// connection since.
+    pub fn is_usable(&mut self) -> bool {
+        let (mut context, mut byte) = (Context::from_waker(Waker::noop()), [0]);
+        let stream = Pin::new(&mut self.connection.stream);
+        // A broker sends nothing between calls.
+        self.broken = self.broken || stream.poll_read(&mut context, &mut ReadBuf::new(&mut byte)).is_ready();
+        !self.broken
     }
 
     /// The APIs that the broker supports, in the order of its `ApiVersions` response.
@@ -208,6 +220,7 @@ impl Client {
     }
 
     fn decode_response<R: Request>(&self, version: i16, body: &mut Bytes) -> Result<R::Response, ClientError> {
+        check_response(R::KEY, version, body).map_err(|error| self.undecodable(R::KEY, version, error.to_string()))?;
         R::Response::decode(body, version).map_err(|error| self.undecodable(R::KEY, version, error.to_string()))
     }
 

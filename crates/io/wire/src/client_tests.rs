@@ -203,3 +203,32 @@ async fn a_timeout_breaks_the_connection() {
     let error = client.call(&MetadataRequest::default(), TIMEOUT).await.unwrap_err();
     assert!(matches!(error, ClientError::Broken { .. }), "{error}");
 }
+
+#[tokio::test]
+async fn a_response_that_declares_two_billion_brokers_is_refused() {
+    // The size, the correlation id, the throttle time and the count.
+    const RESPONSE: &[u8] = &[0, 0, 0, 12, 0, 0, 0, 2, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff];
+    let (address, _seen, _broker) = broker(|key, version, correlation_id| match key {
+        18 => usual(key, version, correlation_id),
+        _ => Answer::Raw(RESPONSE),
+    })
+    .await;
+    let mut client = Client::connect(&address, "test", TIMEOUT).await.unwrap();
+    let error = client.call(&MetadataRequest::default(), TIMEOUT).await.unwrap_err();
+    assert!(error.to_string().contains("2147483647 elements"), "{error}");
+}
+
+#[tokio::test]
+async fn an_idle_connection_is_usable_until_the_broker_closes_it() {
+    let (address, _seen, broker) = broker(usual).await;
+    let mut client = Client::connect(&address, "test", TIMEOUT).await.unwrap();
+    assert!(client.is_usable());
+    client.call(&MetadataRequest::default(), TIMEOUT).await.unwrap();
+    broker.abort();
+    let noticed = async {
+        while client.is_usable() {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, noticed).await.unwrap();
+}

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::sasl_client::SaslClient;
+use crate::sasl_client::{SaslClient, offered_mechanisms};
 use crate::{FrameError, NotKafka};
 
 /// Opens connections with one set of credentials. The default is PLAINTEXT.
@@ -143,6 +143,25 @@ impl Connector {
     #[must_use]
     pub fn is_plaintext(&self) -> bool {
         self.tls.is_none() && self.sasl.is_none()
+    }
+
+    /// Whether a broker has ever refused the SASL login of this connector, or of a clone.
+    #[must_use]
+    pub fn was_refused(&self) -> bool {
+        self.sasl.as_ref().is_some_and(|sasl| sasl.was_refused())
+    }
+
+    /// The names of the SASL mechanisms that the listener at `address` offers. There are none if it doesn't use SASL.
+    /// No credentials are sent.
+    ///
+    /// # Errors
+    /// See [`ConnectError`].
+    pub async fn mechanisms(&self, address: &str, client_id: &str) -> Result<Vec<String>, ConnectError> {
+        let anonymous = Self {
+            tls: self.tls.clone(),
+            sasl: None,
+        };
+        offered_mechanisms(&mut anonymous.open(address, client_id).await?.stream, client_id).await
     }
 
     /// The TLS client, if TLS is used. The caller needs it to reload the keystore and truststore.

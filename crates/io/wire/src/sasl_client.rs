@@ -5,6 +5,7 @@
 //! trusted yet (WIRE-1).
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use config::security::{SaslLogin, Secret};
 use oauth::Retriever;
 use parking_lot::Mutex;
 use rand::distr::{Alphanumeric, SampleString};
-use sasl::scram::{ExpectedSignature, ScramClient, ScramPassword};
+use sasl::scram::{ExpectedSignature, ScramClient, ScramMechanism, ScramPassword};
 use sasl::{Mechanism, SaslError, oauthbearer, plain};
 use tls::Stream;
 use tokio::time::Instant;
@@ -38,6 +39,7 @@ pub(crate) struct SaslClient {
     tokens: Option<Retriever>,
     /// The password with its cached salted form. It is set at the first SCRAM login.
     password: OnceLock<Arc<Mutex<ScramPassword>>>,
+    was_refused: AtomicBool,
 }
 
 /// One login in progress.
@@ -70,6 +72,22 @@ pub async fn prove_password(
     Ok(proving.await.map_err(io::Error::from)?.map_err(io::Error::other)??)
 }
 
+/// The names of the mechanisms that the listener offers, or none if it doesn't use SASL. The connection can't be used
+/// afterwards.
+pub(crate) async fn offered_mechanisms(stream: &mut Stream, client_id: &str) -> Result<Vec<String>, ConnectError> {
+    let mut exchange = Exchange {
+        stream,
+        client_id,
+        session_lifetime_ms: 0,
+    };
+    // The response lists the mechanisms, whether the listener has the requested one or not.
+    let name = string(Mechanism::Scram(ScramMechanism::Sha512).name());
+    Ok(match exchange.call(ApiKey::SaslHandshake, &name).await? {
+        (ErrorCode::None | ErrorCode::UnsupportedSaslMechanism, mut rest) => take_strings(&mut rest),
+        _ => Vec::new(),
+    })
+}
+
 impl SaslClient {
     pub(crate) fn new(login: &SaslLogin) -> Result<Self, ConnectError> {
         let tokens = match login {
@@ -80,11 +98,24 @@ impl SaslClient {
             login: login.clone(),
             tokens,
             password: OnceLock::new(),
+            was_refused: AtomicBool::new(false),
         })
+    }
+
+    pub(crate) fn was_refused(&self) -> bool {
+        self.was_refused.load(Ordering::Relaxed)
     }
 
     /// Logs in. Returns when the next login is due, or `None` if the session doesn't expire.
     pub(crate) async fn log_in(&self, stream: &mut Stream, client_id: &str) -> Result<Option<Instant>, ConnectError> {
+        let outcome = self.exchange(stream, client_id).await;
+        if matches!(outcome, Err(ConnectError::Refused(_))) {
+            self.was_refused.store(true, Ordering::Relaxed);
+        }
+        outcome
+    }
+
+    async fn exchange(&self, stream: &mut Stream, client_id: &str) -> Result<Option<Instant>, ConnectError> {
         let token = match &self.tokens {
             Some(tokens) => tokens.token().await?,
             None => Secret::default(),
@@ -136,8 +167,7 @@ impl Exchange<'_> {
         let reason = match error {
             ErrorCode::None => return Ok(()),
             ErrorCode::UnsupportedSaslMechanism => {
-                let count = rest.try_get_i32().unwrap_or(0);
-                let enabled: Vec<String> = (0..count).map_while(|_| take_string(&mut rest)).collect();
+                let enabled = take_strings(&mut rest);
                 format!(
                     "the listener doesn't offer {name}; set sasl.mechanism to {}",
                     enabled.join(" or ")
@@ -192,6 +222,11 @@ const CUT: SaslError = SaslError::Malformed("the response ends within a field");
 /// Encodes a Kafka string with its int16 length. A text that is too long for that is encoded as empty.
 fn string(text: &str) -> Vec<u8> {
     i16::try_from(text.len()).map_or(vec![0, 0], |size| [&size.to_be_bytes(), text.as_bytes()].concat())
+}
+
+fn take_strings(fields: &mut Bytes) -> Vec<String> {
+    let count = fields.try_get_i32().unwrap_or(0);
+    (0..count).map_while(|_| take_string(fields)).collect()
 }
 
 fn take_string(fields: &mut Bytes) -> Option<String> {

@@ -2,7 +2,8 @@
 
 use thiserror::Error;
 
-use super::{schemas, walk};
+use super::walk::{self, Direction};
+use super::{response_schemas, schemas};
 
 /// The maximum number of array elements (structures, strings and numbers) in one request.
 ///
@@ -22,6 +23,10 @@ pub const REPEATED_BYTES_MAX: usize = 256 * DECODED_ELEMENTS_MAX;
 /// The maximum number of unknown tagged fields in one request. Such a field may take only two bytes in the request, but
 /// about 400 bytes of memory after decoding. Current clients send none.
 pub(super) const UNKNOWN_TAGGED_FIELDS_MAX: usize = 1 << 14;
+
+/// The maximum number of structures, strings in arrays and unknown tagged fields in one response. A Metadata response
+/// has one structure for each partition of the cluster.
+pub(super) const RESPONSE_ELEMENTS_MAX: usize = 1 << 22;
 
 /// Why a request is refused before it is decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -130,6 +135,9 @@ pub enum Violation {
     /// More than 16384 unknown tagged fields in all.
     #[error("more than {UNKNOWN_TAGGED_FIELDS_MAX} unknown tagged fields")]
     TooManyTaggedFields,
+    /// A response with more than about four million elements in all.
+    #[error("the response has more than {RESPONSE_ELEMENTS_MAX} elements")]
+    ResponseTooLarge,
 }
 
 /// Checks the body of a request, without any allocation. Returns the number of bytes that belong to the request.
@@ -144,7 +152,15 @@ pub fn check_body(api_key: i16, version: i16, body: &[u8]) -> Result<usize, Guar
             violation: Violation::NoSchema,
         });
     };
-    walk::walk(schema, version, body)
+    walk::walk(schema, Direction::Request, version, body)
+}
+
+/// Checks that the body of a response has the bytes for every count that it declares.
+pub(crate) fn check_response(api_key: i16, version: i16, body: &[u8]) -> Result<(), GuardError> {
+    match response_schemas::of(api_key) {
+        Some(schema) => walk::walk(schema, Direction::Response, version, body).map(drop),
+        None => Ok(()),
+    }
 }
 
 /// A checked request header. It borrows the client id from the frame.
@@ -158,7 +174,7 @@ pub(crate) struct CheckedHeader<'a> {
 /// Checks a request header of version 1 or 2. In both versions the client id has an int16 length, because a broker must
 /// be able to read the header of an unknown version (KIP-511). Unknown tagged fields are skipped.
 pub(crate) fn check_header(header_version: i16, frame: &[u8]) -> Result<CheckedHeader<'_>, GuardError> {
-    let mut cursor = walk::Cursor::new(frame);
+    let mut cursor = walk::Cursor::new(frame, Direction::Request);
     cursor.at("header");
     cursor.take(8)?;
     let mut client_id = None;

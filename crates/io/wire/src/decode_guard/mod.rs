@@ -12,14 +12,18 @@
 //!   bytes.
 //!
 //! In the broker, only the module `request` calls the guard. `schemas/` has one file for each family of APIs.
+//!
+//! A client checks responses in the same way, with `response_schemas/`. The console's client runs inside a node, which
+//! a broken server must not be able to abort.
 
 mod check;
+mod response_schemas;
 mod schema;
 mod schemas;
 #[cfg(test)]
 mod tests;
 mod walk;
 
-use check::UNKNOWN_TAGGED_FIELDS_MAX;
-pub(crate) use check::check_header;
 pub use check::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body};
+use check::{RESPONSE_ELEMENTS_MAX, UNKNOWN_TAGGED_FIELDS_MAX};
+pub(crate) use check::{check_header, check_response};

@@ -6,14 +6,23 @@
 //! too.
 
 use super::schema::{Field, Kind, Schema};
-use super::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, UNKNOWN_TAGGED_FIELDS_MAX, Violation};
+use super::{
+    DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, RESPONSE_ELEMENTS_MAX, UNKNOWN_TAGGED_FIELDS_MAX, Violation,
+};
 
 /// The maximum length of a string. Kafka also applies it to compact strings, whose varint could declare more.
 const STRING_BYTES_MAX: usize = i16::MAX as usize;
 
-/// Checks a request's `body` against its schema. Returns the number of bytes that belong to the request.
-pub(super) fn walk(schema: &Schema, version: i16, body: &[u8]) -> Result<usize, GuardError> {
-    let mut cursor = Cursor::new(body);
+/// What the bytes are. A response has wider limits, because it can describe a whole cluster, and no handler works on it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Direction {
+    Request,
+    Response,
+}
+
+/// Checks a message's `body` against its schema. Returns the number of bytes that belong to the message.
+pub(super) fn walk(schema: &Schema, direction: Direction, version: i16, body: &[u8]) -> Result<usize, GuardError> {
+    let mut cursor = Cursor::new(body, direction);
     let walk = Walk {
         version,
         flexible: version >= schema.flexible_since,
@@ -30,17 +39,23 @@ pub(super) struct Cursor<'a> {
     repeated_bytes_left: usize,
     unknown_tagged_fields_left: usize,
     field: &'static str,
+    is_request: bool,
 }
 
 impl<'a> Cursor<'a> {
-    pub(super) fn new(bytes: &'a [u8]) -> Self {
+    pub(super) fn new(bytes: &'a [u8], direction: Direction) -> Self {
+        let (elements_left, repeated_bytes_left) = match direction {
+            Direction::Request => (DECODED_ELEMENTS_MAX, REPEATED_BYTES_MAX),
+            Direction::Response => (RESPONSE_ELEMENTS_MAX, usize::MAX),
+        };
         Self {
             rest: bytes,
             length: bytes.len(),
-            elements_left: DECODED_ELEMENTS_MAX,
-            repeated_bytes_left: REPEATED_BYTES_MAX,
+            elements_left,
+            repeated_bytes_left,
             unknown_tagged_fields_left: UNKNOWN_TAGGED_FIELDS_MAX,
             field: "",
+            is_request: direction == Direction::Request,
         }
     }
 
@@ -159,8 +174,18 @@ impl<'a> Cursor<'a> {
                 self.elements_left = left;
                 Ok(())
             }
-            None => Err(self.refuse(Violation::TooManyElements)),
+            None if self.is_request => Err(self.refuse(Violation::TooManyElements)),
+            None => Err(self.refuse(Violation::ResponseTooLarge)),
         }
+    }
+
+    fn charge_unknown_tagged_field(&mut self) -> Result<(), GuardError> {
+        if !self.is_request {
+            return self.charge_elements(1);
+        }
+        let left = self.unknown_tagged_fields_left.checked_sub(1);
+        self.unknown_tagged_fields_left = left.ok_or_else(|| self.refuse(Violation::TooManyTaggedFields))?;
+        Ok(())
     }
 
     fn charge_repeated_bytes(&mut self, string_bytes: usize, elements: usize) -> Result<(), GuardError> {
@@ -195,10 +220,7 @@ impl<'a> Cursor<'a> {
                     }));
                 }
             } else {
-                match self.unknown_tagged_fields_left.checked_sub(1) {
-                    Some(left) => self.unknown_tagged_fields_left = left,
-                    None => return Err(self.refuse(Violation::TooManyTaggedFields)),
-                }
+                self.charge_unknown_tagged_field()?;
                 self.take(declared_bytes)?;
             }
         }
@@ -248,7 +270,7 @@ impl Walk {
     fn value(&self, cursor: &mut Cursor<'_>, field: &'static Field) -> Result<(), GuardError> {
         let nullable = field.is_nullable_in(self.version);
         let null_allowed = |cursor: &Cursor<'_>| {
-            if nullable {
+            if nullable || !cursor.is_request {
                 Ok(())
             } else {
                 Err(cursor.refuse(Violation::Null))
@@ -275,7 +297,9 @@ impl Walk {
                     let length = cursor.fits(count, element_bytes)?;
                     // An array of numbers also counts against the request's element limit. A handler builds a structure
                     // for each number, such as the result for a partition index.
-                    cursor.charge_elements(count)?;
+                    if cursor.is_request {
+                        cursor.charge_elements(count)?;
+                    }
                     cursor.take(length)?;
                 }
                 None => null_allowed(cursor)?,

@@ -1,6 +1,6 @@
 //! Encodes and decodes the values of fields, in the forms of flexible versions (KIP-482).
 //!
-//! Responses don't pass the decode guard. So decoding never allocates for a declared length, only for the elements
+//! These responses have no schema in the decode guard. So decoding never allocates for a declared length, only for the elements
 //! that it has read (WIRE-1).
 
 use std::collections::BTreeMap;

@@ -67,6 +67,8 @@ pub enum TokenSource {
     },
     /// The token is read from this file. Another program must replace the token before it expires.
     File(PathBuf),
+    /// The token itself, as a user has entered it in the console. It is never renewed.
+    Given(Secret),
     /// An unsigned token, for development. The map has the `unsecuredLogin…` options of JAAS.
     Unsecured(BTreeMap<String, String>),
 }

@@ -1,7 +1,7 @@
 //! Calls the codec by API key.
 
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::protocol::{Decodable, Encodable};
+use kafka_protocol::protocol::{Decodable, Encodable, Message, Request, VersionRange};
 
 use crate::messages::{self, ApiKey};
 
@@ -30,6 +30,16 @@ fn encode_default_as<T: Encodable + Default>(version: i16) -> Option<Bytes> {
     let mut encoded = BytesMut::new();
     T::default().encode(&mut encoded, version).ok()?;
     Some(encoded.freeze())
+}
+
+fn decode_response_as<R: Request>(version: i16, mut body: Bytes) -> Result<usize, String> {
+    let length = body.len();
+    R::Response::decode(&mut body, version).map_err(|error| error.to_string())?;
+    Ok(length - body.len())
+}
+
+fn response_versions_of<R: Request>() -> VersionRange {
+    <R::Response as Message>::VERSIONS
 }
 
 macro_rules! by_key {
@@ -121,4 +131,14 @@ pub(super) fn decode(key: i16, version: i16, body: Bytes) -> Result<Decoded, Str
 /// Encodes the codec's default request for this API. Returns `None` if that request sets a field that `version` lacks.
 pub(super) fn encode_default(key: i16, version: i16) -> Option<Bytes> {
     by_key!(key, encode_default_as(version))
+}
+
+/// Decodes the body of a response with the codec alone. Returns the number of bytes that were read.
+pub(super) fn decode_response(key: i16, version: i16, body: Bytes) -> Result<usize, String> {
+    by_key!(key, decode_response_as(version, body))
+}
+
+/// The versions in which a client can decode the API's response.
+pub(super) fn response_versions(key: i16) -> VersionRange {
+    by_key!(key, response_versions_of())
 }

@@ -3,6 +3,7 @@
 mod allocation;
 mod bodies;
 mod codec;
+mod responses;
 
 use bytes::Bytes;
 use proptest::prelude::*;
