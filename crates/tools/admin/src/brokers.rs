@@ -61,6 +61,23 @@ impl Brokers {
         self.addresses.insert(broker, host_port(host, port));
     }
 
+    /// Moves the open connections to a new value, which knows the same brokers.
+    pub fn take_connections(&mut self) -> Self {
+        Self {
+            addresses: self.addresses.clone(),
+            clients: std::mem::take(&mut self.clients),
+            timeout: self.timeout,
+            connector: self.connector.clone(),
+        }
+    }
+
+    /// Takes out the connection to the first reachable broker, for requests that any broker can answer.
+    pub async fn take_any(&mut self) -> Result<Cluster> {
+        let broker = self.first_reachable().await?;
+        let client = self.clients.remove(&broker).context("no broker is connected")?;
+        Ok(Cluster::new(client, self.timeout))
+    }
+
     /// The command's timeout.
     pub(crate) fn timeout(&self) -> Duration {
         self.timeout
@@ -131,9 +148,11 @@ impl Brokers {
         Err(failure.unwrap_or_else(|| anyhow!("the Metadata response lists no brokers")))
     }
 
-    /// The connection to a broker. It is opened if there is none yet.
+    /// The connection to a broker. It is opened if there is none yet, if the broker has closed it, or if its last call
+    /// was cancelled.
     async fn client(&mut self, broker: i32) -> Result<&mut Client> {
-        if !self.clients.contains_key(&broker) {
+        if !self.clients.get_mut(&broker).is_some_and(Client::is_usable) {
+            self.clients.remove(&broker);
             let address = self.addresses.get(&broker);
             let address = address.with_context(|| format!("broker {broker} is not in the cluster"))?;
             let client = Client::connect_with(&self.connector, address, CLIENT_ID, self.timeout).await?;

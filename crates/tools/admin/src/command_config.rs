@@ -19,6 +19,7 @@ const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CommandConfig {
     pub(crate) connector: Connector,
+    pub(crate) security: Box<ClientSecurity>,
     pub(crate) bootstrap: Option<String>,
     pub(crate) properties: Properties,
 }
@@ -46,6 +47,7 @@ impl CommandConfig {
         }
         Ok(Self {
             connector: Connector::new(&security)?,
+            security: Box::new(security),
             bootstrap: properties
                 .get(BOOTSTRAP_SERVERS)
                 .map(|servers| servers.trim().to_owned()),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use config::Properties;
+use config::security::ClientSecurity;
 use rdkafka::{ClientConfig, ClientContext};
 use tokio::task::JoinSet;
 use wire::protocol::Request;
@@ -70,6 +71,25 @@ impl Connection {
     pub fn with_security(mut self, properties: &Properties) -> Result<Self> {
         self.command_config = Some(CommandConfig::of(properties)?);
         Ok(self)
+    }
+
+    /// A connection to the same brokers with other TLS and SASL settings. Blocks while it loads their files.
+    pub fn secured_by(&self, security: ClientSecurity) -> Result<Self> {
+        let config = CommandConfig {
+            connector: Connector::new(&security)?,
+            security: Box::new(security),
+            ..CommandConfig::default()
+        };
+        Ok(Self {
+            command_config: Some(config),
+            ..self.redirected(self.bootstrap(), self.timeout())
+        })
+    }
+
+    /// The TLS and SASL settings.
+    pub fn security(&self) -> ClientSecurity {
+        let config = self.command_config.as_ref();
+        config.map(|config| (*config.security).clone()).unwrap_or_default()
     }
 
     /// Sets how the clients from [`Self::create`] react to a refused login or certificate.
@@ -208,6 +228,11 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// Wraps an open connection. `timeout` is the time limit for each response.
+    pub fn new(client: Client, timeout: Duration) -> Self {
+        Self { client, timeout }
+    }
+
     /// Sends one request. The caller checks the response for errors.
     pub async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response> {
         Ok(self.client.call(request, self.timeout).await?)

@@ -3,12 +3,14 @@
 //! * `connection`, `brokers`, `error_advice`: connect through bootstrap servers, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`, `quotas`,
 //!   `transactions`: requests by subject.
+//! * `cluster`: the description of the whole cluster, with its problems and releases.
+//! * `one_record`: writes one record without librdkafka.
 //! * `connection_options`, `profiles`: which cluster a command means.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `clients`: librdkafka's producers and consumers. `share_consumer`: a member of a share group.
 //! * `command_config`, `relay`, `local_security`: TLS and SASL for commands, librdkafka and local clusters.
 //! * `output`, `progress`, `explain`, `printable`: tables, JSON, notes and errors, with control characters escaped.
-//! * `duration`, `size`, `pair`, `text_files`, `client_properties`: parsers for the values that users enter.
+//! * `duration`, `start_time`, `size`, `pair`, `text_files`, `client_properties`: parsers for what users enter.
 //! * `program`, `stop_signal`, `file_limit`: the tool's own process, with its signals and limits.
 //!
 //! This crate talks to nodes only through Kafka's protocol.
@@ -18,6 +20,7 @@ mod bootstrap_servers;
 pub mod brokers;
 pub mod client_properties;
 pub mod clients;
+pub mod cluster;
 pub mod cluster_state;
 pub mod command_config;
 pub mod configs;
@@ -31,6 +34,7 @@ pub mod groups;
 pub mod local_security;
 pub mod message_fields;
 pub mod node_users;
+pub mod one_record;
 pub mod output;
 pub mod pair;
 pub mod partitions;
@@ -43,6 +47,7 @@ pub mod quotas;
 pub mod relay;
 pub mod share_consumer;
 pub mod size;
+pub mod start_time;
 pub mod stop_signal;
 pub mod text_files;
 pub mod topics;

@@ -15,10 +15,14 @@ use crate::printable::printable;
 
 /// Says what breaks if these credentials of the user change. `None` if no running broker reports that it uses them.
 pub async fn harm_to_nodes(connection: &Connection, name: &str, changed: &[ScramMechanism]) -> Result<Option<String>> {
+    Ok(harm_to_brokers(&mut Brokers::reach(connection).await?, name, changed).await)
+}
+
+/// Like [`harm_to_nodes`], with open connections.
+pub async fn harm_to_brokers(brokers: &mut Brokers, name: &str, changed: &[ScramMechanism]) -> Option<String> {
     let request = DescribeUserScramCredentialsRequest::default()
         .with_users(Some(vec![UserName::default().with_name(name.to_owned().into())]))
         .with_unknown_tagged_field(NODE_LOGIN_TAG, "".into());
-    let mut brokers = Brokers::reach(connection).await?;
     let (name, mut nodes) = (printable(name), Vec::new());
     for id in brokers.ids() {
         match brokers.call(id, &request).await {
@@ -29,13 +33,13 @@ pub async fn harm_to_nodes(connection: &Connection, name: &str, changed: &[Scram
             )),
         }
     }
-    Ok((!nodes.is_empty()).then(|| {
+    (!nodes.is_empty()).then(|| {
         format!(
             "node {} logs in to other nodes as {name}. Without this password, replication stops at the next reconnect, \
              and writes fail. Move the nodes to a second user first",
             join_ids(&nodes)
         )
-    }))
+    })
 }
 
 /// A missing credential doesn't count, because creating it is the repair.

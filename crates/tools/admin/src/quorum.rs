@@ -16,7 +16,7 @@ use crate::error_advice::accepted;
 use crate::message_fields::topic_name;
 
 /// The metadata quorum's leader, voters and observers.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct QuorumDescription {
     /// The active controller.

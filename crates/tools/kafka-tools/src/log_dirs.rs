@@ -128,6 +128,7 @@ mod tests {
             path: "/data".to_owned(),
             error_code: 56,
             usable_bytes: None,
+            total_bytes: None,
             replicas: Vec::new(),
         };
         assert_eq!(

@@ -6,6 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use records::BatchHeader;
+use types::ErrorCode;
 use wire::messages::FetchRequest;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 
@@ -26,6 +27,8 @@ pub enum Backlog {
     Empty,
     /// The oldest record has this age in milliseconds, measured from the first timestamp of its batch.
     Age(u64),
+    /// The user may not read the topic.
+    Denied,
     /// The leader has returned no record with a timestamp.
     Unknown,
 }
@@ -39,7 +42,9 @@ pub async fn backlog(
 ) -> Result<Backlog> {
     for _ in 0..FETCHES_MAX {
         let start = offsets.start;
-        let bytes = fetch(brokers, leader, place, start).await?;
+        let Some(bytes) = fetch(brokers, leader, place, start).await? else {
+            return Ok(Backlog::Denied);
+        };
         let mut rest = bytes.as_ref();
         while !offsets.is_empty()
             && let Ok(header) = BatchHeader::parse(rest)
@@ -62,7 +67,8 @@ pub async fn backlog(
     Ok(Backlog::Unknown)
 }
 
-async fn fetch(brokers: &mut Brokers, leader: i32, place: &TopicPartition, offset: i64) -> Result<Bytes> {
+/// `None` if the user may not read the topic.
+async fn fetch(brokers: &mut Brokers, leader: i32, place: &TopicPartition, offset: i64) -> Result<Option<Bytes>> {
     let partition = FetchPartition::default()
         .with_partition(place.1)
         .with_fetch_offset(offset)
@@ -79,5 +85,6 @@ async fn fetch(brokers: &mut Brokers, leader: i32, place: &TopicPartition, offse
     let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
     let partition =
         partition.with_context(|| format!("the Fetch response has no entry for {}-{}", place.0, place.1))?;
-    Ok(partition.records.unwrap_or_default())
+    let is_allowed = partition.error_code != ErrorCode::TopicAuthorizationFailed.code();
+    Ok(is_allowed.then(|| partition.records.unwrap_or_default()))
 }

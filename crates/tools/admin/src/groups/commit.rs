@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use wire::messages::OffsetCommitRequest;
 use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use wire::protocol::StrBytes;
 
-use super::coordinator::at_coordinator;
+use super::coordinator::ask_coordinator;
 use super::offsets::TopicPartition;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
@@ -34,14 +34,10 @@ pub async fn commit_offsets(brokers: &mut Brokers, group: &str, offsets: &BTreeM
         .with_group_id(group_id(group))
         .with_generation_id_or_member_epoch(-1)
         .with_topics(topics.collect());
-    at_coordinator(brokers, group, async |brokers, coordinator| {
-        commit(brokers, coordinator, &request).await
-    })
-    .await
+    ask_coordinator(brokers, group, &request, COMMIT_VERSION_MAX, committed).await
 }
 
-async fn commit(brokers: &mut Brokers, coordinator: i32, request: &OffsetCommitRequest) -> Result<()> {
-    let response = brokers.call_up_to(coordinator, request, COMMIT_VERSION_MAX).await?;
+fn committed(response: OffsetCommitResponse) -> Result<()> {
     for topic in response.topics {
         for partition in &topic.partitions {
             let what = format!("committing {}-{}", topic.name.as_str(), partition.partition_index);

@@ -3,8 +3,9 @@
 use anyhow::{Context as _, Result};
 use wire::messages::find_coordinator_response::Coordinator;
 use wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
+use wire::protocol::Request;
 
-use super::retry::retrying;
+use super::retry::{Retry, retrying};
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 use crate::message_fields::str_bytes;
@@ -40,6 +41,34 @@ pub async fn at_transaction_coordinator<T>(
     .await
 }
 
+/// Sends one request to the group's coordinator, and passes the response to `read`. It retries like
+/// [`at_coordinator`], also after a retriable error of `read`.
+pub(super) async fn ask_coordinator<R: Request, T>(
+    brokers: &mut Brokers,
+    group: &str,
+    request: &R,
+    version_max: i16,
+    read: impl Fn(R::Response) -> Result<T>,
+) -> Result<T> {
+    ask(brokers, GROUP, group, request, version_max, read).await
+}
+
+/// Sends one request to the coordinator of a transactional id, and passes the response to `read`. It retries like
+/// [`at_coordinator`], also after a retriable error of `read`.
+pub async fn ask_transaction_coordinator<R: Request, T>(
+    brokers: &mut Brokers,
+    id: &str,
+    request: &R,
+    read: impl Fn(R::Response) -> Result<T>,
+) -> Result<T> {
+    ask(brokers, TRANSACTION, id, request, i16::MAX, read).await
+}
+
+/// The id of the group's coordinator. It doesn't retry.
+pub(super) async fn group_coordinator(brokers: &mut Brokers, group: &str) -> Result<i32> {
+    coordinator_of(brokers, GROUP, group).await
+}
+
 /// The request that asks for a group's coordinator.
 pub(crate) fn find_group_coordinator(group: &str) -> FindCoordinatorRequest {
     request(GROUP, group)
@@ -48,6 +77,27 @@ pub(crate) fn find_group_coordinator(group: &str) -> FindCoordinatorRequest {
 /// The coordinator in the response to [`find_group_coordinator`].
 pub(crate) fn found_group_coordinator(response: FindCoordinatorResponse, group: &str) -> Result<Coordinator> {
     found(response, GROUP, group)
+}
+
+async fn ask<R: Request, T>(
+    brokers: &mut Brokers,
+    key_type: (i8, &str),
+    id: &str,
+    request: &R,
+    version_max: i16,
+    read: impl Fn(R::Response) -> Result<T>,
+) -> Result<T> {
+    let retry = Retry::new(brokers);
+    loop {
+        let response = match coordinator_of(brokers, key_type, id).await {
+            Ok(coordinator) => brokers.call_up_to(coordinator, request, version_max).await,
+            Err(error) => Err(error),
+        };
+        match response.and_then(&read) {
+            Err(error) if retry.allows(&error) => retry.pause(brokers).await,
+            result => return result,
+        }
+    }
 }
 
 async fn coordinator_of(brokers: &mut Brokers, key_type: (i8, &str), id: &str) -> Result<i32> {

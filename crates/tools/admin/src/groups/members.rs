@@ -2,21 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use bytes::{Buf as _, Bytes};
 use serde::Serialize;
-use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
+use wire::messages::{
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, ShareGroupDescribeRequest, StreamsGroupDescribeRequest,
+    consumer_group_describe_response, describe_groups_response, share_group_describe_response,
+    streams_group_describe_response,
+};
 
-use super::coordinator::at_coordinator;
-use super::listing::{ListedGroup, SHARE, STREAMS};
-use super::share::describe_share_group;
-use super::streams::{active_partitions, describe_streams_group};
+use super::coordinator::group_coordinator;
+use super::listing::{CONSUMER, ListedGroup, SHARE, STREAMS};
+use super::offsets::TopicPartition;
+use super::retry::Retry;
+use super::streams::active_partitions;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 use crate::message_fields::{by_topic, group_id};
 
 /// A member of a group, with its assigned partitions.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupMember {
     /// The member id that the coordinator assigned.
@@ -32,27 +37,83 @@ pub struct GroupMember {
     pub partitions: BTreeMap<String, Vec<i32>>,
 }
 
+impl GroupMember {
+    /// The assigned partitions.
+    pub fn places(&self) -> impl Iterator<Item = TopicPartition> {
+        let topics = self.partitions.iter();
+        topics.flat_map(|(topic, indexes)| indexes.iter().map(|index| (topic.clone(), *index)))
+    }
+}
+
+/// The members of each group in a response, or the group's error.
+pub(super) type MembersByGroup = BTreeMap<String, Result<Vec<GroupMember>>>;
+
 /// The members of a group, from its coordinator.
 pub async fn members_of(brokers: &mut Brokers, group: &ListedGroup) -> Result<Vec<GroupMember>> {
-    match group.kind.as_str() {
-        SHARE => share_members(brokers, &group.group).await,
-        STREAMS => streams_members(brokers, &group.group).await,
-        _ => {
-            at_coordinator(brokers, &group.group, async |brokers, coordinator| {
-                describe(brokers, coordinator, group).await
-            })
-            .await
+    let retry = Retry::new(brokers);
+    loop {
+        match members_once(brokers, group).await {
+            Err(error) if retry.allows(&error) => retry.pause(brokers).await,
+            result => return result,
         }
     }
 }
 
-async fn share_members(brokers: &mut Brokers, group: &str) -> Result<Vec<GroupMember>> {
-    let members = describe_share_group(brokers, group).await?.members.into_iter();
-    let members = members.map(|member| {
+async fn members_once(brokers: &mut Brokers, group: &ListedGroup) -> Result<Vec<GroupMember>> {
+    let name = group.group.as_str();
+    let coordinator = group_coordinator(brokers, name).await?;
+    let found = members_at(brokers, coordinator, &group.kind, &[name])
+        .await?
+        .remove(name);
+    found.with_context(|| format!("the response doesn't contain group {name}"))?
+}
+
+/// Describes groups of one type with one request.
+pub(super) async fn members_at(
+    brokers: &mut Brokers,
+    coordinator: i32,
+    kind: &str,
+    groups: &[&str],
+) -> Result<MembersByGroup> {
+    let ids = groups.iter().map(|group| group_id(group)).collect();
+    Ok(match kind {
+        CONSUMER => {
+            let request = ConsumerGroupDescribeRequest::default().with_group_ids(ids);
+            let found = brokers.call(coordinator, &request).await?.groups;
+            found.into_iter().map(consumer_members).collect()
+        }
+        SHARE => {
+            let request = ShareGroupDescribeRequest::default().with_group_ids(ids);
+            let found = brokers.call(coordinator, &request).await?.groups;
+            found.into_iter().map(share_members).collect()
+        }
+        STREAMS => {
+            let request = StreamsGroupDescribeRequest::default().with_group_ids(ids);
+            let found = brokers.call(coordinator, &request).await?.groups;
+            found.iter().map(streams_members).collect()
+        }
+        _ => {
+            let request = DescribeGroupsRequest::default().with_groups(ids);
+            let found = brokers.call(coordinator, &request).await?.groups;
+            found.into_iter().map(classic_members).collect()
+        }
+    })
+}
+
+/// An entry of [`MembersByGroup`].
+type Entry = (String, Result<Vec<GroupMember>>);
+
+fn entry(group: &str, code: i16, message: Option<&str>, members: impl Iterator<Item = GroupMember>) -> Entry {
+    let checked = accepted(&format!("describing group {group}"), code, message);
+    (group.to_owned(), checked.map(|()| members.collect()))
+}
+
+fn consumer_members(group: consumer_group_describe_response::DescribedGroup) -> Entry {
+    let members = group.members.into_iter().map(|member| {
         let topics = member.assignment.topic_partitions.into_iter();
         GroupMember {
             member: member.member_id.to_string(),
-            instance: None,
+            instance: member.instance_id.map(|id| id.to_string()),
             client: member.client_id.to_string(),
             host: member.client_host.to_string(),
             partitions: topics
@@ -60,14 +121,38 @@ async fn share_members(brokers: &mut Brokers, group: &str) -> Result<Vec<GroupMe
                 .collect(),
         }
     });
-    Ok(members.collect())
+    entry(
+        &group.group_id,
+        group.error_code,
+        group.error_message.as_deref(),
+        members,
+    )
+}
+
+fn share_members(group: share_group_describe_response::DescribedGroup) -> Entry {
+    let members = group.members.into_iter().map(|member| {
+        let topics = member.assignment.topic_partitions.into_iter();
+        let topics = topics.map(|topic| (topic.topic_name.to_string(), topic.partitions));
+        GroupMember {
+            member: member.member_id.to_string(),
+            instance: None,
+            client: member.client_id.to_string(),
+            host: member.client_host.to_string(),
+            partitions: topics.collect(),
+        }
+    });
+    entry(
+        &group.group_id,
+        group.error_code,
+        group.error_message.as_deref(),
+        members,
+    )
 }
 
 /// A member's partitions are those that its active tasks read.
-async fn streams_members(brokers: &mut Brokers, group: &str) -> Result<Vec<GroupMember>> {
-    let group = describe_streams_group(brokers, group).await?;
+fn streams_members(group: &streams_group_describe_response::DescribedGroup) -> Entry {
     let members = group.members.iter().map(|member| {
-        let places = active_partitions(&group, member);
+        let places = active_partitions(group, member);
         let topics = by_topic(places.iter().map(|place| (place, place.1))).into_iter();
         GroupMember {
             member: member.member_id.to_string(),
@@ -77,52 +162,33 @@ async fn streams_members(brokers: &mut Brokers, group: &str) -> Result<Vec<Group
             partitions: topics.map(|(topic, indexes)| (topic.to_owned(), indexes)).collect(),
         }
     });
-    Ok(members.collect())
+    entry(
+        &group.group_id,
+        group.error_code,
+        group.error_message.as_deref(),
+        members,
+    )
 }
 
-async fn describe(brokers: &mut Brokers, coordinator: i32, group: &ListedGroup) -> Result<Vec<GroupMember>> {
-    let id = group_id(&group.group);
-    let what = format!("describing group {}", group.group);
-    if group.kind == "consumer" {
-        let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![id]);
-        let response = brokers.call(coordinator, &request).await?;
-        let mut members = Vec::new();
-        for group in response.groups {
-            accepted(&what, group.error_code, group.error_message.as_deref())?;
-            members.extend(group.members.into_iter().map(|member| {
-                let topics = member.assignment.topic_partitions.into_iter();
-                GroupMember {
-                    member: member.member_id.to_string(),
-                    instance: member.instance_id.map(|id| id.to_string()),
-                    client: member.client_id.to_string(),
-                    host: member.client_host.to_string(),
-                    partitions: topics
-                        .map(|topic| (topic.topic_name.to_string(), topic.partitions))
-                        .collect(),
-                }
-            }));
-        }
-        return Ok(members);
-    }
-    let is_consumer = group.protocol == "consumer";
-    let request = DescribeGroupsRequest::default().with_groups(vec![id]);
-    let response = brokers.call(coordinator, &request).await?;
-    let mut members = Vec::new();
-    for group in response.groups {
-        accepted(&what, group.error_code, group.error_message.as_deref())?;
-        members.extend(group.members.into_iter().map(|member| GroupMember {
-            member: member.member_id.to_string(),
-            instance: member.group_instance_id.map(|id| id.to_string()),
-            client: member.client_id.to_string(),
-            host: member.client_host.to_string(),
-            partitions: if is_consumer {
-                classic_assignment(member.member_assignment)
-            } else {
-                BTreeMap::new()
-            },
-        }));
-    }
-    Ok(members)
+fn classic_members(group: describe_groups_response::DescribedGroup) -> Entry {
+    let is_consumer = group.protocol_type.as_str() == "consumer";
+    let members = group.members.into_iter().map(|member| GroupMember {
+        member: member.member_id.to_string(),
+        instance: member.group_instance_id.map(|id| id.to_string()),
+        client: member.client_id.to_string(),
+        host: member.client_host.to_string(),
+        partitions: if is_consumer {
+            classic_assignment(member.member_assignment)
+        } else {
+            BTreeMap::new()
+        },
+    });
+    entry(
+        &group.group_id,
+        group.error_code,
+        group.error_message.as_deref(),
+        members,
+    )
 }
 
 /// Decodes the assignment of a classic group's member (`ConsumerProtocolAssignment`). A client wrote these bytes, so

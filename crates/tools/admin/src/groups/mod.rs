@@ -4,26 +4,38 @@ mod backlog;
 mod commit;
 mod coordinator;
 mod delete;
+mod description;
 mod listing;
 mod members;
 mod offsets;
+mod positions;
+mod queue;
+mod queue_settings;
+mod reset;
 mod retry;
 mod share;
+mod stream_tasks;
 mod streams;
 
 pub use backlog::{Backlog, backlog};
 pub use commit::commit_offsets;
-pub use coordinator::{at_coordinator, at_transaction_coordinator};
+pub use coordinator::{ask_transaction_coordinator, at_coordinator, at_transaction_coordinator};
 pub(crate) use coordinator::{find_group_coordinator, found_group_coordinator};
 pub use delete::delete_group;
-pub use listing::{ListedGroup, SHARE, STREAMS, listed_groups};
+pub use description::{Ages, GroupDescription, GroupPartition, Progress, describe_group};
+pub use listing::{CONSUMER, ListedGroup, SHARE, STREAMS, groups_of_broker, listed_groups};
 pub use members::{GroupMember, classic_assignment, members_of};
 pub use offsets::{
     CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, committed_offsets, current_leaders, offsets_at,
+    stable_offsets,
 };
-pub use retry::{ensure_coordinator_ready, retrying};
+pub use positions::{GroupPositions, Position, positions_at};
+pub use queue::{ACQUIRED, ARCHIVING, DELAYED, Queue, QueuePartition};
+pub use queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};
+pub use reset::{Reset, ResetPartition, ResetPlan, ResetTarget};
+pub use retry::{Retry, ensure_coordinator_ready, retrying};
 pub use share::{
     InFlight, ShareOffset, alter_share_offsets, delete_share_offsets, describe_share_group, share_offsets,
-    share_windows,
 };
+pub use stream_tasks::{Streams, StreamsMember, task_list};
 pub use streams::{active_partitions, describe_streams_group, subtopologies};

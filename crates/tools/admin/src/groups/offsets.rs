@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use wire::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use wire::messages::{BrokerId, ListOffsetsRequest, OffsetFetchRequest};
 
-use super::coordinator::at_coordinator;
-use super::retry::retrying;
+use super::coordinator::ask_coordinator;
+use super::retry::Retry;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 use crate::message_fields::{group_id, topic_name};
@@ -25,9 +26,13 @@ pub const EARLIEST: i64 = -2;
 /// The special timestamp that asks ListOffsets for the high watermark (the last stable offset for `read_committed`).
 pub const LATEST: i64 = -1;
 /// The newest OffsetFetch version to send. Newer versions identify topics by id only.
-const OFFSET_FETCH_VERSION_MAX: i16 = 9;
+pub(super) const OFFSET_FETCH_VERSION_MAX: i16 = 9;
 /// The replica id in requests that come from a client instead of a follower.
 pub(super) const NO_REPLICA: BrokerId = BrokerId(-1);
+
+/// The isolation levels of ListOffsets.
+const READ_UNCOMMITTED: i8 = 0;
+const READ_COMMITTED: i8 = 1;
 
 /// An offset that a group has committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,41 +48,35 @@ pub async fn committed_offsets(
     brokers: &mut Brokers,
     group: &str,
 ) -> Result<BTreeMap<TopicPartition, CommittedOffset>> {
-    at_coordinator(brokers, group, async |brokers, coordinator| {
-        fetch_offsets(brokers, coordinator, group).await
+    let request = committed_offsets_request(&[group]);
+    ask_coordinator(brokers, group, &request, OFFSET_FETCH_VERSION_MAX, |response| {
+        let found = response.groups.first();
+        found.map_or_else(|| Ok(BTreeMap::new()), committed_in)
     })
     .await
 }
 
-async fn fetch_offsets(
-    brokers: &mut Brokers,
-    coordinator: i32,
-    group: &str,
-) -> Result<BTreeMap<TopicPartition, CommittedOffset>> {
-    let asked = OffsetFetchRequestGroup::default()
-        .with_group_id(group_id(group))
-        .with_topics(None);
-    let request = OffsetFetchRequest::default().with_groups(vec![asked]);
-    let response = brokers
-        .call_up_to(coordinator, &request, OFFSET_FETCH_VERSION_MAX)
-        .await?;
-    let what = format!("reading the offsets of group {group}");
+/// Asks for all partitions of these groups.
+pub(super) fn committed_offsets_request(groups: &[&str]) -> OffsetFetchRequest {
+    let asked = groups.iter().map(|group| {
+        OffsetFetchRequestGroup::default()
+            .with_group_id(group_id(group))
+            .with_topics(None)
+    });
+    OffsetFetchRequest::default().with_groups(asked.collect())
+}
+
+pub(super) fn committed_in(group: &OffsetFetchResponseGroup) -> Result<BTreeMap<TopicPartition, CommittedOffset>> {
+    let what = format!("reading the offsets of group {}", group.group_id.as_str());
+    accepted(&what, group.error_code, None)?;
     let mut committed = BTreeMap::new();
-    for group in response.groups {
-        accepted(&what, group.error_code, None)?;
-        for topic in group.topics {
-            let name = topic.name.to_string();
-            for partition in topic
-                .partitions
-                .iter()
-                .filter(|partition| partition.committed_offset >= 0)
-            {
-                let offset = CommittedOffset {
-                    offset: partition.committed_offset,
-                    leader_epoch: Some(partition.committed_leader_epoch).filter(|epoch| *epoch >= 0),
-                };
-                committed.insert((name.clone(), partition.partition_index), offset);
-            }
+    for topic in &group.topics {
+        for partition in topic.partitions.iter().filter(|it| it.committed_offset >= 0) {
+            let offset = CommittedOffset {
+                offset: partition.committed_offset,
+                leader_epoch: Some(partition.committed_leader_epoch).filter(|epoch| *epoch >= 0),
+            };
+            committed.insert((topic.name.to_string(), partition.partition_index), offset);
         }
     }
     Ok(committed)
@@ -87,7 +86,28 @@ async fn fetch_offsets(
 /// the previous coordinator, an answer shows that the failover is done. The dead broker's partitions then have new
 /// leaders too.
 pub async fn current_leaders(brokers: &mut Brokers) -> Result<BTreeMap<TopicPartition, i32>> {
-    retrying(brokers, async |brokers| Ok(leaders(&brokers.refresh(None).await?))).await
+    leaders_of(brokers, None).await
+}
+
+/// Like [`current_leaders`], for some topics. `None` means all topics.
+pub(super) async fn leaders_of(
+    brokers: &mut Brokers,
+    topics: Option<&[&str]>,
+) -> Result<BTreeMap<TopicPartition, i32>> {
+    let retry = Retry::new(brokers);
+    loop {
+        match brokers.refresh(topics).await {
+            Err(error) if retry.allows(&error) => retry.pause(brokers).await,
+            result => return Ok(leaders(&result?)),
+        }
+    }
+}
+
+/// The topics of these partitions, which must be sorted.
+pub(super) fn topics_of<'a>(places: impl Iterator<Item = &'a TopicPartition>) -> Vec<&'a str> {
+    let mut topics = Vec::from_iter(places.map(|place| place.0.as_str()));
+    topics.dedup();
+    topics
 }
 
 /// The offset of each partition's first record at or after `timestamp`, which can also be [`EARLIEST`] or [`LATEST`].
@@ -98,15 +118,43 @@ pub async fn offsets_at(
     wanted: impl IntoIterator<Item = &TopicPartition>,
     timestamp: i64,
 ) -> Result<FoundOffsets> {
-    let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
+    list_offsets(brokers, by_leader(leaders, wanted), timestamp, READ_UNCOMMITTED).await
+}
+
+/// The last stable offset of each partition. Partitions without a leader are left out.
+pub async fn stable_offsets(
+    brokers: &mut Brokers,
+    leaders: &BTreeMap<TopicPartition, i32>,
+    wanted: impl IntoIterator<Item = &TopicPartition>,
+) -> Result<FoundOffsets> {
+    list_offsets(brokers, by_leader(leaders, wanted), LATEST, READ_COMMITTED).await
+}
+
+/// The partitions of each leader, by topic.
+type Led<'a> = BTreeMap<i32, BTreeMap<&'a str, Vec<i32>>>;
+
+fn by_leader<'a>(
+    leaders: &BTreeMap<TopicPartition, i32>,
+    wanted: impl IntoIterator<Item = &'a TopicPartition>,
+) -> Led<'a> {
+    let mut led = Led::new();
     for place in wanted {
         if let Some(leader) = leaders.get(place).filter(|leader| **leader >= 0) {
-            let topics = by_leader.entry(*leader).or_default();
+            let topics = led.entry(*leader).or_default();
             topics.entry(&place.0).or_default().push(place.1);
         }
     }
+    led
+}
+
+async fn list_offsets(
+    brokers: &mut Brokers,
+    led: Led<'_>,
+    timestamp: i64,
+    isolation_level: i8,
+) -> Result<FoundOffsets> {
     let mut found = BTreeMap::new();
-    for (leader, topics) in by_leader {
+    for (leader, topics) in led {
         let topics = topics.into_iter().map(|(name, partitions)| {
             let partitions = partitions.into_iter().map(|index| {
                 ListOffsetsPartition::default()
@@ -119,6 +167,7 @@ pub async fn offsets_at(
         });
         let request = ListOffsetsRequest::default()
             .with_replica_id(NO_REPLICA)
+            .with_isolation_level(isolation_level)
             .with_topics(topics.collect());
         for topic in brokers.call(leader, &request).await?.topics {
             for partition in &topic.partitions {

@@ -14,17 +14,42 @@ use crate::explain::io_kind;
 /// Kafka's default of `retry.backoff.ms`.
 const BACKOFF: Duration = Duration::from_millis(100);
 
-/// Repeats `attempt` after retriable errors. When the command's timeout has passed, it returns the last error.
-pub async fn retrying<T>(brokers: &mut Brokers, mut attempt: impl AsyncFnMut(&mut Brokers) -> Result<T>) -> Result<T> {
-    let deadline = Instant::now() + brokers.timeout();
-    loop {
-        match attempt(brokers).await {
-            Err(error) if is_retriable(&error) && Instant::now() + BACKOFF < deadline => {}
-            result => return result,
+/// The time in which a request is repeated. A task that must be `Send` loops over this instead of calling
+/// [`retrying`], because the compiler can't prove that of an async closure that borrows.
+#[derive(Debug, Clone, Copy)]
+pub struct Retry {
+    deadline: Instant,
+}
+
+impl Retry {
+    /// Starts the command's timeout.
+    pub fn new(brokers: &Brokers) -> Self {
+        Self {
+            deadline: Instant::now() + brokers.timeout(),
         }
+    }
+
+    /// Whether the error is retriable, and there is time for another attempt.
+    pub fn allows(&self, error: &Error) -> bool {
+        is_retriable(error) && Instant::now() + BACKOFF < self.deadline
+    }
+
+    /// Waits before the next attempt, and updates the list of brokers.
+    pub async fn pause(&self, brokers: &mut Brokers) {
         sleep(BACKOFF).await;
         if let Err(error) = brokers.refresh(Some(&[])).await {
             tracing::debug!(%error, "retrying with the previous list of brokers");
+        }
+    }
+}
+
+/// Repeats `attempt` after retriable errors. When the command's timeout has passed, it returns the last error.
+pub async fn retrying<T>(brokers: &mut Brokers, mut attempt: impl AsyncFnMut(&mut Brokers) -> Result<T>) -> Result<T> {
+    let retry = Retry::new(brokers);
+    loop {
+        match attempt(brokers).await {
+            Err(error) if retry.allows(&error) => retry.pause(brokers).await,
+            result => return result,
         }
     }
 }

@@ -10,6 +10,7 @@ use wire::messages::alter_share_group_offsets_request::{
 };
 use wire::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
 use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+use wire::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup;
 use wire::messages::share_group_describe_response::DescribedGroup;
 use wire::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest,
@@ -17,16 +18,13 @@ use wire::messages::{
 };
 use wire::{InFlightRange, SHARE_WINDOW_TAG, ShareWindow};
 
-use super::coordinator::at_coordinator;
+use super::coordinator::ask_coordinator;
 use super::offsets::TopicPartition;
 use super::retry::ensure_coordinator_ready;
 use crate::brokers::Brokers;
 use crate::error_advice::{accepted, refusal};
 use crate::message_fields::{by_topic, group_id, topic_name};
 use crate::output::note;
-
-/// The first version of DescribeShareGroupOffsets that has the lag.
-const VERSION_WITH_LAG: i16 = 1;
 
 /// How far a share group is in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,8 +71,8 @@ impl From<InFlightRange> for InFlight {
 /// The state and the members of a share group.
 pub async fn describe_share_group(brokers: &mut Brokers, group: &str) -> Result<DescribedGroup> {
     let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
-    at_coordinator(brokers, group, async |brokers, coordinator| {
-        let found = brokers.call(coordinator, &request).await?.groups.into_iter().next();
+    ask_coordinator(brokers, group, &request, i16::MAX, |response| {
+        let found = response.groups.into_iter().next();
         let found = found.with_context(|| format!("the response doesn't contain group {group}"))?;
         let what = format!("describing group {group}");
         accepted(&what, found.error_code, found.error_message.as_deref())?;
@@ -85,65 +83,74 @@ pub async fn describe_share_group(brokers: &mut Brokers, group: &str) -> Result<
 
 /// The progress of a share group in each of its partitions. A partition with an error is left out, with a warning.
 pub async fn share_offsets(brokers: &mut Brokers, group: &str) -> Result<BTreeMap<TopicPartition, ShareOffset>> {
-    let found = describe_offsets(brokers, group, DescribeShareGroupOffsetsRequest::default()).await?;
-    Ok(found.into_iter().map(|(place, (offset, _))| (place, offset)).collect())
+    let found = share_windows(brokers, group, false).await?;
+    found.warnings.iter().for_each(|warning| note(warning));
+    let windows = found.windows.into_iter();
+    Ok(windows.map(|(place, (offset, _))| (place, offset)).collect())
 }
 
 /// A partition's progress, and its records in flight if its leader has told them. Apache Kafka never does.
 type Window = (ShareOffset, Option<Vec<InFlight>>);
 
-/// Like [`share_offsets`], with the records in flight.
-pub async fn share_windows(brokers: &mut Brokers, group: &str) -> Result<BTreeMap<TopicPartition, Window>> {
-    let mut request = DescribeShareGroupOffsetsRequest::default();
-    request.unknown_tagged_fields.insert(SHARE_WINDOW_TAG, Bytes::new());
-    describe_offsets(brokers, group, request).await
+/// What the coordinator has answered for the partitions of a share group.
+#[derive(Debug, Default)]
+pub(super) struct ShareWindows {
+    /// The partitions without an error.
+    pub(super) windows: BTreeMap<TopicPartition, Window>,
+    /// One text for each partition with an error.
+    pub(super) warnings: Vec<String>,
 }
 
-async fn describe_offsets(
-    brokers: &mut Brokers,
-    group: &str,
-    request: DescribeShareGroupOffsetsRequest,
-) -> Result<BTreeMap<TopicPartition, Window>> {
-    let asked = DescribeShareGroupOffsetsRequestGroup::default()
-        .with_group_id(group_id(group))
-        .with_topics(None);
-    let request = request.with_groups(vec![asked]);
-    let what = format!("reading the offsets of group {group}");
-    at_coordinator(brokers, group, async |brokers, coordinator| {
-        let version = brokers
-            .version_of::<DescribeShareGroupOffsetsRequest>(coordinator)
-            .await?;
-        let mut found = BTreeMap::new();
-        for group in brokers.call(coordinator, &request).await?.groups {
-            accepted(&what, group.error_code, group.error_message.as_deref())?;
-            for topic in group.topics {
-                for partition in topic.partitions {
-                    let what = format!("{what} in {}-{}", topic.topic_name.as_str(), partition.partition_index);
-                    ensure_coordinator_ready(&what, partition.error_code)?;
-                    if let Some(error) = refusal(&what, partition.error_code, partition.error_message.as_deref()) {
-                        note(&format!("warning: {error}"));
-                        continue;
-                    }
-                    let is_started = partition.start_offset >= 0;
-                    let has_lag = is_started && version >= Some(VERSION_WITH_LAG);
-                    let offset = ShareOffset {
-                        start_offset: is_started.then_some(partition.start_offset),
-                        leader_epoch: Some(partition.leader_epoch).filter(|epoch| is_started && *epoch >= 0),
-                        lag: Some(partition.lag).filter(|lag| has_lag && *lag >= 0),
-                    };
-                    let window = partition.unknown_tagged_fields.get(&SHARE_WINDOW_TAG);
-                    let window = window.and_then(|bytes| ShareWindow::decode(bytes));
-                    let window = window.map(|window| window.ranges.into_iter().map(InFlight::from).collect());
-                    found.insert(
-                        (topic.topic_name.to_string(), partition.partition_index),
-                        (offset, window),
-                    );
-                }
-            }
-        }
-        Ok(found)
+/// The progress in each partition, and if `in_flight` is set, the records in flight.
+pub(super) async fn share_windows(brokers: &mut Brokers, group: &str, in_flight: bool) -> Result<ShareWindows> {
+    let mut request = share_offsets_request(&[group]);
+    if in_flight {
+        request.unknown_tagged_fields.insert(SHARE_WINDOW_TAG, Bytes::new());
+    }
+    ask_coordinator(brokers, group, &request, i16::MAX, |response| {
+        let found = response.groups.into_iter().next();
+        found.map_or_else(|| Ok(ShareWindows::default()), windows_in)
     })
     .await
+}
+
+/// Asks for all partitions of these groups.
+pub(super) fn share_offsets_request(groups: &[&str]) -> DescribeShareGroupOffsetsRequest {
+    let asked = groups.iter().map(|group| {
+        DescribeShareGroupOffsetsRequestGroup::default()
+            .with_group_id(group_id(group))
+            .with_topics(None)
+    });
+    DescribeShareGroupOffsetsRequest::default().with_groups(asked.collect())
+}
+
+pub(super) fn windows_in(group: DescribeShareGroupOffsetsResponseGroup) -> Result<ShareWindows> {
+    let what = format!("reading the offsets of group {}", group.group_id.as_str());
+    accepted(&what, group.error_code, group.error_message.as_deref())?;
+    let mut found = ShareWindows::default();
+    for topic in group.topics {
+        for partition in topic.partitions {
+            let what = format!("{what} in {}-{}", topic.topic_name.as_str(), partition.partition_index);
+            ensure_coordinator_ready(&what, partition.error_code)?;
+            if let Some(error) = refusal(&what, partition.error_code, partition.error_message.as_deref()) {
+                found.warnings.push(format!("warning: {error}"));
+                continue;
+            }
+            let is_started = partition.start_offset >= 0;
+            let offset = ShareOffset {
+                start_offset: is_started.then_some(partition.start_offset),
+                leader_epoch: Some(partition.leader_epoch).filter(|epoch| is_started && *epoch >= 0),
+                // Version 0 has no lag, and is decoded as -1.
+                lag: Some(partition.lag).filter(|lag| is_started && *lag >= 0),
+            };
+            let window = partition.unknown_tagged_fields.get(&SHARE_WINDOW_TAG);
+            let window = window.and_then(|bytes| ShareWindow::decode(bytes));
+            let window = window.map(|window| window.ranges.into_iter().map(InFlight::from).collect());
+            let place = (topic.topic_name.to_string(), partition.partition_index);
+            found.windows.insert(place, (offset, window));
+        }
+    }
+    Ok(found)
 }
 
 /// Sets the start offsets of a share group without members, and forgets its records in flight. A missing group is
@@ -167,8 +174,7 @@ pub async fn alter_share_offsets(
     let request = AlterShareGroupOffsetsRequest::default()
         .with_group_id(group_id(group))
         .with_topics(topics.collect());
-    at_coordinator(brokers, group, async |brokers, coordinator| {
-        let response = brokers.call(coordinator, &request).await?;
+    ask_coordinator(brokers, group, &request, i16::MAX, |response| {
         let what = format!("changing the offsets of group {group}");
         accepted(&what, response.error_code, response.error_message.as_deref())?;
         for topic in &response.responses {
@@ -192,8 +198,7 @@ pub async fn delete_share_offsets(
     let request = DeleteShareGroupOffsetsRequest::default()
         .with_group_id(group_id(group))
         .with_topics(topics.iter().map(named).collect());
-    at_coordinator(brokers, group, async |brokers, coordinator| {
-        let response = brokers.call(coordinator, &request).await?;
+    ask_coordinator(brokers, group, &request, i16::MAX, |response| {
         let what = format!("deleting the offsets of group {group}");
         accepted(&what, response.error_code, response.error_message.as_deref())?;
         let results = response.responses.into_iter().map(|topic| {

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use wire::messages::StreamsGroupDescribeRequest;
 use wire::messages::streams_group_describe_response::{DescribedGroup, Member, Subtopology};
 
-use super::coordinator::at_coordinator;
+use super::coordinator::ask_coordinator;
 use super::offsets::TopicPartition;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
@@ -15,8 +15,8 @@ use crate::message_fields::group_id;
 /// The state, the topology and the members of a streams group.
 pub async fn describe_streams_group(brokers: &mut Brokers, group: &str) -> Result<DescribedGroup> {
     let request = StreamsGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
-    at_coordinator(brokers, group, async |brokers, coordinator| {
-        let found = brokers.call(coordinator, &request).await?.groups.into_iter().next();
+    ask_coordinator(brokers, group, &request, i16::MAX, |response| {
+        let found = response.groups.into_iter().next();
         let found = found.with_context(|| format!("the response doesn't contain group {group}"))?;
         let what = format!("describing group {group}");
         accepted(&what, found.error_code, found.error_message.as_deref())?;

@@ -21,6 +21,8 @@ pub struct LogDir {
     pub error_code: i16,
     /// Free bytes. `None` if the broker doesn't report them.
     pub usable_bytes: Option<u64>,
+    /// The size of the volume. `None` if the broker doesn't report it.
+    pub total_bytes: Option<u64>,
     /// The replicas in this log directory.
     pub replicas: Vec<LogDirReplica>,
 }
@@ -66,6 +68,7 @@ pub fn log_dirs_of(broker: i32, response: DescribeLogDirsResponse) -> Result<Vec
             path: directory.log_dir.to_string(),
             error_code: directory.error_code,
             usable_bytes: u64::try_from(directory.usable_bytes).ok(),
+            total_bytes: u64::try_from(directory.total_bytes).ok(),
             replicas: replicas.collect(),
         }
     });

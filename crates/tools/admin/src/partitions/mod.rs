@@ -16,4 +16,6 @@ pub use log_dirs::{LogDir, LogDirReplica, all_log_dirs, alter_log_dirs, describe
 pub use moves::{Moved, Moves, carry_out};
 pub use partition_metadata::{leaders, replicas_of};
 pub use reassign_plan::{ANY_LOG_DIR, PlannedReplicas, as_targets, parse_move, parse_place, read_plan_file};
-pub use reassignments::{Reassignment, alter_reassignments, list_reassignments, reassignments_by_place};
+pub use reassignments::{
+    Reassignment, all_reassignments, alter_reassignments, list_reassignments, reassignments_by_place,
+};

@@ -6,10 +6,12 @@ use anyhow::{Error, Result};
 use serde::Serialize;
 use wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use wire::messages::list_partition_reassignments_request::ListPartitionReassignmentsTopics;
-use wire::messages::{AlterPartitionReassignmentsRequest, BrokerId, ListPartitionReassignmentsRequest};
+use wire::messages::{
+    AlterPartitionReassignmentsRequest, BrokerId, ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
+};
 
 use crate::brokers::Brokers;
-use crate::connection::Connection;
+use crate::connection::{Cluster, Connection};
 use crate::error_advice::{accepted, refusal};
 use crate::groups::TopicPartition;
 use crate::message_fields::{broker_ids, by_topic, topic_name};
@@ -67,7 +69,16 @@ pub async fn list_reassignments(brokers: &mut Brokers, places: Option<&[TopicPar
     let request = ListPartitionReassignmentsRequest::default()
         .with_timeout_ms(TIMEOUT_MS)
         .with_topics(topics);
-    let response = brokers.call_any(&request).await?;
+    reassignments_in(brokers.call_any(&request).await?)
+}
+
+/// All running reassignments, over an open connection.
+pub async fn all_reassignments(cluster: &mut Cluster) -> Result<Vec<Reassignment>> {
+    let request = ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS);
+    reassignments_in(cluster.call(&request.with_topics(None)).await?)
+}
+
+fn reassignments_in(response: ListPartitionReassignmentsResponse) -> Result<Vec<Reassignment>> {
     let what = "listing the running reassignments";
     accepted(what, response.error_code, response.error_message.as_deref())?;
     let mut found: Vec<Reassignment> = Vec::new();

@@ -1,12 +1,15 @@
-//! CreateTopics and DeleteTopics.
+//! CreateTopics, CreatePartitions and DeleteTopics.
 
 use anyhow::Result;
-use wire::messages::DeleteTopicsRequest;
+use wire::messages::create_partitions_request::CreatePartitionsTopic;
 use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::delete_topics_request::DeleteTopicState;
 use wire::messages::delete_topics_response::DeletableTopicResult;
+use wire::messages::{CreatePartitionsRequest, DeleteTopicsRequest};
 
+use super::description::describe_one;
 use crate::connection::Cluster;
+use crate::error_advice::accepted;
 use crate::message_fields::{str_bytes, topic_name};
 
 /// From this version of DeleteTopics on, the request lists topics in `topics` instead of `topic_names`.
@@ -30,6 +33,34 @@ pub fn creatable_topic<'a>(
         .with_num_partitions(partitions.unwrap_or(-1))
         .with_replication_factor(replication_factor.unwrap_or(-1))
         .with_configs(configs.collect())
+}
+
+/// Adds partitions until the topic has `count`, or only validates that. It is no error if the topic has this many
+/// already, so that the change can be repeated.
+pub async fn add_partitions(
+    cluster: &mut Cluster,
+    name: &str,
+    count: i32,
+    timeout_ms: i32,
+    validate_only: bool,
+) -> Result<()> {
+    let before = describe_one(cluster, name).await?.partitions.len();
+    if usize::try_from(count).is_ok_and(|count| count == before) {
+        return Ok(());
+    }
+    let topic = CreatePartitionsTopic::default()
+        .with_name(topic_name(name))
+        .with_count(count)
+        .with_assignments(None);
+    let request = CreatePartitionsRequest::default()
+        .with_topics(vec![topic])
+        .with_timeout_ms(timeout_ms)
+        .with_validate_only(validate_only);
+    let what = format!("changing the partitions of topic {name} from {before} to {count}");
+    for result in cluster.call(&request).await?.results {
+        accepted(&what, result.error_code, result.error_message.as_deref())?;
+    }
+    Ok(())
 }
 
 /// Deletes topics. The caller checks the result of each topic for an error.

@@ -9,6 +9,7 @@ use anyhow::{Result, anyhow};
 use serde::Serialize;
 use types::ErrorCode;
 use wire::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
+use wire::messages::metadata_response::MetadataResponseTopic;
 use wire::messages::{BrokerId, DescribeConfigsRequest, DescribeTopicPartitionsRequest};
 
 use super::configs::configs_request;
@@ -26,7 +27,7 @@ const PAGE_PARTITIONS: i32 = 2000;
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
 /// The description of a topic, with its partitions and its own configurations.
-#[derive(Debug, Serialize)]
+#[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TopicDescription {
     /// The topic's name.
@@ -46,7 +47,7 @@ pub struct TopicDescription {
 }
 
 /// The description of a partition: its leader, replicas, ISR and ELR.
-#[derive(Debug, Serialize)]
+#[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PartitionDescription {
     /// The partition's number.
@@ -93,18 +94,28 @@ impl PartitionDescription {
 
 /// Describes the named topics, or all of them, sorted by name and partition. The configurations are left out.
 pub async fn describe_topics(cluster: &mut Cluster, names: &[String]) -> Result<Vec<TopicDescription>> {
-    let mut topics = if cluster.version_of::<DescribeTopicPartitionsRequest>().is_some() {
+    let topics = if cluster.version_of::<DescribeTopicPartitionsRequest>().is_some() {
         by_pages(cluster, names).await?
     } else {
         by_metadata(cluster, names).await?
     };
+    Ok(in_order(topics))
+}
+
+/// Describes the topics of a Metadata response, sorted by name and partition. Topics with an error are left out.
+pub fn topics_in(topics: Vec<MetadataResponseTopic>) -> Vec<TopicDescription> {
+    let known = topics.into_iter().filter_map(|topic| from_metadata(topic).ok());
+    in_order(known.collect())
+}
+
+fn in_order(mut topics: Vec<TopicDescription>) -> Vec<TopicDescription> {
     for topic in &mut topics {
         topic.partitions.sort_unstable_by_key(|partition| partition.partition);
         topic.partition_count = topic.partitions.len();
         topic.replication_factor = topic.partitions.iter().map(|one| one.replicas.len()).max().unwrap_or(0);
     }
     topics.sort_unstable_by(|one, other| one.topic.cmp(&other.topic));
-    Ok(topics)
+    topics
 }
 
 async fn by_pages(cluster: &mut Cluster, names: &[String]) -> Result<Vec<TopicDescription>> {
@@ -159,26 +170,26 @@ async fn by_metadata(cluster: &mut Cluster, names: &[String]) -> Result<Vec<Topi
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let request = metadata_request((!names.is_empty()).then_some(&names[..]));
     let response = cluster.call(&request).await?;
-    let mut topics = Vec::new();
-    for topic in response.topics {
-        let name = topic.name.map(|name| name.to_string()).unwrap_or_default();
-        check(&name, topic.error_code)?;
-        let mut description = TopicDescription::new(name, topic.topic_id, topic.is_internal);
-        description
-            .partitions
-            .extend(topic.partitions.into_iter().map(|partition| PartitionDescription {
-                partition: partition.partition_index,
-                leader: live(partition.leader_id),
-                leader_epoch: partition.leader_epoch,
-                replicas: broker_ids(&partition.replica_nodes),
-                isr: broker_ids(&partition.isr_nodes),
-                elr: None,
-                last_known_elr: None,
-                offline_replicas: broker_ids(&partition.offline_replicas),
-            }));
-        topics.push(description);
-    }
-    Ok(topics)
+    response.topics.into_iter().map(from_metadata).collect()
+}
+
+fn from_metadata(topic: MetadataResponseTopic) -> Result<TopicDescription> {
+    let name = topic.name.map(|name| name.to_string()).unwrap_or_default();
+    check(&name, topic.error_code)?;
+    let mut description = TopicDescription::new(name, topic.topic_id, topic.is_internal);
+    description
+        .partitions
+        .extend(topic.partitions.into_iter().map(|partition| PartitionDescription {
+            partition: partition.partition_index,
+            leader: live(partition.leader_id),
+            leader_epoch: partition.leader_epoch,
+            replicas: broker_ids(&partition.replica_nodes),
+            isr: broker_ids(&partition.isr_nodes),
+            elr: None,
+            last_known_elr: None,
+            offline_replicas: broker_ids(&partition.offline_replicas),
+        }));
+    Ok(description)
 }
 
 /// Fails on a topic's error code. LEADER_NOT_AVAILABLE is accepted, so that topics without leaders are described, too.

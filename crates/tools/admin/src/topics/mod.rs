@@ -4,12 +4,14 @@ mod changes;
 mod configs;
 mod description;
 mod extents;
+mod history;
 mod internal;
 mod listing;
 
-pub use changes::{creatable_topic, delete_topics};
+pub use changes::{add_partitions, creatable_topic, delete_topics};
 pub use configs::{MIN_ISR, min_isr_of};
-pub use description::{PartitionDescription, TopicDescription, add_configs, describe_one, describe_topics};
+pub use description::{PartitionDescription, TopicDescription, add_configs, describe_one, describe_topics, topics_in};
 pub use extents::{Extent, extents_of};
+pub use history::records_between;
 pub use internal::deletion_warning;
 pub use listing::{ListedTopic, list_topics};

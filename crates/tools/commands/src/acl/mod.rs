@@ -4,7 +4,6 @@ mod acl_command;
 mod add;
 mod check;
 mod names;
-mod roles;
 mod rows;
 mod select;
 

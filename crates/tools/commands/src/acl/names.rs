@@ -1,6 +1,7 @@
-//! The users and resources on a command line.
+//! The resources on a command line.
 
 use access::{PatternType, Resource, ResourceType};
+use admin::acls::{pattern_of, principal};
 use clap::Args;
 
 /// The names of the command-line options in [`Resources`], for use in error messages.
@@ -43,21 +44,9 @@ impl Resources {
             (ResourceType::User, &owners),
         ];
         let patterns = named.into_iter().flat_map(|(kind, names)| {
-            names.iter().map(move |name| match name.strip_suffix('*') {
-                Some("") | None => (kind, name.clone(), PatternType::Literal),
-                Some(prefix) => (kind, prefix.to_owned(), PatternType::Prefixed),
-            })
+            let patterns = names.iter().map(|name| pattern_of(name));
+            patterns.map(move |(name, pattern_type)| (kind, name.to_owned(), pattern_type))
         });
         patterns.collect()
     }
-}
-
-/// Removes the prefix `User:` from a principal, if it has one.
-pub(super) fn user_name(user: &str) -> &str {
-    user.strip_prefix("User:").unwrap_or(user)
-}
-
-/// Turns a user name into a principal, by adding the prefix `User:` if it is missing.
-pub(super) fn principal(user: &str) -> String {
-    format!("User:{}", user_name(user))
 }

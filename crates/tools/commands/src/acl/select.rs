@@ -1,13 +1,13 @@
 //! `klamm acl list` and `klamm acl remove`. The same arguments select the same ACLs.
 
 use access::{AclFilter, Operation, PatternFilter, Permission};
-use admin::acls::{delete_acls, describe_acls, parse_operation};
+use admin::acls::{delete_acls, describe_acls, parse_operation, principal};
 use admin::connection::Connection;
 use admin::output::{Output, note};
 use anyhow::{Result, ensure};
 use clap::Args;
 
-use super::names::{OPTIONS, Resources, principal};
+use super::names::{OPTIONS, Resources};
 use super::rows::write_acls;
 
 /// `klamm acl list` and `klamm acl remove`.

@@ -1,12 +1,11 @@
 //! `klamm cluster describe`: shows nodes, partitions and problems, with the next step for each problem. The exit code
 //! is 1 when there is a problem.
 
+use admin::cluster::{ClusterDescription, NodeDescription, QuorumState};
 use admin::connection::Connection;
-use admin::output::{Output, or_dash, table};
+use admin::output::{Output, note, or_dash, table};
 use anyhow::{Result, bail};
 use clap::Args;
-
-use super::description::{ClusterDescription, NodeDescription, QuorumState};
 
 /// `klamm cluster describe`.
 #[derive(Debug, Args)]
@@ -19,7 +18,7 @@ pub struct DescribeArgs {
 
 impl DescribeArgs {
     pub(crate) async fn run(self) -> Result<()> {
-        let description = ClusterDescription::ask(&self.connection).await?;
+        let description = describe(&self.connection).await?;
         self.output.write(&description, render)?;
         match description.needs_care.len() {
             0 => Ok(()),
@@ -27,6 +26,15 @@ impl DescribeArgs {
             several => bail!("the cluster has {several} problems that need attention"),
         }
     }
+}
+
+/// Asks for the description, and prints its notes.
+async fn describe(connection: &Connection) -> Result<ClusterDescription> {
+    let description = ClusterDescription::ask(connection).await?;
+    for text in &description.notes {
+        note(&format!("note: {text}"));
+    }
+    Ok(description)
 }
 
 /// A problem that `klamm cluster describe` shows.
@@ -43,7 +51,7 @@ pub struct Problem {
 /// # Errors
 /// No broker answers.
 pub async fn cluster_problems(connection: &Connection) -> Result<Vec<Problem>> {
-    let needs_care = ClusterDescription::ask(connection).await?.needs_care;
+    let needs_care = describe(connection).await?.needs_care;
     let problems = needs_care.into_iter().map(|care| {
         Ok(Problem {
             kind: serde_json::from_value(serde_json::to_value(care.kind)?)?,

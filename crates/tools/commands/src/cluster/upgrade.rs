@@ -4,6 +4,7 @@
 use std::io;
 
 use admin::brokers::Brokers;
+use admin::cluster::Versions;
 use admin::connection::Connection;
 use admin::error_advice::accepted;
 use admin::output::{note, write_line};
@@ -12,8 +13,6 @@ use clap::{Args, Subcommand};
 use metadata::levels::{LEVEL_FEATURE, Level};
 use wire::messages::UpdateFeaturesRequest;
 use wire::messages::update_features_request::FeatureUpdateKey;
-
-use super::versions::Versions;
 
 /// `klamm cluster upgrade`.
 #[derive(Debug, Subcommand)]

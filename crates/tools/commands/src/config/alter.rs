@@ -4,13 +4,13 @@ use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigOperation, ResourceType, alter_configs};
 use admin::connection::Connection;
 use admin::output::Output;
+use admin::pair::parse_config;
 use admin::printable::printable;
 use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
 
 use super::config_command::Subject;
-use crate::topic::parse_config;
 
 /// `klamm config alter`.
 #[derive(Debug, Args)]

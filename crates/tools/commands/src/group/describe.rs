@@ -1,22 +1,15 @@
 //! `klamm group describe`.
 
-use std::collections::BTreeMap;
-
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::groups::{
-    Backlog, CommittedOffset, GroupMember, LATEST, SHARE, STREAMS, TopicPartition, backlog, committed_offsets,
-    current_leaders, describe_streams_group, listed_groups, members_of, offsets_at,
-};
-use admin::output::{Output, or_dash, table};
+use admin::groups::{Ages, GroupDescription, GroupPartition, Progress, describe_group, listed_groups};
+use admin::output::{Output, note, or_dash, table};
 use admin::printable::printable;
 use anyhow::{Result, ensure};
 use clap::Args;
-use serde::Serialize;
 
 use super::age::age;
-use super::queue::Queue;
-use super::streams::Streams;
+use super::{queue, streams};
 
 /// `klamm group describe`.
 #[derive(Debug, Args)]
@@ -29,47 +22,6 @@ pub struct DescribeArgs {
     output: Output,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DescribedGroup {
-    group: String,
-    #[serde(rename = "type")]
-    kind: String,
-    state: String,
-    coordinator: i32,
-    members: Vec<GroupMember>,
-    #[serde(flatten)]
-    progress: Progress,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(untagged)]
-enum Progress {
-    Committed {
-        partitions: Vec<DescribedPartition>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        streams: Option<Streams>,
-    },
-    Queue(Queue),
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DescribedPartition {
-    topic: String,
-    partition: i32,
-    /// The offset of the next record that the group reads.
-    committed: Option<i64>,
-    end: Option<i64>,
-    /// The consumer lag: the end offset minus the committed offset, or 0 if only transaction markers are left.
-    lag: Option<i64>,
-    /// The age of the group's next unread record in milliseconds, or 0 if there is none.
-    lag_ms: Option<u64>,
-    member: Option<String>,
-    client: Option<String>,
-    host: Option<String>,
-}
-
 impl DescribeArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let mut brokers = Brokers::reach(&self.connection).await?;
@@ -79,30 +31,13 @@ impl DescribeArgs {
             ensure!(known, "no group {}; see `klamm group list`", printable(name));
         }
         groups.retain(|group| self.names.is_empty() || self.names.contains(&group.group));
-        let leaders = current_leaders(&mut brokers).await?;
         let mut described = Vec::new();
         for group in groups {
-            let members = members_of(&mut brokers, &group).await?;
-            let progress = if group.kind == SHARE {
-                Progress::Queue(Queue::of(&mut brokers, &group, &leaders, &members).await?)
-            } else {
-                let committed = committed_offsets(&mut brokers, &group.group).await?;
-                let partitions = partitions(&mut brokers, &leaders, &members, &committed).await?;
-                let mut streams = None;
-                if group.kind == STREAMS {
-                    let described = describe_streams_group(&mut brokers, &group.group).await?;
-                    streams = Some(Streams::of(&described, &leaders));
-                }
-                Progress::Committed { partitions, streams }
-            };
-            described.push(DescribedGroup {
-                group: group.group,
-                kind: group.kind,
-                state: group.state,
-                coordinator: group.coordinator,
-                members,
-                progress,
-            });
+            let group = describe_group(&mut brokers, group, Ages::Fetched).await?;
+            if let Progress::Queue(queue) = &group.progress {
+                queue.warnings.iter().for_each(|warning| note(warning));
+            }
+            described.push(group);
         }
         self.output.write(&described, |groups| {
             let texts = groups.iter().map(text);
@@ -111,52 +46,7 @@ impl DescribeArgs {
     }
 }
 
-/// Describes each partition for which the group has a committed offset, or which is assigned to a member.
-async fn partitions(
-    brokers: &mut Brokers,
-    leaders: &BTreeMap<TopicPartition, i32>,
-    members: &[GroupMember],
-    committed: &BTreeMap<TopicPartition, CommittedOffset>,
-) -> Result<Vec<DescribedPartition>> {
-    let mut owners: BTreeMap<TopicPartition, Option<&GroupMember>> =
-        committed.keys().map(|place| (place.clone(), None)).collect();
-    for member in members {
-        for (topic, indexes) in &member.partitions {
-            owners.extend(indexes.iter().map(|index| ((topic.clone(), *index), Some(member))));
-        }
-    }
-    let ends = offsets_at(brokers, leaders, owners.keys(), LATEST).await?;
-    let mut described = Vec::new();
-    for (place, owner) in owners {
-        let offset = committed.get(&place).map(|committed| committed.offset);
-        let end = ends.get(&place).and_then(|found| found.ok().flatten());
-        let lag = offset.zip(end).map(|(offset, end)| (end - offset).max(0));
-        let left = match (offset, end, leaders.get(&place)) {
-            _ if lag == Some(0) => Backlog::Empty,
-            (Some(offset), Some(end), Some(leader)) => backlog(brokers, *leader, &place, offset..end).await?,
-            _ => Backlog::Unknown,
-        };
-        let (lag, lag_ms) = match left {
-            Backlog::Empty => (Some(0), Some(0)),
-            Backlog::Age(ms) => (lag, Some(ms)),
-            Backlog::Unknown => (lag, None),
-        };
-        described.push(DescribedPartition {
-            topic: place.0,
-            partition: place.1,
-            committed: offset,
-            end,
-            lag,
-            lag_ms,
-            member: owner.map(|member| member.member.clone()),
-            client: owner.map(|member| member.client.clone()),
-            host: owner.map(|member| member.host.clone()),
-        });
-    }
-    Ok(described)
-}
-
-fn text(group: &DescribedGroup) -> String {
+fn text(group: &GroupDescription) -> String {
     let head = format!(
         "group {}: {} ({}), {} members, coordinator {}",
         printable(&group.group),
@@ -166,16 +56,16 @@ fn text(group: &DescribedGroup) -> String {
         group.coordinator
     );
     match &group.progress {
-        Progress::Queue(queue) => format!("{head}\n{}", queue.text(&group.members)),
+        Progress::Queue(queue) => format!("{head}\n{}", queue::text(queue, &group.members)),
         Progress::Committed { partitions, streams } => {
-            let tasks = streams.as_ref().and_then(Streams::text);
+            let tasks = streams.as_ref().and_then(streams::text);
             let tasks = tasks.map(|tasks| format!("\n\n{tasks}")).unwrap_or_default();
             format!("{head}\n{}{tasks}", partition_table(partitions))
         }
     }
 }
 
-fn partition_table(partitions: &[DescribedPartition]) -> String {
+fn partition_table(partitions: &[GroupPartition]) -> String {
     if partitions.is_empty() {
         return "nothing committed, nothing assigned".to_owned();
     }

@@ -6,7 +6,6 @@ mod describe;
 mod group_command;
 mod list;
 mod queue;
-mod queue_settings;
 mod redrive;
 mod reset_offsets;
 mod streams;

@@ -1,189 +1,44 @@
-//! The part of `klamm group describe` for streams groups: the tasks of each member, and what the group waits for.
+//! The table of `klamm group describe` for streams groups.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use admin::connection::host_port;
-use admin::groups::TopicPartition;
+use admin::groups::{Streams, task_list};
 use admin::output::{or_dash, table};
 use admin::printable::printable;
-use serde::Serialize;
-use wire::messages::streams_group_describe_response::{DescribedGroup, Member, TaskIds};
 
-/// What only a streams group has.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Streams {
-    group_epoch: i32,
-    assignment_epoch: i32,
-    topology_epoch: Option<i32>,
-    /// What the group waits for. It is empty if every member runs its tasks.
-    status: Vec<String>,
-    members: Vec<StreamsMember>,
-}
-
-/// A member with its tasks. A task is named as in Kafka Streams: `SUBTOPOLOGY_PARTITION`.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct StreamsMember {
-    member: String,
-    process: String,
-    epoch: i32,
-    /// The address for interactive queries.
-    endpoint: Option<String>,
-    active: Vec<String>,
-    standby: Vec<String>,
-    target_active: Vec<String>,
-    target_standby: Vec<String>,
-}
-
-impl Streams {
-    /// `leaders` has all partitions of the cluster.
-    pub(super) fn of(group: &DescribedGroup, leaders: &BTreeMap<TopicPartition, i32>) -> Self {
-        let members: Vec<StreamsMember> = group.members.iter().map(StreamsMember::of).collect();
-        let topology_epoch = group.topology.as_ref().map(|topology| topology.epoch);
-        let mut status = Vec::new();
-        if group.group_state.as_str() == "NotReady" {
-            status.push(why_not_ready(group, leaders));
-        }
-        for (member, described) in members.iter().zip(&group.members) {
-            let id = &member.member;
-            if topology_epoch.is_some_and(|epoch| described.topology_epoch < epoch) {
-                status.push(format!("member {id} runs an older topology"));
-            }
-            if (&member.active, &member.standby) != (&member.target_active, &member.target_standby) {
-                status.push(format!(
-                    "member {id} changes to the active tasks {} and the standby tasks {}",
-                    list(&member.target_active),
-                    list(&member.target_standby)
-                ));
-            }
-        }
-        Self {
-            group_epoch: group.group_epoch,
-            assignment_epoch: group.assignment_epoch,
-            topology_epoch,
-            status,
-            members,
-        }
+/// The table of tasks and the status. `None` for a group without members.
+pub(super) fn text(streams: &Streams) -> Option<String> {
+    if streams.members.is_empty() {
+        return None;
     }
-
-    /// The table of tasks and the status. `None` for a group without members.
-    pub(super) fn text(&self) -> Option<String> {
-        if self.members.is_empty() {
-            return None;
-        }
-        let rows = self.members.iter().map(|one| {
-            [
-                one.member.clone(),
-                one.process.clone(),
-                one.epoch.to_string(),
-                or_dash(one.endpoint.as_ref()),
-                list(&one.active),
-                list(&one.standby),
-            ]
-        });
-        let mut lines = vec![table(
-            &["member", "process", "epoch", "endpoint", "active", "standby"],
-            rows,
-        )];
-        lines.extend(self.status.iter().map(|line| printable(line).into_owned()));
-        Some(lines.join("\n"))
-    }
-}
-
-impl StreamsMember {
-    fn of(member: &Member) -> Self {
-        let endpoint = member.user_endpoint.as_ref();
-        Self {
-            member: member.member_id.to_string(),
-            process: member.process_id.to_string(),
-            epoch: member.member_epoch,
-            endpoint: endpoint.map(|endpoint| host_port(&endpoint.host, i32::from(endpoint.port))),
-            active: task_names(&member.assignment.active_tasks),
-            standby: task_names(&member.assignment.standby_tasks),
-            target_active: task_names(&member.target_assignment.active_tasks),
-            target_standby: task_names(&member.target_assignment.standby_tasks),
-        }
-    }
-}
-
-/// The coordinator sends its reason only to members. So this compares the topology with the cluster's topics.
-fn why_not_ready(group: &DescribedGroup, leaders: &BTreeMap<TopicPartition, i32>) -> String {
-    let topology = group.topology.as_ref();
-    let parts = topology.and_then(|it| it.subtopologies.as_deref()).unwrap_or_default();
-    let sources = parts.iter().flat_map(|part| &part.source_topics);
-    let internal = parts.iter().flat_map(|part| {
-        part.repartition_source_topics
-            .iter()
-            .chain(&part.state_changelog_topics)
+    let rows = streams.members.iter().map(|one| {
+        [
+            one.member.clone(),
+            one.process.clone(),
+            one.epoch.to_string(),
+            or_dash(one.endpoint.as_ref()),
+            task_list(&one.active),
+            task_list(&one.standby),
+        ]
     });
-    let missing = |mut names: BTreeSet<String>| {
-        names.retain(|name| !leaders.contains_key(&(name.clone(), 0)));
-        Some(Vec::from_iter(names).join(", ")).filter(|names| !names.is_empty())
-    };
-    if let Some(names) = missing(sources.map(|name| name.to_string()).collect()) {
-        format!("source topics are missing: {names}")
-    } else if let Some(names) = missing(internal.map(|topic| topic.name.to_string()).collect()) {
-        format!("internal topics are missing: {names}; the application's log says why they aren't created")
-    } else {
-        "a topic is missing or has the wrong number of partitions: the application's log names it".to_owned()
-    }
-}
-
-fn task_names(tasks: &[TaskIds]) -> Vec<String> {
-    let mut sorted = BTreeSet::new();
-    for ids in tasks {
-        sorted.extend(ids.partitions.iter().map(|index| (ids.subtopology_id.as_str(), *index)));
-    }
-    sorted.iter().map(|(part, index)| format!("{part}_{index}")).collect()
-}
-
-fn list(tasks: &[String]) -> String {
-    or_dash(Some(tasks.join(",")).filter(|text| !text.is_empty()))
+    let mut lines = vec![table(
+        &["member", "process", "epoch", "endpoint", "active", "standby"],
+        rows,
+    )];
+    lines.extend(streams.status.iter().map(|line| printable(line).into_owned()));
+    Some(lines.join("\n"))
 }
 
 #[cfg(test)]
 mod tests {
-    use admin::message_fields::{str_bytes, topic_name};
-    use wire::messages::streams_group_describe_response::{Assignment, Subtopology, TopicInfo, Topology};
+    use admin::groups::StreamsMember;
 
     use super::*;
 
-    fn active(partitions: &[i32]) -> Assignment {
-        let tasks = TaskIds::default().with_subtopology_id(str_bytes("0"));
-        Assignment::default().with_active_tasks(vec![tasks.with_partitions(partitions.to_vec())])
-    }
-
     #[test]
-    fn a_member_that_has_other_tasks_than_its_target_is_named() {
-        let member = |id, now: &[i32], target: &[i32]| {
-            let member = Member::default().with_member_id(str_bytes(id));
-            member
-                .with_assignment(active(now))
-                .with_target_assignment(active(target))
-        };
-        let members = vec![member("a", &[10, 2], &[2, 10]), member("b", &[], &[1])];
-        let streams = Streams::of(&DescribedGroup::default().with_members(members), &BTreeMap::new());
-        assert_eq!(streams.members[0].active, ["0_2", "0_10"]);
-        let expected = "member b changes to the active tasks 0_1 and the standby tasks -";
-        assert_eq!(streams.status, [expected]);
-        assert!(streams.text().unwrap().ends_with(expected));
-    }
-
-    #[test]
-    fn a_group_that_is_not_ready_names_its_missing_topics() {
-        let part = Subtopology::default()
-            .with_source_topics(vec![topic_name("in")])
-            .with_state_changelog_topics(vec![TopicInfo::default().with_name(topic_name("log"))]);
-        let group = DescribedGroup::default()
-            .with_group_state(str_bytes("NotReady"))
-            .with_topology(Some(Topology::default().with_subtopologies(Some(vec![part]))));
-        let status = |topics: &[&str]| {
-            let leaders = topics.iter().map(|topic| (((*topic).to_owned(), 0), 1));
-            Streams::of(&group, &leaders.collect()).status.concat()
-        };
-        assert_eq!(status(&[]), "source topics are missing: in");
-        assert!(status(&["in"]).starts_with("internal topics are missing: log;"));
-        assert!(status(&["in", "log"]).contains("wrong number of partitions"));
+    fn the_status_follows_the_table_of_a_group_with_members() {
+        let mut streams = Streams::default();
+        streams.status.push("member b runs an older topology".to_owned());
+        assert_eq!(text(&streams), None);
+        streams.members.push(StreamsMember::default());
+        assert!(text(&streams).unwrap().ends_with("\nmember b runs an older topology"));
     }
 }

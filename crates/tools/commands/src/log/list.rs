@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
+use admin::cluster::{AsideLog, distinct};
 use admin::connection::Connection;
 use admin::output::{Output, join_ids, table};
 use anyhow::Result;
 use clap::Args;
 
-use super::set_aside::{AsideLog, aside_logs, distinct};
+use super::set_aside::aside_logs;
 
 /// `klamm log list`.
 #[derive(Debug, Args)]

@@ -9,4 +9,3 @@ mod set_aside;
 mod skip;
 
 pub use log_command::LogCommand;
-pub(crate) use set_aside::{AsideLog, distinct};

@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use admin::brokers::{Brokers, describe_cluster};
+use admin::cluster::AsideLog;
 use admin::connection::Connection;
 use admin::output::{Output, join_ids, note, table};
+use admin::pair::parse_config;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use metadata::proto::set_aside_call::Call;
@@ -18,8 +20,7 @@ use tokio::time::{Instant, sleep};
 use wire::messages::MetadataResponse;
 
 use super::rescue_plan::{Candidate, is_ambiguous, plan};
-use super::set_aside::{AsideLog, aside_logs, call, call_about};
-use crate::topic::parse_config;
+use super::set_aside::{aside_logs, call, call_about};
 
 /// The topic with the groups' offsets. Its coordinator deletes the offsets of topics that don't exist.
 const OFFSETS_TOPIC: &str = "__consumer_offsets";

@@ -6,10 +6,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin::cluster::AsideLog;
 use metadata::proto::{LogSummary, RescuedPartition};
 use metadata::{LEADER_LACKED, TOPIC_REPLACED};
-
-use super::set_aside::AsideLog;
 
 /// A set-aside log with its content.
 #[derive(Debug, Clone)]

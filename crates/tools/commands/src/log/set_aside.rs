@@ -1,61 +1,19 @@
 //! Asks the brokers for the logs that they have set aside, and sends them calls about these logs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
+use admin::cluster::{AsideLog, findings_in};
 use admin::error_advice::accepted;
 use admin::partitions::all_log_dirs;
 use anyhow::{Context as _, Result};
 use metadata::proto::set_aside_call::Call;
-use metadata::proto::{Finding, FindingKind, Message, SetAsideCall, SetAsidePaths, SetAsideReply};
-use serde::Serialize;
+use metadata::proto::{Message, SetAsideCall, SetAsidePaths, SetAsideReply};
 use wire::messages::AlterReplicaLogDirsRequest;
 use wire::{FINDINGS_TAG, SET_ASIDE_TAG};
 
-use crate::cluster::findings_in;
-
 /// The number of logs in one call. The broker opens or syncs each of them, and must answer within the timeout.
 const PATHS_PER_CALL: usize = 16;
-
-/// A log that a broker has set aside.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct AsideLog {
-    pub(crate) topic: String,
-    /// `None` if the log's `partition.metadata` was missing or invalid.
-    pub(crate) topic_id: Option<String>,
-    pub(crate) partition: i32,
-    pub(crate) broker: i32,
-    pub(crate) path: String,
-    pub(crate) size_bytes: u64,
-    pub(crate) reason: String,
-}
-
-impl AsideLog {
-    /// `None` for a finding of another kind.
-    pub(crate) fn of(broker: i32, finding: &Finding) -> Option<Self> {
-        (finding.kind() == FindingKind::LogSetAside).then(|| Self {
-            topic: finding.topic.clone(),
-            topic_id: Some(finding.topic_id.clone()).filter(|id| !id.is_empty()),
-            partition: finding.partition,
-            broker,
-            path: finding.path.clone(),
-            size_bytes: finding.size_bytes,
-            reason: finding.reason.clone(),
-        })
-    }
-
-    /// The topic id as `--id` takes it.
-    pub(super) fn id_text(&self) -> &str {
-        self.topic_id.as_deref().unwrap_or("unknown")
-    }
-}
-
-/// The distinct values of one field of the logs, in order.
-pub(crate) fn distinct<'a, T: Ord>(logs: &[&'a AsideLog], field: impl Fn(&'a AsideLog) -> T) -> Vec<T> {
-    let values: BTreeSet<T> = logs.iter().map(|log| field(log)).collect();
-    values.into_iter().collect()
-}
 
 /// The set-aside logs of all running brokers.
 pub(super) async fn aside_logs(brokers: &mut Brokers) -> Result<Vec<AsideLog>> {

@@ -1,6 +1,7 @@
 //! `klamm log skip`: gives up damaged records of which no replica has a good copy.
 
 use admin::brokers::Brokers;
+use admin::cluster::findings_in;
 use admin::connection::Connection;
 use admin::error_advice::accepted;
 use admin::groups::TopicPartition;
@@ -12,8 +13,6 @@ use metadata::proto::{Finding, FindingKind, Message, SkipDamageRequest, SkipDama
 use serde::Serialize;
 use wire::messages::AlterReplicaLogDirsRequest;
 use wire::{FINDINGS_TAG, SKIP_DAMAGE_TAG};
-
-use crate::cluster::findings_in;
 
 /// `klamm log skip`.
 #[derive(Debug, Args)]

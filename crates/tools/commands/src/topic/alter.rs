@@ -4,19 +4,15 @@ use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
-use admin::connection::{Cluster, Connection};
-use admin::error_advice::accepted;
-use admin::message_fields::topic_name;
+use admin::connection::Connection;
 use admin::output::{Output, join_ids, table};
-use admin::topics::describe_one;
+use admin::pair::parse_config;
+use admin::topics::add_partitions;
 use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
-use wire::messages::CreatePartitionsRequest;
-use wire::messages::create_partitions_request::CreatePartitionsTopic;
 
 use super::replication_factor::{self, Targets};
-use super::topic_command::parse_config;
 
 /// `klamm topic alter`.
 #[derive(Debug, Args)]
@@ -86,7 +82,8 @@ impl AlterArgs {
             replication_factor::note_min_isr(&mut cluster, &self.name, factor.into()).await;
         }
         if let Some(count) = self.partitions {
-            self.add_partitions(&mut cluster, count).await?;
+            let timeout_ms = self.connection.timeout_ms();
+            add_partitions(&mut cluster, &self.name, count, timeout_ms, self.dry_run).await?;
         }
         let result = AlteredTopic {
             topic: self.name.clone(),
@@ -134,30 +131,5 @@ impl AlterArgs {
         let topic = ConfigResource::new(ResourceType::Topic, &self.name);
         let mut brokers = Brokers::reach(&self.connection).await?;
         alter_configs(&mut brokers, &[(topic, set.chain(delete).collect())], self.dry_run).await
-    }
-
-    async fn add_partitions(&self, cluster: &mut Cluster, count: i32) -> Result<()> {
-        let before = describe_one(cluster, &self.name).await?.partitions.len();
-        if usize::try_from(count).is_ok_and(|count| count == before) {
-            // The topic has this many partitions already. That is no error, so that the command can be repeated.
-            return Ok(());
-        }
-        let topic = CreatePartitionsTopic::default()
-            .with_name(topic_name(&self.name))
-            .with_count(count)
-            .with_assignments(None);
-        let request = CreatePartitionsRequest::default()
-            .with_topics(vec![topic])
-            .with_timeout_ms(self.connection.timeout_ms())
-            .with_validate_only(self.dry_run);
-        let response = cluster.call(&request).await?;
-        let what = format!(
-            "changing the partitions of topic {} from {before} to {count}",
-            self.name
-        );
-        for result in response.results {
-            accepted(&what, result.error_code, result.error_message.as_deref())?;
-        }
-        Ok(())
     }
 }

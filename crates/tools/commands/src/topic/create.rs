@@ -4,14 +4,13 @@ use admin::connection::Connection;
 use admin::error_advice::refusal;
 use admin::message_fields::topic_id_text;
 use admin::output::{Output, or_dash, table};
+use admin::pair::parse_config;
 use admin::topics::creatable_topic;
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
 use types::ErrorCode;
 use wire::messages::CreateTopicsRequest;
-
-use super::topic_command::parse_config;
 
 /// `klamm topic create`.
 #[derive(Debug, Args)]

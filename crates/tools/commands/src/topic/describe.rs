@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use admin::cluster::is_leaderless;
 use admin::connection::Connection;
 use admin::groups::TopicPartition;
 use admin::output::{Output, join_ids, note, or_dash, table};
@@ -12,8 +13,6 @@ use admin::topics::{Extent, PartitionDescription, TopicDescription, add_configs,
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
-
-use crate::cluster::is_leaderless;
 
 /// `klamm topic describe`.
 #[derive(Debug, Args)]

@@ -9,4 +9,3 @@ mod replication_factor;
 mod topic_command;
 
 pub use topic_command::TopicCommand;
-pub(crate) use topic_command::parse_config;

@@ -1,6 +1,5 @@
 //! The commands of `klamm topic`.
 
-use admin::size::plain_value;
 use anyhow::Result;
 use clap::Subcommand;
 use tokio::runtime::Runtime;
@@ -36,15 +35,5 @@ impl TopicCommand {
             Self::Alter(args) => runtime.block_on(args.run()),
             Self::Delete(args) => runtime.block_on(args.run()),
         }
-    }
-}
-
-/// Parses `key=value`. Times and sizes may have units, as in `retention.ms=7d`.
-pub(crate) fn parse_config(text: &str) -> Result<(String, String), String> {
-    match text.split_once('=') {
-        Some((key, value)) if !key.trim().is_empty() => {
-            Ok((key.trim().to_owned(), plain_value(key.trim(), value.trim())?))
-        }
-        Some(_) | None => Err("expected key=value, as in retention.ms=7d".to_owned()),
     }
 }

@@ -9,12 +9,15 @@ use std::time::Duration;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::output::Output;
-use admin::transactions::{Selection, abort_in_partition, coordinated, open_at, terminate_transaction};
+use admin::transactions::{
+    Selection, TransactionPartition, abort_in_partition, coordinated, described_transaction, open_at,
+    terminate_transaction,
+};
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
 
-use super::describe::{Partition, describe, joined};
+use super::describe::joined;
 
 /// `klamm transaction abort`.
 #[derive(Debug, Args)]
@@ -42,7 +45,7 @@ pub struct AbortArgs {
 struct Aborted {
     transactional_id: Option<String>,
     producer_id: i64,
-    partitions: Vec<Partition>,
+    partitions: Vec<TransactionPartition>,
 }
 
 impl AbortArgs {
@@ -67,7 +70,7 @@ impl AbortArgs {
 
 async fn by_coordinator(brokers: &mut Brokers, id: &str) -> Result<Aborted> {
     // The request would also create an unknown id, and fence a producer that is between two transactions.
-    let found = describe(brokers, id).await?;
+    let found = described_transaction(brokers, id).await?;
     ensure!(
         found.state == "Ongoing",
         "{id} has no transaction to abort: its state is {}",
@@ -104,7 +107,7 @@ async fn by_marker(brokers: &mut Brokers, topic: &str, partition: i32, offset: i
     Ok(Aborted {
         transactional_id: None,
         producer_id: producer.producer_id.0,
-        partitions: vec![Partition {
+        partitions: vec![TransactionPartition {
             topic: topic.to_owned(),
             partition,
         }],

@@ -6,12 +6,10 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::duration::parse_duration;
 use admin::output::{Output, table};
-use admin::transactions::{Selection, find_hanging};
+use admin::transactions::{Selection, find_hanging, now_ms};
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
-
-use super::transaction_command::now_ms;
 
 /// `klamm transaction find-hanging`.
 #[derive(Debug, Args)]

@@ -6,14 +6,9 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::duration::parse_duration;
 use admin::output::{Output, table};
-use admin::transactions::list_transactions;
+use admin::transactions::{ListedTransaction, listed_transactions};
 use anyhow::Result;
 use clap::Args;
-use serde::Serialize;
-use wire::messages::ListTransactionsRequest;
-
-/// The states in which a transaction still lacks markers.
-const OPEN: [&str; 4] = ["Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence"];
 
 /// `klamm transaction list`.
 #[derive(Debug, Args)]
@@ -30,33 +25,14 @@ pub struct ListArgs {
     output: Output,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct ListedTransaction {
-    transactional_id: String,
-    state: String,
-    producer_id: i64,
-    coordinator: i32,
-}
-
 impl ListArgs {
     pub(super) async fn run(self) -> Result<()> {
         let mut brokers = Brokers::reach(&self.connection).await?;
-        let age_ms = self.older_than.map(|age| i64::try_from(age.as_millis())).transpose()?;
-        let request = ListTransactionsRequest::default().with_duration_filter(age_ms.unwrap_or(-1));
-        let only_open = self.open || age_ms.is_some();
-        let mut listed: Vec<ListedTransaction> = list_transactions(&mut brokers, &request)
-            .await?
-            .into_iter()
-            .filter(|(_, one)| !only_open || OPEN.contains(&one.transaction_state.as_str()))
-            .map(|(coordinator, one)| ListedTransaction {
-                transactional_id: one.transactional_id.to_string(),
-                state: one.transaction_state.to_string(),
-                producer_id: one.producer_id.0,
-                coordinator,
-            })
-            .collect();
-        listed.sort_by(|one, other| one.transactional_id.cmp(&other.transactional_id));
+        let only_open = self.open || self.older_than.is_some();
+        let mut listed = listed_transactions(&mut brokers, self.older_than).await?;
+        if only_open {
+            listed.retain(ListedTransaction::is_open);
+        }
         self.output.write(&listed, |listed| {
             if listed.is_empty() {
                 return if only_open {

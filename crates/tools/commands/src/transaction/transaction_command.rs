@@ -33,7 +33,3 @@ impl TransactionCommand {
         }
     }
 }
-
-pub(super) fn now_ms() -> Result<i64> {
-    Ok(i64::try_from(std::time::UNIX_EPOCH.elapsed()?.as_millis())?)
-}

@@ -6,7 +6,9 @@ use std::ops::Range;
 use admin::brokers::Brokers;
 use admin::clients::CODECS;
 use admin::connection::Connection;
-use admin::groups::{SHARE, TopicPartition, committed_offsets, listed_groups, share_offsets};
+use admin::groups::{
+    DEAD_LETTER_TOPIC, QueueSettings, SHARE, TopicPartition, committed_offsets, listed_groups, share_offsets,
+};
 use admin::output::{Output, note, table};
 use admin::printable::printable;
 use admin::topics::describe_topics;
@@ -17,7 +19,6 @@ use serde::Serialize;
 use super::letter::{Content, Letter};
 use super::reader::Reader;
 use super::sender::Sender;
-use crate::group::queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};
 
 /// A transaction ends after this many records, or when it has this many bytes.
 const RECORDS_MAX: usize = 1_000;

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use admin::output::join_ids;
-use admin::quorum::{QuorumReplica, QuorumRole};
 use serde::Serialize;
 
 use super::damaged_records::damaged_records;
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
 use super::set_aside::care_for_set_aside;
 use super::stuck_replicas::stuck_replicas;
+use crate::output::join_ids;
+use crate::quorum::{QuorumReplica, QuorumRole};
 
 /// The maximum number of partitions to name in a problem's text. The JSON output has the full lists in separate fields.
 const NAMED: usize = 5;
@@ -17,38 +17,56 @@ const NAMED: usize = 5;
 /// A problem of the cluster, and what the operator should do about it.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Care {
-    pub(super) kind: CareKind,
-    pub(super) problem: String,
+pub struct Care {
+    /// The kind, for programs.
+    pub kind: CareKind,
+    /// What is wrong, for the operator.
+    pub problem: String,
     /// What to do, with the command to type where there is one.
-    pub(super) next: String,
+    pub next: String,
 }
 
 /// The kind of a problem, as a machine-readable value in the JSON output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum CareKind {
+pub enum CareKind {
+    /// Partitions have no leader.
     PartitionsOffline,
+    /// Partitions refuse writes with `acks=all`.
     PartitionsUnderMinIsr,
+    /// No controller is active.
     QuorumLeaderless,
+    /// A broker is fenced.
     BrokerDown,
+    /// Clients or other nodes can't connect to an unfenced broker.
     BrokerUnreachable,
+    /// Other nodes refuse a node's login.
     NodeLoginFailed,
+    /// Several brokers advertise one address.
     AddressShared,
+    /// A log directory has failed.
     LogDirOffline,
+    /// A log directory has no free space.
     LogDirFull,
+    /// A broker has set logs aside.
     LogSetAside,
+    /// A replica has damaged records.
     RecordsDamaged,
+    /// A follower makes no progress.
     ReplicaStuck,
+    /// A voter doesn't answer.
     VoterSilent,
+    /// A voter isn't caught up.
     VoterBehind,
+    /// The quorum has an even number of voters.
     VotersEven,
+    /// Partitions have replicas outside the ISR.
     PartitionsUnderReplicated,
 }
 
 /// Returns all problems, the most urgent first. Suggested commands include the `bootstrap` address, so that the
 /// operator can run them unchanged.
-pub(super) fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
+pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
     let advisor = Advisor { cluster, bootstrap };
     let mut care = advisor.refusing_partitions();
     if matches!(cluster.quorum, QuorumState::Leaderless) {
@@ -120,11 +138,11 @@ impl Advisor<'_> {
 
     fn under_replicated(&self) -> Option<Care> {
         let partitions = &self.cluster.partitions;
-        let is_named = |name: &String| partitions.offline.contains(name) || partitions.under_min_isr.contains(name);
+        let refusing: BTreeSet<&String> = partitions.offline.iter().chain(&partitions.under_min_isr).collect();
         let names: Vec<String> = partitions
             .under_replicated
             .iter()
-            .filter(|name| !is_named(name))
+            .filter(|name| !refusing.contains(name))
             .cloned()
             .collect();
         (!names.is_empty()).then(|| Care {

@@ -144,6 +144,8 @@ fn full_and_failed_log_directories_are_different_problems() {
     let directory = |state| LogDirHealth {
         path: "/data".to_owned(),
         state,
+        total_bytes: None,
+        stored_bytes: 0,
         usable_bytes: Some(0),
         largest_topic: Some("orders".to_owned()),
     };

@@ -1,7 +1,6 @@
-use admin::partitions::LogDirReplica;
-use admin::topics::PartitionDescription;
-
 use super::*;
+use crate::partitions::LogDirReplica;
+use crate::topics::PartitionDescription;
 
 fn topic(partitions: &[(Option<i32>, &[i32], &[i32])]) -> TopicDescription {
     let partitions = (0..)
@@ -73,6 +72,7 @@ fn a_directory_without_usable_bytes_is_full() {
         path: "/data".to_owned(),
         error_code,
         usable_bytes,
+        total_bytes: None,
         replicas: vec![
             replica("small", 1),
             replica("large", 5),

@@ -1,53 +1,60 @@
 //! Collects the state that `klamm cluster describe` shows: brokers, controllers, partitions and log directories.
 //!
-//! One of the requests may fail, because the cluster runs an older version or denies access. The command then prints a
-//! note and still shows the rest of the state.
+//! One of the requests may fail, because the cluster runs an older version or denies access. The description then
+//! has a note, and still holds the rest of the state. The console builds it from parts that it samples separately.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use admin::brokers::describe_cluster;
-use admin::connection::{CLIENT_ID, Cluster, Connection, host_port};
-use admin::error_advice::is_refused_with;
-use admin::groups::TopicPartition;
-use admin::output::note;
-use admin::partitions::{LogDir, Reassignment, all_log_dirs, log_dirs_of, reassignments_by_place};
-use admin::quorum::{QuorumDescription, QuorumReplica, describe_quorum};
-use admin::topics::{TopicDescription, describe_topics, min_isr_of};
 use anyhow::Result;
 use metadata::proto::Finding;
 use serde::Serialize;
 use tokio::task::JoinSet;
 use types::ErrorCode;
-use wire::messages::DescribeClusterRequest;
+use wire::messages::{DescribeClusterRequest, DescribeLogDirsRequest, DescribeLogDirsResponse};
 use wire::{Client, ClientError, FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
 
 use super::care::{Care, needs_care};
 use super::findings::{failed_logins_in, findings_in};
+use crate::brokers::describe_cluster;
+use crate::connection::{CLIENT_ID, Cluster, Connection, host_port};
+use crate::error_advice::is_refused_with;
+use crate::groups::TopicPartition;
+use crate::partitions::{LogDir, Reassignment, all_log_dirs, log_dirs_of, reassignments_by_place};
+use crate::quorum::{QuorumDescription, QuorumReplica, describe_quorum};
+use crate::topics::{TopicDescription, describe_topics, min_isr_of};
 
 /// The first version of DescribeCluster that can include fenced brokers.
 const VERSION_WITH_FENCED: i16 = 2;
 
+/// The nodes, partitions and problems of a cluster.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct ClusterDescription {
-    pub(super) cluster_id: String,
+pub struct ClusterDescription {
+    /// The cluster's id.
+    pub cluster_id: String,
     /// The active controller.
-    pub(super) controller: Option<i32>,
+    pub controller: Option<i32>,
     /// The epoch of the active controller. Each election raises it.
-    pub(super) controller_epoch: Option<i32>,
+    pub controller_epoch: Option<i32>,
     /// The offset up to which the metadata is committed.
-    pub(super) metadata_high_watermark: Option<i64>,
-    pub(super) nodes: Vec<NodeDescription>,
-    pub(super) partitions: PartitionHealth,
+    pub metadata_high_watermark: Option<i64>,
+    /// Brokers and controllers.
+    pub nodes: Vec<NodeDescription>,
+    /// The partitions, by their faults.
+    pub partitions: PartitionHealth,
     /// The problems that an operator must solve, the most urgent first.
-    pub(super) needs_care: Vec<Care>,
+    pub needs_care: Vec<Care>,
+    /// The state of the metadata quorum.
     #[serde(skip)]
-    pub(super) quorum: QuorumState,
+    pub quorum: QuorumState,
+    /// The parts that are unknown, each with the reason.
+    #[serde(skip)]
+    pub notes: Vec<String>,
 }
 
 /// The state of the metadata quorum, from DescribeQuorum.
 #[derive(Debug, Default)]
-pub(super) enum QuorumState {
+pub enum QuorumState {
     /// The quorum's state is unknown, because the cluster didn't return it.
     #[default]
     Unknown,
@@ -55,114 +62,161 @@ pub(super) enum QuorumState {
     Leaderless,
     /// A controller is active.
     Led {
+        /// The voters, with the leader first.
         voters: Vec<QuorumReplica>,
         /// Controllers that follow the quorum without a vote. Brokers are left out, because they can't become voters.
         observers: Vec<i32>,
     },
 }
 
-#[derive(Debug, Default, Serialize)]
+/// A broker or a controller.
+#[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct NodeDescription {
-    pub(super) id: i32,
-    pub(super) roles: Vec<&'static str>,
+pub struct NodeDescription {
+    /// The node's id.
+    pub id: i32,
+    /// `broker`, `controller` or both.
+    pub roles: Vec<&'static str>,
     /// The broker's address for clients. For a node that is only a controller, it is the address for other nodes.
-    pub(super) address: Option<String>,
-    pub(super) rack: Option<String>,
+    pub address: Option<String>,
+    /// The broker's rack.
+    pub rack: Option<String>,
     /// Whether the controller has fenced the broker. `None`: the node isn't a broker.
-    pub(super) fenced: Option<bool>,
+    pub fenced: Option<bool>,
     /// Why this command couldn't connect to the broker's address.
-    pub(super) unreachable: Option<String>,
+    pub unreachable: Option<String>,
     /// Whether the broker's inter-broker address refuses connections from the active controller.
-    pub(super) unreachable_for_brokers: bool,
-    pub(super) log_dirs: Vec<LogDirHealth>,
-    pub(super) quorum: Option<QuorumPlace>,
+    pub unreachable_for_brokers: bool,
+    /// The broker's log directories. Empty if they are unknown.
+    pub log_dirs: Vec<LogDirHealth>,
+    /// The node's place in the metadata quorum.
+    pub quorum: Option<QuorumPlace>,
     /// The problems that the broker has found in its logs.
     #[serde(skip)]
-    pub(super) findings: Vec<Finding>,
+    pub findings: Vec<Finding>,
     /// The nodes that refuse this broker's login, each with the reason.
     #[serde(skip)]
-    pub(super) failed_logins: Vec<String>,
+    pub failed_logins: Vec<String>,
 }
 
 /// The node's role and replication progress in the metadata quorum.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct QuorumPlace {
-    pub(super) role: &'static str,
-    pub(super) directory_id: Option<String>,
-    pub(super) log_end_offset: i64,
+pub struct QuorumPlace {
+    /// `leader`, `voter` or `observer`.
+    pub role: &'static str,
+    /// The id of the node's metadata log directory.
+    pub directory_id: Option<String>,
+    /// The end of the node's metadata log.
+    pub log_end_offset: i64,
     /// The number of metadata records by which the node lags behind the leader.
-    pub(super) lag: Option<i64>,
+    pub lag: Option<i64>,
     /// Time since the node was last caught up, in milliseconds.
-    pub(super) lag_ms: Option<i64>,
+    pub lag_ms: Option<i64>,
 }
 
-#[derive(Debug, Default, Serialize)]
+/// The number of partitions, and the names of those with a fault.
+#[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct PartitionHealth {
-    pub(super) topics: usize,
-    pub(super) partitions: usize,
-    pub(super) under_replicated: Vec<String>,
+pub struct PartitionHealth {
+    /// The number of topics.
+    pub topics: usize,
+    /// The number of partitions.
+    pub partitions: usize,
+    /// Partitions with replicas outside the ISR.
+    pub under_replicated: Vec<String>,
     /// Partitions without a leader. Writes and reads fail.
-    pub(super) offline: Vec<String>,
+    pub offline: Vec<String>,
     /// Partitions with fewer in-sync replicas than their min ISR. Writes with `acks=all` are refused.
-    pub(super) under_min_isr: Vec<String>,
+    pub under_min_isr: Vec<String>,
     /// Partitions that are being reassigned.
-    pub(super) moving: Vec<String>,
+    pub moving: Vec<String>,
     /// Nodes whose replicas are out of sync.
     #[serde(skip)]
-    pub(super) lagging_nodes: BTreeSet<i32>,
+    pub lagging_nodes: BTreeSet<i32>,
     /// For each broker, the highest replication factor among its partitions.
     #[serde(skip)]
-    pub(super) highest_factors: BTreeMap<i32, usize>,
+    pub highest_factors: BTreeMap<i32, usize>,
+    /// The names of all topics.
     #[serde(skip)]
-    pub(super) topic_names: BTreeSet<String>,
+    pub topic_names: BTreeSet<String>,
 }
 
 /// Whether a log directory accepts writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum LogDirState {
+pub enum LogDirState {
+    /// The directory accepts writes.
     Online,
+    /// The volume has no free space.
     Full,
+    /// The directory has failed.
     Offline,
 }
 
-#[derive(Debug, Serialize)]
+/// The state of a log directory.
+#[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct LogDirHealth {
-    pub(super) path: String,
-    pub(super) state: LogDirState,
-    pub(super) usable_bytes: Option<u64>,
+pub struct LogDirHealth {
+    /// The directory, as `log.dirs` names it.
+    pub path: String,
+    /// Whether the directory accepts writes.
+    pub state: LogDirState,
+    /// The free space of the volume.
+    pub usable_bytes: Option<u64>,
+    /// The size of the volume.
     #[serde(skip)]
-    pub(super) largest_topic: Option<String>,
+    pub total_bytes: Option<u64>,
+    /// The size of all replicas in the directory.
+    #[serde(skip)]
+    pub stored_bytes: u64,
+    /// The topic that takes the most space, apart from internal ones.
+    #[serde(skip)]
+    pub largest_topic: Option<String>,
 }
 
 impl ClusterDescription {
     /// Collects the description from the cluster.
-    pub(super) async fn ask(connection: &Connection) -> Result<Self> {
+    pub async fn ask(connection: &Connection) -> Result<Self> {
         let mut cluster = connection.connect().await?;
         let mut description = describe_brokers(&mut cluster).await?;
         match describe_quorum(&mut cluster).await {
             Ok(quorum) => description.add_quorum(quorum),
             Err(error) => {
-                note(&format!("note: the state of the metadata quorum is unknown: {error:#}"));
+                description.note("the state of the metadata quorum is unknown", &error);
                 if is_leaderless(&error) {
                     description.quorum = QuorumState::Leaderless;
                 }
             }
         }
-        match describe_partitions(connection, &mut cluster).await {
-            Ok(partitions) => description.partitions = partitions,
-            Err(error) => note(&format!("note: the state of the partitions is unknown: {error:#}")),
+        if let Err(error) = description.add_partitions(connection, &mut cluster).await {
+            description.note("the state of the partitions is unknown", &error);
         }
         description.add_log_dirs(connection).await;
         description.needs_care = needs_care(&description, &connection.bootstrap());
         Ok(description)
     }
 
-    fn add_quorum(&mut self, quorum: QuorumDescription) {
+    fn note(&mut self, what: &str, error: &anyhow::Error) {
+        self.notes.push(format!("{what}: {error:#}"));
+    }
+
+    async fn add_partitions(&mut self, connection: &Connection, cluster: &mut Cluster) -> Result<()> {
+        let topics = describe_topics(cluster, &[]).await?;
+        let min_isr = min_isr_of(cluster, &topics).await.unwrap_or_else(|error| {
+            self.note("partitions under their min ISR aren't known", &error);
+            BTreeMap::new()
+        });
+        let moving = reassignments_by_place(connection).await.unwrap_or_else(|error| {
+            self.note("reassignments aren't known", &error);
+            BTreeMap::new()
+        });
+        self.partitions = PartitionHealth::of(&topics, &min_isr, &moving);
+        Ok(())
+    }
+
+    /// Adds the controllers to the nodes, and each node's place in the quorum.
+    pub fn add_quorum(&mut self, quorum: QuorumDescription) {
         self.controller = quorum.leader;
         self.controller_epoch = Some(quorum.epoch);
         self.metadata_high_watermark = Some(quorum.high_watermark);
@@ -211,8 +265,7 @@ impl ClusterDescription {
             answers.spawn(async move {
                 let answer = async {
                     let mut client = Client::connect_with(&connector, &address, CLIENT_ID, timeout).await?;
-                    let request = all_log_dirs().with_unknown_tagged_field(FINDINGS_TAG, "".into());
-                    client.call(&request, timeout).await
+                    client.call(&inspection_request(), timeout).await
                 };
                 (id, answer.await)
             });
@@ -222,32 +275,43 @@ impl ClusterDescription {
             let Some(node) = self.nodes.iter_mut().find(|node| node.id == id) else {
                 continue;
             };
-            let log_dirs = match answer {
-                Ok(response) => {
-                    node.findings = findings_in(&response);
-                    node.failed_logins = failed_logins_in(&response);
-                    log_dirs_of(id, response)
-                }
-                Err(error @ (ClientError::Unsupported { .. } | ClientError::Decode { .. })) => Err(error.into()),
-                Err(error) => {
-                    node.unreachable = Some(match error {
-                        ClientError::Connect { source, .. } => source.to_string(),
-                        other => other.to_string(),
-                    });
-                    continue;
-                }
-            };
-            match log_dirs {
-                Ok(log_dirs) => node.log_dirs = log_dirs.iter().map(LogDirHealth::of).collect(),
-                Err(error) => note(&format!(
-                    "note: the log directories of broker {id} are unknown: {error:#}"
-                )),
+            if let Err(error) = node.inspect(answer) {
+                self.note(&format!("the log directories of broker {id} are unknown"), &error);
             }
         }
     }
 }
 
-async fn describe_brokers(cluster: &mut Cluster) -> Result<ClusterDescription> {
+/// A request for a broker's log directories, and for the problems that it has found.
+pub fn inspection_request() -> DescribeLogDirsRequest {
+    all_log_dirs().with_unknown_tagged_field(FINDINGS_TAG, "".into())
+}
+
+impl NodeDescription {
+    /// Adds the broker's answer to [`inspection_request`], and returns the log directories with their replicas. An
+    /// unreachable broker has none.
+    pub fn inspect(&mut self, answer: Result<DescribeLogDirsResponse, ClientError>) -> Result<Vec<LogDir>> {
+        let response = match answer {
+            Ok(response) => response,
+            Err(error @ (ClientError::Unsupported { .. } | ClientError::Decode { .. })) => return Err(error.into()),
+            Err(error) => {
+                self.unreachable = Some(match error {
+                    ClientError::Connect { source, .. } => source.to_string(),
+                    other => other.to_string(),
+                });
+                return Ok(Vec::new());
+            }
+        };
+        self.findings = findings_in(&response);
+        self.failed_logins = failed_logins_in(&response);
+        let log_dirs = log_dirs_of(self.id, response)?;
+        self.log_dirs = log_dirs.iter().map(LogDirHealth::of).collect();
+        Ok(log_dirs)
+    }
+}
+
+/// A description that holds only the cluster's id and its brokers, including fenced ones.
+pub async fn describe_brokers(cluster: &mut Cluster) -> Result<ClusterDescription> {
     let fenced = cluster
         .version_of::<DescribeClusterRequest>()
         .is_some_and(|newest| newest >= VERSION_WITH_FENCED);
@@ -269,25 +333,13 @@ async fn describe_brokers(cluster: &mut Cluster) -> Result<ClusterDescription> {
 }
 
 /// Whether the error means that no controller is active.
-pub(crate) fn is_leaderless(error: &anyhow::Error) -> bool {
+pub fn is_leaderless(error: &anyhow::Error) -> bool {
     is_refused_with(error, ErrorCode::NotController) || is_refused_with(error, ErrorCode::RequestTimedOut)
 }
 
-async fn describe_partitions(connection: &Connection, cluster: &mut Cluster) -> Result<PartitionHealth> {
-    let topics = describe_topics(cluster, &[]).await?;
-    let min_isr = min_isr_of(cluster, &topics).await.unwrap_or_else(|error| {
-        note(&format!("note: partitions under their min ISR aren't known: {error:#}"));
-        BTreeMap::new()
-    });
-    let moving = reassignments_by_place(connection).await.unwrap_or_else(|error| {
-        note(&format!("note: reassignments aren't known: {error:#}"));
-        BTreeMap::new()
-    });
-    Ok(PartitionHealth::of(&topics, &min_isr, &moving))
-}
-
 impl PartitionHealth {
-    fn of(
+    /// Sorts the partitions by their faults. A topic that `min_isr` lacks needs one in-sync replica.
+    pub fn of(
         topics: &[TopicDescription],
         min_isr: &BTreeMap<String, usize>,
         moving: &BTreeMap<TopicPartition, Reassignment>,
@@ -302,7 +354,8 @@ impl PartitionHealth {
             let min_isr = min_isr.get(&topic.topic).copied().unwrap_or(1);
             for partition in &topic.partitions {
                 let name = || format!("{}-{}", topic.topic, partition.partition);
-                let moving = moving.get(&(topic.topic.clone(), partition.partition));
+                let place = (!moving.is_empty()).then(|| (topic.topic.clone(), partition.partition));
+                let moving = place.and_then(|place| moving.get(&place));
                 let is_under_replicated = partition.is_under_replicated(moving);
                 // Brokers cap `min.insync.replicas` at the partition's number of replicas.
                 let is_under_min_isr = partition.isr.len() < min_isr.min(partition.replicas.len());
@@ -339,6 +392,7 @@ impl LogDirHealth {
         for replica in &directory.replicas {
             *sizes.entry(&replica.place.0).or_default() += replica.size;
         }
+        let stored_bytes = u64::try_from(sizes.values().sum::<i64>()).unwrap_or(0);
         // Leave out internal topics. They are compacted, so advising a shorter retention would free no space.
         sizes.retain(|topic, _| !topic.starts_with("__"));
         let largest = sizes.into_iter().max_by_key(|(_, size)| *size);
@@ -350,6 +404,8 @@ impl LogDirHealth {
                 _ => LogDirState::Offline,
             },
             usable_bytes: directory.usable_bytes,
+            total_bytes: directory.total_bytes,
+            stored_bytes,
             largest_topic: largest.map(|(topic, _)| topic.to_owned()),
         }
     }

@@ -2,15 +2,16 @@
 
 use std::str::FromStr;
 
-use admin::brokers::Brokers;
-use admin::configs::{ConfigEntry, ConfigResource, ResourceType, describe_each};
-use admin::error_advice::is_refused_with;
 use anyhow::Result;
 use serde::Serialize;
 use types::ErrorCode;
 
+use crate::brokers::Brokers;
+use crate::configs::{ConfigEntry, ConfigResource, ResourceType, describe_each};
+use crate::error_advice::is_refused_with;
+
 /// The group's key for its dead-letter topic.
-pub(super) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 /// The topic's key that allows dead letters.
 const TAKES_DEAD_LETTERS: &str = "errors.deadletterqueue.group.enable";
 /// The brokers' key for the start of a dead-letter topic's name.
@@ -19,18 +20,22 @@ const DEAD_LETTER_PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 /// A field is `None` if the cluster doesn't have the setting.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct QueueSettings {
-    pub(super) lock_ms: Option<u64>,
-    pub(super) delivery_limit: Option<i16>,
+pub struct QueueSettings {
+    /// How long a member holds an acquired record.
+    pub lock_ms: Option<u64>,
+    /// How often a record is delivered at most.
+    pub delivery_limit: Option<i16>,
     /// The greatest number of offsets in a partition's window.
-    pub(super) window: Option<i64>,
-    pub(super) retry_delay_ms: Option<u64>,
-    pub(super) dead_letter_topic: Option<String>,
+    pub window: Option<i64>,
+    /// How long a released record waits for its next delivery.
+    pub retry_delay_ms: Option<u64>,
+    /// The topic that gets the records that have failed for good.
+    pub dead_letter_topic: Option<String>,
 }
 
 impl QueueSettings {
     /// Reads the group's effective settings.
-    pub(super) async fn of(brokers: &mut Brokers, group: &str) -> Result<Self> {
+    pub async fn of(brokers: &mut Brokers, group: &str) -> Result<Self> {
         let entries = entries_of(brokers, ResourceType::Group, group).await?;
         Ok(Self {
             lock_ms: value(&entries, "share.record.lock.duration.ms"),

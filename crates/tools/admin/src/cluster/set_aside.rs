@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use admin::output::join_ids;
-
 use super::care::{Care, CareKind};
 use super::description::ClusterDescription;
-use crate::log::{AsideLog, distinct};
+use super::findings::{AsideLog, distinct};
+use crate::output::join_ids;
 
 /// With more topics than this, one problem stands for all of them.
 const TOPICS_MAX: usize = 10;

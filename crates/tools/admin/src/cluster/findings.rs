@@ -1,0 +1,68 @@
+//! Reads what brokers have found in their logs, and which of their logins to other nodes fail.
+
+use std::collections::BTreeSet;
+
+use metadata::proto::{Finding, FindingKind, Findings, Message};
+use serde::Serialize;
+use wire::messages::DescribeLogDirsResponse;
+use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG};
+
+/// The findings in a broker's response. Apache Kafka and releases before 0.3 send none.
+pub fn findings_in(response: &DescribeLogDirsResponse) -> Vec<Finding> {
+    let bytes = response.unknown_tagged_fields.get(&FINDINGS_TAG);
+    let decoded = bytes.and_then(|bytes| Findings::decode(bytes.clone()).ok());
+    decoded.unwrap_or_default().findings
+}
+
+/// The address and the reason for each node that refuses the broker's login.
+pub(super) fn failed_logins_in(response: &DescribeLogDirsResponse) -> Vec<String> {
+    let bytes = response.unknown_tagged_fields.get(&FAILED_LOGINS_TAG);
+    let text = bytes.map(|bytes| String::from_utf8_lossy(bytes)).unwrap_or_default();
+    text.lines().map(str::to_owned).collect()
+}
+
+/// A log that a broker has set aside.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AsideLog {
+    /// The topic's name.
+    pub topic: String,
+    /// `None` if the log's `partition.metadata` was missing or invalid.
+    pub topic_id: Option<String>,
+    /// The partition's number.
+    pub partition: i32,
+    /// The broker that holds the log.
+    pub broker: i32,
+    /// The log's directory.
+    pub path: String,
+    /// The log's size.
+    pub size_bytes: u64,
+    /// Why the broker has set the log aside.
+    pub reason: String,
+}
+
+impl AsideLog {
+    /// `None` for a finding of another kind.
+    pub fn of(broker: i32, finding: &Finding) -> Option<Self> {
+        (finding.kind() == FindingKind::LogSetAside).then(|| Self {
+            topic: finding.topic.clone(),
+            topic_id: Some(finding.topic_id.clone()).filter(|id| !id.is_empty()),
+            partition: finding.partition,
+            broker,
+            path: finding.path.clone(),
+            size_bytes: finding.size_bytes,
+            reason: finding.reason.clone(),
+        })
+    }
+
+    /// The topic id as `--id` takes it.
+    pub fn id_text(&self) -> &str {
+        self.topic_id.as_deref().unwrap_or("unknown")
+    }
+}
+
+/// The distinct values of one field of the logs, in order.
+pub fn distinct<'a, T: Ord>(logs: &[&'a AsideLog], field: impl Fn(&'a AsideLog) -> T) -> Vec<T> {
+    let values: BTreeSet<T> = logs.iter().map(|log| field(log)).collect();
+    values.into_iter().collect()
+}

@@ -1,0 +1,19 @@
+//! The state of the whole cluster: its nodes, their releases, and the problems that an operator must solve.
+
+mod care;
+mod damaged_records;
+mod description;
+mod findings;
+mod safe_to_stop;
+mod set_aside;
+mod stuck_replicas;
+mod versions;
+
+pub use care::{Care, CareKind, needs_care};
+pub use description::{
+    ClusterDescription, LogDirHealth, LogDirState, NodeDescription, PartitionHealth, QuorumPlace, QuorumState,
+    describe_brokers, inspection_request, is_leaderless,
+};
+pub use findings::{AsideLog, distinct, findings_in};
+pub use safe_to_stop::{AtRisk, Majority, StopCheck, Verdict};
+pub use versions::{NodeVersion, Versions};

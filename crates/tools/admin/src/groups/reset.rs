@@ -1,0 +1,247 @@
+//! New offsets for a group without members: the plan, and its execution. A share group gets new start offsets, and
+//! forgets its records in flight.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use serde::Serialize;
+
+use super::commit::commit_offsets;
+use super::listing::{SHARE, listed_groups};
+use super::offsets::{EARLIEST, FoundOffsets, LATEST, TopicPartition, committed_offsets, current_leaders, offsets_at};
+use super::share::{alter_share_offsets, share_windows};
+use crate::brokers::Brokers;
+use crate::error_advice::refusal;
+
+/// The offsets of a group. A share group has partitions without one, until a member fetches from them.
+type Offsets = BTreeMap<TopicPartition, Option<i64>>;
+
+/// Where a reset puts the offsets. Each is clamped to the range between its partition's start and end offsets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ResetTarget {
+    /// The oldest record.
+    Earliest,
+    /// The end, after the last record.
+    Latest,
+    /// This offset.
+    Offset(i64),
+    /// This many records forward, or back if negative.
+    Shift(i64),
+    /// The first record at or after this time, in milliseconds since 1970.
+    Timestamp(i64),
+    /// The first record that is younger than this.
+    Duration(Duration),
+}
+
+/// What to reset, and to where.
+#[derive(Debug, Clone)]
+pub struct Reset {
+    /// The group id.
+    pub group: String,
+    /// Topics or some of their partitions, as in `orders:0,3`. None means all topics for which the group has offsets.
+    pub topics: Vec<String>,
+    /// The new position.
+    pub target: ResetTarget,
+    /// Whether the group must be a share group. A missing group is then created as one.
+    pub share: bool,
+}
+
+/// The offsets before and after a reset.
+#[derive(Debug, Clone, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ResetPlan {
+    /// The group id.
+    pub group: String,
+    /// Whether the offsets have been committed.
+    pub executed: bool,
+    /// The partitions, sorted.
+    pub partitions: Vec<ResetPartition>,
+    /// Whether the group is a share group.
+    #[serde(skip)]
+    pub is_share: bool,
+    /// One text for each partition whose state the coordinator couldn't read.
+    #[serde(skip)]
+    pub warnings: Vec<String>,
+}
+
+/// One partition of a [`ResetPlan`].
+#[derive(Debug, Clone, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ResetPartition {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's number.
+    pub partition: i32,
+    /// The group's offset, if it has one.
+    pub before: Option<i64>,
+    /// The new offset.
+    pub after: i64,
+    /// The high watermark.
+    #[serde(skip)]
+    pub end: i64,
+}
+
+impl Reset {
+    /// Computes the new offsets, and changes nothing. It refuses a group with members.
+    pub async fn plan(&self, brokers: &mut Brokers) -> Result<ResetPlan> {
+        let name = &self.group;
+        let listed = listed_groups(brokers).await?;
+        let listed = listed.iter().find(|group| group.group == *name);
+        let is_share = listed.map_or(self.share, |group| group.kind == SHARE);
+        if let Some(group) = listed {
+            let (kind, state) = (&group.kind, &group.state);
+            ensure!(
+                is_share || !self.share,
+                "group {name} is a {kind} group, not a share group"
+            );
+            ensure!(
+                group.is_empty(),
+                "group {name} has members (state {state}): stop them first, or they overwrite the new offsets"
+            );
+        }
+        let (mut before, mut warnings) = (Offsets::new(), Vec::new());
+        if !is_share {
+            let committed = committed_offsets(brokers, name).await?;
+            before.extend(committed.into_iter().map(|(place, it)| (place, Some(it.offset))));
+        } else if listed.is_some() {
+            let found = share_windows(brokers, name, false).await?;
+            warnings = found.warnings;
+            before.extend(
+                found
+                    .windows
+                    .into_iter()
+                    .map(|(place, (it, _))| (place, it.start_offset)),
+            );
+        }
+        let leaders = current_leaders(brokers).await?;
+        let wanted = self.wanted(&leaders, &before)?;
+        Ok(ResetPlan {
+            group: name.clone(),
+            executed: false,
+            partitions: self.targets(brokers, &leaders, &wanted, &before).await?,
+            is_share,
+            warnings,
+        })
+    }
+
+    fn wanted(&self, leaders: &BTreeMap<TopicPartition, i32>, committed: &Offsets) -> Result<BTreeSet<TopicPartition>> {
+        if self.topics.is_empty() {
+            let topics: BTreeSet<&str> = committed.keys().map(|(topic, _)| topic.as_str()).collect();
+            let of_topics = leaders.keys().filter(|(topic, _)| topics.contains(topic.as_str()));
+            return Ok(of_topics.cloned().collect());
+        }
+        let mut wanted = BTreeSet::new();
+        for text in &self.topics {
+            let (topic, partitions) = match text.split_once(':') {
+                None => (text.as_str(), None),
+                Some((topic, list)) => {
+                    let numbers = list.split(',').map(|number| number.trim().parse::<i32>());
+                    let numbers: Result<BTreeSet<i32>, _> = numbers.collect();
+                    let numbers = numbers.with_context(|| {
+                        format!("invalid --topic {text}: expected TOPIC or TOPIC:PARTITIONS, as in orders:0,3")
+                    })?;
+                    (topic, Some(numbers))
+                }
+            };
+            let present: BTreeSet<i32> = leaders
+                .keys()
+                .filter(|(name, _)| name == topic)
+                .map(|(_, index)| *index)
+                .collect();
+            ensure!(!present.is_empty(), "no topic {topic}; see `klamm topic list`");
+            for index in partitions.as_ref().unwrap_or(&present) {
+                ensure!(present.contains(index), "topic {topic} has no partition {index}");
+                wanted.insert((topic.to_owned(), *index));
+            }
+        }
+        Ok(wanted)
+    }
+
+    async fn targets(
+        &self,
+        brokers: &mut Brokers,
+        leaders: &BTreeMap<TopicPartition, i32>,
+        wanted: &BTreeSet<TopicPartition>,
+        committed: &Offsets,
+    ) -> Result<Vec<ResetPartition>> {
+        let starts = offsets_at(brokers, leaders, wanted, EARLIEST).await?;
+        let ends = offsets_at(brokers, leaders, wanted, LATEST).await?;
+        let at_time = match self.target.timestamp()? {
+            Some(timestamp) => offsets_at(brokers, leaders, wanted, timestamp).await?,
+            None => BTreeMap::new(),
+        };
+        let mut partitions = Vec::new();
+        for place in wanted {
+            let (topic, partition) = place.clone();
+            let (Some(start), Some(end)) = (found(&starts, place)?, found(&ends, place)?) else {
+                bail!("the start and end offsets of partition {partition} of topic {topic} are unknown");
+            };
+            let before = committed.get(place).copied().flatten();
+            let target = match self.target {
+                ResetTarget::Earliest => start,
+                ResetTarget::Latest => end,
+                ResetTarget::Offset(offset) => offset,
+                ResetTarget::Shift(records) => {
+                    let from = before.with_context(|| {
+                        format!("the group has no committed offset to shift in partition {partition} of topic {topic}")
+                    })?;
+                    from.saturating_add(records)
+                }
+                // If no record is at or after that time, use the end offset, as Kafka's tool does.
+                ResetTarget::Timestamp(_) | ResetTarget::Duration(_) => found(&at_time, place)?.unwrap_or(end),
+            };
+            partitions.push(ResetPartition {
+                topic,
+                partition,
+                before,
+                after: target.min(end).max(start),
+                end,
+            });
+        }
+        Ok(partitions)
+    }
+}
+
+impl ResetTarget {
+    fn timestamp(self) -> Result<Option<i64>> {
+        Ok(match self {
+            Self::Timestamp(timestamp) => Some(timestamp.max(0)),
+            Self::Duration(duration) => {
+                let then = SystemTime::now().duration_since(UNIX_EPOCH)?.saturating_sub(duration);
+                Some(i64::try_from(then.as_millis())?)
+            }
+            Self::Earliest | Self::Latest | Self::Offset(_) | Self::Shift(_) => None,
+        })
+    }
+}
+
+impl ResetPlan {
+    /// Commits the new offsets. The coordinator refuses them if a member has joined since the plan was made.
+    pub async fn execute(&mut self, brokers: &mut Brokers) -> Result<()> {
+        let mut offsets = BTreeMap::new();
+        for one in &self.partitions {
+            offsets.insert((one.topic.clone(), one.partition), one.after);
+        }
+        if self.is_share {
+            alter_share_offsets(brokers, &self.group, &offsets).await?;
+        } else {
+            commit_offsets(brokers, &self.group, &offsets).await?;
+        }
+        self.executed = true;
+        Ok(())
+    }
+}
+
+/// The offset that ListOffsets returned for a partition. A failed lookup is an error. If it were treated as "no
+/// matching record", the group would be reset to the end offset and skip records.
+fn found(offsets: &FoundOffsets, place: &TopicPartition) -> Result<Option<i64>> {
+    match offsets.get(place) {
+        Some(Ok(offset)) => Ok(*offset),
+        Some(Err(code)) => {
+            let what = format!("looking up partition {} of topic {}", place.1, place.0);
+            Err(refusal(&what, *code, None).unwrap_or_else(|| anyhow!("{what} failed")))
+        }
+        None => bail!("partition {} of topic {} has no leader now", place.1, place.0),
+    }
+}
