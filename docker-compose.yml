@@ -6,6 +6,7 @@
 # Bootstrap servers for clients on this machine: 127.0.0.1:19092,127.0.0.1:29092,127.0.0.1:39092
 # Bootstrap servers for containers in the same network: n1:9092,n2:9092,n3:9092
 # Metrics: http://127.0.0.1:19644/metrics, and the same on ports 29644 and 39644
+# Console: start with CONSOLE=:9680 before the command, and open http://127.0.0.1:19680
 #
 # With BIN_FROM=prebuilt, the image gets dist/klamm instead of compiling the binary. The file works with Compose v1.29 and v2.
 
@@ -26,6 +27,9 @@ x-environment: &environment
   KAFKA_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR: "3"
   KAFKA_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR: "2"
   KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: "0"
+  # The console has neither TLS nor sign-in here, like the listeners. Its port is published only to this machine.
+  KLAMM_CONSOLE_LISTENER: "${CONSOLE:-}"
+  KLAMM_CONSOLE_INSECURE: "true"
 
 x-node: &node
   image: klamm:local
@@ -43,7 +47,7 @@ services:
   n1:
     <<: *node
     hostname: n1
-    ports: ["127.0.0.1:19092:9094", "127.0.0.1:19644:9644"]
+    ports: ["127.0.0.1:19092:9094", "127.0.0.1:19644:9644", "127.0.0.1:19680:9680"]
     volumes: ["n1:/var/lib/kafka/data"]
     environment:
       <<: *environment

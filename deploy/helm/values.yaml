@@ -224,6 +224,12 @@ externalAccess:
       annotations: {}
   broker: *external
 
+# Each broker serves the console in the browser on its own loopback address: reach it with `kubectl port-forward POD 9680`.
+# Users sign in on the client listener, if it has SASL. `write` allows changes.
+console:
+  enabled: ""
+  write: false
+
 # The nodes serve the exporters' metrics themselves. Each `enabled` adds the service for them.
 metrics:
   jmx: {enabled: false}

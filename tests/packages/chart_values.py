@@ -37,6 +37,7 @@ REFUSED = {
     "service.type=LoadBalancer": "set listeners.client.protocol",
     f"{NODE_PORTS},listeners.external.protocol=PLAINTEXT,controller.replicaCount=5": "needs 5 nodePorts",
     "controller.controllerOnly=true": "needs a broker.replicaCount",
+    "console.write=true": "it needs console.enabled",
     "controller.racks={a,b}": "needs 3 entries",
 }
 
@@ -76,6 +77,14 @@ class ValuesTest(unittest.TestCase):
     def test_own_values_may_feed_templates(self) -> None:
         values = {"own": {"partitions": 7}, "extraConfig": "num.partitions={{ .Values.own.partitions }}"}
         self.assertIn("num.partitions=7", first(render("shop", json.dumps(values)), "ConfigMap")["data"]["server.properties"])
+
+    def test_one_value_turns_the_console_on(self) -> None:
+        def settings(*values: str) -> str:
+            return str(first(render("shop", *values, files=()), "ConfigMap")["data"]["server.properties"])
+
+        self.assertNotIn("klamm.console", settings())
+        lines = "klamm.console.client.listener=CLIENT\nklamm.console.listener=127.0.0.1:9680\nklamm.console.write=false"
+        self.assertIn(lines, settings("console.enabled=true"))
 
     def test_sasl_values_alone_mean_sasl_plaintext(self) -> None:
         settings = first(render("shop", "sasl.client.users={app}", files=()), "ConfigMap")["data"]["server.properties"]

@@ -10,6 +10,7 @@ use commands::{
     AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, LogCommand,
     ProduceArgs, ProfileCommand, QuotaCommand, TopicCommand, TransactionCommand, UserCommand,
 };
+use console::ConsoleArguments;
 use verify::VerifyArgs;
 
 use crate::container::ContainerCommand;
@@ -56,6 +57,8 @@ pub(crate) enum Command {
     Produce(ProduceArgs),
     /// Read records and print them.
     Consume(ConsumeArgs),
+    /// Serve the console of a cluster to the browser.
+    Console(Box<ConsoleArguments>),
     /// Test a cluster: write and read records, optionally inject faults, and check that no acknowledged record is
     /// lost.
     Verify(Box<VerifyArgs>),
@@ -107,6 +110,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Profile(command) => command.run(),
         Command::Produce(args) => args.run(&runtime()?),
         Command::Consume(args) => return args.run(&runtime()?),
+        Command::Console(args) => args.run(),
         Command::Verify(args) => args.run(),
         Command::Bench(command) => command.run(),
         Command::Healthcheck(args) => args.run(),

@@ -15,6 +15,7 @@ use broker::BrokerContext;
 use config::ServerConfig;
 use controller::Controller;
 use controller::raft::MetadataQuorum;
+use http_server::HttpListener;
 use login::{FailedLogins, LoginMetrics};
 use metadata::{MetadataImage, StopPartition, StopRisks, StopVoter, risks_of_stopping};
 use rpc::proto::QuorumStatusReply;
@@ -22,7 +23,6 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use types::BrokerId;
 
-use crate::http_listener::HttpListener;
 use crate::metrics::{MetricsFormat, NodeMetrics, ScrapeOptions};
 
 /// How long `/readyz` waits for the broker to apply new metadata. The wait keeps a brief lag from failing the readiness

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use ::node::{Entropy, Node, NodeEnvironment, NodeError, NodeThreads};
 use broker::SystemClock;
 use config::ServerConfig;
+use http_server::{HttpListener, Reuse};
 use login::NodeSecurity;
 use metadata::levels::Release;
 use rpc::SocketBudget;
@@ -13,8 +14,8 @@ use types::{BootId, Clock, random_uuid};
 
 use crate::error_text::{directory_error, port_error};
 use crate::http::{self, NodeHealth};
-use crate::http_listener::HttpListener;
 use crate::listening::bind;
+use crate::node_console;
 use crate::open_files::FileShares;
 use crate::sockets::Sockets;
 
@@ -33,11 +34,16 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
     if let Some(endpoint) = &config.http_listener {
         let bound = bind(endpoint, &config.listeners, config.network.listen_backlog).await;
         let listener = HttpListener {
+            name: "klamm.http.listener",
             socket: bound.map_err(|error| port_error("klamm.http.listener", &error.into()))?,
             budget: SocketBudget::new(shares.http, shares.http),
+            tls: None,
+            reuse: Reuse::Never,
         };
         http::serve(listener, Arc::clone(&health));
     }
+    let host_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let console = node_console::start(&config, &host_name, shares.console).await?;
     let environment = NodeEnvironment {
         release: Release::current(),
         network: Arc::new(security.network.clone()),
@@ -46,7 +52,7 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
         clock,
         entropy: Entropy::System,
         boot_id: boot_id(),
-        host_name: rustix::system::uname().nodename().to_string_lossy().into_owned(),
+        host_name,
         threads: NodeThreads::Own,
     };
     let sockets = Arc::new(Sockets {
@@ -54,6 +60,7 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
         health,
         security,
         shares,
+        console,
     });
     Node::start(config, environment, sockets).await.map_err(advised)
 }

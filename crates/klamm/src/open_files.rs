@@ -15,6 +15,8 @@ pub(crate) struct FileShares {
     pub(crate) nodes: usize,
     /// Connections to the HTTP endpoints. As many more may ask at once.
     pub(crate) http: usize,
+    /// Connections of browsers to the console. They come out of what is left, because most nodes serve none.
+    pub(crate) console: usize,
 }
 
 impl FileShares {
@@ -36,6 +38,7 @@ impl FileShares {
             clients: limit.saturating_sub(logs + 3 * nodes + 2 * http + rest).max(16),
             nodes,
             http,
+            console: rest / 4,
         }
     }
 }

@@ -85,8 +85,15 @@ pub(crate) fn run(arguments: &ServerArguments) -> ExitCode {
     logging::start(arguments.log_format, &arguments.log);
     // A panic in any task aborts the process. Otherwise the node would keep running without that task, for example
     // without its Raft task. Only a panic in a login is spared, because a stranger's bytes may have caused it.
+    // So is one in the console, which shares no state with the node.
     let report = std::panic::take_hook();
     login::set_panic_hook(move |panic| {
+        if std::thread::current().name() == Some(console::THREAD_NAME) {
+            // The panic's message is left out, because it may quote a record.
+            let location = panic.location().map(ToString::to_string);
+            tracing::error!(location, effect = "its request fails", "the console panicked");
+            return;
+        }
         tracing::error!(%panic, effect = "the process aborts", "a task panicked");
         report(panic);
         std::process::abort();

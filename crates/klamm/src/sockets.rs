@@ -6,6 +6,7 @@ use std::sync::Arc;
 use ::node::{PortError, Ports};
 use broker::{BrokerContext, BrokerServer, connection_limits};
 use config::{Listener, ServerConfig};
+use console::Console;
 use controller::Controller;
 use login::{Images, NodeSecurity};
 use rpc::{ConnectionLimits, GrpcServer, Services, SocketBudget};
@@ -24,6 +25,7 @@ pub(crate) struct Sockets {
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) shares: FileShares,
+    pub(crate) console: Option<Console>,
 }
 
 impl Sockets {
@@ -46,6 +48,7 @@ impl Sockets {
             listeners = %join([&all.broker, &all.controller]),
             advertised_listeners = %join([&all.advertised, &all.advertised_controller]),
             http_listener = self.config.http_listener.as_ref().map(tracing::field::display),
+            console = self.console.as_ref().map(|console| tracing::field::display(console.link())),
             "listening"
         );
     }

@@ -33,6 +33,11 @@
 {{- if or $root.Klamm.hasZones (index $values $group).racks -}}
   {{- $_ := set $settings "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" -}}
 {{- end -}}
+{{- if and ($values.console).enabled (has "broker" $roles) -}}
+  {{- $_ := set $settings "klamm.console.listener" "127.0.0.1:9680" -}}
+  {{- $_ = set $settings "klamm.console.client.listener" $values.listeners.client.name -}}
+  {{- $_ = set $settings "klamm.console.write" (toString ($values.console.write | default false)) -}}
+{{- end -}}
 # If a key occurs twice, the later value applies.
 {{- include "klamm.lines" (list $root $settings) }}
 {{- include "klamm.securitySettings" $root }}

@@ -105,7 +105,7 @@ A template in another value may use it, too, and a name that begins with x- may 
   (list `kraft\.clusterId` (has $values.clusterId (list "" ($values.kraft).clusterId)) "an empty clusterId")
   (list `broker\.controllerOnly` false "the group controller") -}}
 {{- /* With an explicit `enabled: false`, the other values of a part may stay. */ -}}
-{{- range $path, $part := dict "externalAccess" $values.externalAccess "provisioning" $values.provisioning "brokerRackAwareness" $values.brokerRackAwareness "metrics.serviceMonitor" $values.metrics.serviceMonitor -}}
+{{- range $path, $part := dict "console" ($values.console | default dict) "externalAccess" $values.externalAccess "provisioning" $values.provisioning "brokerRackAwareness" $values.brokerRackAwareness "metrics.serviceMonitor" $values.metrics.serviceMonitor -}}
   {{- $rules = append $rules (list (print $path `\.`) (or $part.enabled (kindIs "bool" $part.enabled)) (print $path ".enabled")) -}}
 {{- end -}}
 {{- range $kind, $protocol := $state.protocols -}}

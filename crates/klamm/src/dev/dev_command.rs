@@ -12,10 +12,11 @@ use admin::output::{note, report_error};
 use admin::stop_signal::StopSignal;
 use anyhow::{Context, ensure};
 use clap::Args;
+use console::Console;
 use processes::{Layout, LocalCluster, NodeOptions, PortChoice};
 
-use super::secure_clients;
 use super::supervisor::{ANSWER_WITHIN, Supervisor};
+use super::{dev_console, secure_clients};
 use crate::server::DEBUG_BUILD;
 
 /// The first client port, unless the user chooses another one or it is in use.
@@ -51,6 +52,10 @@ pub(crate) struct DevArguments {
     /// Use any free ports.
     #[arg(long, conflicts_with = "port")]
     free_ports: bool,
+    /// The port of the console in the browser, or 0 for any free one [default: 9680 if it is free; with --quiet, no
+    /// console].
+    #[arg(long, value_name = "PORT")]
+    console_port: Option<u16>,
     /// Set a property on every node: --override key=value.
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
@@ -108,7 +113,12 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         },
     )?;
     cluster.wait_until_ready(|| stop.requested())?;
-    announce(arguments, &cluster, security.as_ref(), &data, began.elapsed())?;
+    // The console's port is bound last, so that a free one can't be a port that a node is about to bind.
+    let has_console = !arguments.quiet || arguments.console_port.is_some();
+    let console = has_console.then(|| dev_console::start(arguments.console_port, &connection));
+    let console = console.transpose()?;
+    let link = console.as_ref().map(Console::link);
+    announce(arguments, &cluster, security.as_ref(), link, &data, began.elapsed())?;
     let mut supervisor = Supervisor::new(connection)?;
     while !stop.requested() {
         supervisor.check(&mut cluster)?;
@@ -155,6 +165,7 @@ fn announce(
     arguments: &DevArguments,
     cluster: &LocalCluster,
     security: Option<&LocalSecurity>,
+    console: Option<&str>,
     data: &Path,
     took: Duration,
 ) -> io::Result<()> {
@@ -170,6 +181,9 @@ fn announce(
     let mut out = io::stdout().lock();
     if arguments.quiet {
         writeln!(out, "bootstrap.servers={bootstrap}")?;
+        if let Some(link) = console {
+            writeln!(out, "console={link}")?;
+        }
         writeln!(out, "metrics=http://127.0.0.1:{metrics}/metrics")?;
         if let Some(security) = security {
             writeln!(out, "command.config={}", security.client_properties(ADMIN).display())?;
@@ -187,6 +201,17 @@ fn announce(
     )?;
     writeln!(out)?;
     writeln!(out, "  bootstrap servers  {bootstrap}")?;
+    if let Some(link) = console {
+        writeln!(out, "  console            {link}")?;
+    }
+    if let Some(security) = security {
+        let file = security.password_file(ADMIN);
+        writeln!(
+            out,
+            "  sign in as         {ADMIN}, with the password in {}",
+            file.display()
+        )?;
+    }
     writeln!(out, "  metrics            http://127.0.0.1:{metrics}/metrics")?;
     writeln!(out, "  process ids        {}", pids.join(" "))?;
     writeln!(out)?;

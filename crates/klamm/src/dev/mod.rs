@@ -1,6 +1,7 @@
 //! `klamm dev`: runs a cluster of real processes on this machine, for development and tests.
 
 mod dev_command;
+mod dev_console;
 mod secure_clients;
 mod supervisor;
 

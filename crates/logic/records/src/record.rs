@@ -87,6 +87,13 @@ impl Batch {
 }
 
 impl Records {
+    /// The decompressed bytes of the records that are still to come. Keys, values and headers stand in them unchanged,
+    /// so a search can rule out a whole batch without decoding it.
+    #[must_use]
+    pub fn remaining(&self) -> Bytes {
+        self.reader.rest()
+    }
+
     fn record(&mut self) -> Result<Record, &'static str> {
         let length = self
             .reader

@@ -5,6 +5,7 @@
 //! product's code, because a bug that the product and the check share would stay hidden.
 //!
 //! * [`Cluster`]: nodes on free loopback ports with a temporary folder. Several tests run their clusters at a time.
+//! * [`ConsoleProcess`], [`Visitor`]: the console, asked over plain HTTP.
 //! * [`Disk`]: a small disk for a node, which a test can fill.
 //! * [`Workload`]: idempotent producers with `acks=all` that keep sending during faults, and their [`History`].
 //! * [`History::check`]: each acknowledged record is in the log once (ACK-1), at the acknowledged offset (ACK-2) and in
@@ -16,6 +17,7 @@ mod admin;
 mod binary;
 mod broken_file;
 mod builder;
+mod console;
 mod deadline;
 mod disk;
 mod group;
@@ -30,6 +32,7 @@ pub use admin::{PartitionState, TopicSpec};
 pub use binary::klamm_binary;
 pub use broken_file::{Breakage, BrokenFile};
 pub use builder::ClusterBuilder;
+pub use console::{ConsoleProcess, Reply, Visitor};
 pub use deadline::{Deadline, wait_until};
 pub use disk::{Disk, can_break_disks, can_cut_power};
 pub use group::Group;

@@ -50,6 +50,16 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "Java classes of the older metrics reporters. Not loaded here.";
     "klamm.accept.metadata.loss": Boolean = "false", Any; ReadOnly Acts;
         "Whether the node starts although the controllers have lost metadata that it has seen. It then sets all its logs aside for a rescue. A controller on a copied directory then does not wait for all voters. Set it for one start only. Kafka doesn't have this key.";
+    "klamm.console.client.listener": String = null, Any; ReadOnly Acts;
+        "The name of the listener on which the console connects to the brokers. By default the first one with SASL, if there is one. Kafka doesn't have this key.";
+    "klamm.console.hosts": List = "", List; ReadOnly Acts;
+        "Further host names under which browsers reach a console without TLS, such as that of a proxy. Kafka doesn't have this key.";
+    "klamm.console.insecure": Boolean = "false", Any; ReadOnly Acts;
+        "Whether the console may listen beyond loopback without TLS or without sign-in. Kafka doesn't have this key.";
+    "klamm.console.listener": String = null, Any; ReadOnly Acts;
+        "The address of the console in the browser, as host:port or https://host:port. By default, or with an empty value, there is none. Kafka doesn't have this key.";
+    "klamm.console.write": Boolean = "false", Any; ReadOnly Acts;
+        "Whether the console offers changes. The user's ACLs still apply. Kafka doesn't have this key.";
     "klamm.empty.log.dirs.enable": Boolean = "true", Any; ReadOnly Acts;
         "Whether a log directory without meta.properties may be used. With false the node doesn't start, as in Kafka, because the disk may not be mounted. Kafka doesn't have this key.";
     "klamm.http.listener": String = null, Any; ReadOnly Acts;

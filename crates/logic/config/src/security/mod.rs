@@ -7,6 +7,7 @@ mod changes;
 #[cfg(test)]
 mod changes_tests;
 mod client;
+mod console;
 mod dynamic_secrets;
 mod first_users;
 mod jaas;
@@ -28,6 +29,7 @@ mod view;
 pub use changes::needs_restart;
 pub(crate) use changes::{check_change, is_of_tls_listener, is_security_key};
 pub use client::{ClientSecurity, SaslLogin};
+pub use console::ConsoleConfig;
 pub use jaas::login_module;
 pub use node::{
     AuthorizerConfig, ClusterSecret, EnabledMechanism, FirstPassword, FirstUser, ListenerSecurity, SecurityConfig,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use sasl::scram::{ScramCredential, ScramMechanism};
 use sasl::{Mechanism, Secret};
 
-use super::{ClientSecurity, OAuthValidation, TlsConfig};
+use super::{ClientSecurity, ConsoleConfig, OAuthValidation, TlsConfig};
 
 /// The security settings of a node. The default has no TLS, SASL or authorization.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -26,6 +26,8 @@ pub struct SecurityConfig {
     /// The SCRAM users that are created together with a new cluster, including those as which this node logs in. Each
     /// pair of name and mechanism occurs once.
     pub first_users: Vec<FirstUser>,
+    /// The console's listener, and how it lets users in. `None` if the node serves no console.
+    pub console: Option<Box<ConsoleConfig>>,
 }
 
 /// The security of one listener.

@@ -5,7 +5,8 @@ use super::read_sasl::enabled_mechanisms;
 use super::read_tls::JAVA_TRUSTSTORE;
 use super::view::View;
 use super::{
-    AuthorizerConfig, ClientSecurity, ClusterSecret, ListenerSecurity, SecurityConfig, TlsConfig, TokenConfig, review,
+    AuthorizerConfig, ClientSecurity, ClusterSecret, ConsoleConfig, ListenerSecurity, SecurityConfig, TlsConfig,
+    TokenConfig, review,
 };
 use crate::ConfigKey;
 use crate::broker_keys::broker_key;
@@ -54,6 +55,7 @@ impl SecurityConfig {
             config.to_controllers = config.to_nodes(view, name, listeners.controller_protocol, key);
         }
         config.read_first_users(view);
+        config.console = ConsoleConfig::read(view, node, &config).map(Box::new);
         config.refuse_java_truststore(view);
         if !config.listeners.is_empty() || config.authorizer.is_some() || config.cluster_secret.is_some() {
             refuse_false_protection(view);

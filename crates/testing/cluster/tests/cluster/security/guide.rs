@@ -90,10 +90,10 @@ impl Reader {
         fs::write(folder.path().join("ca.pem"), authority.certificate_pem()).unwrap();
         symlink(klamm_binary().unwrap(), folder.path().join("klamm")).unwrap();
         let mut ports = BTreeMap::new();
-        for (node, more) in cluster.nodes().iter().zip(free_ports(9).unwrap().chunks(3)) {
+        for (node, more) in cluster.nodes().iter().zip(free_ports(12).unwrap().chunks(4)) {
             let own = node.ports();
-            let real = [own.client, own.controller, more[0], more[1], more[2], own.http];
-            let written = [9092, 9093, 9094, 9095, 9096, 9644].map(|port| (node.id(), port));
+            let real = [own.client, own.controller, more[0], more[1], more[2], own.http, more[3]];
+            let written = [9092, 9093, 9094, 9095, 9096, 9644, 9680].map(|port| (node.id(), port));
             ports.extend(written.into_iter().zip(real));
         }
         let reader = Self {

@@ -2,6 +2,7 @@
 
 mod certificates;
 mod closed;
+mod console;
 mod dynamic_stores;
 mod forwarded;
 mod guide;

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use cluster::{klamm_binary, wait_until};
+use cluster::{Visitor, klamm_binary, wait_until};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 
 /// Waits for the `count`th line of `output` that has this text, and returns the rest of that line.
@@ -51,6 +51,9 @@ fn killed_nodes_are_started_again_and_a_closed_input_stops_all() {
     let mut pids: Vec<Pid> = printed("process ids", 1).split(' ').map(pid).collect();
     kill_process(pids[0], Signal::KILL).unwrap();
     printed("writes stalled for", 1);
+    let mut visitor = Visitor::of(&printed("console            http://", 1));
+    let shown = || Ok(visitor.get("/topics")?.body.contains("name=orders").then_some(()));
+    wait_until("the console to show the topic", 60, shown).unwrap();
     pids[0] = pid(&printed("node 1 is ready again, with process id", 1));
     klamm("produce orders second");
 

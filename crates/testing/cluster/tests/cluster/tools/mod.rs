@@ -2,6 +2,8 @@
 
 mod bench;
 mod careful_commands;
+mod console_changes;
+mod console_messages;
 mod dev;
 mod first_day;
 mod idle_memory;

@@ -1,0 +1,15 @@
+//! Serves HTTP/1.1 for the metrics port and for the console. Strangers can reach both.
+//!
+//! [`HttpListener`] accepts a connection and runs the TLS handshake. `connection` passes its requests to the routes.
+//!
+//! HTTP-1: the number of connections and the size of each request are limited, and so is each wait for a client.
+
+mod body;
+mod connection;
+mod listener;
+mod write_deadline;
+
+pub use body::read_body;
+pub use connection::{Peer, Reuse};
+pub use listener::HttpListener;
+pub use rpc::SocketBudget;

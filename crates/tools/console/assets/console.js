@@ -1,0 +1,15 @@
+// Every page works without this script. It adds live updates, filtering while typing, the palette and chart cursors.
+import { showLocalTimes } from "./dom.js";
+import { watchForms } from "./forms.js";
+import { listen } from "./live.js";
+import { presentOverlay, watchLinks } from "./navigation.js";
+import { watchPalette } from "./palette.js";
+import { watchPointer } from "./pointer.js";
+
+showLocalTimes(document);
+presentOverlay();
+watchLinks();
+watchForms();
+watchPalette();
+watchPointer();
+listen();

@@ -1,0 +1,24 @@
+//! The dialogs that change the cluster.
+//!
+//! A change is one function that only reads, and returns a `Draft`. The draft holds the requests as a future that
+//! hasn't started. So the preview, the command line and the change itself come from the same values.
+//!
+//! CHANGE-1: only a POST with the field `apply` starts that future, and only if changes are turned on.
+//!
+//! CHANGE-2: a change that loses something is applied only after its own preview, not after that of earlier values.
+
+mod acls;
+mod config;
+mod draft;
+mod effect;
+mod form;
+mod frame;
+mod groups;
+mod leaders;
+mod produce;
+mod table;
+mod topics;
+mod users;
+
+pub(crate) use acls::parameters_of as acl_parameters;
+pub(crate) use frame::{Outcome, dialog, submit};

@@ -1,0 +1,26 @@
+//! The table of changes, by their names in the URL.
+
+use super::draft::Draft;
+use super::form::Form;
+use super::{acls, config, groups, leaders, produce, topics, users};
+use crate::url::DIALOG;
+use crate::visit::Visit;
+
+/// The draft of the change that the URL names. `None` if there is no such change, or if changes are turned off.
+pub(super) async fn draft(visit: &Visit, form: &Form<'_>) -> Option<Draft> {
+    Some(match visit.url.get(DIALOG).filter(|_| visit.may_write)? {
+        "create-topic" => Box::pin(topics::create(visit, form)).await,
+        "add-partitions" => Box::pin(topics::add_partitions(visit, form)).await,
+        "delete-topic" => Box::pin(topics::delete(visit, form)).await,
+        "edit-config" => Box::pin(config::edit(visit, form)).await,
+        "produce" => Box::pin(produce::produce(visit, form)).await,
+        "reset-offsets" => Box::pin(groups::reset_offsets(visit, form)).await,
+        "delete-group" => Box::pin(groups::delete_group(visit, form)).await,
+        "create-user" => Box::pin(users::create(visit, form)).await,
+        "delete-user" => Box::pin(users::delete(visit, form)).await,
+        "add-acl" => Box::pin(acls::add(visit, form)).await,
+        "delete-acl" => Box::pin(acls::delete(visit, form)).await,
+        "elect-leaders" => Box::pin(leaders::elect(visit, form)).await,
+        _ => return None,
+    })
+}

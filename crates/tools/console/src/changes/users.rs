@@ -1,0 +1,111 @@
+//! Creates and deletes SCRAM users.
+
+use std::sync::Arc;
+
+use admin::acls::principal;
+use admin::node_users::harm_to_brokers;
+use admin::users::{Change, DEFAULT_ITERATIONS, alter_user};
+use maud::html;
+use sasl::Secret;
+use sasl::scram::ScramMechanism;
+
+use super::draft::{Done, Draft, Hold, Plan};
+use super::effect::{refused, warning};
+use super::form::Form;
+use crate::command_line::CommandLine;
+use crate::pages::access::Rules;
+use crate::problem::{Answer, Problem};
+use crate::ui::form::Field;
+use crate::ui::format;
+use crate::viewer::Viewer;
+use crate::visit::Visit;
+
+/// `create-user`.
+pub(super) async fn create(visit: &Visit, form: &Form<'_>) -> Draft {
+    let fields = html! {
+        (Field::new("user", "Name").required().text(form.text("user")))
+        div.fields {
+            (Field::new("password", "Password").required().password("new-password"))
+            (Field::new("repeated", "The password again").required().password("new-password"))
+        }
+    };
+    Draft::new("Create a user", "Create", fields, plan_creation(visit, form).await)
+}
+
+async fn plan_creation(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
+    let (viewer, name) = (Arc::clone(&visit.viewer), form.text("user").to_owned());
+    if name.is_empty() {
+        return Err(Hold::Incomplete("Enter a name to see what will be created.".to_owned()));
+    }
+    if name.starts_with("User:") {
+        return Err(Hold::Invalid("Enter the name without `User:`.".to_owned()));
+    }
+    let rules = Rules::recent(&viewer, form.max_age()).await?;
+    if rules.users.as_ref().map_err(Problem::clone)?.contains_key(&name) {
+        let text = "This user exists already. `klamm user passwd` changes a password.";
+        return Err(Hold::Invalid(text.to_owned()));
+    }
+    let effect = html! {
+        p {
+            "Lets " strong { (format::name(&name)) } " log in with SCRAM-SHA-256 or SCRAM-SHA-512."
+            @if let Some(count @ 1..) = acls_of(&rules, &name) {
+                " The name already has " (format::plural(count, "ACL")) "."
+            }
+            " The command asks for the password."
+        }
+    };
+    let command = CommandLine::new(&viewer, ["user", "create"]).name(&name);
+    let password = (form.raw("password") == form.raw("repeated")).then(|| Secret::new(form.raw("password").to_owned()));
+    Ok(Plan::new(effect, command, async move {
+        let change = Change::Set {
+            password: password.ok_or_else(|| Problem::failed("The passwords differ."))?,
+            iterations: DEFAULT_ITERATIONS,
+        };
+        let changes = ScramMechanism::ALL.map(|mechanism| (mechanism, change.clone()));
+        send(&viewer, &name, &changes).await?;
+        Ok(Done::here(format!("Created user {name}")))
+    }))
+}
+
+/// `delete-user`.
+pub(super) async fn delete(visit: &Visit, form: &Form<'_>) -> Draft {
+    let name = form.subject("user");
+    let plan = plan_deletion(visit, form).await;
+    Draft::new(format!("Delete user {name}"), "Delete", html! {}, plan).confirmed_by(name)
+}
+
+async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
+    let (viewer, name) = (Arc::clone(&visit.viewer), form.subject("user").to_owned());
+    let rules = Rules::recent(&viewer, form.max_age()).await?;
+    let held = rules.users.as_ref().map_err(Problem::clone)?.get(&name);
+    let held = held.ok_or_else(|| Hold::Invalid(format!("There is no user {name}.")))?;
+    let changes = Vec::from_iter(held.keys().map(|mechanism| (*mechanism, Change::Delete)));
+    if let Some(harm) = harm_to_brokers(&mut *viewer.brokers().await?, &name, &ScramMechanism::ALL).await {
+        return Err(Hold::Invalid(format!("The user can't be deleted, because {harm}.")));
+    }
+    let effect = html! {
+        p {
+            "The user can't log in with a password any more. Open connections, quotas and delegation tokens stay."
+            @if let Some(count @ 1..) = acls_of(&rules, &name) {
+                " The name keeps its " (format::plural(count, "ACL")) "."
+            }
+        }
+        @if viewer.user.as_ref() == Some(&name) { (warning("You are signed in as this user, and will be locked out.")) }
+    };
+    let command = CommandLine::new(&viewer, ["user", "delete"]).name(&name);
+    Ok(Plan::new(effect, command, async move {
+        send(&viewer, &name, &changes).await?;
+        Ok(Done::here(format!("Deleted user {name}")))
+    }))
+}
+
+async fn send(viewer: &Viewer, name: &str, changes: &[(ScramMechanism, Change)]) -> Answer<()> {
+    let altered = alter_user(&mut viewer.any_broker().await?, name, changes).await;
+    altered.map_err(|error| refused(error, "Alter on the cluster"))
+}
+
+/// The number of ACLs that name the user, if they can be listed.
+fn acls_of(rules: &Rules, name: &str) -> Option<usize> {
+    let (acls, principal) = (rules.acls.as_ref().ok()?.as_ref()?, principal(name));
+    Some(acls.iter().filter(|acl| acl.principal == principal).count())
+}

@@ -1,0 +1,23 @@
+//! A topic's records: the list with its search, live, and the side panel.
+//!
+//! * `wish`: what the URL asks for. `search`: the search field.
+//! * `read`: Fetch in both directions, merged over partitions. `tail`: what live reads.
+//! * `row`, `framing`, `json`: what is kept of a record, and what its bytes are.
+//! * `tab`, `feed`, `live`, `single`: the first render, the stream, and one record. `view`: their markup.
+
+mod feed;
+mod framing;
+mod json;
+mod live;
+mod read;
+mod row;
+mod search;
+mod single;
+mod tab;
+mod tail;
+mod view;
+mod wish;
+
+pub(crate) use feed::feed;
+pub(crate) use single::{download, panel};
+pub(crate) use tab::tab;

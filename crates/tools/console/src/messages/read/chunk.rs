@@ -1,0 +1,194 @@
+//! Turns the batches of one partition in one Fetch response into rows. This is the work that takes processor time.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
+
+use bytes::Bytes;
+use records::{Batch, BatchError, Record, Records, Tail, batches};
+
+use super::lane::Direction;
+use super::scan::Rules;
+use crate::messages::row::{Content, Row, Standing};
+
+/// The size to which one batch may decompress. A larger batch is listed as unreadable.
+const BATCH_BYTES_MAX: usize = 64 << 20;
+
+/// What a leader has returned for one partition.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Fetched {
+    /// Batches. The last one may be cut off.
+    pub(super) bytes: Bytes,
+    /// The first offset and the producer id of each aborted transaction that overlaps the batches. `None` for
+    /// `read_uncommitted`, which is used only above the last stable offset.
+    pub(super) aborted: Option<Vec<(i64, i64)>>,
+}
+
+/// Fetched batches, of which the records in `offsets` are wanted.
+#[derive(Debug)]
+pub(super) struct Chunk {
+    pub(super) partition: i32,
+    pub(super) offsets: Range<i64>,
+    pub(super) fetched: Fetched,
+}
+
+/// What a [`Chunk`] has held.
+#[derive(Debug, Default)]
+pub(super) struct Scanned {
+    pub(super) partition: i32,
+    /// The matches, in the direction of reading.
+    pub(super) rows: Vec<Row>,
+    /// The offset at which reading continues.
+    pub(super) position: i64,
+    /// Whether the scan has stopped before the end of the chunk.
+    pub(super) is_cut: bool,
+    /// No record further on has a better timestamp than this, if the partition's timestamps ascend.
+    pub(super) frontier: Option<i64>,
+    pub(super) records: u64,
+    /// The size of the records after decompression.
+    pub(super) bytes: u64,
+}
+
+impl Fetched {
+    /// The batches with records, without transaction markers. Only a pass in ascending order can tell which are
+    /// aborted, because a producer's abort marker ends its aborted transaction, and its next one may commit.
+    pub(super) fn data_batches(&self) -> Vec<(Batch, Standing)> {
+        let mut coming = BTreeSet::from_iter(self.aborted.iter().flatten().copied());
+        let mut aborting = BTreeSet::new();
+        let mut data = Vec::new();
+        for batch in batches(&self.bytes, Tail::MayBeTruncated).flatten() {
+            let header = batch.header;
+            while let Some(&(first_offset, producer)) = coming.first()
+                && first_offset <= header.last_offset().0
+            {
+                coming.pop_first();
+                aborting.insert(producer);
+            }
+            if header.is_control() {
+                if matches!(batch.end_transaction_marker(), Ok(Some(marker)) if !marker.committed) {
+                    aborting.remove(&header.producer_id.0);
+                }
+            } else if header.record_count > 0 {
+                let standing = match &self.aborted {
+                    None if header.is_transactional() => Standing::Undecided,
+                    Some(_) if header.is_transactional() && aborting.contains(&header.producer_id.0) => {
+                        Standing::Aborted
+                    }
+                    _ => Standing::Committed,
+                };
+                data.push((batch, standing));
+            }
+        }
+        data
+    }
+}
+
+/// The records of a batch whose CRC is right.
+pub(super) fn records_of(batch: &Batch) -> Result<Records, BatchError> {
+    batch.check_crc()?;
+    batch.records_within(BATCH_BYTES_MAX)
+}
+
+impl Chunk {
+    /// Scans until the chunk ends, `rows_max` records have matched, or `bytes_max` bytes are decompressed.
+    pub(super) fn scan(&self, rules: &Rules, rows_max: usize, bytes_max: u64) -> Scanned {
+        let direction = rules.direction;
+        let mut data = self.fetched.data_batches();
+        if direction == Direction::Backward {
+            data.reverse();
+        }
+        let mut scanned = Scanned {
+            partition: self.partition,
+            position: direction.near(&self.offsets),
+            ..Scanned::default()
+        };
+        for (batch, standing) in data {
+            let header = batch.header;
+            let offsets = header.base_offset.0.max(self.offsets.start)..header.next_offset().0.min(self.offsets.end);
+            if offsets.is_empty() || (standing == Standing::Aborted && !rules.shows_uncommitted) {
+                continue;
+            }
+            let room = rows_max.saturating_sub(scanned.rows.len());
+            if room == 0 || scanned.bytes >= bytes_max {
+                scanned.is_cut = true;
+                return scanned;
+            }
+            let row = |offset, timestamp, content| Row {
+                partition: self.partition,
+                offset,
+                timestamp,
+                standing,
+                content,
+            };
+            let before = scanned.position;
+            scanned.position = direction.far(&offsets);
+            scanned.frontier = Some(header.largest_timestamp().0);
+            match matches_in(&batch, &offsets, rules, room, &mut scanned.bytes) {
+                Ok(found) => {
+                    if found.len() == room
+                        && let Some(last) = found.back()
+                    {
+                        scanned.position = direction.far(&(last.offset.0..last.offset.0 + 1));
+                        scanned.frontier = Some(last.timestamp.0);
+                        scanned.is_cut = true;
+                    }
+                    let content = |record| Ok(Content::of(record, &rules.filter));
+                    let rows = found.iter().map(|it| row(it.offset.0, it.timestamp.0, content(it)));
+                    scanned.rows.extend(rows);
+                }
+                Err(error) => {
+                    // The row stands at the far end of its batch, so a cursor before the row still includes the batch.
+                    let offset = scanned.position.clamp(offsets.start, offsets.end - 1);
+                    let (first, last) = (header.base_offset.0, header.last_offset().0);
+                    let reason = format!("The batch with the offsets {first} to {last} can't be read: {error}");
+                    scanned.rows.push(row(offset, header.max_timestamp.0, Err(reason)));
+                }
+            }
+            let passed = scanned
+                .position
+                .abs_diff(before)
+                .min(offsets.end.abs_diff(offsets.start));
+            scanned.records += passed.min(header.record_count.unsigned_abs().into());
+            if scanned.is_cut {
+                return scanned;
+            }
+        }
+        scanned.position = direction.far(&self.offsets);
+        scanned
+    }
+}
+
+/// The first `room` matches of a batch, in the direction of reading. Adds the decompressed size to `bytes`.
+fn matches_in(
+    batch: &Batch,
+    offsets: &Range<i64>,
+    rules: &Rules,
+    room: usize,
+    bytes: &mut u64,
+) -> Result<VecDeque<Record>, BatchError> {
+    let records = records_of(batch).inspect_err(|error| {
+        if matches!(error, BatchError::DecompressedTooLarge { .. }) {
+            *bytes += BATCH_BYTES_MAX as u64;
+        }
+    })?;
+    let payload = records.remaining();
+    *bytes += payload.len() as u64;
+    let mut found = VecDeque::new();
+    if !rules.filter.may_match(&payload) {
+        return Ok(found);
+    }
+    for record in records {
+        let record = record?;
+        if !offsets.contains(&record.offset.0) || !rules.filter.matches(&record) {
+            continue;
+        }
+        match rules.direction {
+            Direction::Forward if found.len() == room => break,
+            Direction::Forward => found.push_back(record),
+            Direction::Backward => {
+                found.push_front(record);
+                found.truncate(room);
+            }
+        }
+    }
+    Ok(found)
+}

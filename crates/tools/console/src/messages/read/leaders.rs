@@ -1,0 +1,320 @@
+//! Sends ListOffsets and Fetch to the leaders of one topic.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use admin::error_advice::accepted;
+use admin::explain::causes;
+use admin::groups::EARLIEST;
+use admin::message_fields::topic_name;
+use futures::{StreamExt as _, stream};
+use tokio::time::{sleep, timeout};
+use types::{ErrorCode, Uuid};
+use wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use wire::messages::{BrokerId, FetchRequest, FetchResponse, ListOffsetsRequest};
+use wire::protocol::Request;
+
+use super::chunk::Fetched;
+use super::lane::{Ask, Miss};
+use crate::problem::{Answer, Problem};
+use crate::viewer::Viewer;
+
+/// Newer versions of Fetch identify topics by id only.
+const FETCH_VERSION_MAX: i16 = 12;
+/// The replica id of a client.
+const NO_REPLICA: BrokerId = BrokerId(-1);
+/// The wait for a leader's offsets. A frozen broker delays the other partitions for this long.
+const OFFSETS_WAIT: Duration = Duration::from_secs(2);
+/// The wait for a leader's records.
+const FETCH_WAIT: Duration = Duration::from_secs(5);
+/// The pause before a request is repeated with new metadata.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// How often offsets are requested from a leader that has failed.
+const OFFSETS_ATTEMPTS: usize = 3;
+/// The requests in flight. The viewer's pool keeps as many sets of connections open.
+const REQUESTS_MAX: usize = 4;
+/// The reason for an offline partition.
+const NO_LEADER: &str = "offline, without a leader";
+
+/// Kafka's `isolation.level`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Isolation {
+    Uncommitted = 0,
+    Committed = 1,
+}
+
+/// The result of ListOffsets.
+#[derive(Debug, Default)]
+pub(crate) struct Listed {
+    /// The offset by partition. It is -1 if no record matches.
+    pub(crate) offsets: BTreeMap<i32, i64>,
+    /// The timestamp of the record at that offset, by partition.
+    pub(super) timestamps: BTreeMap<i32, i64>,
+    /// Why the other partitions have no offset.
+    pub(crate) troubles: BTreeMap<i32, String>,
+}
+
+/// The answer for each partition of a round.
+pub(super) type Answers = Vec<(Ask, Result<Fetched, Miss>)>;
+
+/// The partitions of a topic with their leaders.
+#[derive(Debug, Clone)]
+pub(crate) struct Leaders {
+    viewer: Arc<Viewer>,
+    topic: String,
+    topic_id: Uuid,
+    /// The leader is -1 for an offline partition.
+    leaders: BTreeMap<i32, i32>,
+}
+
+impl Leaders {
+    /// Reads the topic's metadata.
+    pub(crate) async fn find(viewer: &Arc<Viewer>, topic: &str) -> Answer<Self> {
+        let mut leaders = Self {
+            viewer: Arc::clone(viewer),
+            topic: topic.to_owned(),
+            topic_id: Uuid::nil(),
+            leaders: BTreeMap::new(),
+        };
+        // The first attempt may have used a pooled connection to a broker that has stopped since.
+        if leaders.refresh().await.is_err() {
+            leaders.refresh().await?;
+        }
+        Ok(leaders)
+    }
+
+    /// Reads the metadata again. After an error, the previous leaders stay.
+    pub(crate) async fn refresh(&mut self) -> Answer<()> {
+        let mut brokers = self.viewer.brokers().await?;
+        let names = [self.topic.as_str()];
+        let metadata = timeout(OFFSETS_WAIT, brokers.refresh(Some(&names))).await;
+        let metadata = metadata.map_err(|_| Problem::Unreachable(format!("No answer within {OFFSETS_WAIT:?}.")))??;
+        for topic in metadata.topics {
+            let name = &self.topic;
+            if ErrorCode::from_code(topic.error_code) == ErrorCode::UnknownTopicOrPartition {
+                return Err(Problem::missing(format!("There is no topic {name}.")));
+            }
+            accepted(&format!("describing topic {name}"), topic.error_code, None)
+                .map_err(|error| Problem::from(error).needing(format!("Describe on topic {name}")))?;
+            let partitions = topic.partitions.iter();
+            self.leaders = partitions.map(|one| (one.partition_index, one.leader_id.0)).collect();
+            self.topic_id = topic.topic_id;
+        }
+        Ok(())
+    }
+
+    /// The topic's id. It changes when the topic is deleted and created again.
+    pub(crate) fn topic_id(&self) -> Uuid {
+        self.topic_id
+    }
+
+    /// The topic's partitions, in ascending order.
+    pub(crate) fn partitions(&self) -> Vec<i32> {
+        self.leaders.keys().copied().collect()
+    }
+
+    /// The offset of each partition's first record at or after `timestamp`, which may be one of the special values.
+    pub(crate) async fn offsets(&mut self, partitions: Vec<i32>, timestamp: i64, isolation: Isolation) -> Listed {
+        let mut listed = Listed::default();
+        let mut wanted = partitions;
+        for attempt in 1..=OFFSETS_ATTEMPTS {
+            let mut led: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
+            for partition in std::mem::take(&mut wanted) {
+                led.entry(self.leader_of(partition)).or_default().push(partition);
+            }
+            let mut calls = Vec::new();
+            for (leader, partitions) in led {
+                calls.push(self.offsets_from(leader, partitions, timestamp, isolation));
+            }
+            let answers: Vec<_> = stream::iter(calls).buffer_unordered(REQUESTS_MAX).collect().await;
+            for (partition, answer) in answers.into_iter().flatten() {
+                match answer {
+                    Ok((offset, timestamp)) => {
+                        listed.offsets.insert(partition, offset);
+                        listed.timestamps.insert(partition, timestamp);
+                    }
+                    Err(Miss::Passing(reason)) if attempt < OFFSETS_ATTEMPTS && reason != NO_LEADER => {
+                        wanted.push(partition);
+                    }
+                    Err(miss) => listed.troubles.extend([(partition, miss.to_string())]),
+                }
+            }
+            if wanted.is_empty() {
+                break;
+            }
+            self.pause_and_refresh().await;
+        }
+        listed
+    }
+
+    /// Fetches from all leaders. The error is a refusal that concerns the whole topic.
+    pub(super) async fn fetch(&mut self, asks: Vec<Ask>) -> Answer<Answers> {
+        let mut requests: BTreeMap<(i32, bool), Vec<Ask>> = BTreeMap::new();
+        for ask in asks {
+            let leader = self.leader_of(ask.partition);
+            requests.entry((leader, ask.is_stable)).or_default().push(ask);
+        }
+        let mut calls = Vec::new();
+        for ((leader, is_stable), asks) in requests {
+            calls.push(self.fetch_from(leader, asks, is_stable));
+        }
+        let results: Vec<_> = stream::iter(calls).buffer_unordered(REQUESTS_MAX).collect().await;
+        let mut answers = Answers::new();
+        for result in results {
+            answers.extend(result?);
+        }
+        if answers
+            .iter()
+            .any(|(_, answer)| matches!(answer, Err(Miss::Passing(_))))
+        {
+            self.pause_and_refresh().await;
+        }
+        for (ask, answer) in &mut answers {
+            if let Err(Miss::StartsAt(start)) = answer {
+                let listed = self
+                    .offsets(vec![ask.partition], EARLIEST, Isolation::Uncommitted)
+                    .await;
+                *start = listed.offsets.get(&ask.partition).copied().unwrap_or(-1);
+            }
+        }
+        Ok(answers)
+    }
+
+    fn leader_of(&self, partition: i32) -> i32 {
+        self.leaders.get(&partition).copied().unwrap_or(-1)
+    }
+
+    async fn pause_and_refresh(&mut self) {
+        sleep(RETRY_PAUSE).await;
+        // If this fails, so does the next request, which reports the reason.
+        self.refresh().await.ok();
+    }
+
+    async fn offsets_from(
+        &self,
+        leader: i32,
+        partitions: Vec<i32>,
+        timestamp: i64,
+        isolation: Isolation,
+    ) -> BTreeMap<i32, Result<(i64, i64), Miss>> {
+        let asked = |&index: &i32| {
+            ListOffsetsPartition::default()
+                .with_partition_index(index)
+                .with_timestamp(timestamp)
+        };
+        let topic = ListOffsetsTopic::default()
+            .with_name(topic_name(&self.topic))
+            .with_partitions(partitions.iter().map(asked).collect());
+        let request = ListOffsetsRequest::default()
+            .with_replica_id(NO_REPLICA)
+            .with_isolation_level(isolation as i8)
+            .with_timeout_ms(OFFSETS_WAIT.as_millis() as i32)
+            .with_topics(vec![topic]);
+        let response = self.call(leader, &request, i16::MAX, OFFSETS_WAIT).await;
+        let miss = response.as_ref().err().cloned().unwrap_or_else(|| left_out(leader));
+        let mut answers: BTreeMap<_, _> = partitions.iter().map(|index| (*index, Err(miss.clone()))).collect();
+        let topics = response.into_iter().flat_map(|response| response.topics);
+        for partition in topics.flat_map(|topic| topic.partitions) {
+            if let Some(answer) = answers.get_mut(&partition.partition_index) {
+                *answer = match ErrorCode::from_code(partition.error_code) {
+                    ErrorCode::None => Ok((partition.offset, partition.timestamp)),
+                    error => Err(refused(leader, error)),
+                };
+            }
+        }
+        answers
+    }
+
+    async fn fetch_from(&self, leader: i32, asks: Vec<Ask>, is_stable: bool) -> Answer<Answers> {
+        let bytes = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
+        let asked = |ask: &Ask| {
+            FetchPartition::default()
+                .with_partition(ask.partition)
+                .with_fetch_offset(ask.from)
+                .with_partition_max_bytes(bytes(ask.max_bytes))
+        };
+        let topic = FetchTopic::default()
+            .with_topic(topic_name(&self.topic))
+            .with_partitions(asks.iter().map(asked).collect());
+        let isolation = if is_stable {
+            Isolation::Committed
+        } else {
+            Isolation::Uncommitted
+        };
+        let request = FetchRequest::default()
+            .with_replica_id(NO_REPLICA)
+            .with_max_wait_ms(0)
+            .with_max_bytes(bytes(asks.iter().map(|ask| ask.max_bytes).sum()))
+            .with_isolation_level(isolation as i8)
+            .with_topics(vec![topic]);
+        match self.call(leader, &request, FETCH_VERSION_MAX, FETCH_WAIT).await {
+            Ok(response) => self.answers_in(response, leader, asks),
+            Err(miss) => Ok(asks.into_iter().map(|ask| (ask, Err(miss.clone()))).collect()),
+        }
+    }
+
+    fn answers_in(&self, response: FetchResponse, leader: i32, asks: Vec<Ask>) -> Answer<Answers> {
+        let partitions = response.responses.into_iter().flat_map(|topic| topic.partitions);
+        let mut partitions: BTreeMap<_, _> = partitions.map(|one| (one.partition_index, one)).collect();
+        // Until a partition has returned records, the broker ignores the limits of the request.
+        let mut is_first = true;
+        let mut answers = Answers::new();
+        for ask in asks {
+            let Some(partition) = partitions.remove(&ask.partition) else {
+                let throttled = Miss::Passing(format!("broker {leader} throttles this user, because of a quota"));
+                let is_throttled = response.throttle_time_ms > 0;
+                answers.push((ask, Err(if is_throttled { throttled } else { left_out(leader) })));
+                continue;
+            };
+            let bytes = partition.records.unwrap_or_default();
+            let aborted = partition.aborted_transactions.into_iter().flatten();
+            let aborted = aborted.map(|transaction| (transaction.first_offset, transaction.producer_id.0));
+            let answer = match ErrorCode::from_code(partition.error_code) {
+                ErrorCode::None if bytes.is_empty() && is_first => Err(Miss::Passing(format!(
+                    "broker {leader} returns no records at offset {}",
+                    ask.from
+                ))),
+                ErrorCode::None => {
+                    is_first = false;
+                    let aborted = ask.is_stable.then(|| aborted.collect());
+                    Ok(Fetched { bytes, aborted })
+                }
+                ErrorCode::TopicAuthorizationFailed => {
+                    return Err(Problem::denied(format!("Read on topic {}", self.topic)));
+                }
+                ErrorCode::OffsetOutOfRange => Err(Miss::StartsAt(-1)),
+                error => Err(refused(leader, error)),
+            };
+            answers.push((ask, answer));
+        }
+        Ok(answers)
+    }
+
+    async fn call<R: Request>(
+        &self,
+        leader: i32,
+        request: &R,
+        version_max: i16,
+        wait: Duration,
+    ) -> Result<R::Response, Miss> {
+        if leader < 0 {
+            return Err(Miss::Passing(NO_LEADER.to_owned()));
+        }
+        let brokers = self.viewer.brokers().await;
+        let mut brokers = brokers.map_err(|problem| Miss::Lasting(problem.to_string()))?;
+        match timeout(wait, brokers.call_up_to(leader, request, version_max)).await {
+            Ok(response) => response.map_err(|error| Miss::Passing(causes(&error))),
+            Err(_) => Err(Miss::Lasting(format!("broker {leader} did not answer within {wait:?}"))),
+        }
+    }
+}
+
+fn refused(leader: i32, error: ErrorCode) -> Miss {
+    Miss::Passing(format!("broker {leader} answers {}", error.name()))
+}
+
+fn left_out(leader: i32) -> Miss {
+    Miss::Passing(format!("missing in the response of broker {leader}"))
+}

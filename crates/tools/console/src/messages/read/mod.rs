@@ -1,0 +1,25 @@
+//! Reads the records of a topic with Fetch, in either direction, merged over partitions.
+//!
+//! `scan`, `lane` and `chunk` decide without a socket or a clock. `leaders` sends requests, and `reader` joins both.
+//!
+//! - LISTING-1: within a partition, rows come in the order of their offsets. Timestamps only choose among partitions.
+//! - LISTING-2: a scan may stop at any time. Its cursor then divides each partition into offsets that were listed or
+//!   didn't match, and all others. So the next scan misses no record and repeats none.
+//! - LISTING-3: what can't be read is reported: a partition by its trouble, and a batch by a row.
+
+mod chunk;
+mod cursor;
+mod lane;
+mod leaders;
+mod reader;
+mod record;
+mod scan;
+#[cfg(test)]
+mod tests;
+
+pub(super) use cursor::Cursor;
+pub(super) use lane::{Direction, Lane};
+pub(super) use leaders::{Isolation, Leaders};
+pub(super) use reader::{Reader, Start, on_scanner};
+pub(super) use record::{Stored, read_record};
+pub(super) use scan::{Listing, Progress, Rules};

@@ -1,0 +1,189 @@
+//! Runs a scan against the cluster: it fetches one round while another thread scans the previous one.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use admin::groups::{EARLIEST, LATEST};
+use anyhow::Context as _;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout_at};
+
+use super::chunk::Scanned;
+use super::cursor::Cursor;
+use super::lane::{Direction, Lane};
+use super::leaders::{Isolation, Leaders, Listed};
+use super::scan::{Listing, Rules, Scan, Work};
+use crate::problem::Answer;
+
+/// The special timestamp that asks ListOffsets for the record with the largest timestamp.
+const MAX_TIMESTAMP: i64 = -3;
+/// With more partitions than this, a list asks for their largest timestamps first. Most then needn't be fetched.
+const FEW_PARTITIONS: usize = 64;
+
+/// The threads that decompress and scan, for all users together. Each holds one decompressed batch at a time.
+static SCANNERS: Semaphore = Semaphore::const_new(4);
+
+/// Where a list starts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Start {
+    Newest,
+    Oldest,
+    /// At this offset in each partition. A negative one counts back from the end.
+    Offset(i64),
+    /// At the first record at or after this time, in milliseconds since 1970.
+    Time(i64),
+}
+
+impl Start {
+    /// The order of a list that starts here.
+    pub(crate) fn direction(self) -> Direction {
+        if self == Self::Newest {
+            Direction::Backward
+        } else {
+            Direction::Forward
+        }
+    }
+}
+
+/// A scan with its connections.
+#[derive(Debug)]
+pub(crate) struct Reader {
+    leaders: Leaders,
+    scan: Scan,
+}
+
+impl Reader {
+    /// Reads exactly these lanes.
+    pub(crate) fn over(leaders: Leaders, rules: Rules, lanes: Vec<Lane>) -> Self {
+        let scan = Scan::new(rules, lanes, Listing::default());
+        Self { leaders, scan }
+    }
+
+    /// Finds the offsets of a list that begins at `start`, and has come as far as `origin`.
+    pub(crate) async fn open(mut leaders: Leaders, rules: Rules, start: Start, origin: Cursor) -> Self {
+        let mut listing = Listing {
+            origin,
+            ..Listing::default()
+        };
+        let mut ask = Asking {
+            partitions: rules.filter.among(leaders.partitions()),
+            leaders: &mut leaders,
+            troubles: &mut listing.troubles,
+        };
+        // The high watermark comes first. If the later last stable offset is lower, a transaction is really open.
+        let high = ask.offsets(LATEST, Isolation::Uncommitted).await.offsets;
+        let stable = ask.offsets(LATEST, Isolation::Committed).await.offsets;
+        let first = ask.offsets(EARLIEST, Isolation::Uncommitted).await.offsets;
+        let by_time = match start {
+            Start::Time(time) => ask.offsets(time, Isolation::Uncommitted).await,
+            _ => Listed::default(),
+        };
+        let partitions = ask.partitions;
+        let mut newest = Listed::default();
+        if start == Start::Newest && partitions.len() > FEW_PARTITIONS && !rules.filter.is_search() {
+            let partitions = partitions.clone();
+            newest = leaders.offsets(partitions, MAX_TIMESTAMP, Isolation::Uncommitted).await;
+        }
+        let mut lanes = Vec::new();
+        for partition in partitions {
+            let of = |offsets: &BTreeMap<i32, i64>| offsets.get(&partition).copied().filter(|found| *found >= 0);
+            let high = of(&high).unwrap_or(0);
+            let stable = of(&stable).unwrap_or(0).min(high);
+            let end = if rules.shows_uncommitted { high } else { stable };
+            let wanted = match start {
+                Start::Newest | Start::Oldest => 0,
+                Start::Offset(back @ ..0) => end.saturating_add(back),
+                Start::Offset(offset) => offset,
+                Start::Time(_) => of(&by_time.offsets).unwrap_or(end),
+            };
+            // An age or a negative offset has moved on since the first page.
+            let wanted = of(&listing.origin.0).map_or(wanted, |position| wanted.min(position));
+            let mut lane = Lane::new(partition, wanted.max(of(&first).unwrap_or(0)).min(end)..end, stable);
+            lane.frontier = of(&newest.timestamps);
+            lanes.push(lane);
+            if end < high {
+                listing.held_back.insert(partition, high.abs_diff(end));
+            }
+        }
+        let scan = Scan::new(rules, lanes, listing);
+        Self { leaders, scan }
+    }
+
+    /// Reads for about `slice`, and at most until `deadline` or `bytes_max` bytes in all. Returns whether another call
+    /// would read on. If it returns false, only [`Reader::finish`] is left.
+    pub(crate) async fn read(&mut self, slice: Duration, deadline: Instant, bytes_max: u64) -> Answer<bool> {
+        let pause_at = Instant::now() + slice;
+        loop {
+            let bytes_left = bytes_max.saturating_sub(self.scan.spent_bytes());
+            if self.scan.is_finished() || (bytes_left == 0 && !self.scan.has_work()) {
+                return Ok(false);
+            }
+            if Instant::now() >= pause_at {
+                return Ok(true);
+            }
+            // A round that is cancelled hasn't moved the cursor (LISTING-2).
+            match timeout_at(deadline, self.round(bytes_left)).await {
+                Ok(result) => result?,
+                Err(_) => return Ok(false),
+            }
+        }
+    }
+
+    /// Whether the page is full, or nothing more can be read.
+    pub(crate) fn is_finished(&self) -> bool {
+        self.scan.is_finished()
+    }
+
+    /// The list so far. Later calls only add rows at its end.
+    pub(crate) fn listing(&self) -> Listing {
+        self.scan.listing()
+    }
+
+    /// Stops reading.
+    pub(crate) fn finish(self) -> Listing {
+        self.scan.finish()
+    }
+
+    async fn round(&mut self, bytes_left: u64) -> Answer<()> {
+        let asks = self.scan.plan(usize::try_from(bytes_left).unwrap_or(usize::MAX));
+        let (scanned, answers) = tokio::join!(scan(self.scan.take_work()), self.leaders.fetch(asks));
+        self.scan.on_scanned(scanned?);
+        self.scan.on_fetched(answers?);
+        Ok(())
+    }
+}
+
+/// Asks for offsets repeatedly, and leaves out the partitions that have failed before.
+struct Asking<'a> {
+    leaders: &'a mut Leaders,
+    partitions: Vec<i32>,
+    troubles: &'a mut BTreeMap<i32, String>,
+}
+
+impl Asking<'_> {
+    async fn offsets(&mut self, timestamp: i64, isolation: Isolation) -> Listed {
+        let mut listed = self
+            .leaders
+            .offsets(self.partitions.clone(), timestamp, isolation)
+            .await;
+        self.partitions
+            .retain(|partition| listed.offsets.contains_key(partition));
+        self.troubles.append(&mut listed.troubles);
+        listed
+    }
+}
+
+async fn scan(work: Work) -> Answer<Vec<Scanned>> {
+    if work.is_empty() {
+        return Ok(Vec::new());
+    }
+    on_scanner(move || work.run()).await
+}
+
+/// Runs work that may take long on a thread of its own.
+pub(crate) async fn on_scanner<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Answer<T> {
+    let permit = SCANNERS.acquire().await.context("waiting for a thread")?;
+    // The thread keeps the permit, because it runs on when the request is cancelled.
+    let task = tokio::task::spawn_blocking(move || (work(), drop(permit)).0);
+    Ok(task.await.context("decoding records")?)
+}

@@ -1,0 +1,85 @@
+//! Reads one whole record, for the side panel and for downloads.
+
+use std::sync::Arc;
+
+use admin::groups::LATEST;
+use records::{BatchHeader, Record};
+
+use super::chunk::{Fetched, records_of};
+use super::lane::{Ask, Miss};
+use super::leaders::{Isolation, Leaders};
+use super::reader::on_scanner;
+use crate::messages::row::Standing;
+use crate::problem::{Answer, Problem};
+use crate::viewer::Viewer;
+
+/// A record with the header of its batch.
+#[derive(Debug, Clone)]
+pub(crate) struct Stored {
+    pub(crate) partition: i32,
+    pub(crate) record: Record,
+    pub(crate) batch: BatchHeader,
+    pub(crate) standing: Standing,
+    /// Whether the record is above the last stable offset.
+    pub(crate) is_held_back: bool,
+}
+
+/// Reads the record at exactly this offset, also if its transaction is aborted or open.
+pub(crate) async fn read_record(viewer: &Arc<Viewer>, topic: &str, partition: i32, offset: i64) -> Answer<Stored> {
+    let mut leaders = Leaders::find(viewer, topic).await?;
+    if !leaders.partitions().contains(&partition) {
+        return Err(Problem::missing(format!("The topic has no partition {partition}.")));
+    }
+    let mut stable = leaders.offsets(vec![partition], LATEST, Isolation::Committed).await;
+    let unreadable = |reason: String| Problem::failed(format!("Partition {partition} can't be read: {reason}"));
+    if let Some(reason) = stable.troubles.remove(&partition) {
+        return Err(unreadable(reason));
+    }
+    let is_stable = stable.offsets.get(&partition).is_some_and(|stable| offset < *stable);
+    if !is_stable {
+        let high = leaders.offsets(vec![partition], LATEST, Isolation::Uncommitted).await;
+        if let Some(end) = high.offsets.get(&partition).filter(|end| offset >= **end) {
+            return Err(Problem::missing(format!(
+                "Partition {partition} has no offset {offset} yet. Its next record gets offset {end}."
+            )));
+        }
+    }
+    // The first batch of a response is whole, whatever the limit.
+    let ask = Ask {
+        partition,
+        from: offset,
+        max_bytes: 1,
+        is_stable,
+        unfetched: offset..offset.saturating_add(1),
+    };
+    match leaders.fetch(vec![ask]).await?.pop() {
+        Some((_, Ok(fetched))) => on_scanner(move || record_in(&fetched, partition, offset)).await?,
+        Some((_, Err(Miss::StartsAt(start)))) if start > offset => Err(Problem::missing(format!(
+            "This record has been deleted. Partition {partition} now starts at offset {start}."
+        ))),
+        Some((_, Err(miss))) => Err(unreadable(miss.to_string())),
+        None => Err(unreadable("the leader has not answered".to_owned())),
+    }
+}
+
+fn record_in(fetched: &Fetched, partition: i32, offset: i64) -> Answer<Stored> {
+    let damaged = |error| Problem::failed(format!("The batch with offset {offset} can't be read: {error}"));
+    for (batch, standing) in fetched.data_batches() {
+        for record in records_of(&batch).map_err(damaged)? {
+            let record = record.map_err(damaged)?;
+            if record.offset.0 == offset {
+                return Ok(Stored {
+                    partition,
+                    record,
+                    batch: batch.header,
+                    standing,
+                    is_held_back: fetched.aborted.is_none(),
+                });
+            }
+        }
+    }
+    Err(Problem::missing(format!(
+        "Partition {partition} has no record at offset {offset}. Compaction has removed it, or the offset belongs to \
+         a transaction marker."
+    )))
+}

@@ -1,0 +1,87 @@
+//! One record, named by `record=PARTITION-OFFSET`: its side panel, and its download.
+
+use bytes::Bytes;
+use maud::{Markup, html};
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::framing::{Format, guess};
+use super::read::{Stored, on_scanner, read_record};
+use super::search::Part;
+use super::view;
+use crate::problem::{Answer, Problem};
+use crate::ui;
+use crate::url::RECORD;
+use crate::visit::Visit;
+
+/// The panels that are being read, for all users together. Each holds a whole decompressed batch.
+static PANELS: Semaphore = Semaphore::const_new(4);
+/// Likewise for downloads. One holds its batch until the browser has read it, so a slow one must not delay panels.
+static DOWNLOADS: Semaphore = Semaphore::const_new(4);
+
+/// The bytes of a download, which keep its place until they are sent.
+struct Download {
+    bytes: Bytes,
+    _place: Option<SemaphorePermit<'static>>,
+}
+
+impl AsRef<[u8]> for Download {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// The side panel, if the URL names a record of a topic.
+pub(crate) async fn panel(visit: &Visit) -> Option<Markup> {
+    visit.url.get(RECORD).filter(|_| visit.url.path() == "/topic")?;
+    let shown = async {
+        let _place = PANELS.acquire().await;
+        let (visit, stored) = (visit.clone(), stored(visit).await?);
+        on_scanner(move || view::record_panel(&visit, &stored)).await
+    };
+    let failed = |problem| ui::panel(&visit.url, "Record", html! {}, problem);
+    Some(shown.await.unwrap_or_else(failed))
+}
+
+/// The file name and the bytes of a record's value, or of its key with `part=key`.
+pub(crate) async fn download(visit: &Visit) -> Answer<(String, Bytes)> {
+    let place = DOWNLOADS.acquire().await.ok();
+    let stored = stored(visit).await?;
+    let part = if visit.url.get("part") == Some("key") {
+        Part::Key
+    } else {
+        Part::Value
+    };
+    let bytes = part.of(&stored.record);
+    let bytes = bytes.ok_or_else(|| Problem::missing(format!("The record's {} is null.", part.name())))?;
+    let ending = match guess(bytes) {
+        (None, Format::Json, _) => "json",
+        (None, Format::Text, _) => "txt",
+        _ => "bin",
+    };
+    // The topic exists, so its name has only letters, digits, dots, underscores and dashes.
+    let topic = visit.url.get("name").unwrap_or_default();
+    let name = format!(
+        "{topic}-{}-{}-{}.{ending}",
+        stored.partition,
+        stored.record.offset.0,
+        part.name()
+    );
+    let bytes = bytes.clone();
+    Ok((name, Bytes::from_owner(Download { bytes, _place: place })))
+}
+
+async fn stored(visit: &Visit) -> Answer<Stored> {
+    let place = visit.url.get(RECORD).and_then(place_in);
+    let (topic, (partition, offset)) = visit.url.get("name").zip(place).ok_or_else(|| {
+        Problem::missing("A link to a record needs its topic, partition and offset, as in `name=orders&record=0-1200`.")
+    })?;
+    read_record(&visit.viewer, topic, partition, offset).await
+}
+
+fn place_in(text: &str) -> Option<(i32, i64)> {
+    let (partition, offset) = text.split_once('-')?;
+    Some((
+        partition.parse().ok()?,
+        offset.parse().ok().filter(|offset| *offset >= 0)?,
+    ))
+}

@@ -1,0 +1,144 @@
+//! What stands above the rows: the progress of a search, the state of live, and what the list lacks.
+
+use std::collections::BTreeMap;
+
+use maud::{Markup, html};
+
+use super::list::{List, Phase};
+use crate::messages::read::{Listing, Progress};
+use crate::messages::tail::ROWS_PER_SECOND;
+use crate::messages::wish::{ALL, AT, Wish};
+use crate::ui::{self, Tone, chart, format};
+
+/// The most partitions whose progress is shown.
+const BARS_MAX: usize = 96;
+/// The most partitions that one note names.
+const NAMED_MAX: usize = 12;
+/// The most reasons for which partitions can't be read that get a note of their own.
+const REASONS_MAX: usize = 3;
+
+/// The figures of a search, which unfold to a bar for each partition.
+pub(super) fn progress(list: &List<'_>) -> Markup {
+    let listing = list.listing;
+    let hits = format::plural(listing.rows.len(), if list.wish.is_search() { "hit" } else { "record" });
+    let headline = match list.phase {
+        Phase::Waiting => "Waiting for other searches".to_owned(),
+        Phase::Reading => format!("Searching: {hits}"),
+        Phase::Stopped => format!("Paused with {hits}"),
+        Phase::Finished if listing.next().is_some() => format!("{hits} on this page"),
+        Phase::Finished => hits,
+    };
+    let sum = |of: fn(&Progress) -> u64| listing.progress.iter().map(of).fold(0, u64::saturating_add);
+    let whole = share(sum(|lane| lane.done), sum(|lane| lane.left));
+    let is_stopped = list.phase == Phase::Stopped;
+    let mut lanes: Vec<&Progress> = listing.progress.iter().collect();
+    if lanes.len() > BARS_MAX {
+        lanes.sort_by_key(|lane| std::cmp::Reverse(lane.left));
+    }
+    html! {
+        // A patch leaves an element open or closed, so the open one is another element.
+        details.progress id=[is_stopped.then_some("search-paused")] open[is_stopped] {
+            summary {
+                strong { (headline) }
+                @if !lanes.is_empty() {
+                    span.muted {
+                        "Read " (format::plural(listing.scanned_records, "record")) ", "
+                        (format::bytes(listing.scanned_bytes)) " in " (seconds(list))
+                    }
+                    span.share { (bar("All partitions", whole)) (percent(whole)) }
+                }
+            }
+            ul {
+                @for lane in lanes.iter().take(BARS_MAX) {
+                    li {
+                        span { "Partition " (lane.partition) }
+                        span.muted { @if lane.left == 0 { "done" } @else { "at " (format::exact(lane.position)) } }
+                        (bar(&format!("Partition {}", lane.partition), share(lane.done, lane.left)))
+                    }
+                }
+                @if lanes.len() > BARS_MAX {
+                    li.muted { "and " (format::exact(lanes.len() - BARS_MAX)) " with less left" }
+                }
+            }
+        }
+    }
+}
+
+/// The status of a live list.
+pub(in crate::messages) fn live_status(wish: &Wish, listing: &Listing, skipped: u64) -> Markup {
+    html! {
+        p.following {
+            strong.running { "Live" }
+            strong.held { "Holding still" }
+            span.muted {
+                @if skipped == 0 {
+                    "New " @if wish.is_search() { "hits" } @else { "records" } " appear at the top."
+                } @else if wish.is_search() {
+                    (format::plural(skipped, "record")) " skipped: too many to search or to show."
+                } @else {
+                    (format::plural(skipped, "record")) " skipped: live shows at most " (ROWS_PER_SECOND) " a second."
+                }
+                @if wish.is_search() && listing.next().is_some() { " Stop live to search further back." }
+            }
+        }
+        (notes(wish, listing))
+    }
+}
+
+/// Says which records the list can't have (LISTING-3).
+pub(super) fn notes(wish: &Wish, listing: &Listing) -> Markup {
+    let mut by_reason: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for (partition, reason) in &listing.troubles {
+        let is_named = by_reason.len() < REASONS_MAX || by_reason.contains_key(reason.as_str());
+        let reason = if is_named { reason.as_str() } else { "for other reasons" };
+        by_reason.entry(reason).or_default().push(*partition);
+    }
+    let held_back = listing.held_back.values().copied().fold(0, u64::saturating_add);
+    html! {
+        @for (reason, partitions) in by_reason {
+            (ui::note(Tone::Bad, html! {
+                "The list lacks records of " (named(&partitions)) ": " (format::prose(reason.trim_end_matches('.'))) "."
+            }))
+        }
+        @if held_back > 0 {
+            (ui::note(Tone::Accent, html! {
+                "An open transaction holds back the last " (format::plural(held_back, "offset")) " of "
+                (named(&Vec::from_iter(listing.held_back.keys().copied()))) ". "
+                a href=(wish.url.without(AT).with(ALL, 1)) { "Show uncommitted records" }
+            }))
+        }
+    }
+}
+
+fn named(partitions: &[i32]) -> String {
+    let numbers = Vec::from_iter(partitions.iter().take(NAMED_MAX).map(i32::to_string)).join(", ");
+    match partitions.len() {
+        1 => format!("partition {numbers}"),
+        count if count <= NAMED_MAX => format!("partitions {numbers}"),
+        count => format!("partitions {numbers} and {} more", format::exact(count - NAMED_MAX)),
+    }
+}
+
+fn seconds(list: &List<'_>) -> String {
+    match list.elapsed.as_millis() {
+        ms @ ..1000 => format!("{ms} ms"),
+        _ => format!("{:.1} s", list.elapsed.as_secs_f64()),
+    }
+}
+
+fn share(done: u64, left: u64) -> f64 {
+    if left == 0 {
+        1.0
+    } else {
+        done as f64 / (done as f64 + left as f64)
+    }
+}
+
+/// Rounds down, so that 100 % means all.
+fn percent(share: f64) -> String {
+    format!("{} %", (share * 100.0).floor())
+}
+
+fn bar(name: &str, share: f64) -> Markup {
+    chart::bar(&format!("{name}: {} read", percent(share)), &[(share, Tone::Accent)])
+}

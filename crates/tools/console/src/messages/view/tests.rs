@@ -1,0 +1,125 @@
+//! Tests of whole lists and panels.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use records::{Batch, BatchBuilder, NewRecord, RecordHeader};
+use types::TimestampMs;
+
+use super::{List, Phase, record_panel};
+use crate::messages::read::{Listing, Progress, Stored};
+use crate::messages::row::{Content, Row, Standing};
+use crate::messages::wish::Wish;
+use crate::visit::Visit;
+
+fn stored(value: Option<&[u8]>) -> Stored {
+    let odd = Bytes::from_static(b"<script>\xff\x1b");
+    let record = NewRecord {
+        timestamp: TimestampMs(i64::MAX),
+        key: Some(odd.clone()),
+        value: value.map(Bytes::copy_from_slice),
+        headers: vec![RecordHeader {
+            key: odd.clone(),
+            value: Some(odd),
+        }],
+    };
+    let batch = Batch::parse(&BatchBuilder::new().with(record).finish().unwrap()).unwrap();
+    Stored {
+        partition: 3,
+        record: batch.records().unwrap().next().unwrap().unwrap(),
+        batch: batch.header,
+        standing: Standing::Aborted,
+        is_held_back: false,
+    }
+}
+
+fn card(query: &str, value: Option<&[u8]>, mut listing: Listing, phase: Phase) -> String {
+    let visit = Visit::of(&format!("/topic?name=orders&{query}"));
+    let wish = Wish::of(&visit.url).unwrap();
+    listing.rows.push(Row {
+        partition: 3,
+        offset: 0,
+        timestamp: -1,
+        standing: Standing::Aborted,
+        content: Ok(Content::of(&stored(value).record, &wish.rules.filter)),
+    });
+    let list = List {
+        visit: &visit,
+        wish: &wish,
+        listing: &listing,
+        phase,
+        elapsed: Duration::ZERO,
+    };
+    list.card().into_string()
+}
+
+fn panel(query: &str, value: Option<&[u8]>) -> String {
+    record_panel(
+        &Visit::of(&format!("/topic?name=orders&record=3-0&{query}")),
+        &stored(value),
+    )
+    .into_string()
+}
+
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config::with_cases(64))]
+    #[test]
+    fn any_value_stays_text(pieces in proptest::collection::vec(0..12_usize, 0..400), is_search: bool) {
+        let parts: [&[u8]; 12] = [
+            b"{\"", b"[", b"\"", b"\\", b"\":", b"]", b"<script>", b"\xe6\xb3", b"\0\0\0\0\x01", b"\x07", b"a", b",",
+        ];
+        let value: Vec<u8> = pieces.into_iter().flat_map(|index| parts[index].to_vec()).collect();
+        let query = if is_search { "q=script+value:a" } else { "" };
+        for shown in [card(query, Some(&value), Listing::default(), Phase::Finished), panel(query, Some(&value))] {
+            assert!(!shown.contains("<script") && !shown.contains(['\0', '\x07', '\x1b']), "{shown}");
+        }
+    }
+}
+
+#[test]
+fn a_paused_search_offers_to_continue_and_names_what_it_lacks() {
+    let lane = |partition, position, left| Progress {
+        partition,
+        position,
+        done: 750,
+        left,
+    };
+    let listing = Listing {
+        progress: vec![lane(0, 500, 500), lane(1, 0, 0)],
+        troubles: BTreeMap::from([(2, "offline".to_owned()), (4, "offline".to_owned())]),
+        held_back: BTreeMap::from([(1, 1200)]),
+        ..Listing::default()
+    };
+    let shown = card("q=key:script", None, listing, Phase::Stopped);
+    for expected in [
+        "Paused with 1 hit",
+        "75 %",
+        "at 500",
+        "at=1f4.-1f4",
+        "Continue",
+        "lacks records of partitions 2, 4: offline.",
+        "holds back the last 1,200 offsets of partition 1.",
+        "&lt;<mark>script</mark>&gt;",
+        "tombstone",
+        "aborted",
+        "record=3-0",
+    ] {
+        assert!(shown.contains(expected), "{expected}: {shown}");
+    }
+}
+
+#[test]
+fn the_panel_has_the_schema_id_a_download_and_the_command() {
+    let shown = panel("", Some(b"\0\0\0\0\x2a\x02hello"));
+    for expected in [
+        "schema 42",
+        "02 68 65 6c 6c 6f",
+        "/download?name=orders&amp;record=3-0&amp;part=value",
+        "klamm consume orders --partition 3 --offset 0 --max-messages 1 --isolation-level read_uncommitted",
+    ] {
+        assert!(shown.contains(expected), "{expected}: {shown}");
+    }
+    let large = panel("", Some(&vec![b'a'; 5 << 20]));
+    assert!(large.len() < 150_000 && large.contains("The download has all"));
+}

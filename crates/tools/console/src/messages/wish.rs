@@ -1,0 +1,172 @@
+//! The list that a URL asks for.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use admin::start_time::parse_time;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::read::{Cursor, Leaders, Reader, Rules, Start};
+use super::search::Filter;
+use crate::problem::{Answer, Problem};
+use crate::url::Url;
+use crate::viewer::Viewer;
+
+/// The parameter with the search.
+pub(super) const SEARCH: &str = "q";
+/// The parameter with the kind of start: `oldest`, `offset` or `time`. Without it, the newest records come first.
+pub(super) const FROM: &str = "from";
+/// The parameter with the offset or the time.
+pub(super) const START: &str = "start";
+/// The parameter with the cursor of a later page.
+pub(super) const AT: &str = "at";
+/// The parameter that turns live on.
+pub(super) const LIVE: &str = "live";
+/// The parameter that adds the records of aborted and open transactions.
+pub(super) const ALL: &str = "all";
+/// The parameter with which a browser without script waits for the whole search.
+pub(super) const WAIT: &str = "wait";
+
+/// The rows of a page.
+const PAGE_ROWS: usize = 50;
+/// A scan stops after this time, so that a search that nobody watches doesn't load the cluster.
+pub(super) const SCAN_TIME: Duration = Duration::from_secs(10);
+/// A scan stops after this many bytes, fetched or decompressed.
+pub(super) const SCAN_BYTES: u64 = 1 << 30;
+
+/// The searches that run at a time, for all users together. Each keeps a thread busy, and holds about 16 MB.
+pub(super) static SEARCHES: Semaphore = Semaphore::const_new(2);
+
+/// Why a URL names no list, in sentences for the user.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Mistake {
+    Search(String),
+    Start(String),
+    /// The user has yet to enter an offset or a time. This has a title and a hint.
+    NoStart(&'static str, &'static str),
+}
+
+/// A valid request for a list.
+#[derive(Debug, Clone)]
+pub(super) struct Wish {
+    /// The page, without an overlay.
+    pub(super) url: Url,
+    pub(super) topic: String,
+    pub(super) rules: Rules,
+    pub(super) start: Start,
+    pub(super) origin: Cursor,
+    pub(super) is_live: bool,
+}
+
+impl Wish {
+    /// Reads the URL.
+    pub(super) fn of(url: &Url) -> Result<Self, Mistake> {
+        let start = start_of(url)?;
+        let origin = url.get(AT).map_or(Ok(Cursor::default()), str::parse);
+        let rules = Rules {
+            direction: start.direction(),
+            filter: Arc::new(Filter::parse(url.get(SEARCH).unwrap_or_default()).map_err(Mistake::Search)?),
+            shows_uncommitted: url.get(ALL).is_some(),
+            rows_max: PAGE_ROWS,
+        };
+        Ok(Self {
+            url: url.page().without(WAIT),
+            topic: url.get("name").unwrap_or_default().to_owned(),
+            origin: origin.map_err(|()| Mistake::Start("The position in this link is damaged.".to_owned()))?,
+            is_live: is_live(url),
+            rules,
+            start,
+        })
+    }
+
+    /// Whether the content of records matters.
+    pub(super) fn is_search(&self) -> bool {
+        self.rules.filter.is_search()
+    }
+
+    /// Waits until a search may run. Other lists needn't wait.
+    pub(super) async fn turn(&self) -> Option<SemaphorePermit<'static>> {
+        if self.is_search() {
+            SEARCHES.acquire().await.ok()
+        } else {
+            None
+        }
+    }
+
+    /// Finds the topic's leaders, and checks that it has the partitions that the search names.
+    pub(super) async fn leaders(&self, viewer: &Arc<Viewer>) -> Answer<Leaders> {
+        let leaders = Leaders::find(viewer, &self.topic).await?;
+        let known = leaders.partitions();
+        match self.rules.filter.partitions.iter().find(|named| !known.contains(named)) {
+            Some(unknown) => Err(Problem::missing(format!(
+                "The topic has no partition {unknown}. Its last one is {}.",
+                known.last().unwrap_or(&0)
+            ))),
+            None => Ok(leaders),
+        }
+    }
+
+    /// Finds the offsets at which the list starts.
+    pub(super) async fn open(&self, leaders: Leaders) -> Reader {
+        Reader::open(leaders, self.rules.clone(), self.start, self.origin.clone()).await
+    }
+}
+
+/// Whether new records are added as they arrive. Only the first page of the newest records can be live.
+pub(super) fn is_live(url: &Url) -> bool {
+    url.get(LIVE).is_some() && url.get(FROM).is_none() && url.get(AT).is_none()
+}
+
+fn start_of(url: &Url) -> Result<Start, Mistake> {
+    match (url.get(FROM), url.get(START).map(str::trim)) {
+        (Some("oldest"), _) => Ok(Start::Oldest),
+        (Some("offset"), None) => Err(Mistake::NoStart(
+            "Enter an offset",
+            "Each partition starts there. With -100, each starts 100 before its end. To read only one, search for \
+             partition:3.",
+        )),
+        (Some("offset"), Some(text)) => {
+            let mistake = |_| Mistake::Start("An offset is a whole number, as in 1200 or -100.".to_owned());
+            text.replace(',', "").parse().map(Start::Offset).map_err(mistake)
+        }
+        (Some("time"), None) => Err(Mistake::NoStart(
+            "Enter a time",
+            "Give an age, as in 10m or 2h, or a time, as in 2026-01-31 12:00. A time is in UTC, unless it ends with \
+             a zone such as +01:00.",
+        )),
+        (Some("time"), Some(text)) => {
+            let mistake = |why| Mistake::Start(format!("This isn't a time: {why}."));
+            parse_time(text).map(Start::Time).map_err(mistake)
+        }
+        _ => Ok(Start::Newest),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn wish(query: &str) -> Result<Wish, Mistake> {
+        Wish::of(&Url::parse(&format!("/topic?name=a&{query}")))
+    }
+
+    #[test]
+    fn the_url_names_the_start() {
+        for (query, start, is_live) in [
+            ("from=&start=5&live=1", Start::Newest, true),
+            ("at=5&live=1", Start::Newest, false),
+            ("from=oldest&live=1", Start::Oldest, false),
+            ("from=offset&start=1,200", Start::Offset(1200), false),
+            ("from=time&start=1970-01-02", Start::Time(86_400_000), false),
+        ] {
+            assert_eq!(
+                wish(query).map(|it| (it.start, it.is_live)),
+                Ok((start, is_live)),
+                "{query}"
+            );
+        }
+        for query in ["from=offset", "from=time", "from=time&start=soon", "at=x", "q=key:"] {
+            wish(query).unwrap_err();
+        }
+    }
+}

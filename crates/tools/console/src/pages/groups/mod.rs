@@ -1,0 +1,7 @@
+//! The list of groups, and the cells in which all pages show a group's state, lag and trend.
+
+pub(super) mod cells;
+mod list;
+
+pub(crate) use cells::lag_time;
+pub(crate) use list::{of_topic, page};

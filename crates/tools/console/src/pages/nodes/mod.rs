@@ -1,0 +1,16 @@
+//! The list of nodes, and the page of one node.
+//!
+//! * `list`: all nodes, with the quorum. `moves`: the running reassignments.
+//! * `node`: one node, with its disks and replicas. `configs`: its configuration.
+//! * `cells`, `stopping`: the parts that both pages show.
+
+mod cells;
+mod configs;
+mod list;
+mod moves;
+mod node;
+mod stopping;
+
+pub(super) use cells::{Volume, brokers_figure, fault, quorum_role, title, unknown_figure};
+pub(crate) use list::page;
+pub(crate) use node::page as node_page;

@@ -1,0 +1,72 @@
+//! The cluster's figures: rate, size, worst lag, brokers and partitions.
+
+use maud::{Markup, html};
+
+use crate::pages::groups::lag_time;
+use crate::pages::nodes::{brokers_figure, unknown_figure};
+use crate::pages::topics::figure;
+use crate::sampler::Snapshot;
+use crate::ui::format::{self, plural};
+use crate::ui::{self, Stat};
+use crate::url;
+
+/// The row of figures.
+pub(super) fn figures(snapshot: &Snapshot) -> Markup {
+    ui::stats([
+        rate(snapshot),
+        stored(snapshot),
+        lag(snapshot),
+        brokers_figure(snapshot),
+        partitions(snapshot),
+    ])
+}
+
+fn rate(snapshot: &Snapshot) -> Stat {
+    let topics = snapshot.topics().iter().filter(|topic| !topic.internal).count();
+    let rate = figure(snapshot.cluster_rate().map(format::rate), snapshot.outage.is_none());
+    Stat::new("Records/s", rate).remark(html! { "into " a href="/topics" { (plural(topics, "topic")) } })
+}
+
+fn stored(snapshot: &Snapshot) -> Stat {
+    const LABEL: &str = "Stored";
+    match snapshot.sizes() {
+        None => Stat::new(LABEL, ui::loading()),
+        Some(Err(problem)) => unknown_figure(LABEL, problem.needing("Describe on the cluster")),
+        Some(Ok(())) => {
+            let directories = snapshot.description().nodes.iter().flat_map(|node| &node.log_dirs);
+            let bytes = directories
+                .map(|directory| directory.stored_bytes)
+                .fold(0, u64::saturating_add);
+            Stat::new(LABEL, format::bytes(bytes)).remark("with all replicas")
+        }
+    }
+}
+
+fn lag(snapshot: &Snapshot) -> Stat {
+    const LABEL: &str = "Worst lag";
+    match &snapshot.groups {
+        Some(Err(problem)) => unknown_figure(LABEL, problem.clone()),
+        Some(Ok(groups)) if groups.is_described => match groups.worst() {
+            Some((group, lag)) => {
+                let name = &group.listed.group;
+                Stat::new(LABEL, lag_time(lag)).remark(html! { a href=(url::group(name)) { (format::name(name)) } })
+            }
+            None => Stat::new(LABEL, "none").remark(format!("in {}", plural(groups.all.len(), "group"))),
+        },
+        Some(Ok(_)) | None => Stat::new(LABEL, ui::loading()),
+    }
+}
+
+fn partitions(snapshot: &Snapshot) -> Stat {
+    let health = &snapshot.description().partitions;
+    let remark = html! {
+        @match (health.offline.len(), health.under_replicated.len(), health.moving.len()) {
+            (0, 0, 0) if health.partitions == 0 => "none yet",
+            (0, 0, 0) => "all in sync",
+            (0, 0, moving) => a href="/nodes" { (format::exact(moving)) " moving" },
+            (0, lagging, _) => span.warning { (format::exact(lagging)) " under-replicated" },
+            (offline, ..) => span.bad { (format::exact(offline)) " offline" },
+        }
+    };
+    Stat::new("Partitions", format::exact(health.partitions)).remark(remark)
+}

@@ -1,0 +1,252 @@
+//! The cluster's health in one sentence, and each problem of `klamm cluster describe` with its commands.
+
+use admin::cluster::{Care, CareKind, ClusterDescription, QuorumState};
+use maud::{Markup, html};
+
+use crate::problem::Problem;
+use crate::sampler::Snapshot;
+use crate::ui::format::{self, plural};
+use crate::ui::{self, Card, Tone};
+
+/// The most problems that are shown. Damaged records make one for each replica.
+const PROBLEMS_MAX: usize = 12;
+
+/// The sentence on health.
+pub(super) fn headline(snapshot: &Snapshot) -> Markup {
+    let (tone, verdict, detail) = sentence(snapshot);
+    html! {
+        div.headline.(tone.class()) role="status" {
+            (tone.icon())
+            div {
+                @if snapshot.outage.is_some() { "Last known: " }
+                strong { (verdict) } " " (detail)
+            }
+        }
+    }
+}
+
+fn sentence(snapshot: &Snapshot) -> (Tone, String, String) {
+    let cluster = snapshot.description();
+    let Some(tone) = cluster.needs_care.iter().map(|care| tone(care.kind)).max() else {
+        return without_problems(snapshot);
+    };
+    let (verdict, detail) = worst(cluster);
+    (tone, verdict, detail.to_owned())
+}
+
+fn without_problems(snapshot: &Snapshot) -> (Tone, String, String) {
+    let brokers = match snapshot.brokers().len() {
+        1 => "1 broker is".to_owned(),
+        several => format!("{several} brokers are"),
+    };
+    let detail = match snapshot.description().partitions.partitions {
+        0 => format!("{brokers} up."),
+        _ => format!("{brokers} up, and every partition is in sync."),
+    };
+    let parts = [
+        ("the quorum", snapshot.quorum().and_then(Result::err)),
+        ("the disks", snapshot.sizes().and_then(Result::err)),
+        ("the min ISRs", snapshot.min_isrs().and_then(Result::err)),
+    ];
+    let unknown: Vec<_> = parts
+        .into_iter()
+        .filter_map(|(part, problem)| Some((part, problem?)))
+        .collect();
+    let (tone, verdict) = match unknown
+        .iter()
+        .find(|(_, problem)| !matches!(problem, Problem::Denied(_)))
+    {
+        Some((part, _)) => (Tone::Warning, format!("The cluster doesn't report {part}.")),
+        None if !snapshot.has_health() => (Tone::Plain, "Checking the quorum and the disks.".to_owned()),
+        None if unknown.is_empty() => (Tone::Good, "All is well.".to_owned()),
+        None => (Tone::Good, "All is well, as far as this user can see.".to_owned()),
+    };
+    (tone, verdict, detail)
+}
+
+/// The problem that matters most, and what it means for clients.
+fn worst(cluster: &ClusterDescription) -> (String, &'static str) {
+    let are = |names: &[String]| {
+        format!(
+            "{} {}",
+            plural(names.len(), "partition"),
+            if names.len() == 1 { "is" } else { "are" }
+        )
+    };
+    let partitions = &cluster.partitions;
+    let down: Vec<i32> = cluster
+        .nodes
+        .iter()
+        .filter(|node| node.fenced == Some(true))
+        .map(|node| node.id)
+        .collect();
+    let still = "Every partition has a leader.";
+    if !partitions.offline.is_empty() {
+        (
+            format!("{} offline.", are(&partitions.offline)),
+            "Reads and writes fail there.",
+        )
+    } else if !partitions.under_min_isr.is_empty() {
+        (
+            format!("{} under min ISR.", are(&partitions.under_min_isr)),
+            "Writes with acks=all are refused there.",
+        )
+    } else if matches!(cluster.quorum, QuorumState::Leaderless) {
+        (
+            "No controller is active.".to_owned(),
+            "Leaders can't move, so the picture may be out of date.",
+        )
+    } else if let [id] = down[..] {
+        (format!("Broker {id} is down."), still)
+    } else if !down.is_empty() {
+        (format!("{} brokers are down.", down.len()), still)
+    } else if let Some(node) = cluster
+        .nodes
+        .iter()
+        .find(|node| node.unreachable.is_some() || node.unreachable_for_brokers)
+    {
+        (
+            format!("Broker {} is unreachable.", node.id),
+            "The controller still counts it as running.",
+        )
+    } else if let [only] = &cluster.needs_care[..]
+        && only.kind == CareKind::PartitionsUnderReplicated
+    {
+        (
+            format!("{} under-replicated.", are(&partitions.under_replicated)),
+            still,
+        )
+    } else {
+        let verb = if cluster.needs_care.len() == 1 { "needs" } else { "need" };
+        (
+            format!("{} {verb} care.", plural(cluster.needs_care.len(), "problem")),
+            "",
+        )
+    }
+}
+
+/// Bad where clients fail, and a warning where only redundancy is lost.
+fn tone(kind: CareKind) -> Tone {
+    match kind {
+        CareKind::PartitionsOffline
+        | CareKind::PartitionsUnderMinIsr
+        | CareKind::QuorumLeaderless
+        | CareKind::BrokerUnreachable
+        | CareKind::AddressShared
+        | CareKind::LogDirOffline
+        | CareKind::LogDirFull
+        | CareKind::RecordsDamaged => Tone::Bad,
+        CareKind::BrokerDown
+        | CareKind::NodeLoginFailed
+        | CareKind::LogSetAside
+        | CareKind::ReplicaStuck
+        | CareKind::VoterSilent
+        | CareKind::VoterBehind
+        | CareKind::VotersEven
+        | CareKind::PartitionsUnderReplicated => Tone::Warning,
+    }
+}
+
+/// The card with the problems. There is none while all is well.
+pub(super) fn problems(snapshot: &Snapshot) -> Markup {
+    let all = &snapshot.description().needs_care;
+    if all.is_empty() {
+        return html! {};
+    }
+    Card::new("Needs care").with(html! {
+        ul.problems { @for care in all.iter().take(PROBLEMS_MAX) { (problem(care)) } }
+        @if all.len() > PROBLEMS_MAX {
+            p.muted { code { "klamm cluster describe" } " shows " (format::exact(all.len() - PROBLEMS_MAX)) " more." }
+        }
+    })
+}
+
+fn problem(care: &Care) -> Markup {
+    let (tone, (statement, names)) = (tone(care.kind), without_names(&care.problem));
+    html! {
+        li {
+            span class=(tone.class()) { (tone.icon()) }
+            div {
+                strong { (format::name(&capitalized(&statement))) }
+                @if let Some(names) = names { small.cut title=(format::name(names)) { (format::name(names)) } }
+                @for (index, piece) in capitalized(&care.next).split('`').enumerate() {
+                    @let words = piece.trim_start_matches([',', ';']).trim();
+                    @if index % 2 == 1 { (ui::command(format::name(piece))) }
+                    @else if !words.is_empty() {
+                        p { (format::name(words.trim_end_matches(';'))) @if words.ends_with(';') { "." } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Takes the list out of "9 partitions (a-0, …) without a leader", so that the statement stays short.
+fn without_names(problem: &str) -> (String, Option<&str>) {
+    let parts = problem
+        .split_once(" (")
+        .filter(|(before, _)| before.ends_with("partitions"));
+    match parts.and_then(|(before, rest)| Some((before, rest.split_once(')')?))) {
+        Some((before, (names, after))) => (format!("{before}{after}"), Some(names)),
+        None => (problem.to_owned(), None),
+    }
+}
+
+fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    let first = letters.next().map(|first| first.to_ascii_uppercase());
+    first.into_iter().chain(letters).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sampler::fixture::{snapshot, topic};
+
+    fn cluster(brokers: &[i32], leader: i32, isr: &[i32]) -> Snapshot {
+        snapshot(brokers, vec![topic("<b>", &[(leader, &[1, 2, 3], isr)])])
+    }
+
+    #[test]
+    fn the_sentence_names_the_worst_problem() {
+        let said = |brokers, leader, isr| {
+            let (tone, verdict, _) = sentence(&cluster(brokers, leader, isr).with_health(&[1], 2));
+            format!("{tone:?}: {verdict}")
+        };
+        assert_eq!(said(&[1, 2, 3], 1, &[1, 2, 3]), "Good: All is well.");
+        assert_eq!(
+            said(&[1, 2, 3], 1, &[1, 2]),
+            "Warning: 1 partition is under-replicated."
+        );
+        assert_eq!(said(&[1, 2], 1, &[1, 2]), "Warning: Broker 3 is down.");
+        assert_eq!(said(&[1], 1, &[1]), "Bad: 1 partition is under min ISR.");
+        assert_eq!(said(&[1], -1, &[]), "Bad: 1 partition is offline.");
+    }
+
+    #[test]
+    fn a_list_of_partitions_leaves_the_statement() {
+        let (statement, names) = without_names("2 partitions (a-0, a-1) without a leader");
+        assert_eq!(
+            (statement.as_str(), names),
+            ("2 partitions without a leader", Some("a-0, a-1"))
+        );
+        assert_eq!(without_names("logs of 3 partition(s) of a").1, None);
+    }
+
+    #[test]
+    fn nothing_is_called_well_before_it_was_checked() {
+        assert_eq!(sentence(&cluster(&[1, 2, 3], 1, &[1, 2, 3])).0, Tone::Plain);
+        assert_eq!(sentence(&cluster(&[1, 2], 1, &[1, 2])).0, Tone::Warning);
+    }
+
+    #[test]
+    fn a_problem_has_its_command_and_names_stay_text() {
+        let page = problems(&cluster(&[1, 2, 3], 1, &[1, 2])).0;
+        assert!(
+            page.contains("data-copy=\"klamm topic describe --under-replicated -b h1:9092\""),
+            "{page}"
+        );
+        assert!(page.contains("&lt;b&gt;-0") && !page.contains("<b>"), "{page}");
+        assert_eq!(problems(&cluster(&[1, 2, 3], 1, &[1, 2, 3])).0, "");
+    }
+}

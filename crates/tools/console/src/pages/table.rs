@@ -1,0 +1,21 @@
+//! The table of pages, by their paths.
+
+use super::{access, group, groups, nodes, overview, topic, topics, transactions};
+use crate::ui::Page;
+use crate::visit::Visit;
+
+/// The page at the visit's path.
+pub(crate) async fn page(visit: &Visit) -> Option<Page> {
+    Some(match visit.url.path() {
+        "/" => Box::pin(overview::page(visit)).await,
+        "/topics" => Box::pin(topics::page(visit)).await,
+        "/topic" => Box::pin(topic::page(visit)).await,
+        "/groups" => Box::pin(groups::page(visit)).await,
+        "/group" => Box::pin(group::page(visit)).await,
+        "/nodes" => Box::pin(nodes::page(visit)).await,
+        "/node" => Box::pin(nodes::node_page(visit)).await,
+        "/transactions" => Box::pin(transactions::page(visit)).await,
+        "/access" => Box::pin(access::page(visit)).await,
+        _ => return None,
+    })
+}

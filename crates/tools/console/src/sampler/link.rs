@@ -1,0 +1,90 @@
+//! A connection to any one broker. It moves to another broker when its own dies or freezes.
+
+use std::time::Duration;
+
+use admin::connection::{CLIENT_ID, Cluster, Connection};
+use anyhow::{Error, Result, anyhow};
+use futures::future::BoxFuture;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+use wire::{Client, ClientError, ConnectError};
+
+use super::topology::Broker;
+
+/// The longest wait for a connection with its login.
+pub(super) const CONNECT_WAIT: Duration = Duration::from_secs(4);
+/// The longest wait for a response.
+pub(super) const ANSWER_WAIT: Duration = Duration::from_secs(10);
+/// The bootstrap servers get this head start over the other brokers, which saves those a login.
+const HEAD_START: Duration = Duration::from_millis(100);
+/// How many known brokers are tried beside the bootstrap servers.
+const FALLBACKS_MAX: usize = 5;
+
+/// A connection that is opened when it is needed.
+#[derive(Debug, Default)]
+pub(super) struct Link {
+    cluster: Option<Cluster>,
+}
+
+impl Link {
+    /// Runs `question`, and returns its answer and duration. If the open connection fails, or is silent for longer than
+    /// `patience`, the question is repeated on a new one.
+    pub(super) async fn ask<T>(
+        &mut self,
+        connection: &Connection,
+        known: &[Broker],
+        patience: Duration,
+        question: impl for<'a> Fn(&'a mut Cluster) -> BoxFuture<'a, Result<T>>,
+    ) -> Result<(T, Duration)> {
+        if let Some(cluster) = &mut self.cluster {
+            let started = Instant::now();
+            match timeout(patience, question(cluster)).await {
+                Ok(Err(error)) if error.is::<ClientError>() => {}
+                Ok(answer) => return Ok((answer?, started.elapsed())),
+                Err(_) => {}
+            }
+        }
+        self.cluster = None;
+        let cluster = self.cluster.insert(connect(connection, known).await?);
+        let started = Instant::now();
+        Ok((question(cluster).await?, started.elapsed()))
+    }
+}
+
+/// Whether a broker has refused the credentials.
+pub(super) fn is_login_refused(error: &Error) -> bool {
+    matches!(
+        error.downcast_ref(),
+        Some(ClientError::Security(ConnectError::Refused(_)))
+    )
+}
+
+/// Connects to the server that answers first. If none does, the error is that of the first bootstrap server.
+async fn connect(connection: &Connection, known: &[Broker]) -> Result<Cluster> {
+    let bootstrap = connection.bootstrap();
+    let mut addresses: Vec<(String, Duration)> =
+        bootstrap.split(',').map(|it| (it.to_owned(), Duration::ZERO)).collect();
+    for address in known.iter().take(FALLBACKS_MAX).map(Broker::address) {
+        if addresses.iter().all(|(listed, _)| *listed != address) {
+            addresses.push((address, HEAD_START));
+        }
+    }
+    let mut attempts = JoinSet::new();
+    for (rank, (address, delay)) in addresses.into_iter().enumerate() {
+        let (connector, wait) = (connection.connector(), connection.timeout().min(CONNECT_WAIT));
+        attempts.spawn(async move {
+            sleep(delay).await;
+            (rank, Client::connect_with(&connector, &address, CLIENT_ID, wait).await)
+        });
+    }
+    let mut failure = anyhow!("no broker answers");
+    while let Some(attempt) = attempts.join_next().await {
+        match attempt? {
+            (_, Ok(client)) => return Ok(Cluster::new(client, connection.timeout().min(ANSWER_WAIT))),
+            (_, Err(error @ ClientError::Security(ConnectError::Refused(_)))) => return Err(error.into()),
+            (0, Err(error)) => failure = error.into(),
+            (_, Err(_)) => {}
+        }
+    }
+    Err(failure)
+}

@@ -1,0 +1,165 @@
+//! The stage that asks each leader for the start and end offsets of its partitions.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use admin::groups::{EARLIEST, LATEST};
+use admin::message_fields::topic_name;
+use admin::topics::TopicDescription;
+use tokio::time::Instant;
+use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use wire::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse};
+
+use super::fleet::Fleet;
+use super::stage::{Stage, now_ms};
+
+/// A partition keeps its offsets for this long without an answer, so that a failover doesn't blank them.
+const CARRY_MS: i64 = 5_000;
+/// Samples that are further apart than their pause plus this time have a gap between them.
+const GAP_MS: i64 = 5_000;
+
+/// The offsets of all partitions, by topic.
+pub(super) type Offsets = HashMap<String, TopicOffsets>;
+
+/// The offsets of one topic.
+#[derive(Debug, Clone)]
+pub(super) struct TopicOffsets {
+    /// Tells a topic from an earlier one of the same name.
+    pub(super) id: Option<String>,
+    pub(super) is_internal: bool,
+    /// By partition number.
+    pub(super) partitions: Vec<Bounds>,
+}
+
+/// The offsets of one partition.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Bounds {
+    pub(super) start: Option<i64>,
+    pub(super) end: Option<i64>,
+    pub(super) seen_ms: i64,
+}
+
+/// Polls the offsets while there is a visitor.
+pub(super) async fn run(mut stage: Stage) {
+    let mut fleet = Fleet::new();
+    loop {
+        let snapshot = stage.next().await;
+        let requests = requests(snapshot.topics());
+        let is_needed = !requests.is_empty();
+        let poll = fleet.ask(stage.connection(), snapshot.brokers(), requests).await;
+        let (answered, at_ms) = (Instant::now(), now_ms());
+        let mut offsets = carried(snapshot.topics(), snapshot.offsets.as_deref(), at_ms);
+        let mut is_answered = !is_needed;
+        for responses in poll.answers.into_values().flatten() {
+            is_answered = true;
+            if let [starts, ends] = &responses[..] {
+                fill(&mut offsets, starts, |bounds, offset| bounds.start = Some(offset));
+                fill(&mut offsets, ends, |bounds, offset| {
+                    (bounds.end, bounds.seen_ms) = (Some(offset), at_ms)
+                });
+            }
+        }
+        if is_answered {
+            let gap_ms = GAP_MS + i64::try_from(stage.pause().as_millis()).unwrap_or(0);
+            snapshot.history.write().record(at_ms, gap_ms, &offsets);
+        }
+        stage.publish(|snapshot| snapshot.offsets = Some(Arc::new(offsets)));
+        stage.worked(poll.work + answered.elapsed());
+    }
+}
+
+/// For each leader, the requests for the start and for the end offsets. The end is asked last, so it is never lower.
+fn requests(topics: &[TopicDescription]) -> BTreeMap<i32, Vec<ListOffsetsRequest>> {
+    let mut led: BTreeMap<i32, Vec<ListOffsetsTopic>> = BTreeMap::new();
+    for topic in topics {
+        for partition in &topic.partitions {
+            let Some(leader) = partition.leader else { continue };
+            let asked = led.entry(leader).or_default();
+            if asked.last().is_none_or(|last| last.name.as_str() != topic.topic) {
+                asked.push(ListOffsetsTopic::default().with_name(topic_name(&topic.topic)));
+            }
+            if let Some(last) = asked.last_mut() {
+                let wanted = ListOffsetsPartition::default().with_partition_index(partition.partition);
+                last.partitions.push(wanted);
+            }
+        }
+    }
+    let request = |mut topics: Vec<ListOffsetsTopic>, timestamp| {
+        for partition in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            partition.timestamp = timestamp;
+        }
+        ListOffsetsRequest::default()
+            .with_replica_id(BrokerId(-1))
+            .with_topics(topics)
+    };
+    let both = |topics: Vec<ListOffsetsTopic>| vec![request(topics.clone(), EARLIEST), request(topics, LATEST)];
+    led.into_iter().map(|(leader, topics)| (leader, both(topics))).collect()
+}
+
+/// An entry for each partition, with its previous offsets if they are recent.
+fn carried(topics: &[TopicDescription], previous: Option<&Offsets>, at_ms: i64) -> Offsets {
+    let entry = |topic: &TopicDescription| {
+        let old = previous.and_then(|offsets| offsets.get(&topic.topic));
+        let old = old.filter(|old| old.id == topic.topic_id);
+        let bounds = |index: usize| old?.partitions.get(index).filter(|old| at_ms - old.seen_ms <= CARRY_MS);
+        let partitions = (0..topic.partitions.len()).map(|index| bounds(index).copied().unwrap_or_default());
+        let offsets = TopicOffsets {
+            id: topic.topic_id.clone(),
+            is_internal: topic.internal,
+            partitions: partitions.collect(),
+        };
+        (topic.topic.clone(), offsets)
+    };
+    topics.iter().map(entry).collect()
+}
+
+fn fill(offsets: &mut Offsets, response: &ListOffsetsResponse, set: impl Fn(&mut Bounds, i64)) {
+    for answered in &response.topics {
+        let Some(topic) = offsets.get_mut(answered.name.as_str()) else {
+            continue;
+        };
+        for found in answered
+            .partitions
+            .iter()
+            .filter(|it| it.error_code == 0 && it.offset >= 0)
+        {
+            let index = usize::try_from(found.partition_index).ok();
+            if let Some(bounds) = index.and_then(|index| topic.partitions.get_mut(index)) {
+                set(bounds, found.offset);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sampler::fixture::{offsets, topic};
+
+    #[test]
+    fn each_leader_is_asked_for_its_partitions_only() {
+        let topics = [topic(
+            "a",
+            &[(1, &[1], &[1]), (2, &[2], &[2]), (-1, &[3], &[]), (1, &[1], &[1])],
+        )];
+        let requests = requests(&topics);
+        let asked = |request: &ListOffsetsRequest| -> Vec<(i32, i64)> {
+            let partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
+            partitions.map(|it| (it.partition_index, it.timestamp)).collect()
+        };
+        assert_eq!(requests.keys().collect::<Vec<_>>(), [&1, &2]);
+        assert_eq!(asked(&requests[&1][0]), [(0, EARLIEST), (3, EARLIEST)]);
+        assert_eq!(asked(&requests[&2][1]), [(1, LATEST)]);
+    }
+
+    #[test]
+    fn offsets_outlast_a_failover_but_not_their_topic() {
+        let mut topics = [topic("a", &[(-1, &[1], &[])])];
+        let previous = offsets(&[("a", &[7])]);
+        let end = |topics: &[TopicDescription], at_ms| carried(topics, Some(&previous), at_ms)["a"].partitions[0].end;
+        assert_eq!(end(&topics, 1_000), Some(7));
+        assert_eq!(end(&topics, CARRY_MS + 1), None);
+        topics[0].topic_id = Some("new".to_owned());
+        assert_eq!(end(&topics, 1_000), None);
+    }
+}

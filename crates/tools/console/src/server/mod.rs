@@ -1,0 +1,26 @@
+//! The console's web server.
+//!
+//! `start` runs it. `routes` passes each request through `guard` and finds its `visitor`. It then answers with `show`,
+//! `submit` or `events`. `sign_in`, `login`, `sessions`, `cookie` and `throttle` decide who gets in.
+
+mod cookie;
+mod events;
+mod guard;
+mod login;
+mod responses;
+mod routes;
+#[cfg(test)]
+mod routes_tests;
+mod sessions;
+mod settings;
+mod show;
+mod sign_in;
+mod sign_in_page;
+mod site;
+mod start;
+mod submit;
+mod throttle;
+mod visitor;
+
+pub use settings::{ANSWER_WITHIN, Access, ConsoleSettings, DEFAULT_PORT};
+pub use start::{Console, THREAD_NAME};

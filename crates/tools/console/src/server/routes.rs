@@ -1,0 +1,90 @@
+//! The table of routes. Only assets and the sign-in are served without a session.
+
+use std::net::IpAddr;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode};
+use axum::response::{IntoResponse as _, Response};
+use axum::{Extension, Router};
+use futures::FutureExt as _;
+use http_server::Peer;
+
+use super::cookie::Cookie;
+use super::site::Site;
+use super::visitor::{Caller, Visitor};
+use super::{events, guard, responses, show, sign_in, submit};
+use crate::ui::assets;
+use crate::url::Url;
+
+/// The header with which the script asks for a part of a page.
+const PART: &str = "klamm-part";
+
+pub(super) fn router(site: Arc<Site>) -> Router {
+    let handler = |State(site): State<Arc<Site>>, Extension(peer): Extension<Peer>, request: Request| {
+        contained(respond(site, peer.0, request))
+    };
+    Router::new().fallback(handler).with_state(site)
+}
+
+/// Adds the headers of every response, and turns a panic into an error page.
+pub(super) async fn contained(answer: impl Future<Output = Response>) -> Response {
+    let response = AssertUnwindSafe(answer).catch_unwind().await.unwrap_or_else(|_| {
+        let text = "This is a bug in the console. Its log names the place. The cluster isn't affected.";
+        responses::message(StatusCode::INTERNAL_SERVER_ERROR, "This page has failed", text)
+    });
+    responses::protected(response)
+}
+
+pub(super) async fn respond(site: Arc<Site>, address: IpAddr, request: Request) -> Response {
+    let (head, body) = request.into_parts();
+    let is_post = match head.method {
+        Method::GET | Method::HEAD => false,
+        Method::POST => true,
+        _ => return StatusCode::METHOD_NOT_ALLOWED.into_response(),
+    };
+    let host = match guard::check(&site.settings, &head.method, &head.headers) {
+        Ok(host) => host,
+        Err(refusal) => return (StatusCode::FORBIDDEN, refusal.text()).into_response(),
+    };
+    if let Some(asset) = assets::find(head.uri.path()) {
+        return responses::asset(asset);
+    }
+    let cookie = Cookie::new(&host, site.settings.tls.is_some());
+    let caller = Caller {
+        url: Url::parse(head.uri.path_and_query().map_or("/", |it| it.as_str())),
+        session_id: cookie.read(&head.headers).map(str::to_owned),
+        wants_overlay: head.headers.get(PART).is_some_and(|part| part == "overlay"),
+        site,
+        host,
+        address,
+        cookie,
+    };
+    match (is_post, head.uri.path()) {
+        (false, "/sign-in") => sign_in::show(&caller),
+        (true, "/sign-in") => sign_in::submit(caller, body).await,
+        (true, "/sign-out") => sign_in::sign_out(&caller),
+        _ => match caller.admit() {
+            Ok(visitor) => Box::pin(admitted(visitor, is_post.then_some(body))).await,
+            Err(caller) if caller.url.path() == "/events" => events::reload(),
+            Err(caller) if caller.wants_overlay || caller.url.path() == "/find" => {
+                StatusCode::UNAUTHORIZED.into_response()
+            }
+            Err(caller) => sign_in::ask(&caller),
+        },
+    }
+}
+
+async fn admitted(visitor: Visitor, posted: Option<Body>) -> Response {
+    if let Some(body) = posted {
+        return submit::change(visitor, body).await;
+    }
+    match visitor.caller.url.path() {
+        "/events" => events::stream(&visitor),
+        "/find" => show::matches(&visitor).await,
+        "/download" => show::download(&visitor).await,
+        _ => show::page(&visitor).await,
+    }
+}

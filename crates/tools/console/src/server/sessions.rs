@@ -1,0 +1,236 @@
+//! The browsers that are signed in. Credentials stay in memory, and are dropped with their last session.
+//!
+//! VIEWER-2: two sessions share a viewer only if each has logged in to the cluster with the same credentials.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use config::security::SaslLogin;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use crate::viewer::Viewer;
+
+/// A session ends after this long without a request or a visible tab.
+const IDLE_MAX: Duration = Duration::from_secs(60 * 60);
+/// The longest life of a session.
+const LIFE_MAX: Duration = Duration::from_secs(12 * 60 * 60);
+/// The most accounts. Each has its own connections and samples.
+const ACCOUNTS_MAX: usize = 64;
+/// The most sessions of one account.
+const SESSIONS_MAX: usize = 64;
+/// The most event streams of one signed-in user.
+const STREAMS_MAX: usize = 32;
+/// How often an account in use logs in again. Open connections outlive a changed password or a deleted user.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A viewer with the credentials that it was made from.
+#[derive(Debug)]
+pub(super) struct Account {
+    pub(super) viewer: Arc<Viewer>,
+    /// The places for this account's event streams.
+    pub(super) streams: Arc<Semaphore>,
+    /// What the visitor has entered. `None` if the account is the console's own.
+    login: Option<SaslLogin>,
+    checked_at: Mutex<Instant>,
+}
+
+/// One browser.
+#[derive(Debug)]
+pub(super) struct Session {
+    pub(super) account: Arc<Account>,
+    /// What the next page says about a change that has just been made.
+    pub(super) notice: Mutex<Option<String>>,
+    began: Instant,
+    used_at: Mutex<Instant>,
+    is_closed: AtomicBool,
+}
+
+/// The sessions by id.
+#[derive(Debug, Default)]
+pub(super) struct Sessions(Mutex<HashMap<String, Arc<Session>>>);
+
+/// 256 random bits, as text.
+pub(super) fn random_secret() -> String {
+    format!("{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>())
+}
+
+impl Account {
+    pub(super) fn new(viewer: Arc<Viewer>, login: Option<SaslLogin>) -> Arc<Self> {
+        let streams = login.as_ref().map_or(Semaphore::MAX_PERMITS, |_| STREAMS_MAX);
+        Arc::new(Self {
+            viewer,
+            streams: Arc::new(Semaphore::new(streams)),
+            login,
+            checked_at: Mutex::new(Instant::now()),
+        })
+    }
+
+    fn is_refused(&self) -> bool {
+        self.login.is_some() && self.viewer.connection.connector().was_refused()
+    }
+
+    /// Logs in again in the background, if that is due. The connector remembers a refusal.
+    fn recheck(&self) {
+        let mut checked_at = self.checked_at.lock();
+        if self.login.is_some() && checked_at.elapsed() >= RECHECK_INTERVAL {
+            *checked_at = Instant::now();
+            let viewer = Arc::clone(&self.viewer);
+            tokio::spawn(async move { drop(viewer.log_in().await) });
+        }
+    }
+}
+
+impl Session {
+    /// Notes that the session is in use. Returns false if it has ended.
+    pub(super) fn touch(&self) -> bool {
+        let is_open = self.is_open();
+        if is_open {
+            *self.used_at.lock() = Instant::now();
+            self.account.recheck();
+        }
+        is_open
+    }
+
+    fn is_open(&self) -> bool {
+        !self.is_closed.load(Ordering::Relaxed)
+            && self.began.elapsed() < LIFE_MAX
+            && self.used_at.lock().elapsed() < IDLE_MAX
+            && !self.account.is_refused()
+    }
+
+    fn close(&self) {
+        self.is_closed.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Sessions {
+    /// Opens a session for an account whose login has just succeeded, and returns its id. At a limit, the least recently
+    /// used session or account gives way.
+    pub(super) fn open(&self, account: Arc<Account>) -> (String, Arc<Session>) {
+        self.expire();
+        let mut all = self.0.lock();
+        let mut accounts = all.values().map(|session| &session.account);
+        let same = accounts.find(|known| known.login == account.login);
+        let account = same.cloned().unwrap_or(account);
+        make_room(&all, &account);
+        all.retain(|_, session| session.is_open());
+        let session = Arc::new(Session {
+            account,
+            notice: Mutex::default(),
+            began: Instant::now(),
+            used_at: Mutex::new(Instant::now()),
+            is_closed: AtomicBool::new(false),
+        });
+        let id = random_secret();
+        all.insert(id.clone(), Arc::clone(&session));
+        (id, session)
+    }
+
+    /// The session with this id, unless it has ended.
+    pub(super) fn find(&self, id: &str) -> Option<Arc<Session>> {
+        let session = self.0.lock().get(id).cloned()?;
+        let is_open = session.touch();
+        if !is_open {
+            self.expire();
+        }
+        is_open.then_some(session)
+    }
+
+    /// Ends a session, and with it its event streams.
+    pub(super) fn close(&self, id: &str) {
+        if let Some(session) = self.0.lock().remove(id) {
+            session.close();
+        }
+    }
+
+    /// Drops the sessions that have ended. This also stops their samplers, which would go on with a refused login.
+    pub(super) fn expire(&self) {
+        self.0.lock().retain(|_, session| session.is_open());
+    }
+}
+
+/// Closes sessions, so that `account` can have one more.
+fn make_room(all: &HashMap<String, Arc<Session>>, account: &Arc<Account>) {
+    let used_at = |session: &Session| *session.used_at.lock();
+    let mut by_account: HashMap<*const Account, Vec<&Session>> = HashMap::new();
+    for session in all.values() {
+        by_account
+            .entry(Arc::as_ptr(&session.account))
+            .or_default()
+            .push(session);
+    }
+    let last_use = |sessions: &Vec<&Session>| sessions.iter().map(|session| used_at(session)).max();
+    let closed = match by_account.remove(&Arc::as_ptr(account)) {
+        Some(own) if own.len() >= SESSIONS_MAX => Vec::from_iter(own.into_iter().min_by_key(|it| used_at(it))),
+        None if by_account.len() >= ACCOUNTS_MAX => by_account.into_values().min_by_key(last_use).unwrap_or_default(),
+        _ => Vec::new(),
+    };
+    closed.into_iter().for_each(Session::close);
+}
+
+#[cfg(test)]
+mod tests {
+    use admin::connection::Connection;
+    use config::security::Secret;
+    use tokio::time::advance;
+
+    use super::*;
+
+    /// The connection has no address, so a repeated login reaches nothing.
+    fn viewer() -> Arc<Viewer> {
+        Viewer::new(Connection::to(",".to_owned(), Duration::ZERO), None)
+    }
+
+    fn account(user: &str, password: &str) -> Arc<Account> {
+        let (user, password) = (user.to_owned(), Secret::new(password));
+        Account::new(viewer(), Some(SaslLogin::Plain { user, password }))
+    }
+
+    #[tokio::test]
+    async fn only_the_same_credentials_share_a_viewer() {
+        let sessions = Sessions::default();
+        let (id, first) = sessions.open(account("a", "1"));
+        let shares = |account| Arc::ptr_eq(&sessions.open(account).1.account, &first.account);
+        assert!(!shares(account("a", "2")) && !shares(account("b", "1")));
+        assert!(shares(account("a", "1")));
+        assert!(sessions.find(&id).is_some() && sessions.find("").is_none());
+        sessions.close(&id);
+        assert!(!first.touch() && sessions.find(&id).is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_session_ends_when_it_is_idle_or_old_and_takes_its_credentials_along() {
+        let sessions = Sessions::default();
+        let (idle, session) = sessions.open(account("a", "1"));
+        let credentials = Arc::downgrade(&session.account);
+        drop(session);
+        let (busy, _) = sessions.open(Account::new(viewer(), None));
+        for half_hours in 1..=24 {
+            advance(IDLE_MAX / 2).await;
+            assert_eq!(sessions.find(&busy).is_some(), half_hours < 24);
+            sessions.expire();
+            assert_eq!(credentials.upgrade().is_some(), half_hours < 2);
+        }
+        assert!(sessions.find(&idle).is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_user_pushes_out_only_its_own_sessions_and_accounts_are_bounded() {
+        let sessions = Sessions::default();
+        let (other, _) = sessions.open(account("other", "1"));
+        for _ in 0..2 * SESSIONS_MAX {
+            sessions.open(account("a", "1"));
+        }
+        assert_eq!(sessions.0.lock().len(), SESSIONS_MAX + 1);
+        assert!(sessions.find(&other).is_some());
+        for user in 0..2 * ACCOUNTS_MAX {
+            advance(Duration::from_millis(1)).await;
+            sessions.open(account(&user.to_string(), "1"));
+        }
+        assert_eq!(sessions.0.lock().len(), ACCOUNTS_MAX);
+    }
+}

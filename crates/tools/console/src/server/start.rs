@@ -1,0 +1,121 @@
+//! Starts a console on threads of its own. In a node, its pages therefore never delay a client's request.
+
+use std::net::{SocketAddr, TcpListener};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use config::security::TlsConfig;
+use http_server::{HttpListener, Reuse, SocketBudget};
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::sleep;
+
+use super::routes;
+use super::settings::ConsoleSettings;
+use super::site::Site;
+
+/// The name of all the console's threads. A node's panic hook spares them.
+pub const THREAD_NAME: &str = "console";
+/// With two threads, pages are still answered while a search keeps one busy.
+const WORKERS: usize = 2;
+/// The most threads for hashing passwords, reading certificates and searching.
+const BLOCKING_THREADS_MAX: usize = 4;
+/// Connections beyond the regular ones. Each gets one response.
+const SPARE_CONNECTIONS: usize = 8;
+/// How often expired sessions are dropped, and the certificate's file is checked for a new one.
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(30);
+
+/// A running console. Dropping it stops it.
+#[derive(Debug)]
+pub struct Console {
+    link: String,
+    runtime: Option<Runtime>,
+}
+
+impl Console {
+    /// Serves the console on `socket`. It sends no request to the cluster until it has a visitor.
+    ///
+    /// # Errors
+    /// The settings are too open for the socket's address, or the certificate can't be used.
+    pub fn start(socket: TcpListener, settings: ConsoleSettings) -> Result<Self> {
+        let address = socket.local_addr()?;
+        settings.check_exposure(address.ip())?;
+        if let Some(reason) = settings.missing_protection().filter(|_| !address.ip().is_loopback()) {
+            tracing::warn!(%address, reason, "the console is open beyond loopback");
+        }
+        let tls = settings.tls.as_ref().map(tls::Server::new).transpose()?;
+        socket.set_nonblocking(true)?;
+        let runtime = Builder::new_multi_thread()
+            .enable_all()
+            .worker_threads(WORKERS)
+            .max_blocking_threads(BLOCKING_THREADS_MAX)
+            .thread_name(THREAD_NAME)
+            .build()
+            .context("can't start the console's threads")?;
+        let handle = runtime.handle().clone();
+        let mut console = Self {
+            link: String::new(),
+            runtime: Some(runtime),
+        };
+        let _inside = handle.enter();
+        let listener = HttpListener {
+            name: "console",
+            socket: tokio::net::TcpListener::from_std(socket)?,
+            budget: SocketBudget::new(settings.connections_max, SPARE_CONNECTIONS),
+            tls: tls.clone(),
+            reuse: Reuse::KeepAlive,
+        };
+        let certificate = tls.zip(settings.tls.clone());
+        let site = Arc::new(Site::new(settings));
+        console.link = link(address, &site);
+        handle.spawn(keep_up(Arc::clone(&site), certificate));
+        handle.spawn(listener.serve(routes::router(site)));
+        Ok(console)
+    }
+
+    /// The link to open. It has the token, if the console has one.
+    #[must_use]
+    pub fn link(&self) -> &str {
+        &self.link
+    }
+}
+
+impl Drop for Console {
+    fn drop(&mut self) {
+        // Dropping a runtime would wait for its threads, which a task of another runtime must not do.
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+fn link(address: SocketAddr, site: &Site) -> String {
+    let scheme = site.settings.scheme();
+    let host = if address.ip().is_unspecified() {
+        format!("localhost:{}", address.port())
+    } else {
+        address.to_string()
+    };
+    match &site.token {
+        Some(token) => format!("{scheme}://{host}/sign-in?token={}", token.expose()),
+        None => format!("{scheme}://{host}"),
+    }
+}
+
+async fn keep_up(site: Arc<Site>, certificate: Option<(Arc<tls::Server>, TlsConfig)>) {
+    let mut last_error = None;
+    loop {
+        sleep(UPKEEP_INTERVAL).await;
+        site.sessions.expire();
+        let Some((server, config)) = certificate.clone() else {
+            continue;
+        };
+        let refreshed = tokio::task::spawn_blocking(move || server.refresh(&config)).await;
+        let error = refreshed.ok().and_then(Result::err).map(|error| error.to_string());
+        if let Some(error) = error.as_ref().filter(|_| error != last_error) {
+            let effect = "the old one stays in use";
+            tracing::warn!(%error, effect, "can't reload the console's certificate");
+        }
+        last_error = error;
+    }
+}

@@ -1,0 +1,71 @@
+//! What the console keeps for one signed-in principal. All tabs of the principal share it.
+//!
+//! VIEWER-1: everything in a viewer was read with its own credentials, so it holds nothing that their ACLs forbid.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use admin::connection::{Cluster, Connection};
+
+pub(crate) use crate::pool::Lease;
+use crate::pool::Pool;
+use crate::problem::Answer;
+use crate::recent::Recent;
+use crate::sampler::Sampler;
+
+/// The connections, samples and recent answers of one principal.
+#[derive(Debug)]
+pub(crate) struct Viewer {
+    /// The cluster's address, with the principal's credentials.
+    pub(crate) connection: Connection,
+    /// The user's name. `None` without a login, and for a certificate or a token whose subject is unknown.
+    pub(crate) user: Option<String>,
+    /// Polls the cluster while a tab is open.
+    pub(crate) sampler: Sampler,
+    pool: Pool,
+    recent: Recent,
+}
+
+impl Viewer {
+    /// Creates a viewer. It sends no request until a page asks for something.
+    pub(crate) fn new(connection: Connection, user: Option<String>) -> Arc<Self> {
+        Arc::new(Self {
+            sampler: Sampler::new(connection.clone()),
+            pool: Pool::new(connection.clone()),
+            recent: Recent::default(),
+            connection,
+            user,
+        })
+    }
+
+    /// Borrows connections to the brokers. They return to the pool when the lease is dropped.
+    pub(crate) async fn brokers(&self) -> Answer<Lease> {
+        Ok(self.pool.lease().await?)
+    }
+
+    /// A connection to any broker. It doesn't return to the pool.
+    pub(crate) async fn any_broker(&self) -> Answer<Cluster> {
+        Ok(self.brokers().await?.take_any().await?)
+    }
+
+    /// The answer under `key` if it is younger than `max_age`, or else the result of `load`. Callers with the same key
+    /// and type wait for one load. `load` must not ask for its own key.
+    pub(crate) async fn recent<T: Send + Sync + 'static>(
+        &self,
+        key: &str,
+        max_age: Duration,
+        load: impl Future<Output = Answer<T>>,
+    ) -> Answer<Arc<T>> {
+        self.recent.get(key, max_age, load).await
+    }
+
+    /// Logs in on a new connection, to learn whether the credentials still hold.
+    pub(crate) async fn log_in(&self) -> anyhow::Result<()> {
+        self.pool.log_in().await
+    }
+
+    /// Forgets the recent answers, so that the next page shows a change.
+    pub(crate) fn forget_recent(&self) {
+        self.recent.clear();
+    }
+}
