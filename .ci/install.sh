@@ -71,6 +71,15 @@ install_node() {
   [ -f /usr/include/openssl/ssl.h ] || install no-openssl-headers libssl-dev
 }
 
+# For tests/console. Playwright needs Node 20, and Debian 12 has 18.
+install_browser() {
+  install chromium chromium fonts-dejavu-core
+  if ! { command -v npm && node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)'; } >/dev/null 2>&1; then
+    from_conda node-22 'nodejs>=22.22'
+  fi
+  bash tests/console/run.sh prepare
+}
+
 start_docker() {
   install kcat kcat
   install dockerd docker.io iptables

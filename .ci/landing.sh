@@ -3,7 +3,7 @@
 # On two cores and with empty caches, they must take less than 50 minutes. A new feature gets about 90 s of them.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build tests chaos clients compose)
+sections=(build tests chaos clients console compose)
 : "${logs:?}"
 
 use_debug_binary() {
@@ -18,6 +18,7 @@ download() {
   install_clients
   bash tests/compat/run.sh --prepare --quick
   bash tests/compat/diff/run.sh --prepare
+  install_browser
   start_docker
 }
 
@@ -31,7 +32,7 @@ section_build() {
   # A section that lacks a download tries it again, and reports the failure.
   wait "$downloads" || cat "$logs/download"
   install_linters
-  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh
+  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh
   check actionlint actionlint
 }
 
@@ -57,6 +58,14 @@ section_clients() {
   use_debug_binary
   step 'recorded differ' bash tests/compat/diff/run.sh
   step 'newest clients' bash tests/compat/run.sh --quick
+}
+
+# The types, lints and size of the console's script, and a few stories in Chromium.
+section_console() {
+  install_browser
+  use_debug_binary
+  check "the console's script" bash tests/console/run.sh lint
+  step 'short stories' bash tests/console/run.sh short
 }
 
 # The cluster of docker-compose.yml, with killed nodes and `klamm verify`.

@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues clients image packages upgrade)
+sections=(build logic processes queues clients console image packages upgrade)
 
 use_shipped_binary() {
   install_compiler
@@ -72,6 +72,15 @@ section_clients() {
   use_shipped_binary
   step 'live differ' bash tests/compat/diff/run.sh --live
   step 'all clients' bash tests/compat/run.sh
+}
+
+# All stories of the console in Chromium. Those that only read run against Apache Kafka, too.
+section_console() {
+  install_browser
+  install_java
+  use_shipped_binary
+  step stories bash tests/console/run.sh
+  step 'stories against Apache Kafka' bash tests/console/run.sh kafka
 }
 
 # The compose cluster, and the image in place of Kafka's images, also under Testcontainers.

@@ -1,0 +1,74 @@
+// Killed nodes. These stories have clusters of their own.
+import assert from "node:assert/strict";
+import { Nodes, startConsole } from "../lib/cluster.js";
+import { inspectPage } from "../lib/inspection.js";
+import { freePort, until } from "../lib/processes.js";
+import { rowOf, see } from "../lib/stage.js";
+
+/** @type {import("../lib/stage.js").Story[]} */
+export default [
+  {
+    name: "kill a broker and see its leaders move",
+    isShort: true,
+    async run(stage) {
+      const nodes = stage.own(await Nodes.start());
+      const page = await stage.open(stage.own(await startConsole(nodes)).link);
+      await nodes.run("topic create orders --partitions 12");
+      const leaders = (/** @type {string} */ place) => page.locator(`${place} .squares .lead`).count();
+      await until("four leaders on broker 1", async () => (await leaders("#node-1")) === 4);
+
+      await nodes.kill(1);
+      await see(page.locator("main"), "broker 1 left: 4 leaders moved", "Broker 1 is down.", "Needs care");
+      assert.deepEqual([await leaders("#node-1"), await leaders("main")], [0, 12]);
+      await inspectPage(stage, page);
+
+      nodes.startNode(1);
+      await see(page.locator("main"), "broker 1 joined", "All is well.");
+    },
+  },
+  {
+    name: "without the cluster, the last data stays, and the page recovers",
+    async run(stage) {
+      const node = stage.own(await Nodes.start({ count: 1 }));
+      const page = await stage.open(`${stage.own(await startConsole(node)).origin}/topics`);
+      await see(page.locator("main"), "klamm topic create");
+      await inspectPage(stage, page);
+      await node.run("topic create before");
+      await rowOf(page, "before").waitFor();
+
+      await node.kill(1);
+      const banner = page.getByText("The cluster hasn't answered");
+      await banner.waitFor();
+      assert.ok(await rowOf(page, "before").isVisible());
+      await inspectPage(stage, page);
+
+      node.startNode(1);
+      await banner.waitFor({ state: "hidden" });
+      await until("a new topic", () => node.run("topic create after --if-not-exists").then(() => true));
+      await rowOf(page, "after").waitFor();
+    },
+  },
+  {
+    name: "when the console's node dies, the page says so, and connects again",
+    async run(stage) {
+      const ports = [await freePort(), await freePort(), await freePort()];
+      const settings = (/** @type {number} */ id) => [`klamm.console.listener=127.0.0.1:${ports[id - 1]}`];
+      const nodes = stage.own(await Nodes.start({ settings }));
+      const link = `http://127.0.0.1:${ports[0]}/`;
+      await until("the node's console", async () => (await (await fetch(link)).text()).includes("All is well."));
+      const page = await stage.open(link);
+      await see(page.locator("main"), "All is well.");
+
+      await nodes.kill(1);
+      const banner = page.getByText("Disconnected from the console.");
+      await banner.waitFor();
+      await see(page.locator("main"), "3 brokers are up");
+      await inspectPage(stage, page);
+
+      nodes.startNode(1);
+      await banner.waitFor({ state: "hidden" });
+      await nodes.run("topic create after");
+      await see(page.locator("main"), "topic after created");
+    },
+  },
+];
