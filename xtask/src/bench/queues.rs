@@ -23,10 +23,13 @@ const LOADS: [Load; 4] = [
 const TOPICS: [(u32, u64); 2] = [(1, 200_000), (500, 10_000_000)];
 /// The producer queues this many batches. Small batches are written slowly, and would time out in a longer queue.
 const BATCHES_QUEUED: u32 = 500;
+/// A poll asks for this many bytes for each of its records, which covers two or three batches. Apache Kafka reads the
+/// header of every batch within the limit, so the clients' default of 50 MiB would measure little else.
+const POLL_BYTES_PER_RECORD: u32 = 400;
 /// A measurement ends after this time, or when the queue is empty.
 const SECONDS: u64 = 10;
 /// The duration of the warm-up for each topic. It creates the internal topics, and lets the JVM compile Kafka's code.
-const WARM_UP_SECONDS: u64 = 15;
+const WARM_UP_SECONDS: u64 = 30;
 
 const fn load(name: &'static str, members: u32, poll_records: u32) -> Load {
     Load {
@@ -66,10 +69,12 @@ impl Loaded<'_> {
             "produce --topic bench-{name} --size 100 --count {count} -X batch.num.messages={poll_records} \
              -X queue.buffering.max.messages={queued}"
         ))?;
+        let poll_bytes = POLL_BYTES_PER_RECORD * poll_records;
         let run = |members: u32, seconds: u64| {
             let duration = self.session.seconds(seconds);
             self.bench(&format!(
-                "queue --topic bench-{name} --members {members} --poll-records {poll_records} --duration {duration}"
+                "queue --topic bench-{name} --members {members} --poll-records {poll_records} \
+                 --poll-bytes {poll_bytes} --duration {duration}"
             ))
         };
         run(10, WARM_UP_SECONDS)?;

@@ -52,6 +52,10 @@ pub struct QueueArgs {
     /// Size in bytes of each record that is written before the measurement
     #[arg(short, long, default_value_t = 100, value_parser = parse_record_size::<1, 1_000_000>)]
     size: u32,
+    /// Most bytes that a member asks for with one poll, as fetch.max.bytes. Apache Kafka is slow if they span many
+    /// batches
+    #[arg(long, value_name = "SIZE", default_value = "50MB", value_parser = parse_record_size::<1, { 1 << 30 }>)]
+    poll_bytes: u32,
     #[command(flatten)]
     enough: EndConditions,
     #[command(flatten)]
@@ -137,6 +141,7 @@ impl QueueArgs {
         let options = ShareOptions {
             mode: AcquireMode::RecordLimit,
             max_records: self.poll_records,
+            max_bytes: self.poll_bytes.cast_signed(),
             ..ShareOptions::new(group, vec![topic.to_owned()])
         };
         for _ in 0..self.members {
