@@ -119,7 +119,7 @@ klamm bench fan-out -b HOST:PORT,… --consumers 20 --rate 1000 --duration 15s
 klamm bench connections -b HOST:PORT,… --connections 1000 --every 100ms --duration 15s     # five records of 100 B a batch
 klamm bench topics -b HOST:PORT,… --partitions 1000      # 3000, 10000
 klamm bench transactions -b HOST:PORT,… --producers 50 --records 100 --offsets --duration 8s     # records of 100 B
-klamm bench queue -b HOST:PORT,… --members 50 --poll-records 500                                 # records of 100 B
+klamm bench queue -b HOST:PORT,… --members 50 --poll-records 500 --poll-bytes 200000             # records of 100 B
 ```
 
 *Kafka's own benchmark* is `ProducerPerformance --record-size 1024 --num-records 500000 --throughput -1` with `acks=all linger.ms=10
@@ -142,6 +142,7 @@ batch.size=131072 buffer.memory=67108864`.
   Apache Kafka then waits 20 ms (`add.partitions.to.txn.retry.backoff.ms`), which limits the rate of a single producer.
 - Share groups use Klamm's own client in the mode `record_limit`, on one partition that was filled before. A batch has the records of one poll.
   A record counts when its acknowledgement is confirmed. The clock starts when each member has had a record, and the brokers' CPU time before that.
+  A poll asks for 400 bytes a record, because [a larger limit slows Apache Kafka](queues.md#measure).
 - The time for 1,000 partitions ends when each has acknowledged a record. Metadata that lists them isn't a proof.
 - Some brokers can't keep up with twenty consumers or a thousand connections on such a machine. So the result is the brokers' CPU time per
   thousand operations, not per second.
