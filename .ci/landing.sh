@@ -32,11 +32,11 @@ section_build() {
   # A section that lacks a download tries it again, and reports the failure.
   wait "$downloads" || cat "$logs/download"
   install_linters
-  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh
+  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh
   check actionlint actionlint
 }
 
-# The README's test command. Logic: unit tests, the model, 173 seeds of the simulation, deliberate bugs, some fuzzing.
+# The README's test command. Logic: unit tests, the model, 177 seeds of the simulation, deliberate bugs, some fuzzing.
 # Then the cluster tests, which include the stored data and the interface list of every release.
 section_tests() {
   install_compiler
@@ -45,11 +45,13 @@ section_tests() {
 }
 
 # `klamm verify` with a share group on secured nodes, with most kinds of faults. Then damaged files, with an administrator.
+# Then a move to a mirror, with kills in both clusters.
 section_chaos() {
   install_faults
   use_debug_binary
   check 'chaos run: each' cargo xtask chaos --only each
   check 'chaos run: damage' cargo xtask chaos --only damage
+  check 'chaos run: mirror' cargo xtask chaos --only mirror
 }
 
 # Kafka's recorded answers and tools. The newest clients in C, Java, Python and Go, also with TLS, SASL and ACLs. Kafka Streams.

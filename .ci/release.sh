@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues clients console image packages upgrade)
+sections=(build logic processes queues mirror clients console image packages upgrade)
 
 use_shipped_binary() {
   install_compiler
@@ -63,6 +63,16 @@ section_queues() {
   check '2,000 seeds with a share group' cargo xtask sim --release --queues --seeds 2000
   check '2,000 seeds with a streams group' cargo xtask sim --release --streams --seeds 2000
   check 'chaos run: 100 kills under a share group' cargo xtask chaos --full --only queue
+}
+
+# Mirrors at length, and the steps of docs/migration.md against three releases of Apache Kafka.
+section_mirror() {
+  install_java
+  use_shipped_binary
+  check '1,000 seeds with a mirror' cargo xtask sim --release --mirror --seeds 1000
+  check 'chaos run: 60 kills around a cutover' cargo xtask chaos --full --only mirror
+  step 'the steps of docs/migration.md' bash tests/mirror/run.sh
+  check 'the benchmark beside MirrorMaker 2 runs' bash tests/mirror/run.sh bench --small
 }
 
 # A running Apache Kafka and its tools beside Klamm. All clients, also old versions, Node, Rust and Kafka Connect.

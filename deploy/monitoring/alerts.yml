@@ -143,6 +143,45 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a share group gives up records without dead letters"
           action: "The node's log names the group. Create its dead-letter topic with errors.deadletterqueue.group.enable=true."
+      - alert: KlammMirrorLag
+        expr: max by (job, mirror) (klamm_mirror_lag_seconds) > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.mirror }}: a mirror is more than a minute behind its source"
+          action: "Run `klamm mirror describe`. Check the source, the network and the throttle. A first copy and a pause raise it, too."
+      - alert: KlammMirrorFailed
+        expr: sum by (job, mirror, topic) (klamm_mirror_failed_partitions) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.mirror }} {{ $labels.topic }}: mirrored partitions no longer follow their source"
+          action: "Run `klamm mirror describe`. It has the cause and the next step."
+      - alert: KlammMirrorProblem
+        expr: max by (job, mirror) (klamm_mirror_problems) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.mirror }}: a mirror can't copy topics, configs, ACLs or offsets"
+          action: "Run `klamm mirror describe`. It has the cause and the next step."
+      - alert: KlammMirrorStuckStopping
+        expr: sum by (job, mirror) (klamm_mirror_partitions{state="stopping"}) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.mirror }}: a cutover hasn't ended, so its topics refuse producers"
+          action: "Run `klamm mirror stop` again to see what it waits for, or give up with `klamm mirror resume`."
+      - alert: KlammMirrorRecordsAfterStop
+        expr: sum by (job, mirror, topic) (klamm_mirror_records_after_stop) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.mirror }} {{ $labels.topic }}: the source has records beyond the cutover, which this cluster lacks"
+          action: "Move the producer that still writes there, and produce those records here. `copy-back` raises it, too, until `klamm mirror delete`."
       - alert: KlammCertificateExpires
         expr: klamm_security_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         for: 1h

@@ -5,10 +5,11 @@
 # kafka.sh FOLDER down            stops all nodes
 # kafka.sh FOLDER java            prints the arguments for java, one a line, for callers that start Kafka's classes themselves
 # BROKER_VERSION chooses another release, without Kafka's tools. MORE_PROPERTIES are lines for every server.properties, with NODE for the id.
+# BROKER_JVM replaces the options of Kafka's scripts for the JVM.
 # Data, logs and process ids are in FOLDER, the jars in ~/.cache/klamm-compat (COMPAT_HOME). Needs a JDK and Maven.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-[ $# -ge 2 ] || { sed -n 2,8p "$0"; exit 2; }
+[ $# -ge 2 ] || { sed -n 2,9p "$0"; exit 2; }
 mkdir -p "$1"
 folder=$(cd "$1" && pwd) action=$2 node=${3:-}
 version=$(sed -n 's:.*<kafka.version>\(.*\)</kafka.version>.*:\1:p' "$here/pom.xml")
@@ -17,6 +18,7 @@ jars=${COMPAT_HOME:-$HOME/.cache/klamm-compat}/kafka-$version
 # The options of Kafka's own scripts for a broker (kafka-server-start.sh, kafka-run-class.sh).
 java_options=(-Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35
   -XX:+ExplicitGCInvokesConcurrent -Djava.awt.headless=true)
+[ -z "${BROKER_JVM:-}" ] || read -ra java_options <<<"$BROKER_JVM"
 
 pid() { cat "$folder/$1.pid" 2>/dev/null; }
 # Checks the command line, too, because another process may have the id of a node that has ended.
@@ -109,5 +111,5 @@ case $action in
   stop) kill -TERM "$(pid "$node")" && gone "$node" 120 ;;
   pause) kill -STOP "$(pid "$node")" ;;
   resume) kill -CONT "$(pid "$node")" ;;
-  *) sed -n 2,8p "$0"; exit 2 ;;
+  *) sed -n 2,9p "$0"; exit 2 ;;
 esac

@@ -81,6 +81,9 @@ enum Command {
         /// Run a streams group
         #[arg(long)]
         streams: bool,
+        /// Run two clusters, of which one mirrors the other
+        #[arg(long)]
+        mirror: bool,
         /// Optimise fully. The longer build pays from about 1,000 seeds on
         #[arg(long)]
         release: bool,
@@ -167,6 +170,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             transactions,
             queues,
             streams,
+            mirror,
             release,
         } => sim::sim(
             &root,
@@ -179,6 +183,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--transactions", transactions),
                 ("--queues", queues),
                 ("--streams", streams),
+                ("--mirror", mirror),
             ],
         ),
         Command::Chaos {

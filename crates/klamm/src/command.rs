@@ -8,7 +8,7 @@ use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
     AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, LogCommand,
-    ProduceArgs, ProfileCommand, QuotaCommand, TopicCommand, TransactionCommand, UserCommand,
+    MirrorCommand, ProduceArgs, ProfileCommand, QuotaCommand, TopicCommand, TransactionCommand, UserCommand,
 };
 use console::ConsoleArguments;
 use verify::VerifyArgs;
@@ -38,6 +38,9 @@ pub(crate) enum Command {
     /// List, rescue and discard the logs that brokers have set aside.
     #[command(subcommand)]
     Log(LogCommand),
+    /// Follow another cluster with the same offsets: move in from Kafka, or keep a standby.
+    #[command(subcommand)]
+    Mirror(Box<MirrorCommand>),
     /// List, add and remove ACLs, and check what they allow.
     #[command(subcommand)]
     Acl(AclCommand),
@@ -103,6 +106,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Cluster(command) => command.run(&runtime()?),
         Command::Quorum(command) => command.run(&runtime()?),
         Command::Log(command) => command.run(&runtime()?),
+        Command::Mirror(command) => command.run(&runtime()?),
         Command::Acl(command) => command.run(&runtime()?),
         Command::User(command) => command.run(&runtime()?),
         Command::Quota(command) => command.run(&runtime()?),

@@ -47,6 +47,7 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
     let environment = NodeEnvironment {
         release: Release::current(),
         network: Arc::new(security.network.clone()),
+        dialer: Arc::new(broker::TcpDialer),
         security: Arc::clone(&security),
         file_system: with_file_budget(Arc::new(RealFileSystem), shares.logs),
         clock,

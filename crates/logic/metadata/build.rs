@@ -1,4 +1,4 @@
-//! Generates the code for `proto/metadata_records.proto` and `proto/controller.proto`, without protoc.
+//! Generates the code for the package `klamm.metadata` in `proto/`, without protoc.
 
 use std::error::Error;
 use std::path::Path;
@@ -8,15 +8,20 @@ fn main() -> Result<(), Box<dyn Error>> {
     // compiled build script, so `env!` could yield the path of another checkout.
     let protos = Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").ok_or("CARGO_MANIFEST_DIR isn't set")?)
         .join("../../../proto");
-    let files = ["metadata_records.proto", "controller.proto"];
+    let files = [
+        "metadata_records.proto",
+        "controller.proto",
+        "mirror_changes.proto",
+        "mirror_calls.proto",
+    ];
     for file in files {
         println!("cargo:rerun-if-changed={}", protos.join(file).display());
     }
     let descriptors = protox::compile(files, [&protos])?;
     // These messages hold secrets, so their `Debug` isn't derived. `record/secrets.rs` implements it by hand to hide
     // the secrets.
-    let with_secrets =
-        ["UserScramCredential", "Config", "ConfigAlteration"].map(|name| format!(".klamm.metadata.{name}"));
+    let with_secrets = ["UserScramCredential", "Config", "ConfigAlteration", "MirrorSetting"]
+        .map(|name| format!(".klamm.metadata.{name}"));
     prost_build::Config::new()
         .bytes(["."])
         .skip_debug(with_secrets)

@@ -136,7 +136,7 @@ final class Side {
             Object[] sent = (Object[]) waiting.remove(step.node());
             Object answer = connections.get(step.node()).receive((ApiKeys) sent[0], (Short) sent[1]);
             remember(step, answer);
-            answers.add(new Answer(sent[0] + " line " + step.line(), normalizer.normal(answer)));
+            answers.add(new Answer(sent[0] + " line " + step.line(), normal(answer)));
             return;
         }
         ApiKeys api = step.api();
@@ -177,7 +177,7 @@ final class Side {
             if (until == null || String.valueOf(Tree.at(answer, until.split("=")[0])).equals(until.split("=", 2)[1])) {
                 remember(step, answer);
                 if (!step.has("quiet")) {
-                    answers.add(new Answer(api + " line " + step.line(), normalizer.normal(answer)));
+                    answers.add(new Answer(api + " line " + step.line(), normal(answer)));
                 }
                 return;
             }
@@ -196,8 +196,17 @@ final class Side {
             if (answer instanceof String) {
                 connections.remove(connection).close();
             }
-            answers.add(new Answer(step.api() + " line " + step.line(), Map.of(user, normalizer.normal(answer))));
+            answers.add(new Answer(step.api() + " line " + step.line(), Map.of(user, normal(answer))));
         }
+    }
+
+    private Object normal(Object answer) {
+        return normalizer.normal(comparable("", answer));
+    }
+
+    /** Kafka's values stay as they are, so the recordings don't depend on ProducerIds. */
+    private Object comparable(String field, Object value) {
+        return isReference ? value : ProducerIds.lowered(field, value);
     }
 
     private void vary(Scenario.Step step, ApiKeys api, short served, Object body, List<Answer> answers) throws IOException {
@@ -207,7 +216,7 @@ final class Side {
             if (answer instanceof String) {
                 connections.remove(connection).close();
             }
-            answers.add(new Answer(api + " line " + step.line() + " with " + variant.what(), normalizer.normal(answer)));
+            answers.add(new Answer(api + " line " + step.line() + " with " + variant.what(), normal(answer)));
         }
     }
 
@@ -222,7 +231,7 @@ final class Side {
                 connections.remove(step.node()).close();
             }
             String tried = setting.key() + "=" + setting.value();
-            answers.add(new Answer(api + " line " + step.line() + " with " + tried, Map.of(tried, normalizer.normal(answer))));
+            answers.add(new Answer(api + " line " + step.line() + " with " + tried, Map.of(tried, normal(answer))));
         }
     }
 
@@ -242,7 +251,7 @@ final class Side {
             Object value = Tree.at(answer, let.split("=")[1]);
             variables.put(let.split("=")[0], String.valueOf(value).replaceFirst("^uuid:", ""));
             if (let.endsWith("producer_id")) {
-                normalizer.nameProducer(value, let.split("=")[0]);
+                normalizer.nameProducer(comparable("producer_id", value), let.split("=")[0]);
             } else if (let.endsWith("topic_id")) {
                 // Otherwise the numbers of ids would depend on their order in a response.
                 normalizer.nameId(variables.get(let.split("=")[0]));

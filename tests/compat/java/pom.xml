@@ -1,5 +1,5 @@
 <!-- Names the jars; there is nothing to build with Maven. -Dkafka.version picks the client, -Ptools the command-line tools,
-     -Pstreams Kafka Streams, -Pconnect Kafka Connect with its file connectors. -->
+     -Pstreams Kafka Streams, -Pconnect Kafka Connect with its file connectors, -Pmirror-maker MirrorMaker 2. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>klamm</groupId>
@@ -71,6 +71,19 @@
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-json</artifactId>
+          <version>${kafka.version}</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>mirror-maker</id>
+      <properties>
+        <slf4j>slf4j-simple</slf4j>
+      </properties>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>connect-mirror</artifactId>
           <version>${kafka.version}</version>
         </dependency>
       </dependencies>

@@ -123,6 +123,9 @@ fn arguments(run: &PlannedRun) -> Vec<String> {
     if run.share_group {
         arguments.extend(["--share-members", SHARE_MEMBERS].map(str::to_owned));
     }
+    if run.mirror {
+        arguments.push("--mirror".to_owned());
+    }
     if run.overlap {
         arguments.push("--overlap".to_owned());
     }

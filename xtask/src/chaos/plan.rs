@@ -15,6 +15,9 @@ const ADMINISTERED: &str = "administered";
 /// kills.
 const QUEUE: &str = "queue";
 const QUEUE_KILLS: u32 = 100;
+/// The name of the run with two clusters and a cutover, and its number of kills in the long campaign.
+const MIRROR: &str = "mirror";
+const MIRROR_KILLS: u32 = 60;
 /// The number of faults of each kind in the long campaign, except for the kinds `kill` and `corrupt`.
 const FULL: u32 = 20;
 const FULL_KILLS: u32 = 200;
@@ -35,6 +38,8 @@ pub(super) struct PlannedRun {
     pub(super) administer: bool,
     /// Whether the workload has a share group.
     pub(super) share_group: bool,
+    /// Whether the clients move to a second cluster that mirrors the first.
+    pub(super) mirror: bool,
     pub(super) seed: u64,
 }
 
@@ -58,6 +63,7 @@ pub(super) fn short(can: &[String]) -> Vec<PlannedRun> {
         ("overlapping", processes, 3, true),
         ("damage", DAMAGE.to_vec(), 6, false),
         (ADMINISTERED, vec!["kill", "pause", "stop", "wipe", "restore"], 5, false),
+        (MIRROR, vec!["kill"], 3, false),
     ];
     numbered(runs, can)
 }
@@ -76,6 +82,7 @@ pub(super) fn full(can: &[String]) -> Vec<PlannedRun> {
         ("overlapping", together.clone(), 3 * FULL, true),
         (SECURED, together, 3 * FULL, false),
         (QUEUE, vec!["kill"], QUEUE_KILLS, false),
+        (MIRROR, vec!["kill"], MIRROR_KILLS, false),
     ];
     numbered(each.chain(mixed), can)
 }
@@ -93,6 +100,7 @@ fn numbered<'a>(runs: impl IntoIterator<Item = (&'a str, Vec<&'a str>, u32, bool
             overlap,
             secure: [EACH, SECURED].contains(&name),
             share_group: [EACH, SECURED, QUEUE].contains(&name),
+            mirror: name == MIRROR,
             seed,
         })
         .collect()
@@ -131,7 +139,7 @@ mod tests {
         assert_eq!(in_short, kinds().into_iter().collect());
         let alone: BTreeMap<Vec<String>, u32> = full(&kinds())
             .into_iter()
-            .filter(|run| !run.overlap && run.name != QUEUE)
+            .filter(|run| !run.overlap && !run.mirror && run.name != QUEUE)
             .map(|run| (run.kinds, run.faults))
             .collect();
         for kind in kinds() {

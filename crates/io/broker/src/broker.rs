@@ -18,7 +18,8 @@ use replicas::{
 use rpc::{Network, PeerAddress, PeerIdentity, ReplicationService, ShareService, TransactionService};
 use storage::FileSystem;
 use tokio::sync::watch;
-use types::{BootId, BrokerEpoch, Clock, ClusterId};
+use types::{BootId, BrokerEpoch, Clock, ClusterId, ProducerId};
+use wire::Dialer;
 
 use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry};
@@ -26,6 +27,7 @@ use crate::context::{BrokerContext, NewUuid};
 use crate::coordinator::{GroupCoordinator, ShareGroups};
 use crate::dead_letters::DeadLetters;
 use crate::metrics::BrokerMetrics;
+use crate::mirrors::Mirrors;
 use crate::share::SharePartitions;
 use crate::share_state::{ShareLeaders, ShareStateClient};
 use crate::transactions::TransactionCalls;
@@ -44,6 +46,8 @@ pub struct BrokerEnvironment {
     pub file_system: Arc<dyn FileSystem>,
     /// The connections to other nodes.
     pub network: Arc<dyn Network>,
+    /// The connections on which the node is a Kafka client: those of mirrors.
+    pub dialer: Arc<dyn Dialer>,
     /// The keystores, truststores and login mechanisms, loaded from `config.security`.
     pub security: Arc<NodeSecurity>,
     /// This node's identity in messages to other nodes.
@@ -131,7 +135,7 @@ impl Broker {
         let mut registration = registration(&environment, &logs, &found);
         // After a loss of metadata, producers may still use ids that are in none of this broker's logs.
         let allocated = seen.iter().map(|seen| seen.next_producer_id - 1).max();
-        registration.highest_producer_id = registration.highest_producer_id.max(allocated);
+        registration.highest_producer_id = found.highest_producer_id(allocated.map(ProducerId)).map(|id| id.0);
         let positions = seen.iter().map(|seen| MetadataPosition {
             offset: seen.offset,
             mark: seen.mark,
@@ -177,12 +181,14 @@ impl Broker {
             Arc::clone(&share_state),
             Arc::clone(&share_leaders),
         );
+        let mirrors = Mirrors::new(&environment);
         let listeners: Vec<Arc<dyn ImageListener>> = vec![
             Arc::clone(&groups) as _,
             Arc::clone(&transaction_calls) as _,
             SharedAddressWatch::new(node) as _,
             Arc::clone(&share_state) as _,
             Arc::clone(&share_partitions) as _,
+            Arc::clone(&mirrors) as _,
         ];
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
         replicas.start_tasks(config, faults.clone(), queues.disk);
@@ -232,6 +238,7 @@ impl Broker {
             share_state,
             share_leaders,
             share_groups,
+            mirrors,
             new_uuid: Arc::clone(new_uuid),
             security: Arc::clone(&environment.security),
             faults,
@@ -244,6 +251,11 @@ impl Broker {
             boot_id: environment.boot_id.clone(),
         };
         Ok((broker, session))
+    }
+
+    /// Starts to follow the sources of the mirrors in the metadata.
+    pub fn start_mirrors(&self) {
+        Mirrors::start(&self.context);
     }
 
     /// The state that the API handlers use.
@@ -340,6 +352,6 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
             metadata::inter_broker_feature(&environment.inter_broker_listener),
         ],
         previous_incarnation_lives: false,
-        highest_producer_id: found.highest_producer_id().map(|id| id.0),
+        highest_producer_id: None,
     }
 }

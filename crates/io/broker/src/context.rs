@@ -20,6 +20,7 @@ use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, QuotaClient};
 use crate::coordinator::{GroupCoordinator, ShareGroups};
 use crate::metrics::BrokerMetrics;
+use crate::mirrors::Mirrors;
 use crate::share::SharePartitions;
 use crate::share_state::{ShareLeaders, ShareStateClient};
 use crate::transactions::TransactionCalls;
@@ -57,6 +58,8 @@ pub struct BrokerContext {
     pub(crate) share_leaders: Arc<ShareLeaders>,
     /// Creates and deletes the states of the share groups that this broker coordinates.
     pub(crate) share_groups: Arc<ShareGroups>,
+    /// This broker's part in the mirrors.
+    pub(crate) mirrors: Arc<Mirrors>,
     /// The keystores, truststores and login mechanisms, loaded from `config.security`.
     pub security: Arc<NodeSecurity>,
     /// Takes faults that must end the process.

@@ -7,6 +7,7 @@ mod context;
 mod coordinator;
 mod dead_letters;
 mod metrics;
+mod mirrors;
 mod network;
 mod own_topics;
 mod peer_calls;
@@ -25,6 +26,7 @@ pub use metrics::{
     ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes,
     SharePartitionValue, TimeCounts, VolumeSnapshot,
 };
+pub use mirrors::{MirrorSnapshot, MirrorTopicSnapshot};
 pub use network::{ClientStreams, connection_limits};
 // The crates that start a broker need these, and don't depend on `replicas` themselves.
 pub use replicas::{
@@ -32,5 +34,6 @@ pub use replicas::{
     whenever_closed,
 };
 pub use server::BrokerServer;
+pub use wire::{Dialer, TcpDialer};
 
 pub use crate::share::ShareCounts;

@@ -51,6 +51,7 @@ impl<P: Ports> BrokerRole<P> {
             config: Arc::clone(config),
             file_system: Arc::clone(&environment.file_system),
             network: Arc::clone(&environment.network),
+            dialer: Arc::clone(&environment.dialer),
             security: Arc::clone(&environment.security),
             identity: identity.clone(),
             clock: Arc::clone(&environment.clock),
@@ -70,6 +71,7 @@ impl<P: Ports> BrokerRole<P> {
             ..Services::default()
         };
         let serving = ports.serve_broker(bound, broker.context(), services);
+        broker.start_mirrors();
         let state = session.state();
         session_runtime.spawn(session.run());
         Ok(Self {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use broker::{BlockingPool, NewUuid};
+use broker::{BlockingPool, Dialer, NewUuid};
 use controller::raft::{LogIo, QuorumConfig, RaftThreads};
 use login::NodeSecurity;
 use metadata::levels::Release;
@@ -20,6 +20,8 @@ use types::{BootId, Clock, Uuid, random_uuid};
 pub struct NodeEnvironment {
     /// The connections to other nodes.
     pub network: Arc<dyn Network>,
+    /// The connections on which the node is a Kafka client: those of mirrors.
+    pub dialer: Arc<dyn Dialer>,
     /// The keystores, truststores and logins that were loaded from the configuration.
     pub security: Arc<NodeSecurity>,
     /// The file system that holds the node's logs and metadata.

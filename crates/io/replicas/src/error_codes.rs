@@ -22,6 +22,8 @@ impl KafkaError for AppendError {
             Self::NotLeader => ErrorCode::NotLeaderOrFollower,
             Self::Refused(refusal) => refusal.code(),
             Self::Invalid(error) => error.code(),
+            Self::Mirrored => ErrorCode::PolicyViolation,
+            Self::MirrorStopping => ErrorCode::NotEnoughReplicas,
             Self::DiskFull(_) => ErrorCode::KafkaStorageError,
             Self::Log(error) => error.code(),
         }
@@ -141,6 +143,7 @@ impl KafkaError for DeleteRecordsError {
         match self {
             Self::NotLeader => ErrorCode::NotLeaderOrFollower,
             Self::OutOfRange(_) => ErrorCode::OffsetOutOfRange,
+            Self::Mirrored => ErrorCode::PolicyViolation,
             Self::Pending(_) => ErrorCode::RequestTimedOut,
             Self::Log(error) => error.code(),
         }

@@ -33,8 +33,8 @@ pub use metadata::{
 };
 pub use metrics::{ReplicaMetrics, TopicTraffic, TrafficByTopic};
 pub use partition::{
-    AppendError, Appended, DeleteRecordsError, ListOffsetsTarget, ListedOffset, Partition, PartitionSettings,
-    PartitionStatus, PushError, PushOutcome, REACTOR_WRITES, ReadError, ReadRequest, ReadResult, ReadWaiter,
-    ReplicaDisk, ReplicaGauges, RoleChange,
+    AppendError, Appended, DeleteRecordsError, ListOffsetsTarget, ListedOffset, MirrorCut, MirroredLog, MirroredStatus,
+    Partition, PartitionSettings, PartitionStatus, PushError, PushOutcome, REACTOR_WRITES, ReadError, ReadRequest,
+    ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange,
 };
 pub use replication::{ReplicaFetchers, ReplicationServer, report_isr_changes};

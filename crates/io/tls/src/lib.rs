@@ -34,4 +34,5 @@ pub use client::Client;
 pub use error::{HandshakeError, TlsError};
 pub use server::{Accepted, Server};
 pub use setup::check_trusts_itself;
+pub use stores::PemStores;
 pub use stream::Stream;

@@ -1,6 +1,6 @@
 //! A small client: one connection, with one typed call at a time.
 //!
-//! The operator's commands use it with Klamm and with Apache Kafka. Brokers use gRPC among each other.
+//! The operator's commands and mirrors use it with Klamm and with Apache Kafka.
 //!
 //! Three checks detect a wrong peer: the limit on the frame size, the connection's first bytes, and the correlation id.
 //! The decode guard then checks the response, so that a broken server can't make the codec allocate without a bound.
@@ -13,12 +13,12 @@ use bytes::{Buf, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, RequestHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, Request, StrBytes};
 use tls::HandshakeError;
-use tokio::io::{AsyncRead, AsyncWriteExt, ReadBuf};
+use tokio::io::{AsyncWriteExt, ReadBuf};
 use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
 
 use crate::decode_guard::check_response;
-use crate::{ApiKey, ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened, varint};
+use crate::{ApiKey, ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened, Pipe, varint};
 
 /// The largest accepted response. Kafka's own clients have no limit. A Metadata response for a hundred thousand
 /// partitions takes 10 MB.
@@ -45,8 +45,7 @@ pub struct ApiRange {
 #[derive(Debug)]
 pub struct Client {
     address: String,
-    connector: Connector,
-    connection: Opened,
+    connection: Connection,
     reader: FrameReader,
     client_id: StrBytes,
     correlation_id: i32,
@@ -54,6 +53,21 @@ pub struct Client {
     /// Whether the connection is unusable. The flag is set during each call, and stays set if the call fails or is
     /// cancelled.
     broken: bool,
+}
+
+#[derive(Debug)]
+enum Connection {
+    Socket(Opened, Connector),
+    Given(Box<dyn Pipe>),
+}
+
+impl Connection {
+    fn stream(&mut self) -> &mut dyn Pipe {
+        match self {
+            Self::Socket(opened, _) => &mut opened.stream,
+            Self::Given(pipe) => pipe,
+        }
+    }
 }
 
 impl Client {
@@ -88,9 +102,41 @@ impl Client {
             Ok(Err(error)) => return Err(error.into()),
             Err(_) => return Err(deadline.missed(address, "connect")),
         };
+        Self::greet(
+            Connection::Socket(connection, connector.clone()),
+            address,
+            client_id,
+            deadline,
+        )
+        .await
+    }
+
+    /// Like [`Client::connect`], on a connection that is open already.
+    ///
+    /// # Errors
+    /// A [`ClientError`] if the `ApiVersions` exchange fails or times out.
+    pub async fn over(
+        pipe: Box<dyn Pipe>,
+        address: &str,
+        client_id: &str,
+        timeout: Duration,
+    ) -> Result<Self, ClientError> {
+        Self::greet(Connection::Given(pipe), address, client_id, Deadline::after(timeout)).await
+    }
+
+    /// Refuses responses of more than `bytes_max` from now on.
+    pub fn limit_responses(&mut self, bytes_max: usize) {
+        self.reader = FrameReader::new(bytes_max);
+    }
+
+    async fn greet(
+        connection: Connection,
+        address: &str,
+        client_id: &str,
+        deadline: Deadline,
+    ) -> Result<Self, ClientError> {
         let mut client = Self {
             address: address.to_owned(),
-            connector: connector.clone(),
             connection,
             reader: FrameReader::new(RESPONSE_BYTES_MAX),
             client_id: StrBytes::from_string(client_id.to_owned()),
@@ -106,7 +152,7 @@ impl Client {
     /// connection since.
     pub fn is_usable(&mut self) -> bool {
         let (mut context, mut byte) = (Context::from_waker(Waker::noop()), [0]);
-        let stream = Pin::new(&mut self.connection.stream);
+        let stream = Pin::new(self.connection.stream());
         // A broker sends nothing between calls.
         self.broken = self.broken || stream.poll_read(&mut context, &mut ReadBuf::new(&mut byte)).is_ready();
         !self.broken
@@ -246,14 +292,16 @@ impl Client {
 
     async fn send_and_receive(&mut self, frame: &[u8], deadline: Deadline) -> Result<Bytes, ClientError> {
         self.broken = true;
-        let Opened {
-            stream,
-            reauthenticate_at,
-        } = &mut self.connection;
-        if reauthenticate_at.is_some_and(|at| at <= Instant::now()) {
-            let login = timeout_at(deadline.at, self.connector.reauthenticate(stream, &self.client_id));
-            *reauthenticate_at = login.await.map_err(|_| deadline.missed(&self.address, "log in"))??;
+        if let Connection::Socket(opened, connector) = &mut self.connection
+            && opened.reauthenticate_at.is_some_and(|at| at <= Instant::now())
+        {
+            let login = timeout_at(
+                deadline.at,
+                connector.reauthenticate(&mut opened.stream, &self.client_id),
+            );
+            opened.reauthenticate_at = login.await.map_err(|_| deadline.missed(&self.address, "log in"))??;
         }
+        let stream = &mut self.connection.stream();
         let send = async {
             stream.write_all(frame).await?;
             stream.flush().await

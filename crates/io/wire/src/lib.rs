@@ -22,6 +22,7 @@ mod client_error;
 mod connector;
 pub mod dead_letter;
 mod decode_guard;
+mod dialer;
 mod fetch_response;
 mod frame;
 pub mod messages;
@@ -42,13 +43,14 @@ pub use client::{ApiRange, Client};
 pub use client_error::ClientError;
 pub use connector::{ConnectError, Connector, Opened};
 pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body};
+pub use dialer::{Dialer, Dialing, Pipe, TcpDialer};
 pub use fetch_response::{
     FetchAbortedTransaction, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchTopic,
 };
 pub use frame::{FrameError, FrameReader, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 pub use kafka_protocol::protocol;
 pub use own_tags::{
-    FAILED_LOGINS_TAG, FINDINGS_TAG, NODE_LOGIN_TAG, SET_ASIDE_TAG, SHARE_WINDOW_TAG, SKIP_DAMAGE_TAG,
+    FAILED_LOGINS_TAG, FINDINGS_TAG, MIRROR_TAG, NODE_LOGIN_TAG, SET_ASIDE_TAG, SHARE_WINDOW_TAG, SKIP_DAMAGE_TAG,
     UNREACHABLE_BROKER_TAG, VERSIONS_TAG,
 };
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};

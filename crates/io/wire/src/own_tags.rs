@@ -30,3 +30,7 @@ pub const FAILED_LOGINS_TAG: i32 = 10_021;
 /// In a DescribeShareGroupOffsets request, this tag asks for the records that are in flight. In the response, each
 /// partition has the tag, and its value is a [`crate::ShareWindow`].
 pub const SHARE_WINDOW_TAG: i32 = 10_030;
+
+/// In a DescribeCluster request, this tag has a `MirrorCall` of `proto/mirror_calls.proto`. In the response, its value is
+/// the `MirrorReply`.
+pub const MIRROR_TAG: i32 = 10_040;

@@ -90,14 +90,16 @@ fn entry(origin: Origin, row: &Row) -> MetricEntry {
     }
     let reporter = match source {
         Source::Process(_) => "node",
-        Source::Broker(_) | Source::ReplicaCount(_) | Source::Volume(_) | Source::Topic(_) => "broker",
+        Source::Broker(_) | Source::ReplicaCount(_) | Source::Volume(_) | Source::Topic(_) | Source::Mirror(_) => {
+            "broker"
+        }
         Source::Connections | Source::RequestCounts | Source::RequestQuantiles | Source::ShareAcknowledgements => {
             "broker"
         }
         Source::Controller(_) | Source::RaftState => "controller",
         Source::ActiveController(_) => "active controller",
         Source::Replica(_) => "replica",
-        Source::Leader(_) | Source::ShareInFlight => "leader",
+        Source::Leader(_) | Source::ShareInFlight | Source::MirrorTopic(_) | Source::MirrorStates => "leader",
         Source::Partition(_) => "leader, else first broker",
         Source::GroupPartition(_) | Source::GroupTopic(_) | Source::GroupMembers | Source::ShareLag => "coordinator",
         Source::BrokerCount | Source::BrokerAddresses | Source::PartitionCounts => "first broker",

@@ -4,6 +4,7 @@
 #[cfg(test)]
 mod catalog;
 mod format;
+mod mirror_table;
 mod node_metrics;
 mod options;
 mod process;

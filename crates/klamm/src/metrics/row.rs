@@ -7,7 +7,8 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use broker::{
-    BrokerSnapshot, PartitionLag, ReplicaGauges, ReplicaSnapshot, SharePartitionValue, TopicTraffic, VolumeSnapshot,
+    BrokerSnapshot, MirrorSnapshot, MirrorTopicSnapshot, PartitionLag, ReplicaGauges, ReplicaSnapshot,
+    SharePartitionValue, TopicTraffic, VolumeSnapshot,
 };
 use metadata::{MetadataImage, PartitionRegistration};
 use prometheus_client::collector::Collector;
@@ -77,6 +78,10 @@ pub(super) enum Source {
     ShareLag,
     ShareInFlight,
     ShareAcknowledgements,
+    Mirror(fn(&MirrorSnapshot) -> f64),
+    /// One series for each mirrored topic, about the partitions that this broker leads.
+    MirrorTopic(fn(&MirrorTopicSnapshot) -> Option<f64>),
+    MirrorStates,
     BrokerCount,
     BrokerAddresses,
     PartitionCounts,
@@ -143,6 +148,9 @@ impl Source {
             Self::GroupMembers => &["consumergroup"],
             Self::ShareLag | Self::ShareInFlight => &["group", "topic", "partition"],
             Self::ShareAcknowledgements => &["type"],
+            Self::Mirror(_) => &["mirror"],
+            Self::MirrorTopic(_) => &["mirror", "topic"],
+            Self::MirrorStates => &["mirror", "topic", "state"],
             Self::BrokerAddresses => &["id", "address"],
             Self::Connections => &["listener"],
             Self::RequestCounts => &["request"],
@@ -163,6 +171,8 @@ impl Source {
         let leaders = || replicas().filter(|replica| replica.gauges.is_leader);
         let groups = || broker.iter().flat_map(|broker| &broker.groups);
         let group_topics = || groups().flat_map(|group| group.topics.iter().map(move |topic| (&group.group_id, topic)));
+        let mirrors = || broker.iter().flat_map(|broker| &broker.mirrors);
+        let mirrored = || mirrors().flat_map(|mirror| mirror.topics.iter().map(move |topic| (&mirror.name, topic)));
         let unfenced = || {
             first
                 .iter()
@@ -228,6 +238,14 @@ impl Source {
                 broker.map_or(Ok(()), |broker| share_partitions(&broker.share_records_in_flight, out))
             }
             Self::ShareAcknowledgements => broker.map_or(Ok(()), |broker| acknowledgements(broker, out)),
+            Self::Mirror(value) => mirrors().try_for_each(|mirror| out.put(&[Text(&mirror.name)], value(mirror))),
+            Self::MirrorTopic(value) => {
+                mirrored().try_for_each(|(mirror, topic)| out.put(&[Text(mirror), Text(&topic.name)], value(topic)))
+            }
+            Self::MirrorStates => mirrored().try_for_each(|(mirror, topic)| {
+                let labels = [Text(mirror), Text(&topic.name), Text(topic.state)];
+                out.put(&labels, topic.partitions as f64)
+            }),
             Self::BrokerCount => out.put(&[], first.map(|_| unfenced().count() as f64)),
             Self::BrokerAddresses => unfenced().try_for_each(|broker| {
                 let listener = broker.listener(&scrape.inter_broker_listener);

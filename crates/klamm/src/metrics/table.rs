@@ -5,15 +5,17 @@
 
 use metadata::MetadataImage;
 
+use super::mirror_table::MIRRORS;
 use super::process;
 use super::row::Kind::*;
 use super::row::Source::*;
 use super::row::{Origin, Row};
 use super::share_table::SHARE_GROUPS;
 
-pub(super) const TABLE: [(Origin, &[Row]); 4] = [
+pub(super) const TABLE: [(Origin, &[Row]); 5] = [
     (Origin::Klamm, OWN),
     (Origin::Klamm, SHARE_GROUPS),
+    (Origin::Klamm, MIRRORS),
     (Origin::Jmx, JMX),
     (Origin::KafkaExporter, KAFKA_EXPORTER),
 ];

@@ -84,6 +84,16 @@ pub enum Bug {
     StreamsTaskGivenBeforeRevoked,
     /// A member of a streams group gets a task that its process still holds in another role.
     StreamsProcessHoldsTaskTwice,
+    /// A mirrored partition's leader epoch doesn't stay above those of the source.
+    MirrorEpochNotRaised,
+    /// A mirror copies a group's offset although the records below it haven't arrived.
+    MirrorOffsetAboveEnd,
+    /// A mirror overwrites an offset that a client has committed in this cluster.
+    MirrorRewindsGroup,
+    /// Every cluster counts its producer ids from 0.
+    MirrorSharesProducerIds,
+    /// A planned stop doesn't wait for the source's last records.
+    MirrorStopsEarly,
 }
 
 impl Bug {

@@ -50,6 +50,7 @@ pub use error::{ConfigError, ConfigErrors, Warning, shown_key};
 pub use host_limits::host_limits;
 pub use key::{ConfigKey, ConfigType, DefaultValue, Support, UpdateMode};
 pub use listeners::{Endpoint, Listener, Listeners, SecurityProtocol};
+pub use nearest::nearest;
 pub use pattern::compile_whole_match;
 pub use quorum::{QuorumConfig, QuorumVoter};
 pub use server::{
@@ -62,7 +63,7 @@ pub use sources::encoding::{EncodingError, decode_properties, decode_text, is_fi
 pub use sources::environment::properties_from_environment;
 pub use sources::gathered::GatheredProperties;
 pub use sources::properties::Properties;
-pub use sources::providers::{ProviderSources, resolve_providers};
+pub use sources::providers::{NoSources, ProviderSources, resolve_providers};
 pub use throttled_replicas::ThrottledReplicas;
 pub use topic::{CleanupPolicy, CompressionType, TimestampType, TopicSettings};
 pub use validator::Validator;

@@ -3,7 +3,7 @@
 /// The candidate with the smallest edit distance, if that is at most a third of the name's length.
 ///
 /// On a tie, the candidate whose length is closest to the name's wins, and then the earlier one.
-pub(crate) fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let start: String = name.chars().take(MAX_LENGTH).collect();
     let limit = start.chars().count() / 3;
     candidates

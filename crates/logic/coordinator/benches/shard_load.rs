@@ -57,6 +57,7 @@ fn load_commits(bencher: Bencher<'_, '_>, commits: usize) {
                 commit_timestamp: TimestampMs(at as i64),
                 expire_timestamp: None,
                 topic_id: None,
+                mirror: None,
             };
             let key = RecordKey::encode_offset_commit(&group, &topic, partition);
             (key, value.encode())

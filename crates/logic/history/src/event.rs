@@ -188,6 +188,13 @@ pub enum Event {
         /// The fault's number from its `FaultBegan` event.
         fault: u32,
     },
+    /// Clients have moved to a cluster that mirrors the first one. The checks treat both clusters as one.
+    Moved {
+        /// The kind of clients, such as `producers`.
+        clients: String,
+        /// When the first of them was asked to stop, in microseconds since the start of the test run.
+        began_us: u64,
+    },
     /// An expected event didn't happen in time.
     Stalled {
         /// A description of the event that didn't happen.

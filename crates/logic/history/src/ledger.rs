@@ -187,7 +187,7 @@ impl Ledger {
                 self.queue.on_fault();
                 Ok(())
             }
-            Event::FaultEnded { .. } | Event::Whole { .. } | Event::Note { .. } => Ok(()),
+            Event::FaultEnded { .. } | Event::Whole { .. } | Event::Moved { .. } | Event::Note { .. } => Ok(()),
         }
     }
 

@@ -56,7 +56,7 @@ pub use latency::Latencies;
 pub use ledger::{Ledger, MalformedHistory};
 pub use payload::{Damage, Identity};
 pub use queue::{AckOutcome, AckType, Delivery, QueueEvent};
-pub use timeline::{Bucket, Gap, Phase, Timeline};
+pub use timeline::{Bucket, Gap, Move, Phase, Timeline};
 pub use totals::{QueueTotals, Totals, TransactionTotals};
 pub use transactions::{Decision, Isolation, RecordId, TransactionEvent, TransactionId};
 pub use violations::{Property, Violations};

@@ -69,6 +69,17 @@ pub struct Phase {
     pub whole_us: Option<u64>,
 }
 
+/// One step of a cutover to a mirror.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Move {
+    /// The kind of clients that have moved.
+    pub clients: String,
+    /// When the first of them was asked to stop.
+    pub began_us: u64,
+    /// When all of them could work on the new cluster.
+    pub ended_us: u64,
+}
+
 /// The throughput, latencies, faults and gaps of a test run, over time.
 #[derive(Debug, Default)]
 pub struct Timeline {
@@ -83,6 +94,7 @@ pub struct Timeline {
     readers: Vec<ReaderKind>,
     gaps: Vec<Gap>,
     faults: Vec<Phase>,
+    moves: Vec<Move>,
     end_us: u64,
 }
 
@@ -155,6 +167,11 @@ impl Timeline {
                     phase.whole_us = Some(us);
                 }
             }
+            Event::Moved { clients, began_us } => self.moves.push(Move {
+                clients: clients.clone(),
+                began_us: *began_us,
+                ended_us: us,
+            }),
             Event::Assigned { .. }
             | Event::Foreign { .. }
             | Event::OutOfRange { .. }
@@ -194,6 +211,11 @@ impl Timeline {
         &self.faults
     }
 
+    /// The steps of the cutover, if the run had a mirror.
+    pub fn moves(&self) -> &[Move] {
+        &self.moves
+    }
+
     /// The periods of at least 200 ms in which records waited for a partition without any acknowledgement. They are
     /// ordered by their end time.
     pub fn gaps(&self) -> &[Gap] {
@@ -209,10 +231,15 @@ impl Timeline {
     /// replicas were in sync again.
     pub fn gap_of(&self, phase: &Phase) -> Option<Gap> {
         let until = phase.whole_us.or(phase.ended_us).unwrap_or(self.end_us);
+        self.gap_between(phase.began_us, until)
+    }
+
+    /// The longest gap that overlaps this time.
+    pub fn gap_between(&self, from_us: u64, to_us: u64) -> Option<Gap> {
         let touching = self
             .gaps
             .iter()
-            .filter(|gap| gap.from_us <= until && gap.to_us >= phase.began_us);
+            .filter(|gap| gap.from_us <= to_us && gap.to_us >= from_us);
         touching.max_by_key(|gap| gap.us()).copied()
     }
 

@@ -431,6 +431,38 @@ proptest! {
     }
 }
 
+/// The broken properties of a run with a cutover. `harm` makes the new cluster differ from the source.
+fn broken_by_cutover(harm: impl Fn(&mut World)) -> Vec<Property> {
+    let send = Step::Send {
+        producer: 0,
+        partition: 0,
+        count: 3,
+        outcome: Outcome::Acked,
+    };
+    let mut world = World::run(&[]);
+    world.step(&Step::GroupRead { upto: 1000 });
+    world.step(&send);
+    harm(&mut world);
+    let (clients, began_us) = ("producers".to_owned(), world.us);
+    world.push(Event::Moved { clients, began_us });
+    for step in [Step::Rebalance, send, Step::Read, Step::GroupRead { upto: 1000 }] {
+        world.step(&step);
+    }
+    let violations = world.finish();
+    Property::ALL
+        .into_iter()
+        .filter(|property| violations.count(*property) > 0)
+        .collect()
+}
+
+#[test]
+fn a_cutover_that_loses_a_record_or_shifts_a_group_is_found() {
+    assert_eq!(broken_by_cutover(|_| {}), []);
+    assert_eq!(broken_by_cutover(|world| _ = world.logs[0].pop()), [Property::Ack1]);
+    assert_eq!(broken_by_cutover(|world| world.committed[0] -= 1), [Property::Grp1]);
+    assert_eq!(broken_by_cutover(|world| world.committed[0] += 1), [Property::Grp2]);
+}
+
 #[test]
 fn a_malformed_history_is_refused() {
     let begin = World::new().events;

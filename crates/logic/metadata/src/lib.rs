@@ -24,7 +24,8 @@ pub use advertised::{AdvertisedAddress, SharedAddress, addresses_to_try, shared_
 pub use delta::ImageDelta;
 pub use image::{
     BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, EntityName, IP, LeaderRecovery,
-    MetadataImage, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage, USER, security_protocol_code,
+    MetadataImage, Mirroring, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage, USER,
+    security_protocol_code,
 };
 pub use inter_broker::inter_broker_feature;
 pub use log_fate::{LEADER_LACKED, LogFate, StoredLog, TOPIC_REPLACED, fate_of};

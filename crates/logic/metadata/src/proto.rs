@@ -1,4 +1,4 @@
-//! The generated messages of `proto/metadata_records.proto` and `proto/controller.proto`.
+//! The generated messages of the package `klamm.metadata` in `proto/`.
 //!
 //! The generated code of other crates refers to them by `extern_path(".klamm.metadata", "::metadata::proto")`.
 

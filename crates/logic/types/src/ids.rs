@@ -79,6 +79,29 @@ impl BrokerEpoch {
 impl ProducerId {
     /// The producer id in batches of a producer without idempotence.
     pub const NONE: Self = Self(-1);
+    /// From level 3 on, a cluster's ids start at a random place in this range (MIR-6). No cluster that counts from 0
+    /// reaches it, and JSON's numbers are still exact in it.
+    const RANDOM: std::ops::Range<i64> = 1 << 48..1 << 52;
+    /// A cluster needs years to allocate this many ids.
+    const FAR: i64 = 1 << 36;
+
+    /// The first id of a cluster that has drawn the number `random`.
+    #[must_use]
+    pub fn random_start(random: u64) -> Self {
+        Self(Self::RANDOM.start + random.cast_signed().rem_euclid(Self::RANDOM.end - Self::RANDOM.start))
+    }
+
+    /// Whether the id is too high for a cluster that counts from 0.
+    #[must_use]
+    pub fn is_random(self) -> bool {
+        self.0 >= Self::RANDOM.start
+    }
+
+    /// Whether the id is so far above `own`, a recent id of this cluster, that it comes from another random start.
+    #[must_use]
+    pub fn is_far_above(self, own: Self) -> bool {
+        self.is_random() && self.0.saturating_sub(own.0) > Self::FAR
+    }
 }
 
 macro_rules! kafka_uuid {

@@ -39,6 +39,8 @@ const TRANSACTION_WAIT_MS: u64 = 7_000;
 const LEADERS_SPEAK_MS: u64 = 3_500;
 /// The time for which a broker retries a call to the coordinator of a share-partition's state.
 const SHARE_STATE_WAIT_MS: u64 = 5_000;
+/// The time allowed for a call about a mirror. It may wait for the source, the other brokers and the controller.
+const MIRROR_CALL_MS: u64 = 30_000;
 
 /// A request that the broker hasn't answered yet.
 #[derive(Debug, Clone, Copy)]
@@ -52,7 +54,7 @@ impl Waiting {
     fn may_read_disk(&self) -> bool {
         matches!(
             ApiKey::try_from(self.api_key),
-            Ok(ApiKey::Fetch | ApiKey::ListOffsets | ApiKey::ShareFetch)
+            Ok(ApiKey::Fetch | ApiKey::ListOffsets | ApiKey::ShareFetch | ApiKey::DescribeLogDirs)
         )
     }
 }
@@ -97,6 +99,8 @@ fn deadline_ms(api_key: i16) -> u64 {
         Ok(ApiKey::DescribeShareGroupOffsets | ApiKey::AlterShareGroupOffsets) => {
             2 * (OFFSETS_COMMIT_MS + SHARE_STATE_WAIT_MS)
         }
+        Ok(ApiKey::ListGroups | ApiKey::DescribeGroups | ApiKey::ConsumerGroupDescribe) => OFFSETS_COMMIT_MS,
+        Ok(ApiKey::DescribeCluster) => MIRROR_CALL_MS,
         _ => 0,
     };
     waits + GRACE_MS

@@ -37,7 +37,7 @@ pub(crate) fn host_name(node: NodeId) -> String {
 }
 
 fn node_of(address: &PeerAddress) -> Option<NodeId> {
-    address.host.strip_prefix('n')?.parse().ok()
+    address.host.strip_prefix('n')?.split('.').next()?.parse().ok()
 }
 
 /// A running process, with the services that other nodes can call.

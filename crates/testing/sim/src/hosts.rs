@@ -11,7 +11,7 @@ use crate::faults::Crash;
 use crate::invariants::Violation;
 use crate::node::{Boot, Node, STOPPED};
 use crate::world::{Workload, World, fault};
-use crate::{queues, streams, transactions};
+use crate::{mirror, queues, streams, transactions};
 
 /// A process that exited because of a disk fault restarts after this time.
 const AGAIN_MS: u64 = 300;
@@ -124,6 +124,7 @@ impl World {
         let boot = Boot {
             node,
             nodes: self.scenario.nodes,
+            location: self.location.clone(),
             seed,
             boot_id: host.boot_id,
             synced: self.scenario.synced,
@@ -133,6 +134,7 @@ impl World {
                 Workload::Keeping => self.keeping.settings(),
                 Workload::Queues => queues::settings(),
                 Workload::Streams => streams::SETTINGS.to_owned(),
+                Workload::Mirror => mirror::SETTINGS.to_owned(),
             },
             release: host.release.clone(),
             has_broker: host.has_broker,
@@ -180,7 +182,7 @@ impl World {
         }
         let process = self.fabric.unregister(node, how == End::PowerCut);
         let running = host.running.take();
-        self.fabric.bury(|| {
+        self.location.bury(|| {
             if let Some(Node { scope, parts, .. }) = running {
                 drop(scope);
                 drop(parts);

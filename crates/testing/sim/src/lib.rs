@@ -18,11 +18,12 @@
 //! The clients speak Kafka's protocol. Their frames go over the simulated network into the broker's own connection
 //! code, dispatch table and handlers (`entrance`). Consumer groups are included. The transactional clients are a
 //! separate workload, in `transactions`. A third workload, in `keeping`, has damaged files and an administrator.
-//! `queues` has a share group, and `streams` a streams group.
+//! `queues` has a share group, and `streams` a streams group. `mirror` has several clusters, of which one follows another.
 
 mod campaign;
 mod clients;
 mod clock;
+mod dialer;
 mod entrance;
 mod entropy;
 mod epochs;
@@ -33,6 +34,7 @@ mod hosts;
 mod inflict;
 mod invariants;
 mod keeping;
+mod mirror;
 mod network;
 mod node;
 mod panics;

@@ -17,8 +17,8 @@ use sim::Scenario;
 const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
-const USAGE: &str =
-    "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--streams] [--seeds N] [--first F] [--jobs J]";
+const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--streams] [--mirror] \
+    [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
 #[derive(Clone, Copy)]
@@ -30,7 +30,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 5] = [
+const WORKLOADS: [Workload; 6] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -55,6 +55,11 @@ const WORKLOADS: [Workload; 5] = [
         flag: "--streams",
         scenario: Scenario::with_streams,
         test: "one_streams_seed",
+    },
+    Workload {
+        flag: "--mirror",
+        scenario: Scenario::with_mirror,
+        test: "one_mirror_seed",
     },
 ];
 

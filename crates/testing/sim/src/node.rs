@@ -16,8 +16,9 @@ use tokio::sync::{Notify, watch};
 use types::BootId;
 
 use crate::clock::SimClock;
+use crate::dialer::{Location, SimDialer};
 use crate::entrance::{Entrance, OFFSETS_COMMIT_MS};
-use crate::fabric::{BROKER_PORT, CONTROLLER_PORT, Fabric, NodeId, Process, host_name};
+use crate::fabric::{BROKER_PORT, CONTROLLER_PORT, Fabric, NodeId, Process};
 use crate::network::SimNetwork;
 use crate::scope::Scope;
 
@@ -30,6 +31,7 @@ const SNAPSHOT_ENTRIES: u64 = 60;
 pub(crate) struct Boot {
     pub(crate) node: NodeId,
     pub(crate) nodes: NodeId,
+    pub(crate) location: Location,
     pub(crate) seed: u64,
     pub(crate) boot_id: u64,
     /// Whether every acknowledgement waits for the disk.
@@ -90,11 +92,16 @@ impl Node {
             security: Arc::default(),
             release: boot.release.clone(),
             network: Arc::new(network),
+            dialer: Arc::new(SimDialer {
+                node: boot.node,
+                location: boot.location.clone(),
+                clock: clock.clone(),
+            }),
             file_system: Arc::new(disk),
             clock: Arc::new(clock.clone()),
             entropy: Entropy::Seed(boot.seed),
             boot_id: BootId(format!("boot-{}", boot.boot_id)),
-            host_name: host_name(boot.node),
+            host_name: boot.location.host_name(boot.node),
             threads: NodeThreads::Simulated {
                 disk_answers: gate.clone(),
                 snapshot_entries: SNAPSHOT_ENTRIES,
@@ -197,9 +204,9 @@ impl Ports for SimPorts {
 
 fn server_config(boot: &Boot) -> Result<ServerConfig, String> {
     let voters: Vec<String> = (1..=boot.nodes)
-        .map(|node| format!("{node}@{}:{CONTROLLER_PORT}", host_name(node)))
+        .map(|node| format!("{node}@{}:{CONTROLLER_PORT}", boot.location.host_name(node)))
         .collect();
-    let host = host_name(boot.node);
+    let host = boot.location.host_name(boot.node);
     let flush = if boot.synced {
         "log.flush.interval.messages=1\n"
     } else {

@@ -6,11 +6,13 @@ use std::sync::atomic::Ordering;
 use std::thread;
 
 use crate::clients::{TOPIC, Writer};
+use crate::dialer::Location;
 use crate::faults::FaultPlan;
 use crate::invariants::Violation;
+use crate::trace::Trace;
 use crate::view::two_votes;
 use crate::world::{Scenario, Workload, World};
-use crate::{entropy, keeping, panics, queues, streams, transactions};
+use crate::{entropy, keeping, mirror, panics, queues, streams, transactions};
 
 /// The cluster must form, register its brokers and create its topic within this time.
 const FORM_MS: u64 = 20_000;
@@ -47,6 +49,15 @@ pub struct Report {
     pub violation: Option<Violation>,
     /// The run's last events, as text.
     pub tail: Vec<String>,
+}
+
+/// What a workload with its own history adds to the [`Report`].
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Counts {
+    pub(crate) acked: u64,
+    pub(crate) consumed: usize,
+    pub(crate) commits: usize,
+    pub(crate) aborts: usize,
 }
 
 impl Scenario {
@@ -117,6 +128,7 @@ pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
         Workload::Keeping => keeping::chaos,
         Workload::Queues => queues::chaos,
         Workload::Streams => streams::chaos,
+        Workload::Mirror => mirror::chaos,
     };
     run_with(scenario, kept_lines, middle)
 }
@@ -162,7 +174,7 @@ fn begin(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) -> Result
 }
 
 fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) -> Result<(), Violation>) -> Report {
-    let mut world = match World::new(scenario, kept_lines) {
+    let mut world = match World::new(scenario, Trace::keeping(kept_lines), Location::default()) {
         Ok(world) => world,
         Err(violation) => {
             return Report {
@@ -177,6 +189,7 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
         Workload::Keeping => keeping::live,
         Workload::Queues => queues::live,
         Workload::Streams => streams::live,
+        Workload::Mirror => mirror::live,
     };
     let outcome = course(&mut world, middle);
     let ledger = world.clients.ledger.lock();
@@ -185,10 +198,10 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
         trace: world.trace.hash() ^ entropy::fingerprint(),
         events: world.trace.count(),
         virtual_ms: world.now_ms,
-        acked: world.history.acked() + ledger.acked(),
-        consumed: world.history.consumed_count() + ledger.consumed(),
-        commits: ledger.commits(),
-        aborts: ledger.aborts(),
+        acked: world.history.acked() + ledger.acked() + world.counts.acked,
+        consumed: world.history.consumed_count() + ledger.consumed() + world.counts.consumed,
+        commits: ledger.commits() + world.counts.commits,
+        aborts: ledger.aborts() + world.counts.aborts,
         compacted: world.invariants.committed().removed(),
         faults: world.faults.clone(),
         violation: outcome.err().map(|Violation { id, why }| Violation {
@@ -207,7 +220,7 @@ fn late(what: &str, _world: &World) -> Violation {
 }
 
 /// Describes the state of the cluster after a guarantee was violated.
-fn describe(world: &World) -> String {
+pub(crate) fn describe(world: &World) -> String {
     let image = crate::view::newest_image(&world.views());
     let brokers: Vec<String> = image
         .iter()

@@ -17,9 +17,9 @@ struct Lines {
     kept: usize,
 }
 
-/// The event log of one run. Clones share it.
+/// The event log of one run. Clones share it. The text stands before the events of this clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Trace(Arc<Mutex<Lines>>);
+pub(crate) struct Trace(Arc<Mutex<Lines>>, String);
 
 impl Trace {
     /// A trace that keeps the last `kept` events as text. With 0, it keeps [`KEPT`] events.
@@ -29,10 +29,15 @@ impl Trace {
         trace
     }
 
+    /// The same log, for the events of one of several clusters.
+    pub(crate) fn of_site(&self, name: &str) -> Self {
+        Self(Arc::clone(&self.0), format!("{name}: "))
+    }
+
     /// Adds an event to the hash and to the text.
     pub(crate) fn event(&self, at_ms: u64, what: std::fmt::Arguments<'_>) {
         let mut line = String::new();
-        let _ = write!(line, "{at_ms:>7} {what}");
+        let _ = write!(line, "{at_ms:>7} {}{what}", self.1);
         tracing::info!("{line}");
         let mut lines = self.0.lock();
         lines.count += 1;

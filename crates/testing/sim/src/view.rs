@@ -100,6 +100,15 @@ pub(crate) fn committed_after(running: &Node, id: TopicIdPartition, from: Offset
     Ok((bytes, next))
 }
 
+/// Whether a replica's log goes beyond `offset` without having reached `epoch`.
+pub(crate) fn has_older_epoch_at(running: &Node, id: TopicIdPartition, offset: Offset, epoch: LeaderEpoch) -> bool {
+    let context = running.parts.lock().context.clone();
+    let end = context
+        .and_then(|context| context.replicas.partition(id))
+        .map(|partition| partition.log_end());
+    end.is_some_and(|(last_epoch, end)| last_epoch < epoch && end > offset)
+}
+
 /// The newest metadata image that any running controller has applied.
 pub(crate) fn newest_image(views: &[NodeView]) -> Option<Arc<MetadataImage>> {
     views

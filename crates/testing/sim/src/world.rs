@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use types::TopicIdPartition;
 
 use crate::clients::Clients;
+use crate::dialer::Location;
 use crate::fabric::{Fabric, NodeId, Process, SLICE_MS, Weather};
 use crate::faults::FaultPlan;
 use crate::history::History;
@@ -23,12 +24,13 @@ use crate::network::SimNetwork;
 use crate::node::Node;
 use crate::panics;
 use crate::queues::SharedQueue;
+use crate::run::Counts;
 use crate::scope::Scope;
 use crate::trace::Trace;
-use crate::view::{NodeView, event_partitions, newest_image, voters, watched_partitions};
+use crate::view::{NodeView, ReplicaView, event_partitions, newest_image, voters, watched_partitions};
 
 /// The invariants are checked this often, and also before and after every fault.
-const LOOK_EVERY_MS: u64 = 10;
+pub(crate) const LOOK_EVERY_MS: u64 = 10;
 
 /// The clients of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,6 +45,8 @@ pub enum Workload {
     Queues,
     /// A streams group.
     Streams,
+    /// Two clusters, of which one mirrors the other.
+    Mirror,
 }
 
 /// The settings of a run.
@@ -85,6 +89,7 @@ pub(crate) struct World {
     pub(crate) trace: Trace,
     pub(crate) history: History,
     pub(crate) fabric: Arc<Fabric>,
+    pub(crate) location: Location,
     pub(crate) clients: Clients,
     client_scope: Scope,
     pub(crate) dice: StdRng,
@@ -92,6 +97,9 @@ pub(crate) struct World {
     pub(crate) invariants: Invariants,
     pub(crate) keeping: Keeping,
     pub(crate) queue: SharedQueue,
+    /// The replicas at the last check.
+    pub(crate) replicas: Vec<ReplicaView>,
+    pub(crate) counts: Counts,
     next_look: u64,
     pub(crate) heal_at: Option<u64>,
     /// Number of faults by kind.
@@ -99,11 +107,11 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) fn new(scenario: Scenario, kept_lines: usize) -> Result<Self, Violation> {
+    pub(crate) fn new(scenario: Scenario, trace: Trace, location: Location) -> Result<Self, Violation> {
         let mut dice = StdRng::seed_from_u64(scenario.seed);
         controller::raft::seed_randomness(Some(dice.next_u64()));
-        let trace = Trace::keeping(kept_lines);
         let fabric = Fabric::new(dice.next_u64(), trace.clone());
+        location.backbone.lock().fabrics.push(Arc::clone(&fabric));
         let client_scope = Scope::start(dice.next_u64(), 0, 0).map_err(|error| fault(error.to_string()))?;
         let process = Process {
             handle: client_scope.handle(),
@@ -162,6 +170,7 @@ impl World {
             trace,
             history,
             fabric,
+            location,
             clients,
             client_scope,
             dice,
@@ -169,6 +178,8 @@ impl World {
             invariants: Invariants::default(),
             keeping: Keeping::default(),
             queue: SharedQueue::default(),
+            replicas: Vec::new(),
+            counts: Counts::default(),
             next_look: 0,
             heal_at: None,
             faults: BTreeMap::new(),
@@ -287,6 +298,7 @@ impl World {
         if self.scenario.workload == Workload::Queues {
             self.watch_queue(&views);
         }
+        self.replicas = views.into_iter().flat_map(|view| view.replicas.into_values()).collect();
         checked
     }
 

@@ -238,6 +238,11 @@ impl Cluster {
         Ok(self.client.call(request, self.timeout).await?)
     }
 
+    /// Sends a request whose answer may take `extra` time beyond the timeout.
+    pub(crate) async fn call_slow<R: Request>(&mut self, request: &R, extra: Duration) -> Result<R::Response> {
+        Ok(self.client.call(request, self.timeout + extra).await?)
+    }
+
     /// The newest version of the request `R` that both the client and the broker support.
     pub fn version_of<R: Request>(&self) -> Option<i16> {
         self.client.version_of::<R>(i16::MAX)

@@ -2,7 +2,7 @@
 //!
 //! * `connection`, `brokers`, `error_advice`: connect through bootstrap servers, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`, `quotas`,
-//!   `transactions`: requests by subject.
+//!   `transactions`, `mirrors`: requests by subject.
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
 //! * `one_record`: writes one record without librdkafka.
 //! * `connection_options`, `profiles`: which cluster a command means.
@@ -33,6 +33,7 @@ pub mod file_limit;
 pub mod groups;
 pub mod local_security;
 pub mod message_fields;
+pub mod mirrors;
 pub mod node_users;
 pub mod one_record;
 pub mod output;

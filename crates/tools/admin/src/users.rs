@@ -37,7 +37,8 @@ pub enum Change {
 /// The users that have credentials: all, or only the named one.
 pub async fn describe_users(cluster: &mut Cluster, name: Option<&str>) -> Result<BTreeMap<String, Credentials>> {
     let named = name.map(|name| vec![UserName::default().with_name(name.to_owned().into())]);
-    let request = DescribeUserScramCredentialsRequest::default().with_users(named);
+    // The empty list asks for all users. Kafka 3.9 never answers a null list if it denies the request.
+    let request = DescribeUserScramCredentialsRequest::default().with_users(Some(named.unwrap_or_default()));
     let response = cluster.call(&request).await?;
     let what = "describing the credentials of users";
     accepted(what, response.error_code, response.error_message.as_deref())?;

@@ -1,9 +1,9 @@
 //! The operator's commands: topics, groups, configurations, the cluster, the quorum, producing and consuming, ACLs,
-//! users, transactions, quotas, profiles, the health check.
+//! users, transactions, quotas, mirrors, profiles, the health check.
 //!
 //! Each file holds one command, with its arguments and its output. The requests are in the `admin` crate and use only
-//! Kafka's protocol, so every command also works with Apache Kafka. The `klamm` binary defines the list of top-level
-//! commands.
+//! Kafka's protocol, so all but `log` and `mirror` also work with Apache Kafka. The `klamm` binary defines the list of
+//! top-level commands.
 
 mod acl;
 mod cluster;
@@ -13,9 +13,11 @@ mod consume;
 mod group;
 mod healthcheck;
 mod log;
+mod mirror;
 mod partition_faults;
 mod produce;
 mod profile;
+mod question;
 mod quorum;
 mod quota;
 mod record_format;
@@ -31,6 +33,7 @@ pub use consume::ConsumeArgs;
 pub use group::GroupCommand;
 pub use healthcheck::HealthcheckArgs;
 pub use log::LogCommand;
+pub use mirror::MirrorCommand;
 pub use produce::ProduceArgs;
 pub use profile::ProfileCommand;
 pub use quorum::QuorumCommand;

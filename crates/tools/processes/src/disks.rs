@@ -15,6 +15,7 @@
 use std::fs::{self, OpenOptions};
 use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
@@ -185,7 +186,10 @@ fn image_file(folder: &Path, name: &str) -> PathBuf {
     if free < FREE_MEMORY {
         return folder.join(format!("{name}.ext4"));
     }
-    Path::new(MEMORY).join(format!("klamm-{}-{name}.ext4", std::process::id()))
+    // Two clusters of one process have disks with the same names.
+    static IMAGES: AtomicU32 = AtomicU32::new(0);
+    let number = IMAGES.fetch_add(1, Ordering::Relaxed);
+    Path::new(MEMORY).join(format!("klamm-{}-{number}-{name}.ext4", std::process::id()))
 }
 
 /// The disks of a node.

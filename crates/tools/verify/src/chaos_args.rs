@@ -31,6 +31,9 @@ pub(super) struct ChaosArgs {
     /// Start a test cluster with TLS, SCRAM and ACLs on all listeners
     #[arg(long, conflicts_with = "other_binary")]
     pub(super) secure: bool,
+    /// Start two test clusters, mirror one to the other, and move all clients under load; faults hit both clusters
+    #[arg(long)]
+    pub(super) mirror: bool,
     /// Binary of the previous release, for --chaos swap; all nodes of the test cluster start with it
     #[arg(long, value_name = "PATH", value_parser = parse_other_binary)]
     pub(super) other_binary: Option<PathBuf>,
@@ -73,7 +76,7 @@ impl ChaosArgs {
     /// The properties for every node of the test cluster. Those of the user come last, so that they win.
     pub(super) fn node_overrides(&self, administer: bool) -> Vec<String> {
         let scrub = FREQUENT_SCRUB.into_iter().filter(|_| self.damages_files());
-        let own = scrub.chain((administer || self.damages_files()).then_some(NO_COMPACTION));
+        let own = scrub.chain((administer || self.mirror || self.damages_files()).then_some(NO_COMPACTION));
         own.map(str::to_owned).chain(self.overrides.iter().cloned()).collect()
     }
 

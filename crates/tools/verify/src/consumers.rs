@@ -14,7 +14,8 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Message as _};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
-use super::closing::{CloseWatch, close_and_check, watched};
+use super::closing::{CloseWatch, close, close_and_check, watched};
+use super::mirror::Mover;
 use super::plan::Plan;
 use super::read_runs::ReadRuns;
 use super::recorder::Recorder;
@@ -28,7 +29,7 @@ const END_WITHIN: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub(super) struct Consumers {
     stop: Arc<AtomicBool>,
-    threads: Vec<JoinHandle<()>>,
+    threads: Vec<JoinHandle<Result<()>>>,
     /// The next offset to read, by consumer and partition.
     positions: Vec<Arc<Vec<AtomicU64>>>,
 }
@@ -42,26 +43,9 @@ impl Consumers {
             let consumer = assigned_consumer(plan)?;
             let own: Arc<Vec<AtomicU64>> = Arc::new((0..plan.partitions).map(|_| AtomicU64::new(0)).collect());
             positions.push(Arc::clone(&own));
-            let mut runs = ReadRuns::new(recorder.clone(), reader, plan.run);
-            let (stop, recorder) = (Arc::clone(&stop), recorder.clone());
+            let (stop, plan, recorder) = (Arc::clone(&stop), plan.clone(), recorder.clone());
             let builder = std::thread::Builder::new().name(format!("consumer-{reader}"));
-            threads.push(builder.spawn(move || {
-                while !stop.load(Ordering::Relaxed) {
-                    match consumer.poll(POLL) {
-                        Some(Ok(message)) => {
-                            runs.add(&message);
-                            let partition = usize::try_from(message.partition()).unwrap_or(usize::MAX);
-                            if let Some(place) = own.get(partition) {
-                                place.store(next_offset(&message), Ordering::Relaxed);
-                            }
-                        }
-                        Some(Err(error)) => note_refusal(&recorder, reader, &error),
-                        None => runs.flush(),
-                    }
-                }
-                runs.flush();
-                close_and_check(consumer, &format!("consumer {reader}"), &recorder);
-            })?);
+            threads.push(builder.spawn(move || consume(consumer, reader, &own, plan, &recorder, &stop))?);
         }
         Ok(Self {
             stop,
@@ -84,8 +68,42 @@ impl Consumers {
     /// Stops the consumers.
     pub(super) fn finish(self, recorder: &Recorder) -> Result<()> {
         self.stop.store(true, Ordering::Relaxed);
-        join("consumer", self.threads, recorder).map(drop)
+        join("consumer", self.threads, recorder)?.into_iter().collect()
     }
+}
+
+/// Reads until `stop` is set. After a move it goes on at its `positions`, like an application that stores its offsets.
+fn consume(
+    mut consumer: BaseConsumer<CloseWatch>,
+    reader: u16,
+    positions: &[AtomicU64],
+    mut plan: Plan,
+    recorder: &Recorder,
+    stop: &AtomicBool,
+) -> Result<()> {
+    let mut runs = ReadRuns::new(recorder.clone(), reader, plan.run);
+    while !stop.load(Ordering::Relaxed) {
+        if plan.must_move(Mover::Consumer(reader)) {
+            let _ = close(consumer);
+            plan.move_over(Mover::Consumer(reader));
+            let offsets = positions.iter().map(|position| position.load(Ordering::Relaxed));
+            consumer = consumer_at(&plan, &offset_list(&plan, offsets)?)?;
+        }
+        match consumer.poll(POLL) {
+            Some(Ok(message)) => {
+                runs.add(&message);
+                let partition = usize::try_from(message.partition()).unwrap_or(usize::MAX);
+                if let Some(place) = positions.get(partition) {
+                    place.store(next_offset(&message), Ordering::Relaxed);
+                }
+            }
+            Some(Err(error)) => note_refusal(recorder, reader, &error),
+            None => runs.flush(),
+        }
+    }
+    runs.flush();
+    close_and_check(consumer, &format!("consumer {reader}"), recorder);
+    Ok(())
 }
 
 /// The first partition whose offset is below its end offset. Returns the partition, the offset and the end offset.
@@ -147,18 +165,26 @@ pub(super) fn note_refusal(recorder: &Recorder, reader: u16, error: &KafkaError)
 
 /// Creates a consumer without a group, and assigns it every partition of the test topic at offset 0.
 pub(super) fn assigned_consumer(plan: &Plan) -> Result<BaseConsumer<CloseWatch>> {
+    consumer_at(plan, &beginnings(plan)?)
+}
+
+fn consumer_at(plan: &Plan, offsets: &TopicPartitionList) -> Result<BaseConsumer<CloseWatch>> {
     let mut config = plan.consumer("klamm-verify-without-group");
     config.set("auto.offset.reset", "error");
     let consumer: BaseConsumer<CloseWatch> = plan.connection.create(&watched(config), CloseWatch::default())?;
-    consumer.assign(&beginnings(plan)?)?;
+    consumer.assign(offsets)?;
     Ok(consumer)
 }
 
 /// Offset 0 of every partition of the run's topic.
 pub(super) fn beginnings(plan: &Plan) -> Result<TopicPartitionList> {
+    offset_list(plan, (0..plan.partitions).map(|_| 0))
+}
+
+fn offset_list(plan: &Plan, offsets: impl Iterator<Item = u64>) -> Result<TopicPartitionList> {
     let mut list = TopicPartitionList::new();
-    for partition in 0..plan.partitions {
-        list.add_partition_offset(&plan.topic, i32::try_from(partition)?, Offset::Offset(0))?;
+    for (partition, offset) in (0..).zip(offsets) {
+        list.add_partition_offset(&plan.topic, partition, Offset::Offset(i64::try_from(offset)?))?;
     }
     Ok(list)
 }

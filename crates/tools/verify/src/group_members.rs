@@ -21,6 +21,7 @@ use rdkafka::types::RDKafkaRespErr;
 
 use super::closing::{CloseWatch, close, close_and_check, watched};
 use super::consumers::{Quiet, beginnings, first_behind, join, next_offset, note_refusal};
+use super::mirror::Mover;
 use super::plan::Plan;
 use super::read_runs::ReadRuns;
 use super::recorder::Recorder;
@@ -274,6 +275,9 @@ impl Consuming {
         let churn = self.identity.plan.churn;
         let mut leaves = churn.and_then(|churn| deadline_in(churn.saturating_mul(u32::from(turn) + 2) / 2));
         while !stop.load(Ordering::Relaxed) {
+            if self.identity.plan.must_move(Mover::Member(self.identity.reader)) {
+                self = self.move_over(std::mem::take(&mut read))?;
+            }
             if let (Some(churn), Some(at)) = (churn, leaves)
                 && Instant::now() >= at
                 && !self.stay.load(Ordering::Relaxed)
@@ -317,6 +321,20 @@ impl Consuming {
         }
         self.consumer.context().runs().flush();
         self.leave()
+    }
+
+    /// Commits what the member has `read`, leaves the group on the source, and joins it on the new cluster.
+    fn move_over(mut self, read: BTreeMap<i32, u64>) -> Result<Self> {
+        self.consumer.context().runs().flush();
+        for (partition, offset) in read {
+            self.commit(partition, offset)?;
+        }
+        // If the request to leave is lost, the cutover waits until the member's session has expired.
+        let _ = close(self.consumer);
+        self.identity.plan.move_over(Mover::Member(self.identity.reader));
+        self.consumer = self.identity.client()?;
+        self.join()?;
+        Ok(self)
     }
 
     /// Commits once more and leaves the group, as an application does when it stops.

@@ -9,6 +9,7 @@
 //! * `transactions`: transactional writers, and jobs that consume and copy their records. They use a second topic.
 //! * `queue`: a share group on the run's topic, with members that are killed.
 //! * `administrator`: changes a third topic during the faults. `probe`: its client, which sends single requests.
+//! * `mirror`: a second cluster that mirrors the first, and the cutover of all clients.
 //! * `replica_files`: compares the replicas on disk. `rest`: checks at the end that the cluster needs no care.
 //! * `closing`: closes a consumer, and checks that its last requests are answered.
 //! * `recorder`: a thread that writes the history, checks each event, and collects statistics over time.
@@ -24,6 +25,7 @@ mod consumers;
 mod final_reader;
 mod group_members;
 mod history_file;
+mod mirror;
 mod plan;
 mod probe;
 mod producers;

@@ -1,5 +1,6 @@
 //! The settings of a `klamm verify` run, and the librdkafka properties of its clients.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use admin::cluster_state::ClusterState;
@@ -8,6 +9,7 @@ use anyhow::Result;
 use rdkafka::ClientConfig;
 use rdkafka::config::RDKafkaLogLevel;
 
+use crate::mirror::{Mover, Moves};
 use crate::queue::QueueSetup;
 
 /// The producers' delivery timeout, longer than any fault. A record that times out has an unknown outcome.
@@ -51,6 +53,8 @@ pub(super) struct Plan {
     pub(super) administrator: bool,
     /// The share group, if the run has one.
     pub(super) queue: Option<QueueSetup>,
+    /// The requests to move to a mirror. `None` without a mirror, and for a client that has moved.
+    pub(super) moves: Option<Arc<Moves>>,
     /// librdkafka properties from the user.
     pub(super) properties: Vec<(String, String)>,
 }
@@ -182,6 +186,18 @@ impl Plan {
         }
         topics.extend(self.queue.as_ref().map(|queue| queue.letters.as_str()));
         state.wait_until_whole(&topics, brokers, within, stop)
+    }
+
+    /// Whether the client must stop its work on the source, and then call [`Self::move_over`].
+    pub(super) fn must_move(&self, client: Mover) -> bool {
+        self.moves.as_ref().is_some_and(|moves| moves.is_asked(client))
+    }
+
+    /// Waits until the stopped client may start again. The plan then leads to the new cluster.
+    pub(super) fn move_over(&mut self, client: Mover) {
+        if let Some(moves) = self.moves.take() {
+            self.connection = moves.wait_for_start(client);
+        }
     }
 
     /// The name of a group.

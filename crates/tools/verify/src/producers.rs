@@ -17,6 +17,7 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{DeliveryResult, Message as _};
 use rdkafka::producer::{BaseRecord, NoCustomPartitioner, Producer as _, ProducerContext, ThreadedProducer};
 
+use super::mirror::Mover;
 use super::plan::{ANSWERS_WITHIN, Plan};
 use super::recorder::Recorder;
 
@@ -260,6 +261,11 @@ impl Sending {
             if self.client.client().fatal_error().is_some() {
                 self.replace_client()?;
             }
+            if self.plan.must_move(Mover::Producer(self.number)) {
+                self.flush()?;
+                self.plan.move_over(Mover::Producer(self.number));
+                self.client = client(&self.plan, &self.answers)?;
+            }
             let now = Instant::now();
             budget = match rate {
                 Some(rate) => {
@@ -275,6 +281,11 @@ impl Sending {
                 burst = self.random.random_range(1..=BURST_MAX);
             }
         }
+        self.flush()
+    }
+
+    /// Waits for the delivery reports of all sent records.
+    fn flush(&self) -> Result<()> {
         let flushed = self.client.flush(ANSWERS_WITHIN);
         self.answers.flush();
         match flushed {

@@ -212,6 +212,7 @@ fn count(event: &Event, counters: &Counters) {
         | Event::Queue(_)
         | Event::FaultEnded { .. }
         | Event::Whole { .. }
+        | Event::Moved { .. }
         | Event::Stalled { .. }
         | Event::Violated { .. }
         | Event::Note { .. } => return,

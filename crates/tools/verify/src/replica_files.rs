@@ -52,13 +52,8 @@ impl ReplicaFiles {
         let expected = self.batches(*first, place, offsets)?;
         for node in others {
             let found = self.batches(*node, place, offsets)?;
-            if let Some((batch, _)) = expected
-                .iter()
-                .zip(&found)
-                .find(|(one, other)| one.bytes != other.bytes)
-            {
+            if let Some(offset) = first_difference(&expected, &found) {
                 let (topic, index) = place;
-                let offset = batch.header.base_offset.0;
                 bail!(
                     "the replicas of {topic}-{index} on nodes {first} and {node} differ in the batch at offset {offset}"
                 );
@@ -66,6 +61,15 @@ impl ReplicaFiles {
         }
         Ok(())
     }
+}
+
+/// The base offset of the first batch whose bytes differ. Both lists must hold the same offsets.
+pub(crate) fn first_difference(expected: &[Batch], found: &[Batch]) -> Option<i64> {
+    let (batch, _) = expected
+        .iter()
+        .zip(found)
+        .find(|(one, other)| one.bytes != other.bytes)?;
+    Some(batch.header.base_offset.0)
 }
 
 /// The entries of a directory whose names end in `ending`, sorted by name. For segments, that is the order of offsets.

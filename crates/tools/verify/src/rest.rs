@@ -1,5 +1,5 @@
 //! Checks at the end of a run that the cluster has come to rest. Only runs that damage files or have an administrator
-//! do this.
+//! or a mirror do this.
 
 use std::time::Duration;
 

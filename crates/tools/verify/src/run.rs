@@ -17,6 +17,7 @@ use super::consumers::Consumers;
 use super::final_reader::{note_ends, read_back};
 use super::group_members::{GroupMembers, note_committed};
 use super::history_file::HISTORY_FILE;
+use super::mirror::{Mirror, Side, Stage};
 use super::plan::Plan;
 use super::probe::{Probe, failure};
 use super::producers::Producers;
@@ -40,6 +41,22 @@ pub(super) struct EndConditions {
     pub(super) faults: Option<u32>,
 }
 
+impl EndConditions {
+    /// The end of a stage, which is a third of a run with a mirror. Records and faults count from the run's start.
+    fn of(self, stage: Stage) -> Self {
+        let thirds_left: u32 = match stage {
+            Stage::Source => 2,
+            Stage::Split => 1,
+            Stage::New => 0,
+        };
+        Self {
+            duration: self.duration.map(|all| all / 3),
+            records: self.records.map(|all| all - all / 3 * u64::from(thirds_left)),
+            faults: self.faults.map(|all| all - all / 3 * thirds_left),
+        }
+    }
+}
+
 /// The settings and connections of a run.
 pub(super) struct Run<'a> {
     pub(super) plan: &'a Plan,
@@ -52,16 +69,18 @@ pub(super) struct Run<'a> {
     pub(super) admin: Connection,
     /// The further checks at the end, if the run has them.
     pub(super) rest: Option<Rest>,
+    /// The second cluster, on which the run ends.
+    pub(super) mirror: Option<&'a Mirror<'a>>,
     pub(super) out: &'a Path,
     pub(super) stop: &'a StopSignal,
 }
 
 impl Run<'_> {
-    /// Runs the clients until an end condition is met. `injector` starts the fault injection, if any.
+    /// Runs the clients until an end condition is met. `injector` prepares the faults of a cluster, if any, from a seed.
     pub(super) fn run(
         &self,
         progress: &mut Progress,
-        injector: impl FnOnce(&Recorder) -> Result<Option<Injector>>,
+        injector: impl Fn(&Recorder, Side, u64) -> Result<Option<Injector>>,
     ) -> Result<Recorded> {
         let plan = self.plan;
         let (recorder, recording) = Recorder::start(&self.out.join(HISTORY_FILE), plan)?;
@@ -102,17 +121,43 @@ impl Run<'_> {
             .map(|setup| QueueWorkload::start(plan, setup, &recorder, self.seed))
             .transpose()?;
         let administrator = plan.administrator.then(|| self.administer(&recorder)).transpose()?;
-        let chaos = injector(&recorder)?.map(Injector::start).transpose()?;
-        let has_ended = || {
-            chaos.as_ref().is_some_and(Injecting::is_finished)
-                || administrator.as_ref().is_some_and(Administering::is_finished)
+        let mut next_fault = 0;
+        let mut run_until = |progress: &mut Progress, enough: EndConditions, sides: &[Side]| {
+            let mut injectors = Vec::new();
+            for (number, side) in (u64::from(next_fault) * 2..).zip(sides) {
+                injectors.extend(injector(&recorder, *side, self.seed ^ (number << 32))?);
+            }
+            let numbers = next_fault..enough.faults.unwrap_or(u32::MAX);
+            let chaos = (!injectors.is_empty())
+                .then(|| Injecting::start(injectors, numbers))
+                .transpose()?;
+            let has_ended = || {
+                chaos.as_ref().is_some_and(Injecting::is_finished)
+                    || administrator.as_ref().is_some_and(Administering::is_finished)
+            };
+            self.watch(progress, enough, &recorder.counters, &recording, has_ended, &producers);
+            next_fault = chaos.map_or(Ok(0), Injecting::finish)?;
+            anyhow::Ok(())
         };
-        self.watch(progress, &recorder.counters, &recording, has_ended, &producers);
+        match self.mirror {
+            None => run_until(progress, self.enough, &[Side::ONLY])?,
+            Some(mirror) => {
+                for stage in [Stage::Source, Stage::Split, Stage::New] {
+                    if let Err(error) = mirror.enter(stage, &recorder, progress) {
+                        // The clients are on two clusters, so neither log can be checked against the history.
+                        recorder.record(failure("during the move", &error));
+                        recording.finish()?;
+                        bail!("FAILED: the move to the new cluster: {error:#}");
+                    }
+                    run_until(progress, self.enough.of(stage), &stage.sides())?;
+                }
+            }
+        }
+        let (plan, state) = self
+            .mirror
+            .map_or((plan, &self.state), |mirror| (&mirror.new.plan, &mirror.new.state));
 
         progress.say("waiting for the last acknowledgements and until all replicas are in sync …");
-        if let Some(chaos) = chaos {
-            chaos.finish()?;
-        }
         if let Some(administrator) = administrator {
             progress.say(&format!(
                 "the administrator has made {} changes",
@@ -124,7 +169,7 @@ impl Run<'_> {
         }
         producers.finish()?;
         let never = || false;
-        if let Err(error) = plan.wait_until_whole(&self.state, &[], brokers, self.whole_within, never) {
+        if let Err(error) = plan.wait_until_whole(state, &[], brokers, self.whole_within, never) {
             let what = format!("at the end: {error:#}");
             recorder.record(Event::Stalled { what });
         }
@@ -133,7 +178,7 @@ impl Run<'_> {
         if let Some(workload) = workload {
             workload.finish(plan, &recorder)?;
         }
-        let ends = self.read_back(&recorder, &consumers, &members)?;
+        let ends = Self::read_back(plan, &recorder, &consumers, &members)?;
         if let Some(queue) = queue {
             queue.finish(&ends, &mut Probe::new(self.admin.clone())?, &recorder)?;
         }
@@ -146,6 +191,9 @@ impl Run<'_> {
             if let Err(error) = rest.wait(&topics, self.whole_within) {
                 recorder.record(failure("at the end", &error));
             }
+        }
+        if let Some(Err(error)) = self.mirror.map(Mirror::compare) {
+            recorder.record(failure("at the end", &error));
         }
         recording.finish()
     }
@@ -182,6 +230,7 @@ impl Run<'_> {
     fn watch(
         &self,
         progress: &mut Progress,
+        enough: EndConditions,
         counters: &Counters,
         recording: &Recording,
         has_ended: impl Fn() -> bool,
@@ -189,7 +238,7 @@ impl Run<'_> {
     ) {
         let began = Instant::now();
         loop {
-            let done = self.done(began.elapsed(), counters);
+            let done = Self::done(enough, began.elapsed(), counters);
             let acked = counters.acked.load(Ordering::Relaxed);
             progress.show(done, acked, |rate| {
                 format!(
@@ -212,9 +261,8 @@ impl Run<'_> {
     }
 
     /// The completed fraction of the run, from 0 to 1.
-    fn done(&self, elapsed: Duration, counters: &Counters) -> f64 {
+    fn done(enough: EndConditions, elapsed: Duration, counters: &Counters) -> f64 {
         let part = |now: f64, all: f64| if all > 0.0 { now / all } else { 1.0 };
-        let enough = self.enough;
         let by_time = enough
             .duration
             .map(|duration| part(elapsed.as_secs_f64(), duration.as_secs_f64()));
@@ -231,8 +279,7 @@ impl Run<'_> {
     }
 
     /// Reads all records, and waits for the consumers and groups. Returns the ends of the partitions, if they are known.
-    fn read_back(&self, recorder: &Recorder, consumers: &Consumers, members: &GroupMembers) -> Result<Vec<u64>> {
-        let plan = self.plan;
+    fn read_back(plan: &Plan, recorder: &Recorder, consumers: &Consumers, members: &GroupMembers) -> Result<Vec<u64>> {
         let final_reader = plan.consumers + plan.groups * plan.members;
         let ends = match note_ends(plan, recorder) {
             Ok(ends) => ends,

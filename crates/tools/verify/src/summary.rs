@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use admin::output::{or_dash, table};
 use admin::progress::thousands;
-use history::{Gap, Phase, Property, Timeline, Totals, Violations};
+use history::{Gap, Move, Phase, Property, Timeline, Totals, Violations};
 use serde::Serialize;
 
 use super::recorder::Recorded;
@@ -38,6 +38,9 @@ pub(super) struct Summary {
     pub(super) faults: Vec<FaultSummary>,
     /// The results for each kind of fault. Two overlapping faults of different kinds count for both kinds.
     pub(super) kinds: Vec<KindSummary>,
+    /// The steps of the move to a mirror.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) cutover: Vec<MoveSummary>,
     /// The longest time without an acknowledgement while a record was waiting, by partition.
     pub(super) longest_gap_ms: Vec<f64>,
 }
@@ -113,6 +116,17 @@ pub(super) struct FaultSummary {
     pub(super) gap_partition: Option<u32>,
 }
 
+/// The results for one step of the cutover.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct MoveSummary {
+    clients: String,
+    began_s: f64,
+    lasted_s: f64,
+    /// The longest period without an acknowledgement in a partition, among the periods that overlap the step.
+    gap_ms: f64,
+}
+
 impl Summary {
     /// Summarizes a history. Returns the timeline as well, for the report.
     pub(super) fn of(recorded: Recorded, run: Option<RunSettings>) -> (Self, Timeline) {
@@ -154,6 +168,7 @@ impl Summary {
             },
             kinds: by_kind(&faults),
             faults,
+            cutover: timeline.moves().iter().map(|step| moved(&timeline, step)).collect(),
             longest_gap_ms: timeline
                 .longest_gaps()
                 .map(|gap| gap.map_or(0.0, |gap| ms(gap.us())))
@@ -204,6 +219,7 @@ impl Summary {
         }
         lines.extend(self.transaction_lines());
         lines.extend(self.queue_lines());
+        lines.extend(self.cutover_lines());
         if !self.faults.is_empty() {
             lines.push(String::new());
             lines.push(self.render_faults());
@@ -277,6 +293,17 @@ impl Summary {
         ]
     }
 
+    /// One line for each step of the cutover.
+    pub(super) fn cutover_lines(&self) -> Vec<String> {
+        let line = |step: &MoveSummary| {
+            format!(
+                "cutover at {:.1} s: the {} moved in {:.1} s; longest gap {:.0} ms",
+                step.began_s, step.clients, step.lasted_s, step.gap_ms
+            )
+        };
+        self.cutover.iter().map(line).collect()
+    }
+
     fn render_faults(&self) -> String {
         let number = |value: Option<f64>| or_dash(value.map(|value| format!("{value:.1}")));
         let rows = self.faults.iter().map(|fault| {
@@ -324,6 +351,16 @@ fn fault(timeline: &Timeline, phase: &Phase) -> FaultSummary {
         whole_after_s: phase.ended_us.and_then(|ended| since(ended, phase.whole_us)),
         gap_ms: gap.map_or(0.0, |gap| ms(gap.us())),
         gap_partition: gap.map(|gap| gap.partition),
+    }
+}
+
+fn moved(timeline: &Timeline, step: &Move) -> MoveSummary {
+    let gap = timeline.gap_between(step.began_us, step.ended_us);
+    MoveSummary {
+        clients: step.clients.clone(),
+        began_s: step.began_us as f64 / 1e6,
+        lasted_s: step.ended_us.saturating_sub(step.began_us) as f64 / 1e6,
+        gap_ms: gap.map_or(0.0, |gap| ms(gap.us())),
     }
 }
 

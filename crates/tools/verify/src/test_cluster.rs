@@ -1,18 +1,25 @@
 //! The cluster that `klamm verify` starts itself, and the connections to it.
 
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use access::{Acl, Operation, PatternType, Permission, ResourceType};
 use admin::acls::create_acls;
 use admin::connection::Connection;
 use admin::local_security::{APP, LocalSecurity};
+use admin::output::note;
 use admin::program::runtime;
-use anyhow::Result;
-use processes::{LocalCluster, NodeProcess};
+use admin::progress::Progress;
+use admin::stop_signal::StopSignal;
+use anyhow::{Context as _, Result, bail};
+use processes::{Layout, LocalCluster, NodeProcess, PortChoice, Trail};
 
-use crate::chaos::Network;
+use crate::chaos::{FaultKind, Network};
+use crate::chaos_args::ChaosArgs;
 use crate::replica_files::ReplicaFiles;
 
+/// The default number of nodes in a test cluster.
+pub(super) const OWN_NODES: u16 = 3;
 /// The name prefix of the groups, transactional ids and topics that a run creates.
 const PREFIX: &str = "klamm-verify-";
 
@@ -25,6 +32,55 @@ pub(super) struct TestCluster {
 }
 
 impl TestCluster {
+    /// Starts the nodes with their files in `data`, and waits until they are ready.
+    pub(super) fn start(
+        data: &Path,
+        chaos: &ChaosArgs,
+        overrides: &[String],
+        administer: bool,
+        stop: &StopSignal,
+        progress: &mut Progress,
+    ) -> Result<Self> {
+        let count = chaos.nodes.unwrap_or(OWN_NODES);
+        if data.join("node1.properties").exists() {
+            bail!(
+                "{} contains the cluster of an earlier run: delete it, or choose another --out or --data",
+                data.display()
+            );
+        }
+        make_folder(data)?;
+        let trail = begin_trail();
+        let network = if chaos.chaos.contains(&FaultKind::Partition) {
+            Some(Arc::new(Network::create(u8::try_from(count)?, &trail)?))
+        } else {
+            None
+        };
+        let layout = match &network {
+            Some(network) => network.layout(),
+            None => Layout::of(data, count, PortChoice::Free)?,
+        };
+        progress.say(&format!("starting {count} nodes …"));
+        let security = chaos
+            .secure
+            .then(|| LocalSecurity::prepare(data, &layout.servers()))
+            .transpose()?;
+        let mut cluster = LocalCluster::start(
+            data,
+            chaos.data.is_none(),
+            layout,
+            overrides,
+            chaos.node_options(trail, administer, security.as_ref()),
+        )?;
+        cluster
+            .wait_until_ready(|| stop.requested())
+            .inspect_err(|_| cluster.keep())?;
+        Ok(Self {
+            cluster: Some(Arc::new(Mutex::new(cluster))),
+            network,
+            security,
+        })
+    }
+
     /// Returns a connection to the test cluster, which logs in as `user` if the cluster is secured. Returns `given` if
     /// there is no test cluster.
     pub(super) fn connection(&self, given: &Connection, user: &str) -> Result<Connection> {
@@ -86,4 +142,19 @@ impl TestCluster {
 
 pub(super) fn lock(cluster: &Arc<Mutex<LocalCluster>>) -> MutexGuard<'_, LocalCluster> {
     cluster.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(super) fn make_folder(path: &Path) -> Result<()> {
+    std::fs::create_dir_all(path).with_context(|| format!("can't create {}", path.display()))
+}
+
+/// Starts a list of this run's mounts, processes and networks, so that the next run can remove them if this one is
+/// killed. If the list can't be created, the run continues with a warning.
+pub(super) fn begin_trail() -> Trail {
+    Trail::begin().unwrap_or_else(|error| {
+        note(&format!(
+            "note: if this run is killed, the next one can't remove its mounts and processes: {error:#}"
+        ));
+        Trail::default()
+    })
 }

@@ -1,25 +1,25 @@
 //! `klamm verify`: the options, and the run that they describe.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use admin::cluster_state::ClusterState;
 use admin::connection::Connection;
 use admin::duration::parse_duration;
-use admin::local_security::{ADMIN, APP, LocalSecurity};
-use admin::output::{Output, note};
+use admin::local_security::{ADMIN, APP};
+use admin::output::Output;
 use admin::pair::parse_pair;
 use admin::progress::Progress;
 use admin::relay::OnRefusal;
 use admin::stop_signal::StopSignal;
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use history::Timeline;
-use processes::{Layout, LocalCluster, PortChoice, Trail};
 
-use super::chaos::{CommandNodes, ComposeNodes, FaultKind, FaultSupport, Injector, Network, Nodes, OwnNodes, Schedule};
+use super::chaos::{CommandNodes, ComposeNodes, FaultKind, FaultSupport, Injector, Nodes, OwnNodes, Schedule};
 use super::chaos_args::ChaosArgs;
+use super::mirror::{Mirror, Side};
 use super::plan::Plan;
 use super::probe::Probe;
 use super::queue::{NODE_OVERRIDES, QueueSetup};
@@ -29,13 +29,11 @@ use super::rest::Rest;
 use super::run::{EndConditions, Run, check_plan};
 use super::stored;
 use super::summary::{RunSettings, SUMMARY_FILE, Summary};
-use super::test_cluster::{TestCluster, lock};
+use super::test_cluster::{OWN_NODES, TestCluster, begin_trail, lock, make_folder};
 use super::transactions::check_support;
 
 /// The default duration of a run.
 const DURATION: Duration = Duration::from_secs(60);
-/// The default number of nodes in a test cluster.
-const OWN_NODES: u16 = 3;
 /// These settings delay acknowledgements until records are synced to disk. `TOPIC_FLUSH` is set on the test topic.
 /// `BROKER_FLUSH` is set on the brokers, because only a broker setting can configure `__consumer_offsets`.
 const TOPIC_FLUSH: &str = "flush.messages";
@@ -127,6 +125,9 @@ impl VerifyArgs {
         if self.list_faults {
             return self.list();
         }
+        if self.chaos.mirror {
+            self.check_mirror()?;
+        }
         ensure!(
             self.chaos.chaos.contains(&FaultKind::Swap) == self.chaos.other_binary.is_some(),
             "--chaos swap and --other-binary PATH must be given together"
@@ -151,7 +152,13 @@ impl VerifyArgs {
         make_folder(&out)?;
         let stop = StopSignal::listen()?;
         let mut progress = Progress::begin();
-        let own = self.start_test_cluster(&out, &stop, &mut progress)?;
+        let own = self.start_test_cluster(&out, "source", &stop, &mut progress)?;
+        let second = self
+            .chaos
+            .mirror
+            .then(|| self.start_test_cluster(&out, "new", &stop, &mut progress))
+            .transpose()?;
+        let clusters: Vec<&TestCluster> = [&own].into_iter().chain(&second).collect();
         let admin = own.connection(&self.connection, ADMIN)?;
         // If a client's login is refused, only warn, because exiting during the run would leave injected faults in
         // place. Wrong credentials are caught earlier, by the command's first request.
@@ -185,41 +192,91 @@ impl VerifyArgs {
         if let Some(reason) = &without_share_group {
             progress.say(&format!("running without a share group: {reason}"));
         }
+        let replication_factor = self.replication_factor.or_else(|| i16::try_from(brokers.min(3)).ok());
+        let mirror = second
+            .as_ref()
+            .map(|new| Mirror::prepare(&own, new, &mut plan, replication_factor, self.chaos.whole_within))
+            .transpose()?;
+        let new = mirror.as_ref().map(|mirror| &mirror.new);
+        let (last, last_admin) = new.map_or((&own, &admin), |new| (new.cluster, &new.admin));
         let damages_files = self.chaos.damages_files();
-        let rest =
-            (self.administer || damages_files).then(|| Rest::before_run(admin.clone(), own.files(), damages_files));
+        let rest = (self.administer || self.chaos.mirror || damages_files)
+            .then(|| Rest::before_run(last_admin.clone(), last.files(), damages_files));
         let runner = Run {
             plan: &plan,
             seed,
-            replication_factor: self.replication_factor.or_else(|| i16::try_from(brokers.min(3)).ok()),
+            replication_factor,
             enough: self.enough(),
             whole_within: self.chaos.whole_within,
             state: state()?,
             admin: admin.clone(),
             rest: rest.transpose()?,
+            mirror: mirror.as_ref(),
             out: &out,
             stop: &stop,
         };
         let recorded = runner
-            .run(&mut progress, |recorder| {
-                self.injector(&own, &plan, seed, &admin, recorder)
+            .run(&mut progress, |recorder, side, seed| {
+                match new.filter(|_| side.is_new) {
+                    Some(new) => self.injector(new.cluster, &new.plan, side, seed, &new.admin, recorder),
+                    None => self.injector(&own, &plan, side, seed, &admin, recorder),
+                }
             })
-            .inspect_err(|_| own.keep())?;
+            .inspect_err(|_| clusters.iter().for_each(|cluster| cluster.keep()))?;
         let (mut summary, timeline) = Summary::of(recorded, Some(self.settings(&plan, seed)));
         summary.without_transactions = without_transactions;
         summary.without_share_group = without_share_group;
-        if let Some(cluster) = &own.cluster
-            && let Some((node, status)) = lock(cluster).ended()?
-        {
-            summary.fail(&format!("node {node} exited unexpectedly with {status}"));
+        for cluster in clusters.iter().flat_map(|own| &own.cluster) {
+            if let Some((node, status)) = lock(cluster).ended()? {
+                summary.fail(&format!("node {node} exited unexpectedly with {status}"));
+            }
         }
         if self.chaos.other_binary.is_some() && !own.has_swapped() {
             summary.fail("the run ended before a node changed its binary");
         }
         write_files(&out, &summary, &timeline)?;
-        self.clean_up(&own, &runner, &summary, &mut progress)?;
+        for cluster in clusters.iter().rev() {
+            self.clean_up(cluster, &runner, &summary, &mut progress)?;
+        }
         progress.say(&format!("report: {}", out.join(REPORT_FILE).display()));
         self.print(&summary)
+    }
+
+    /// Refuses the options that can't work with `--mirror`.
+    fn check_mirror(&self) -> Result<()> {
+        let refuse = |is_given: bool, text: &str| {
+            ensure!(!is_given, "--mirror can't be combined with {text}");
+            Ok(())
+        };
+        let kinds = &self.chaos.chaos;
+        refuse(
+            self.names_cluster(),
+            "a cluster that you name, also in KLAMM_BOOTSTRAP: it starts two of its own",
+        )?;
+        refuse(
+            self.share_members > 0,
+            "--share-members: a mirror doesn't copy the state of share groups",
+        )?;
+        refuse(
+            self.administer,
+            "--administer: a mirror keeps a topic that is deleted on its source",
+        )?;
+        refuse(
+            kinds.contains(&FaultKind::Swap),
+            "--chaos swap: a mirror needs a finished upgrade",
+        )?;
+        refuse(
+            kinds.contains(&FaultKind::Partition),
+            "--chaos partition: the clusters' private networks aren't connected",
+        )?;
+        refuse(
+            kinds.is_empty() && self.chaos.faults.is_some(),
+            "--faults without --chaos: the cutover would wait for a fault",
+        )
+    }
+
+    fn names_cluster(&self) -> bool {
+        self.connection.is_given() || self.chaos.compose.is_some() || self.chaos.commands.any()
     }
 
     /// Prints the summary. Returns an error if the run failed, so that the exit code shows the verdict.
@@ -299,6 +356,7 @@ impl VerifyArgs {
             transactions: false,
             administrator: self.administer,
             queue: None,
+            moves: None,
             rate: Some(self.rate).filter(|rate| *rate > 0),
             properties: self.properties.clone(),
         }
@@ -335,10 +393,16 @@ impl VerifyArgs {
         }
     }
 
-    /// Starts a test cluster, unless the user named a cluster.
-    fn start_test_cluster(&self, out: &Path, stop: &StopSignal, progress: &mut Progress) -> Result<TestCluster> {
+    /// Starts a test cluster, unless the user named a cluster. With a mirror, `side` names its folder.
+    fn start_test_cluster(
+        &self,
+        out: &Path,
+        side: &str,
+        stop: &StopSignal,
+        progress: &mut Progress,
+    ) -> Result<TestCluster> {
         let chaos = &self.chaos;
-        let elsewhere = self.connection.is_given() || chaos.compose.is_some() || chaos.commands.any();
+        let elsewhere = self.names_cluster();
         ensure!(
             !(elsewhere && chaos.secure),
             "--secure starts a test cluster: for the cluster that you have named, give --command-config instead"
@@ -348,60 +412,25 @@ impl VerifyArgs {
             "--override is for a test cluster: it can't change the cluster that you have named"
         );
         let is_wanted = chaos.nodes.is_some() || chaos.secure || !chaos.chaos.is_empty() || !chaos.overrides.is_empty();
-        if elsewhere || !is_wanted {
+        if elsewhere || !(is_wanted || chaos.mirror) {
             return Ok(TestCluster::default());
         }
-        let count = chaos.nodes.unwrap_or(OWN_NODES);
-        let data = chaos.data.clone().unwrap_or_else(|| out.join("cluster"));
-        if data.join("node1.properties").exists() {
-            bail!(
-                "{} contains the cluster of an earlier run: delete it, or choose another --out or --data",
-                data.display()
-            );
-        }
-        make_folder(&data)?;
-        let trail = begin_trail();
-        let network = if chaos.chaos.contains(&FaultKind::Partition) {
-            Some(Arc::new(Network::create(u8::try_from(count)?, &trail)?))
-        } else {
-            None
-        };
-        let layout = match &network {
-            Some(network) => network.layout(),
-            None => Layout::of(&data, count, PortChoice::Free)?,
-        };
-        progress.say(&format!("starting {count} nodes …"));
-        let security = chaos
-            .secure
-            .then(|| LocalSecurity::prepare(&data, &layout.servers()))
-            .transpose()?;
+        let mut data = chaos.data.clone().unwrap_or_else(|| out.join("cluster"));
+        data.extend(chaos.mirror.then_some(side));
         let for_queue = NODE_OVERRIDES.into_iter().filter(|_| self.share_members > 0);
         let mut overrides: Vec<String> = for_queue.map(str::to_owned).collect();
         overrides.extend(chaos.node_overrides(self.administer));
         if self.needs_synced_acknowledgements() {
             overrides.push(BROKER_FLUSH.to_owned());
         }
-        let mut cluster = LocalCluster::start(
-            &data,
-            chaos.data.is_none(),
-            layout,
-            &overrides,
-            chaos.node_options(trail, self.administer, security.as_ref()),
-        )?;
-        cluster
-            .wait_until_ready(|| stop.requested())
-            .inspect_err(|_| cluster.keep())?;
-        Ok(TestCluster {
-            cluster: Some(Arc::new(Mutex::new(cluster))),
-            network,
-            security,
-        })
+        TestCluster::start(&data, chaos, &overrides, self.administer, stop, progress)
     }
 
     fn injector(
         &self,
         own: &TestCluster,
         plan: &Plan,
+        side: Side,
         seed: u64,
         admin: &Connection,
         recorder: &Recorder,
@@ -430,7 +459,7 @@ impl VerifyArgs {
             recorder: recorder.clone(),
             every: chaos.every,
             whole_within: chaos.whole_within,
-            faults: chaos.faults,
+            side,
         }))
     }
 
@@ -462,10 +491,6 @@ impl VerifyArgs {
     }
 }
 
-fn make_folder(path: &Path) -> Result<()> {
-    std::fs::create_dir_all(path).with_context(|| format!("can't create {}", path.display()))
-}
-
 fn write_files(out: &Path, summary: &Summary, timeline: &Timeline) -> Result<()> {
     make_folder(out)?;
     std::fs::write(out.join(SUMMARY_FILE), serde_json::to_string_pretty(summary)?)
@@ -473,13 +498,28 @@ fn write_files(out: &Path, summary: &Summary, timeline: &Timeline) -> Result<()>
     write_report(&out.join(REPORT_FILE), summary, timeline)
 }
 
-/// Starts a list of this run's mounts, processes and networks, so that the next run can remove them if this one is
-/// killed. If the list can't be created, the run continues with a warning.
-fn begin_trail() -> Trail {
-    Trail::begin().unwrap_or_else(|error| {
-        note(&format!(
-            "note: if this run is killed, the next one can't remove its mounts and processes: {error:#}"
-        ));
-        Trail::default()
-    })
+#[cfg(test)]
+mod tests {
+    use clap::{Command, FromArgMatches as _};
+
+    use super::*;
+
+    #[test]
+    fn options_that_cannot_work_with_a_mirror_are_refused_by_name() {
+        for (options, named) in [
+            ("-b 127.0.0.1:1", "a cluster that you name"),
+            ("--compose", "a cluster that you name"),
+            ("--share-members 1", "--share-members"),
+            ("--administer", "--administer"),
+            ("--chaos kill,swap", "--chaos swap"),
+            ("--chaos partition", "--chaos partition"),
+            ("--faults 3", "--faults without --chaos"),
+        ] {
+            let words = ["verify", "--mirror"].into_iter().chain(options.split(' '));
+            let matches = VerifyArgs::augment_args(Command::new("verify")).try_get_matches_from(words);
+            let arguments = VerifyArgs::from_arg_matches(&matches.unwrap()).unwrap();
+            let refusal = arguments.check_mirror().unwrap_err().to_string();
+            assert!(refusal.contains(named), "{options}: {refusal}");
+        }
+    }
 }

@@ -361,7 +361,8 @@ async fn every_request_with_a_rule_is_refused_to_a_client_without_permissions() 
     ];
     assert_eq!(open, everyones);
     for row in TABLE {
-        let is_open = matches!(row.access, Access::Everyone);
+        // The rules of DescribeCluster are for the calls about mirrors in its tagged field.
+        let is_open = matches!(row.access, Access::Everyone) || row.name == "DescribeCluster";
         assert_eq!(is_open, everyones.contains(&row.name), "{}", row.name);
         assert!(!matches!(row.access, Access::Named([])), "{}", row.name);
     }

@@ -36,5 +36,6 @@ mod permission_tests;
 mod secured_fixture;
 
 pub(crate) use exchange::{ApiFault, Handled, Handling};
+pub(crate) use groups::find_coordinator::ensure_offsets_topic;
 pub use state::ApiState;
 pub(crate) use table::{api_name, dispatch};

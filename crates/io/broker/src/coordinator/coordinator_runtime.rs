@@ -87,6 +87,23 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         handle.ask(request, write, self.kind.commit_timeout()).await
     }
 
+    /// Like [`Self::ask`], but only the shard of this leader epoch gets the request.
+    pub(super) async fn ask_in_epoch(
+        &self,
+        partition: PartitionIndex,
+        epoch: LeaderEpoch,
+        request: Request<Kind>,
+    ) -> Result<Response<Kind>, ErrorCode> {
+        let handle = self
+            .shards
+            .read()
+            .get(&partition)
+            .filter(|shard| shard.leader_epoch == epoch)
+            .map(|shard| shard.handle.clone());
+        let handle = handle.ok_or(ErrorCode::NotCoordinator)?;
+        handle.ask(request, Write::Records, self.kind.commit_timeout()).await
+    }
+
     /// The local replica of `partition`, if this broker runs that partition's shard.
     pub(super) fn led_partition(&self, partition: PartitionIndex) -> Option<Arc<Partition>> {
         let topic_id = self.shards.read().get(&partition)?.topic_id;

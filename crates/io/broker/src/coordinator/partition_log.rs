@@ -107,7 +107,7 @@ fn code_of(error: &AppendError) -> ErrorCode {
         }
         AppendError::Refused(AdmissionRefusal::NotEnoughReplicas { .. }) => ErrorCode::NotEnoughReplicas,
         AppendError::Refused(AdmissionRefusal::Sequence(error)) => error.code(),
-        AppendError::Invalid(_) => ErrorCode::UnknownServerError,
+        AppendError::Invalid(_) | AppendError::Mirrored | AppendError::MirrorStopping => ErrorCode::UnknownServerError,
         AppendError::DiskFull(_) | AppendError::Log(_) => ErrorCode::KafkaStorageError,
     }
 }

@@ -19,6 +19,7 @@ use super::share_lag::records_in_flight;
 use super::{ApiLabels, BrokerMetrics, GroupLag, SharePartitionValue, TimeCounts};
 use crate::apis::api_name;
 use crate::context::BrokerContext;
+use crate::mirrors::{MirrorSnapshot, mirror_snapshots};
 use crate::share::ShareCounts;
 
 /// Maximum wait for a disk, a coordinator or a leader (SCRAPE-2). Prometheus waits 10 s for the whole scrape.
@@ -73,6 +74,8 @@ pub struct BrokerSnapshot {
     pub share_records_in_flight: Vec<SharePartitionValue>,
     /// The share sessions, deliveries and acknowledgements on this broker.
     pub shares: ShareCounts,
+    /// This broker's part in each mirror.
+    pub mirrors: Vec<MirrorSnapshot>,
     /// The volumes of the online data directories.
     pub volumes: Vec<VolumeSnapshot>,
     /// The number of open client connections, by listener.
@@ -136,6 +139,7 @@ impl BrokerScraper {
             share_lags,
             share_records_in_flight: records_in_flight(broker, &image),
             shares: broker.share_partitions.counts(),
+            mirrors: mirror_snapshots(broker, &image),
             volumes: self.volumes(broker).await,
             image,
             metrics,

@@ -65,7 +65,7 @@ impl TransactionCalls {
 
     async fn send(&self, marker: TransactionMarker, to: &TopicPartition) -> Result<(), ErrorCode> {
         let Some(leader) = self.leaders.leadership(to.topic.as_str(), to.partition) else {
-            return self.confirm_deleted(to).await;
+            return self.confirm_needs_no_marker(to).await;
         };
         let write = WriteMarker {
             partition: Some(self.to_message(to)),
@@ -80,14 +80,15 @@ impl TransactionCalls {
             // INVALID_PRODUCER_EPOCH counts as success. The partition has a higher producer epoch, so this transaction
             // has already ended in that partition.
             Ok(_) | Err(ErrorCode::InvalidProducerEpoch) => Ok(()),
+            Err(ErrorCode::PolicyViolation) => self.confirm_needs_no_marker(to).await,
             Err(error) => Err(error),
         }
     }
 
-    /// Confirms that a partition was deleted, and so needs no marker. A partition that is missing from this broker's
-    /// metadata may also be too new to appear in it. So this function fetches the controller's metadata offset with an
-    /// empty AlterPartition request. The deletion is confirmed only if this broker's metadata has reached that offset.
-    async fn confirm_deleted(&self, partition: &TopicPartition) -> Result<(), ErrorCode> {
+    /// Confirms that a partition was deleted, or gets its markers from a mirror. This broker's metadata may be too old
+    /// to tell. So this function fetches the controller's metadata offset with an empty AlterPartition request, and
+    /// trusts the metadata only if it has reached that offset.
+    async fn confirm_needs_no_marker(&self, partition: &TopicPartition) -> Result<(), ErrorCode> {
         let shared = self.replicas.shared();
         let empty = AlterPartitionRequest {
             broker_id: shared.local.0,
@@ -101,11 +102,9 @@ impl TransactionCalls {
         let is_current = response.is_ok_and(|response| {
             response.error_code == 0 && response.metadata_offset <= shared.image.load().offset().0
         });
-        let is_deleted = is_current
-            && self
-                .leaders
-                .leadership(partition.topic.as_str(), partition.partition)
-                .is_none();
-        is_deleted.then_some(()).ok_or(ErrorCode::UnknownTopicOrPartition)
+        let (image, topic) = (shared.image.load(), partition.topic.as_str());
+        let is_mirrored = image.topic(topic).is_some_and(|topic| image.is_mirrored(topic.id));
+        let needs_none = is_current && (is_mirrored || self.leaders.leadership(topic, partition.partition).is_none());
+        needs_none.then_some(()).ok_or(ErrorCode::UnknownTopicOrPartition)
     }
 }

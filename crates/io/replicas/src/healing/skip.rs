@@ -21,6 +21,10 @@ impl ReplicaManager {
             Ok(partition) => partition,
             Err(code) => return refused(code, "this broker doesn't host the replica".to_owned()),
         };
+        if self.shared().image.load().is_mirrored(partition.id().topic_id) {
+            let advice = "the mirror's source may have these records: delete the topic to copy it anew, or stop its mirror first";
+            return refused(ErrorCode::PolicyViolation, advice.to_owned());
+        }
         let mut response = SkipDamageResponse::default();
         let damage = self.check_suspects(&partition).await.unwrap_or_default();
         for segment in damage.chunk_by(|one, next| one.segment == next.segment) {

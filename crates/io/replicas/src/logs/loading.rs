@@ -6,17 +6,15 @@ use types::{BootId, ProducerId, TimestampMs};
 
 use super::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads, data_directory, on_threads};
 
-/// The search for the highest producer id in the logs ignores ids at or above this limit. No cluster allocates so many
-/// ids. Without the limit, a client that invents a huge id could make the controller skip nearly all ids.
-pub(super) const PLAUSIBLE_PRODUCER_IDS: ProducerId = ProducerId(1 << 48);
-
 impl FoundLogs {
-    /// The highest producer id in the logs. The controller allocates only higher ones.
-    pub fn highest_producer_id(&self) -> Option<ProducerId> {
+    /// The highest producer id in the logs. The controller allocates only higher ones. Ids far above `allocated`, the
+    /// last id that this broker has seen in the metadata, are mirrored or invented by a client. They don't count.
+    pub fn highest_producer_id(&self, allocated: Option<ProducerId>) -> Option<ProducerId> {
         let entries = self.logs.values().flat_map(|found| found.log.producers().entries());
         entries
             .map(|entry| entry.producer_id)
-            .filter(|id| *id < PLAUSIBLE_PRODUCER_IDS)
+            .filter(|id| !id.is_far_above(allocated.unwrap_or_default()))
+            .chain(allocated)
             .max()
     }
 }

@@ -9,7 +9,6 @@ use metadata::proto::{EpochStart, LogSummary};
 use storage::{Log, LogConfig, OpenInput, SetAsideLog};
 use types::{TimestampMs, TopicId, TopicIdPartition, TopicPartition, Uuid};
 
-use super::loading::PLAUSIBLE_PRODUCER_IDS;
 use super::unopened::UnopenedLog;
 use super::{LogManager, LogManagerError};
 use crate::logging;
@@ -67,7 +66,7 @@ impl LogManager {
             log_start_offset: opened.log_start_offset().0,
             log_end_offset: opened.log_end_offset().0,
             epochs: epochs.collect(),
-            highest_producer_id: producers.filter(|id| *id < PLAUSIBLE_PRODUCER_IDS).max().map(|id| id.0),
+            highest_producer_id: producers.filter(|id| !id.is_random()).max().map(|id| id.0),
         })
     }
 

@@ -12,7 +12,7 @@ use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use parking_lot::{Mutex, RwLock};
 use storage::{CheckpointEntry, SeenMetadata};
 use tokio::sync::watch;
-use types::{ErrorCode, PartitionIndex, TopicIdPartition, TopicName};
+use types::{ErrorCode, PartitionIndex, ProducerId, TopicIdPartition, TopicName};
 
 use super::cleaner::CleanerSettings;
 use super::creation::Settings;
@@ -251,11 +251,16 @@ impl ReplicaManager {
     /// Applies a new metadata image to the replicas.
     pub async fn apply(self: &Arc<Self>, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         let _one = self.applying.lock().await;
-        self.seen.send_replace(Some(SeenMetadata {
+        let seen = self.seen.send_replace(Some(SeenMetadata {
             offset: image.offset().0,
             mark: image.position().mark,
             next_producer_id: image.next_producer_id().0,
         }));
+        if seen.is_some_and(|seen| image.next_producer_id().is_far_above(ProducerId(seen.next_producer_id))) {
+            self.partitions()
+                .iter()
+                .for_each(|partition| partition.on_producer_ids_moved(image.next_producer_id()));
+        }
         warn_of_ignored(self.shared.local, self.defaults(), image, delta);
         let configs = self.configs(image);
         self.throttles.configure(&configs);

@@ -39,7 +39,7 @@ pub(super) async fn check_retention(replicas: Arc<ReplicaManager>, directory: us
 impl ReplicaManager {
     /// Sends a heartbeat, and waits until this broker has applied every change that was committed before this call.
     /// Returns false after a few seconds without that confirmation.
-    pub(super) async fn confirm_metadata(&self) -> bool {
+    pub async fn confirm_metadata(&self) -> bool {
         let moment = Instant::now();
         self.offline_changed.send_modify(|changes| *changes += 1);
         self.shared.confirmation.wait_for(moment).await

@@ -57,6 +57,12 @@ pub enum AppendError {
     /// Wrong leader epoch, sequence or timestamp, or too few in-sync replicas.
     #[error(transparent)]
     Refused(#[from] AdmissionRefusal),
+    /// Only a mirror writes to the partition (MIR-2).
+    #[error("the topic is mirrored from another cluster, and takes writes after `klamm mirror stop`")]
+    Mirrored,
+    /// Like `Mirrored`, but the cutover has begun, so the producer should retry.
+    #[error("the topic takes writes when `klamm mirror stop` has finished")]
+    MirrorStopping,
     /// The batch is malformed.
     #[error(transparent)]
     Invalid(#[from] BatchError),
@@ -122,6 +128,9 @@ impl Partition {
             AppendError::Refused(AdmissionRefusal::Sequence(_)) if self.shared.lease.is_over() => {
                 AppendError::NotLeader
             }
+            AppendError::Mirrored if matches!(kind, BatchKind::Records(_)) && self.is_mirror_stopping() => {
+                AppendError::MirrorStopping
+            }
             error => error,
         })?;
         let (bytes, decided) = match decision {
@@ -150,7 +159,7 @@ impl Partition {
         Ok(appended)
     }
 
-    fn on_not_written(&self, error: NotWritten, now: TimestampMs) -> AppendError {
+    pub(super) fn on_not_written(&self, error: NotWritten, now: TimestampMs) -> AppendError {
         match error {
             NotWritten::Full => {
                 self.lock().refused_at = Some(now);
@@ -176,6 +185,15 @@ impl State {
         let Role::Leader(leader) = &self.role else {
             return Err(AppendError::NotLeader);
         };
+        if self.is_mirrored() {
+            // A caller with another epoch may know of the stop already.
+            let is_current = leader_epoch.is_none_or(|epoch| epoch == leader.leader_epoch());
+            return Err(if is_current {
+                AppendError::Mirrored
+            } else {
+                AppendError::NotLeader
+            });
+        }
         let attempt = ProduceAttempt {
             header: &batch.header,
             acks,
@@ -242,7 +260,8 @@ impl State {
         Ok(Decision::Write(bytes, decided))
     }
 
-    fn on_appended(&mut self, acks: Acks, decided: &Decided) -> Option<(Appended, Wakes, Option<Duration>)> {
+    /// Passes the new log end offset to the leader and its followers. `None` on a follower.
+    pub(super) fn on_log_grown(&mut self) -> Option<Wakes> {
         let log_end = self.log.log_end_offset();
         let acknowledgeable = self.acknowledgeable_end();
         let Role::Leader(leader) = &mut self.role else {
@@ -252,6 +271,12 @@ impl State {
         let mut wakes = self.settle(effects);
         wakes.streams = self.followers();
         wakes.marks = Vec::new();
+        Some(wakes)
+    }
+
+    fn on_appended(&mut self, acks: Acks, decided: &Decided) -> Option<(Appended, Wakes, Option<Duration>)> {
+        let wakes = self.on_log_grown()?;
+        let log_end = self.log.log_end_offset();
         let wait = self.wait_if(acks, log_end);
         let flush = self.sync_due();
         let appended = Appended {

@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use storage::{LogError, RetentionPoint};
 use thiserror::Error;
 use tokio::time::{Instant, timeout_at};
-use types::Offset;
+use types::{LeaderEpoch, Offset, ProducerId};
 
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
@@ -41,6 +41,9 @@ pub enum DeleteRecordsError {
     /// This broker doesn't lead the partition.
     #[error("this broker does not lead the partition")]
     NotLeader,
+    /// The log start offset follows that of another cluster (MIR-9).
+    #[error("the topic is mirrored: delete the records on the source")]
+    Mirrored,
     /// The requested offset is above the high watermark, or negative.
     #[error("offset {0} is out of range: it must be between 0 and the high watermark")]
     OutOfRange(Offset),
@@ -65,6 +68,15 @@ impl Partition {
     /// # Errors
     /// This broker doesn't lead the partition, the offset is out of range, or the disk failed. Nothing was deleted.
     pub fn delete_records(&self, before: Offset) -> Result<Offset, DeleteRecordsError> {
+        self.advance_log_start(before, None)
+    }
+
+    /// As [`Self::delete_records`]. A mirror names the leader epoch in which it writes.
+    pub(super) fn advance_log_start(
+        &self,
+        before: Offset,
+        mirror: Option<LeaderEpoch>,
+    ) -> Result<Offset, DeleteRecordsError> {
         let _writer = self.writer_or_offline()?;
         let (wakes, before) = {
             let mut state = self.lock();
@@ -72,6 +84,11 @@ impl Partition {
             let Role::Leader(leader) = &state.role else {
                 return Err(DeleteRecordsError::NotLeader);
             };
+            match mirror {
+                Some(epoch) if state.mirroring_leader(epoch).is_none() => return Err(DeleteRecordsError::NotLeader),
+                None if state.is_mirrored() => return Err(DeleteRecordsError::Mirrored),
+                Some(_) | None => {}
+            }
             let high_watermark = leader.high_watermark();
             let before = if before == Offset(-1) { high_watermark } else { before };
             if before > high_watermark || before.0 < 0 {
@@ -146,6 +163,11 @@ impl Partition {
         }
     }
 
+    /// Notes that the cluster allocates its producer ids from `next` on, far above the earlier ones (MIR-6).
+    pub(crate) fn on_producer_ids_moved(&self, next: ProducerId) {
+        self.lock().log.may_have_forgotten_producers_below(next);
+    }
+
     /// Notes that `log_start` is in the checkpoint file, and reports it to the leader or to DeleteRecords (DEL-2).
     pub(crate) fn on_log_start_checkpointed(&self, log_start: Offset) {
         let mut state = self.lock();
@@ -213,11 +235,14 @@ impl Partition {
             if !confirmation.is_recent() && !state.health.is_full() {
                 return Ok(());
             }
-            let before = state.log.log_start_offset();
-            let retired = state
-                .log
-                .delete_retired_at(point, self.shared.clock.now())
-                .inspect_err(|error| self.report_fault(error))?;
+            let (before, now) = (state.log.log_start_offset(), self.shared.clock.now());
+            // MIR-9: a mirrored log only frees the space of the records that its source has deleted.
+            let retired = if state.is_mirrored() {
+                state.log.delete_below_start(now)
+            } else {
+                state.log.delete_retired_at(point, now)
+            };
+            let retired = retired.inspect_err(|error| self.report_fault(error))?;
             let moved = state.log.log_start_offset() > before;
             let marks = if moved { state.followers() } else { Vec::new() };
             self.checkpoint_log_start(state);

@@ -119,6 +119,13 @@ impl Partition {
             let mut state = self.lock();
             let state = &mut *state;
             let unclean_election = state.follows_unclean_election(request.last_epoch);
+            // A follower below the log start offset is told to restart there.
+            let offset = if self.may_have_skipped_ahead(state, request) {
+                Offset(-1)
+            } else {
+                request.offset
+            };
+            let request = &FollowRequest { offset, ..*request };
             let Role::Leader(leader) = &mut state.role else {
                 return FollowReply::NotLeader;
             };
@@ -385,7 +392,7 @@ fn read_or_resume(log: &Log, wanted: ReadRequest, cold: Option<ColdRead>) -> Res
 
 /// The size in bytes of the log from `offset` to its end. Whole segments are counted exactly. The part of the segment
 /// that contains `offset` is estimated.
-fn bytes_from(log: &Log, offset: Offset) -> u64 {
+pub(super) fn bytes_from(log: &Log, offset: Offset) -> u64 {
     let log_end = log.log_end_offset();
     let mut bytes = 0_u64;
     let mut end = log_end;

@@ -95,7 +95,7 @@ impl Partition {
             }
             ListOffsetsTarget::Latest => {
                 let latest = view.latest_offset()?.min(view.visible_end(isolation));
-                Step::Answer(Some((none, latest, view.leader_epoch)))
+                Step::Answer(Some((none, latest, state.epoch_at_end())))
             }
             ListOffsetsTarget::MaxTimestamp | ListOffsetsTarget::At(_) => {
                 Step::Lookup(Box::new(state.log.time_lookup()))

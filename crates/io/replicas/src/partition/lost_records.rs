@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use metadata::Mirroring;
 use partition::committed_without_proof;
 use storage::{CheckpointedOffsets, FileSystem, LogContent, LogCopy, LogError};
 use types::{LeaderEpoch, Offset};
@@ -45,12 +46,18 @@ impl Partition {
         }
         if !std::mem::replace(&mut state.progress.has_reported_loss, true) {
             let last_epoch = state.log.latest_epoch().unwrap_or(LeaderEpoch::NONE);
-            self.log_loss(&lost, unclean_election || state.follows_unclean_election(last_epoch));
+            let is_unclean = unclean_election || state.follows_unclean_election(last_epoch);
+            let is_cut = match state.mirroring {
+                Mirroring::Never => false,
+                Mirroring::Mirrored => true,
+                Mirroring::StoppedAt(epoch) => last_epoch < epoch,
+            };
+            self.log_loss(&lost, is_unclean, is_cut);
         }
         Err(PushError::LeaderLacks(lost))
     }
 
-    fn log_loss(&self, lost: &Range<Offset>, unclean_election: bool) {
+    fn log_loss(&self, lost: &Range<Offset>, unclean_election: bool, is_mirrored: bool) {
         let (partition, first_offset, last_offset) = (self.name(), lost.start.0, lost.end.0 - 1);
         let effect = "this replica sets the records aside, and then follows the leader";
         if unclean_election {
@@ -60,6 +67,14 @@ impl Partition {
                 last_offset,
                 effect,
                 "the leader lacks committed records after an unclean election"
+            );
+        } else if is_mirrored {
+            logging::warn!(
+                partition,
+                first_offset,
+                last_offset,
+                effect,
+                "the leader of a mirrored partition has dropped committed records"
             );
         } else {
             logging::error!(

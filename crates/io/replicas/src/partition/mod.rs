@@ -19,6 +19,7 @@ mod indexes;
 mod leader_side;
 mod list_offsets;
 mod lost_records;
+mod mirrored;
 #[expect(clippy::module_inception, reason = "the folder's main type")]
 mod partition;
 mod partition_settings;
@@ -48,6 +49,7 @@ pub use held_locks::hold_locks;
 pub(crate) use leader_side::{ColdRead, FollowReply, NextPush};
 pub use list_offsets::{ListOffsetsTarget, ListedOffset};
 pub(crate) use lost_records::EndCopy;
+pub use mirrored::{MirrorCut, MirroredLog, MirroredStatus};
 pub use partition::{Partition, PartitionStatus, ReplicaDisk};
 pub use partition_settings::PartitionSettings;
 pub(crate) use partition_settings::resolve;

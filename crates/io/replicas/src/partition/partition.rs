@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use metadata::Mirroring;
 use parking_lot::Mutex;
 use partition::producer_state::ProducerEntry;
 use partition::{
@@ -134,6 +135,10 @@ pub(super) struct State {
     pub(super) is_keeping: bool,
     /// The leader epoch of the latest unclean election that this process has seen.
     pub(super) unclean_epoch: LeaderEpoch,
+    /// Whether a mirror writes to the partition in the current leader epoch.
+    pub(super) mirroring: Mirroring,
+    /// The leader epoch in which this leader has cut its mirrored log. It leads again only in a later one (HW-2).
+    pub(super) resigned_in: Option<LeaderEpoch>,
     /// Whether the replica is out of service and serves no more requests. It is set when the topic is deleted, the
     /// replica is reassigned, its disk fails, or the broker stops.
     pub(super) retired: bool,
@@ -213,6 +218,8 @@ impl Partition {
             progress: FollowProgress::default(),
             is_keeping: false,
             unclean_epoch: LeaderEpoch::NONE,
+            mirroring: Mirroring::Never,
+            resigned_in: None,
             log,
             health: Arc::clone(&health),
             settings: Arc::clone(&settings),

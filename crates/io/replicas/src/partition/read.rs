@@ -256,7 +256,11 @@ impl Partition {
         let state = self.lock();
         let view = state.view();
         view.check_leader(leader_epoch)?;
-        Ok(view.epoch_end(epoch, &LogEpochs(&state.log), self)?)
+        // A mirrored log has no epoch before its first batch. Without an answer, a consumer would reset its position.
+        let is_past = state.is_mirrored() && (LeaderEpoch(0)..view.leader_epoch).contains(&epoch);
+        let end_offset = view.log_end_offset;
+        let found = view.epoch_end(epoch, &LogEpochs(&state.log), self)?;
+        Ok(found.or(is_past.then_some(EpochEnd { epoch, end_offset })))
     }
 
     /// The replica's role, and the offsets that determine which records a client may read.
@@ -352,8 +356,18 @@ impl State {
         }
     }
 
-    /// The epoch of the record at an offset, or the current leader epoch if there is no record.
+    /// The epoch of the record at an offset, or [`Self::epoch_at_end`] if there is no record.
     pub(super) fn epoch_at(&self, offset: Offset) -> LeaderEpoch {
-        self.log.epoch_at(offset).unwrap_or(self.role.leader_epoch())
+        self.log.epoch_at(offset).unwrap_or_else(|| self.epoch_at_end())
+    }
+
+    /// The epoch for a position at the end of the log. No later record has a lower one, because clients order positions
+    /// by their epochs first.
+    pub(super) fn epoch_at_end(&self) -> LeaderEpoch {
+        if self.is_mirrored() {
+            LeaderEpoch::NONE
+        } else {
+            self.role.leader_epoch()
+        }
     }
 }

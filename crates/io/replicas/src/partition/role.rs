@@ -53,6 +53,10 @@ impl Partition {
                 return state.current_role(local, registration);
             }
             state.partition_epoch = registration.partition_epoch;
+            state.mirroring = registration.mirroring;
+            if state.resigned_in == Some(registration.leader_epoch) {
+                return RoleChange::Leaderless;
+            }
             if registration.recovery == LeaderRecovery::Recovering {
                 state.unclean_epoch = registration.leader_epoch;
             }
@@ -119,9 +123,14 @@ impl Partition {
         }
         let mut wakes = state.leave_role();
         state.log.cap_removal_horizon();
-        state
-            .log
-            .assign_epoch_start(registration.leader_epoch, state.log.log_end_offset());
+        if state.is_mirrored() {
+            // The next batch has a lower epoch, the source's.
+            state.log.forget_epochs_without_records();
+        } else {
+            state
+                .log
+                .assign_epoch_start(registration.leader_epoch, state.log.log_end_offset());
+        }
         let (leader, effects) = LeaderState::new(
             LeadershipStart {
                 local: self.shared.local,
@@ -274,7 +283,7 @@ impl State {
     }
 
     /// Drops the state of the old role, and returns the waiting requests that must be answered (PART-1).
-    fn leave_role(&mut self) -> Wakes {
+    pub(super) fn leave_role(&mut self) -> Wakes {
         self.slots.clear();
         self.guards.clear();
         self.acks = None;

@@ -64,7 +64,8 @@ impl Partition {
         )
     }
 
-    /// The producers whose open transaction began before the current leader epoch. Empty on a follower.
+    /// The producers whose open transaction began before the current leader epoch. Empty on a follower, and if
+    /// the markers come from a mirror.
     ///
     /// # Errors
     /// `NotEnoughReplicas` if the ISR is below `min.insync.replicas`, because no marker can be appended in that state.
@@ -73,6 +74,9 @@ impl Partition {
         let Role::Leader(leader) = &state.role else {
             return Ok(Vec::new());
         };
+        if state.is_mirrored() {
+            return Ok(Vec::new());
+        }
         if leader.is_under_min_isr() {
             return Err(ErrorCode::NotEnoughReplicas);
         }

@@ -1,6 +1,7 @@
 //! Removes records from a follower's log at the leader's request: its end, or all of it. `lost_records` keeps
 //! committed records that the leader lacks.
 
+use metadata::Mirroring;
 use partition::truncation_target;
 use rpc::proto::{FollowRestart, FollowTruncate};
 use storage::TruncateOutcome;
@@ -43,6 +44,13 @@ impl Partition {
         if target < state.log.log_end_offset() {
             logging::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
                 target_offset = %target, "truncating to the offset where this log diverges from the leader's");
+        }
+        // After a mirror's cut, the logs may also differ below the leader's log start. A transaction that is open there
+        // would never get its marker.
+        if state.mirroring != Mirroring::Never && target.0 <= answer.deleted_below {
+            let cut = self.start_anew(&mut state, Offset(answer.deleted_below))?;
+            state.end_follow();
+            return Ok(cut);
         }
         let truncated = state.log.truncate_to(target, self.shared.clock.now());
         let truncated = truncated.inspect_err(|error| self.report_fault(error))?;
@@ -94,7 +102,7 @@ impl Partition {
         Ok(self.after_cut(state, truncated))
     }
 
-    fn after_cut(&self, state: &mut State, truncated: TruncateOutcome) -> Cut {
+    pub(super) fn after_cut(&self, state: &mut State, truncated: TruncateOutcome) -> Cut {
         self.shared.delete_later(truncated.deletion);
         if let Role::Follower(follower) = &mut state.role {
             follower.on_truncated(truncated.log_end_offset);

@@ -104,6 +104,7 @@ impl Throttle {
 pub(crate) struct Throttles {
     sending: Throttle,
     taking: Throttle,
+    mirroring: Throttle,
     /// The throttle for future replicas, which move between this broker's data directories.
     pub(crate) moving: Throttle,
 }
@@ -113,6 +114,7 @@ impl Default for Throttles {
         Self {
             sending: Throttle::new("leader.replication.throttled.rate"),
             taking: Throttle::new("follower.replication.throttled.rate"),
+            mirroring: Throttle::new("mirror.replication.throttled.rate"),
             moving: Throttle::new("replica.alter.log.dirs.io.max.bytes.per.second"),
         }
     }
@@ -121,7 +123,7 @@ impl Default for Throttles {
 impl Throttles {
     /// Reads the rates from the broker's configuration.
     pub(crate) fn configure(&self, configs: &BrokerDefaults) {
-        for throttle in [&self.sending, &self.taking, &self.moving] {
+        for throttle in [&self.sending, &self.taking, &self.mirroring, &self.moving] {
             throttle.configure(configs);
         }
     }
@@ -158,6 +160,14 @@ impl ReplicaManager {
             return Sending::Free;
         }
         self.throttles.sending.wait().map_or(Sending::Counted, Sending::Held)
+    }
+
+    /// Counts bytes that a mirror has fetched, and waits until the mirrors may fetch again.
+    pub async fn throttle_mirror(&self, bytes: usize) {
+        self.throttles.mirroring.take(bytes);
+        while let Some(wait) = self.throttles.mirroring.wait() {
+            tokio::time::sleep(wait).await;
+        }
     }
 
     /// Counts bytes that were sent to a throttled replica.

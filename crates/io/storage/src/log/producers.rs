@@ -62,11 +62,7 @@ impl LogProducers {
     /// Goes on like a replica that has started at the log start offset. A repair replaces damage below that offset with an
     /// empty batch, and the damage may have ended transactions or continued sequences.
     fn forget_all(&mut self) {
-        if let Some(last) = self.states.entries().map(|entry| entry.producer_id).max() {
-            self.states
-                .may_have_forgotten_below(ProducerId(last.0.saturating_add(1)));
-        }
-        self.states.clear();
+        self.states.forget_all();
     }
 
     pub(crate) fn high_watermark(&self) -> Offset {

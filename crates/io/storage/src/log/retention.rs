@@ -130,10 +130,24 @@ impl Log {
         self.check_range(offset)?;
         self.log_start_offset = offset;
         self.epochs.truncate_from_start(offset);
-        let count = (0..self.segments.closed().len())
-            .take_while(|at| self.segments.end_of_closed(*at) <= offset)
-            .count();
-        self.delete_oldest(count, now)
+        self.delete_oldest(self.closed_below_start(), now)
+    }
+
+    /// Deletes the segments whose records are all below the log start, also the active one. It ignores `retention.ms`
+    /// and `retention.bytes`.
+    ///
+    /// # Errors
+    /// As [`Log::delete_retired_segments`].
+    pub fn delete_below_start(&mut self, now: TimestampMs) -> Result<Retired, LogError> {
+        self.check_not_poisoned()?;
+        let with_active = self.segments.active().size_bytes > 0 && self.log_start_offset >= self.log_end_offset;
+        self.delete_oldest(self.closed_below_start() + usize::from(with_active), now)
+    }
+
+    fn closed_below_start(&self) -> usize {
+        (0..self.segments.closed().len())
+            .take_while(|at| self.segments.end_of_closed(*at) <= self.log_start_offset)
+            .count()
     }
 
     /// How many of the oldest segments have to be deleted. The count may include the active segment.

@@ -108,7 +108,7 @@ fn parsed<'a>(chain: &'a [CertificateDer<'static>]) -> impl Iterator<Item = Cert
 }
 
 /// Pairs a private key with its chain for rustls, and moves the key's own certificate to the front.
-fn certified(KeyEntry { key, mut chain }: KeyEntry) -> Result<Arc<CertifiedKey>, String> {
+pub(super) fn certified(KeyEntry { key, mut chain }: KeyEntry) -> Result<Arc<CertifiedKey>, String> {
     let certificates = chain
         .iter()
         .map(|der| Certificate::parse(der))
@@ -130,7 +130,7 @@ fn certified(KeyEntry { key, mut chain }: KeyEntry) -> Result<Arc<CertifiedKey>,
 
 /// What speaks against showing a key's certificate, the gravest first: a wrong usage, its dates, and another host. The
 /// key with the smallest result is chosen, as by Java's key manager `PKIX`.
-fn flaws(key: &CertifiedKey, purpose: Purpose, host: Option<&str>) -> [bool; 3] {
+pub(super) fn flaws(key: &CertifiedKey, purpose: Purpose, host: Option<&str>) -> [bool; 3] {
     parsed(&key.cert).next().map_or([true; 3], |leaf| {
         [
             check_usage(&leaf, purpose).is_err(),

@@ -1,6 +1,7 @@
 //! Reads keystores and truststores: JKS, PKCS12, PEM, and certificates in DER.
 
 mod ber;
+mod export;
 mod jks;
 mod keystore;
 mod pbe;
@@ -10,5 +11,6 @@ mod pkcs12;
 mod source;
 
 pub(crate) use ber::Value;
+pub use export::PemStores;
 pub(crate) use keystore::Keystore;
 pub(crate) use source::{Source, Sources};

@@ -46,6 +46,8 @@ pub(super) const DYNAMIC_KEYS: &[ConfigKey] = keys! {
         "The most bytes per second that a broker's throttled followers receive.";
     "leader.replication.throttled.rate": Long = "9223372036854775807", AtLeast(0); ClusterWide Acts;
         "The most bytes per second that a broker's leaders send to throttled followers.";
+    "mirror.replication.throttled.rate": Long = "9223372036854775807", AtLeast(1); ClusterWide Acts;
+        "The most bytes per second that a broker fetches from the sources of all mirrors.";
     "replica.alter.log.dirs.io.max.bytes.per.second": Long = "9223372036854775807", AtLeast(0); ClusterWide Acts;
         "The most bytes per second for moving replicas between a broker's log directories.";
 };

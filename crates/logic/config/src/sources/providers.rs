@@ -32,7 +32,8 @@ pub trait ProviderSources {
 }
 
 /// A `ProviderSources` that has no environment variables and no files.
-pub(crate) struct NoSources;
+#[derive(Debug, Clone, Copy)]
+pub struct NoSources;
 
 impl ProviderSources for NoSources {
     fn variable(&self, _: &str) -> Option<String> {

@@ -17,7 +17,10 @@ mod undo;
 
 pub use classic::GroupState;
 pub use config::GroupConfig;
-pub use consumer::{AssignorKind, ClusterView, ConsumerGroupState, GroupOverrides, TopicFilter, TopicView};
+pub use consumer::{
+    AssignorKind, ClusterView, ConsumerGroupState, GroupOverrides, MirroredTopic, TopicFilter, TopicView,
+    subscribed_topics,
+};
 pub use operations::{GroupEffects, GroupRequest, GroupResponse};
 pub use shard::*;
 pub use undo::Undo as GroupUndo;

@@ -101,6 +101,14 @@ operations! {
     OffsetDelete(request: OffsetDeleteRequest) -> OffsetDeleteResponse {
         shard.offset_delete(token, request)
     }
+    /// Stores the offsets that a mirror has read from its source.
+    CopyOffsets(offsets: Vec<OffsetToCopy>) -> CopyOffsetsResponse {
+        shard.copy_offsets(now, token, &offsets, cluster)
+    }
+    /// Lowers the offsets beyond the ends of mirrored partitions.
+    LowerOffsets(request: LowerOffsetsRequest) -> LowerOffsetsResponse {
+        shard.lower_offsets(token, &request, cluster)
+    }
     /// DescribeGroups for one group.
     DescribeGroup(request: DescribeGroupRequest) -> DescribeGroupResponse {
         shard.describe_group(token, request)

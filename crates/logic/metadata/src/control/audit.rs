@@ -34,11 +34,15 @@ pub(super) fn audited_changes(request: &ControlRequest, records: &[MetadataRecor
         return Vec::new();
     }
     let principal = |user: &str| format!("User:{user:.NAME_BYTES_MAX$}");
+    let sender = match &request.request {
+        Some(Request::ChangeMirror(change)) => format!("mirror {}", change.name),
+        _ => "unknown".to_owned(),
+    };
     let described = records.iter().filter_map(|record| describe(record.record.as_ref()?));
     let changes = described.map(|(event, subject)| AuditedChange {
         event,
         subject,
-        principal: origin.map_or_else(|| "unknown".to_owned(), |origin| principal(&origin.user)),
+        principal: origin.map_or_else(|| sender.clone(), |origin| principal(&origin.user)),
         host: origin.map(|origin| origin.host.clone()),
     });
     changes.collect()
@@ -55,6 +59,8 @@ fn describe(record: &Record) -> Option<(&'static str, String)> {
             format!("{} of User:{:.NAME_BYTES_MAX$}", token.token_id, token.owner),
         ),
         Record::RemoveDelegationToken(token) => ("deleted a delegation token", token.token_id.clone()),
+        Record::Mirror(mirror) => ("changed a mirror", mirror.name.clone()),
+        Record::RemoveMirror(mirror) => ("deleted a mirror", mirror.name.clone()),
         Record::ClientQuota(set) if set.value.is_some() => ("set a quota", quota(set)),
         Record::ClientQuota(gone) => ("deleted a quota", quota(gone)),
         Record::Config(set) if set.value.is_some() => ("set a configuration", configuration(set)),

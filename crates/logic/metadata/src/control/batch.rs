@@ -65,6 +65,7 @@ fn is_whole_or_nothing(request: &ControlRequest) -> bool {
             Request::CreateTopics(_)
                 | Request::CreatePartitions(_)
                 | Request::RescueTopic(_)
+                | Request::ChangeMirror(_)
                 | Request::CreateAcls(_)
                 | Request::DeleteAcls(_)
                 | Request::AlterScramCredentials(_)

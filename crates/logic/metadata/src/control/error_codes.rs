@@ -72,7 +72,7 @@ impl CreatePartitionsError {
             Self::NoIncrease { .. } => ErrorCode::InvalidPartitions,
             Self::Placement(_) => ErrorCode::InvalidReplicationFactor,
             Self::QuotaUsedUp(_) => ErrorCode::ThrottlingQuotaExceeded,
-            Self::Budget(_) => ErrorCode::PolicyViolation,
+            Self::Budget(_) | Self::Mirrored => ErrorCode::PolicyViolation,
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use types::ErrorCode;
 
+use super::mirrors::{change_mirror, renew_mirror_epochs};
 use super::security::{
     alter_scram_credentials, create_acls, create_token, delete_acls, expire_token, remove_expired_tokens, renew_token,
 };
@@ -71,8 +72,10 @@ requests! {
     ExpireToken from Client: expire_token(image, request, context.now)?,
     RescueTopic from Client: rescue_topic(image, request, context)?,
     SetTopicAside from Client: set_topic_aside(image, request),
+    ChangeMirror from Client: change_mirror(image, request, context)?,
     AlterPartition from Broker: alter_partition(image, request, context)?,
     AllocateProducerIds from Broker: allocate_producer_ids(image, request)?,
+    RenewMirrorEpochs from Broker: renew_mirror_epochs(image, request)?,
     Bootstrap from Controller: bootstrap(image, request, context)?,
     MarkHistory from Controller: mark_history(image, request, context),
     RegisterBroker from Controller: register_broker(image, request, context)?,

@@ -8,6 +8,7 @@ use imbl::{OrdMap, OrdSet};
 use types::{BrokerEpoch, BrokerId, ClusterId, MetadataOffset, ProducerId, TopicId, TopicIdPartition, TopicName};
 
 use super::history::History;
+use super::mirrors::MirrorsImage;
 use super::security::SecurityImage;
 use super::{BrokerRegistration, ConfigMap, ConfigResource, PartitionRegistration, QuotaEntity, QuotaMap, TopicImage};
 use crate::levels::Level;
@@ -35,6 +36,7 @@ pub struct MetadataImage {
     pub(super) quotas: OrdMap<QuotaEntity, Arc<QuotaMap>>,
     pub(super) security: SecurityImage,
     pub(super) history: History,
+    pub(super) mirrors: MirrorsImage,
 }
 
 impl fmt::Debug for MetadataImage {

@@ -2,6 +2,7 @@
 //!
 //! META-2: every change raises `partition_epoch` by one, and every leader change raises `leader_epoch` by one. Replay
 //! refuses a record with any other epochs, so a decision that was based on an outdated state is never applied.
+//! Only a change for a mirror may raise `leader_epoch` further (MIR-4).
 
 use types::{BrokerId, LeaderEpoch, PartitionEpoch, TopicIdPartition};
 
@@ -16,6 +17,37 @@ pub enum LeaderRecovery {
     Recovered,
     /// The leader was elected uncleanly. It is the only member of the ISR until it reports its recovery.
     Recovering,
+}
+
+/// Who writes to a partition. It changes only with the leader epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub enum Mirroring {
+    /// Producers have always written to it.
+    #[default]
+    Never,
+    /// Only a mirror writes to it, with the leader epochs of the source.
+    Mirrored,
+    /// Producers write to it since this leader epoch, the stop epoch. A mirror wrote the records before it.
+    StoppedAt(LeaderEpoch),
+}
+
+impl Mirroring {
+    /// The stop epoch, if the partition has one.
+    #[must_use]
+    pub fn stop_epoch(self) -> Option<LeaderEpoch> {
+        match self {
+            Self::StoppedAt(epoch) => Some(epoch),
+            Self::Never | Self::Mirrored => None,
+        }
+    }
+
+    fn from_fields(mirrored: bool, stop_epoch: i32) -> Self {
+        match (mirrored, stop_epoch) {
+            (true, _) => Self::Mirrored,
+            (false, 0) => Self::Never,
+            (false, epoch) => Self::StoppedAt(LeaderEpoch(epoch)),
+        }
+    }
 }
 
 /// The committed state of a partition.
@@ -43,13 +75,16 @@ pub struct PartitionRegistration {
     pub removing: Vec<BrokerId>,
     /// Whether the leader has recovered from an unclean election.
     pub recovery: LeaderRecovery,
+    /// Whether a mirror writes to the partition.
+    pub mirroring: Mirroring,
 }
 
 impl PartitionRegistration {
     /// Whether the partition hasn't changed since its creation. A restart of any replica's broker counts as a change.
     #[must_use]
     pub fn is_new(&self) -> bool {
-        self.leader_epoch == LeaderEpoch(0) && self.partition_epoch == PartitionEpoch(0)
+        (self.leader_epoch == LeaderEpoch(0) || self.mirroring == Mirroring::Mirrored)
+            && self.partition_epoch == PartitionEpoch(0)
     }
 
     /// A new partition. The first ISR member is its leader.
@@ -66,6 +101,7 @@ impl PartitionRegistration {
             adding: Vec::new(),
             removing: Vec::new(),
             recovery: LeaderRecovery::Recovered,
+            mirroring: Mirroring::Never,
         }
     }
 
@@ -109,6 +145,7 @@ impl PartitionRegistration {
             adding: broker_ids(&record.adding),
             removing: broker_ids(&record.removing),
             recovery: recovery_from(record.recovering),
+            mirroring: Mirroring::from_fields(record.mirrored, record.stop_epoch),
         }
     }
 
@@ -128,6 +165,8 @@ impl PartitionRegistration {
             adding: numbers(&self.adding),
             removing: numbers(&self.removing),
             recovering: self.recovery == LeaderRecovery::Recovering,
+            mirrored: self.mirroring == Mirroring::Mirrored,
+            stop_epoch: self.mirroring.stop_epoch().map_or(0, |epoch| epoch.0),
         }
     }
 
@@ -149,7 +188,11 @@ impl PartitionRegistration {
         } else {
             self.leader_epoch
         };
-        if expected != LeaderEpoch(change.leader_epoch) {
+        let follows = match change.mirrored {
+            Some(_) => leader.is_some() && change.leader_epoch >= expected.0,
+            None => change.leader_epoch == expected.0,
+        };
+        if !follows {
             return Err(ReplayError::LeaderEpoch {
                 present: self.leader_epoch,
                 record: LeaderEpoch(change.leader_epoch),
@@ -175,6 +218,9 @@ impl PartitionRegistration {
         }
         if let Some(recovering) = change.recovering {
             self.recovery = recovery_from(recovering);
+        }
+        if let Some(mirrored) = change.mirrored {
+            self.mirroring = Mirroring::from_fields(mirrored, change.leader_epoch);
         }
         self.leader_epoch = LeaderEpoch(change.leader_epoch);
         self.partition_epoch = PartitionEpoch(change.partition_epoch);

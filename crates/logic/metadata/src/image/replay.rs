@@ -61,11 +61,22 @@ impl MetadataImage {
             Record::ClientQuota(record) => self.apply_client_quota(record),
             Record::ClusterLevel(record) => self.apply_cluster_level(Level(record.level)),
             Record::AccessControlEntry(record) => self.security.add_acl(record),
-            Record::RemoveAccessControlEntry(record) => self.security.remove_acl(record),
+            Record::RemoveAccessControlEntry(record) => {
+                self.security.remove_acl(record)?;
+                self.mirrors.forget_acl(record.acl.as_ref());
+                Ok(())
+            }
             Record::UserScramCredential(record) => self.security.set_credential(record),
             Record::RemoveUserScramCredential(record) => self.security.remove_credential(record),
             Record::DelegationToken(record) => self.security.set_token(record),
             Record::RemoveDelegationToken(record) => self.security.remove_token(record),
+            Record::Mirror(record) => {
+                self.mirrors.set(record);
+                Ok(())
+            }
+            Record::RemoveMirror(record) => self.mirrors.remove(&record.name),
+            Record::MirrorTopic(record) => self.apply_mirror_topic(record),
+            Record::MirrorAcl(record) => self.mirrors.add_acl(record),
         }
     }
 
@@ -228,6 +239,7 @@ impl MetadataImage {
             .ok_or(ReplayError::UnknownTopic(topic_id))?;
         self.names.remove(&topic.name);
         self.history.rescued.remove(&topic_id);
+        self.mirrors.forget_topic(topic_id);
         if let Some(collision) = collision_name(&topic.name)
             && self.collision_names.get(&collision) == Some(&topic_id)
         {

@@ -67,6 +67,7 @@ impl MetadataImage {
             .chain(producer_ids)
             .chain(self.security.to_records())
             .chain(self.history.to_records())
+            .chain(self.mirrors.to_records())
     }
 
     /// Builds the image at `offset` from the records of a snapshot.

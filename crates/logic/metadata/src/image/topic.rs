@@ -31,7 +31,7 @@ impl TopicImage {
     }
 
     /// The partitions with their ids, ordered by index.
-    pub(crate) fn partitions_with_ids(&self) -> impl Iterator<Item = (TopicIdPartition, &Arc<PartitionRegistration>)> {
+    pub fn partitions_with_ids(&self) -> impl Iterator<Item = (TopicIdPartition, &Arc<PartitionRegistration>)> {
         let topic_id = self.id;
         self.partitions()
             .map(move |(partition, registration)| (TopicIdPartition { topic_id, partition }, registration))

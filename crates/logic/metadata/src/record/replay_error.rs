@@ -93,6 +93,9 @@ pub enum ReplayError {
     /// A SCRAM credential with an unknown mechanism.
     #[error("unknown SCRAM mechanism {0}")]
     UnknownScramMechanism(i32),
+    /// A record for a mirror that doesn't exist.
+    #[error("mirror {0} doesn't exist")]
+    UnknownMirror(String),
     /// A feature level out of Kafka's range.
     #[error("feature level {0} is out of range")]
     InvalidFeatureLevel(i32),

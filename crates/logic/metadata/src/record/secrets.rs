@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::proto::{Config, ConfigAlteration, ConfigResourceType, UserScramCredential};
+use crate::proto::{Config, ConfigAlteration, ConfigResourceType, MirrorSetting, UserScramCredential};
 
 impl fmt::Debug for UserScramCredential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -36,6 +36,14 @@ impl fmt::Debug for ConfigAlteration {
         f.debug_struct("ConfigAlteration")
             .field("key", &self.key)
             .field("operation", &self.operation)
+            .finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for MirrorSetting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MirrorSetting")
+            .field("key", &self.key)
             .finish_non_exhaustive()
     }
 }

@@ -37,4 +37,8 @@ record_of!(
     DeletedTopic,
     SetTopicAside,
     RescuedTopic,
+    Mirror,
+    RemoveMirror,
+    MirrorTopic,
+    MirrorAcl,
 );

@@ -166,10 +166,10 @@ impl ProducerStates {
 
     /// Whether a producer without state may have had state in this partition that was removed (PID-5). Producer ids are
     /// allocated in increasing order. So a producer whose id was allocated after the last removal has no state only if
-    /// it never wrote to this partition.
+    /// it never wrote to this partition. Nothing is known about an id of another cluster.
     #[must_use]
     pub fn may_have_forgotten(&self, producer_id: ProducerId) -> bool {
-        producer_id < self.forgotten_below
+        producer_id < self.forgotten_below || producer_id.is_far_above(self.forgotten_below)
     }
 
     /// Remembers that unknown producers with ids below `next` may have written to this partition before. That is
@@ -183,6 +183,14 @@ impl ProducerStates {
         self.producers.clear();
         self.idle.clear();
         self.open.clear();
+    }
+
+    /// Like [`Self::clear`], if no snapshot follows.
+    pub fn forget_all(&mut self) {
+        for producer_id in std::mem::take(&mut self.producers).into_keys() {
+            self.note_forgotten(producer_id);
+        }
+        self.clear();
     }
 
     /// Adds the entries of a snapshot, replacing any existing state of the same producers. The expiration timers of
@@ -246,6 +254,13 @@ impl ProducerStates {
     fn forget(&mut self, seen: TimestampMs, producer_id: ProducerId) {
         self.idle.remove(&(seen, producer_id));
         self.producers.remove(&producer_id);
-        self.may_have_forgotten_below(ProducerId(producer_id.0.saturating_add(1)));
+        self.note_forgotten(producer_id);
+    }
+
+    /// An id of another cluster says nothing about the ids that this one allocates.
+    fn note_forgotten(&mut self, producer_id: ProducerId) {
+        if !producer_id.is_far_above(self.forgotten_below) {
+            self.may_have_forgotten_below(ProducerId(producer_id.0.saturating_add(1)));
+        }
     }
 }

@@ -518,3 +518,14 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn an_id_of_another_cluster_may_continue_and_loosens_no_check_of_new_ids() {
+    let own = ProducerId::random_start(1 << 40);
+    let (lower, higher) = (PID, ProducerId::random_start(1 << 50).0);
+    let mut states = with(&[batch(lower, 0, 0, 1, 0), batch(higher, 0, 0, 1, 1)]);
+    states.may_have_forgotten_below(own);
+    assert_eq!(states.expire(NOW, 0), 2);
+    let may_continue = [lower, higher, own.0].map(|id| states.check(&batch(id, 0, 5, 1, 2)).is_ok());
+    assert_eq!(may_continue, [true, true, false]);
+}

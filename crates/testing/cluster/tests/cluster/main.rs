@@ -9,6 +9,7 @@
 
 mod faults;
 mod membership;
+mod mirrors;
 mod records;
 mod releases;
 mod security;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ::metadata::{MetadataImage, PartitionRegistration};
-use types::{BrokerId, Offset, TopicIdPartition};
+use types::{BrokerId, LeaderEpoch, Offset, TopicIdPartition};
 
 use super::{
     CommittedLog, answers, claims, committed_offsets, high_watermark, leader, levels, metadata, oracle, ownership,
@@ -19,8 +19,8 @@ use crate::view::NodeView;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     /// The guarantee's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7,
-    /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, KEEP, HEAL, VALID, REST, SHR-1 to SHR-6, STR-1 to STR-3, LIVE,
-    /// FAULT.
+    /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, KEEP, HEAL, VALID, REST, SHR-1 to SHR-6, STR-1 to STR-3,
+    /// MIR-1 to MIR-11, LIVE, FAULT.
     pub id: &'static str,
     /// A description of what the check found.
     pub why: String,
@@ -116,6 +116,16 @@ impl Invariants {
     /// Lets the replicas of a partition lack the records below an offset.
     pub(crate) fn allow_deletion(&mut self, id: TopicIdPartition, below: Offset) {
         self.committed.allow_deletion(id, below);
+    }
+
+    /// Lets a mirrored log skip the records below its source's log start offset.
+    pub(crate) fn allow_restart(&mut self, id: TopicIdPartition, source_start: Offset) {
+        self.committed.allow_restart(id, source_start);
+    }
+
+    /// Lets a partition replace its records from `offset` on with those of `epoch` or a later one.
+    pub(crate) fn allow_truncation(&mut self, id: TopicIdPartition, offset: Offset, epoch: LeaderEpoch) {
+        self.committed.allow_truncation(id, offset, epoch);
     }
 
     /// Called when a host loses power, or its disk is wiped or restored. Its logs may have lost records.

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use ::metadata::MetadataImage;
 use bytes::Bytes;
-use records::{Tail, batches};
-use types::{Offset, TopicIdPartition};
+use records::{Batch, Tail, batches};
+use types::{LeaderEpoch, Offset, TopicIdPartition};
 
 use super::Violation;
 use super::compacted::CompactedLog;
@@ -19,15 +19,19 @@ use super::high_watermark::HighWatermarks;
 use super::last_stable_offset::StableOffsets;
 use crate::fabric::NodeId;
 use crate::node::Node;
-use crate::view::{NodeView, ReplicaView, committed_after};
+use crate::view::{NodeView, ReplicaView, committed_after, has_older_epoch_at};
 
 #[derive(Debug, Default)]
 struct Fixed {
-    /// Batches by base offset.
+    /// Batches by base offset, as they were first seen.
     batches: BTreeMap<Offset, Bytes>,
     end: Offset,
     compacted: CompactedLog,
     stable: StableOffsets,
+    /// A mirrored log may restart at this offset or below.
+    source_start: Offset,
+    /// The offset from which the records of epochs below this one are given up.
+    cut: Option<(Offset, LeaderEpoch)>,
 }
 
 /// A compacted log is compared again from its start once in this many checks, because compaction may have removed
@@ -62,6 +66,14 @@ impl CommittedLog {
         for view in views {
             let Some(node) = running.get(&view.node) else { continue };
             for replica in view.replicas.values() {
+                // A replica is compared again when it has dropped the records that were given up.
+                let cut = self.fixed.get(&replica.id).and_then(|fixed| fixed.cut);
+                if cut.is_some_and(|(offset, epoch)| {
+                    node.scope
+                        .inside(|| has_older_epoch_at(node, replica.id, offset, epoch))
+                }) {
+                    continue;
+                }
                 if replica.is_compacted {
                     self.compare_compacted(node, replica, copies, ailing.contains(&view.node))?;
                 } else {
@@ -78,6 +90,31 @@ impl CommittedLog {
 
     pub(super) fn allow_deletion(&mut self, id: TopicIdPartition, below: Offset) {
         self.deletable.insert(id, below);
+    }
+
+    pub(super) fn allow_restart(&mut self, id: TopicIdPartition, source_start: Offset) {
+        self.fixed.entry(id).or_default().source_start = source_start;
+    }
+
+    pub(super) fn allow_truncation(&mut self, id: TopicIdPartition, offset: Offset, epoch: LeaderEpoch) {
+        let fixed = self.fixed.entry(id).or_default();
+        fixed.batches.split_off(&offset);
+        (fixed.end, fixed.cut) = (fixed.end.min(offset), Some((offset, epoch)));
+        fixed.compacted.truncate(offset);
+        fixed.stable = StableOffsets::default();
+        for batch in fixed.batches.values().flat_map(Batch::parse) {
+            fixed.stable.on_batch(&batch.header);
+        }
+        self.compared.retain(|(of, ..), _| *of != id);
+    }
+
+    /// The committed batches of a partition, from the last one that begins at or below `offset`.
+    pub(crate) fn bytes_around(&self, id: TopicIdPartition, offset: Offset) -> impl Iterator<Item = &Bytes> {
+        let last = self
+            .fixed
+            .get(&id)
+            .and_then(|fixed| fixed.batches.range(..=offset).next_back());
+        self.bytes_from(id, last.map_or(offset, |(base, _)| *base))
     }
 
     /// The committed batches of a partition that begin at `from` or later.
@@ -144,7 +181,7 @@ impl CommittedLog {
                 // Records may be committed and deleted between two checks.
                 let may_be_unseen = at < deletable;
                 if at >= fixed.end {
-                    if at != fixed.end && !(may_be_unseen && at <= replica.log_start) {
+                    if at != fixed.end && !((may_be_unseen || at <= fixed.source_start) && at <= replica.log_start) {
                         return Err(Violation::new(
                             "ACK",
                             format!("a gap: {} is followed by {at}: {replica:?}", fixed.end),
@@ -213,6 +250,10 @@ impl CommittedLog {
             for batch in batches(&bytes, Tail::Whole) {
                 let batch = batch.map_err(|error| broken(format!("a bad batch: {error}")))?;
                 offsets.extend(fixed.compacted.compare(&batch).map_err(broken)?);
+                fixed
+                    .batches
+                    .entry(batch.header.base_offset)
+                    .or_insert_with(|| Bytes::copy_from_slice(&batch.bytes));
                 if batch.header.next_offset() > fixed.end {
                     fixed.end = batch.header.next_offset();
                     copies.check_copies(replica.id, fixed.end)?;

@@ -81,6 +81,14 @@ impl CompactedLog {
         Ok(())
     }
 
+    /// Forgets the records from `offset` on. They no longer justify a removal.
+    pub(super) fn truncate(&mut self, offset: Offset) {
+        self.records.split_off(&offset);
+        self.producers.split_off(&offset);
+        self.markers.retain(|(_, at), _| *at < offset);
+        self.newest = self.records.iter().map(|(at, (key, _))| (key.clone(), *at)).collect();
+    }
+
     /// The marker that ends the transaction of a record: its offset, and whether it is a commit.
     fn marker_of(&self, offset: Offset) -> Option<(Offset, bool)> {
         let producer = *self.producers.get(&offset)?;

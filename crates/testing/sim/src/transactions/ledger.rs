@@ -23,13 +23,13 @@ pub(crate) enum Place {
 }
 
 impl Place {
-    pub(super) const ALL: [Self; 3] = [Self::Input, Self::Output, Self::Table];
+    pub(crate) const ALL: [Self; 3] = [Self::Input, Self::Output, Self::Table];
 
-    pub(super) fn topic(self) -> &'static str {
+    pub(crate) fn topic(self) -> &'static str {
         if self == Self::Table { TABLE } else { TOPIC }
     }
 
-    pub(super) fn index(self) -> i32 {
+    pub(crate) fn index(self) -> i32 {
         i32::from(self == Self::Output)
     }
 }

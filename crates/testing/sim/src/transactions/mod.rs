@@ -22,5 +22,6 @@ mod verdict;
 
 pub(crate) use application::run as run_application;
 pub(crate) use course::{SETTINGS, chaos, live};
-pub(crate) use ledger::{Ledger, TABLE};
+pub(crate) use ledger::{Ledger, Place, TABLE};
+pub(crate) use reader::without_aborted;
 pub(crate) use router::{Router, Target};

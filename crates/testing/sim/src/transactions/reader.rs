@@ -146,7 +146,7 @@ impl Router {
 
 /// Drops the records of aborted transactions, as Java's consumer does. Returns the remaining records and the next fetch
 /// position.
-fn without_aborted(data: &PartitionData, from: Offset) -> (BTreeMap<Offset, Number>, Offset) {
+pub(crate) fn without_aborted(data: &PartitionData, from: Offset) -> (BTreeMap<Offset, Number>, Offset) {
     let mut ahead = data.aborted_transactions.clone().unwrap_or_default();
     let (mut aborting, mut records, mut end) = (BTreeSet::new(), BTreeMap::new(), from);
     for batch in batches(&data.records.clone().unwrap_or_default(), Tail::MayBeTruncated).flatten() {

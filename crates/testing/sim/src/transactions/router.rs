@@ -28,6 +28,8 @@ pub(crate) enum Target {
     Coordinator(&'static str),
     /// The coordinator of the workload's group.
     Group,
+    /// The coordinator of this group.
+    OtherGroup(&'static str),
 }
 
 /// A client that looks up and caches partition leaders and coordinators.
@@ -143,6 +145,7 @@ impl Router {
             Target::Leader(place) => self.find_leader(place).await,
             Target::Coordinator(id) => self.find_coordinator(1, id).await,
             Target::Group => self.find_coordinator(0, GROUP).await,
+            Target::OtherGroup(group) => self.find_coordinator(0, group).await,
         };
         let node = found.filter(|node| *node > 0)?;
         self.nodes.insert(target, node);

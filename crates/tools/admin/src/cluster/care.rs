@@ -54,6 +54,8 @@ pub enum CareKind {
     RecordsDamaged,
     /// A follower makes no progress.
     ReplicaStuck,
+    /// Partitions of a mirror no longer follow their source.
+    MirrorFailed,
     /// A voter doesn't answer.
     VoterSilent,
     /// A voter isn't caught up.

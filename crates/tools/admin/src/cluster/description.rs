@@ -14,6 +14,7 @@ use wire::messages::{DescribeClusterRequest, DescribeLogDirsRequest, DescribeLog
 use wire::{Client, ClientError, FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
 
 use super::care::{Care, needs_care};
+use super::failed_mirrors::failed_mirrors;
 use super::findings::{failed_logins_in, findings_in};
 use crate::brokers::describe_cluster;
 use crate::connection::{CLIENT_ID, Cluster, Connection, host_port};
@@ -194,6 +195,8 @@ impl ClusterDescription {
         }
         description.add_log_dirs(connection).await;
         description.needs_care = needs_care(&description, &connection.bootstrap());
+        let mirrors = failed_mirrors(&mut cluster, &connection.bootstrap()).await;
+        description.needs_care.extend(mirrors);
         Ok(description)
     }
 

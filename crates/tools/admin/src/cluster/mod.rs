@@ -3,6 +3,7 @@
 mod care;
 mod damaged_records;
 mod description;
+mod failed_mirrors;
 mod findings;
 mod safe_to_stop;
 mod set_aside;

@@ -18,11 +18,24 @@ const COMMIT_VERSION_MAX: i16 = 9;
 
 /// Commits offsets for a group without members.
 pub async fn commit_offsets(brokers: &mut Brokers, group: &str, offsets: &BTreeMap<TopicPartition, i64>) -> Result<()> {
-    let partitions = offsets.iter().map(|(place, offset)| {
+    let commits = offsets
+        .iter()
+        .map(|(place, offset)| (place.clone(), (*offset, StrBytes::default())));
+    let commits = commits.collect();
+    commit_with_metadata(brokers, group, &commits).await
+}
+
+/// Like [`commit_offsets`], with the metadata of each offset.
+pub(crate) async fn commit_with_metadata(
+    brokers: &mut Brokers,
+    group: &str,
+    offsets: &BTreeMap<TopicPartition, (i64, StrBytes)>,
+) -> Result<()> {
+    let partitions = offsets.iter().map(|(place, (offset, metadata))| {
         let partition = OffsetCommitRequestPartition::default()
             .with_partition_index(place.1)
             .with_committed_offset(*offset)
-            .with_committed_metadata(Some(StrBytes::default()));
+            .with_committed_metadata(Some(metadata.clone()));
         (place, partition)
     });
     let topics = by_topic(partitions).into_iter().map(|(name, partitions)| {

@@ -13,6 +13,8 @@ use crate::message_fields::str_bytes;
 /// The key types of FindCoordinator, each with its name for error messages.
 const GROUP: (i8, &str) = (0, "group");
 const TRANSACTION: (i8, &str) = (1, "transactional id");
+/// The first version of FindCoordinator with a list of keys. Kafka 2.8 doesn't have it.
+const VERSION_WITH_LIST: i16 = 4;
 
 /// Runs `attempt` with the id of the group's coordinator. While the coordinator loads, moves or is unreachable, the
 /// lookup and the attempt are repeated until the command's timeout.
@@ -101,9 +103,27 @@ async fn ask<R: Request, T>(
 }
 
 async fn coordinator_of(brokers: &mut Brokers, key_type: (i8, &str), id: &str) -> Result<i32> {
-    let found = found(brokers.call_any(&request(key_type, id)).await?, key_type, id)?;
+    let response = if brokers.version_of_any::<FindCoordinatorRequest>().await? < Some(VERSION_WITH_LIST) {
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(key_type.0)
+            .with_key(str_bytes(id));
+        as_list(brokers.call_any(&request).await?)
+    } else {
+        brokers.call_any(&request(key_type, id)).await?
+    };
+    let found = found(response, key_type, id)?;
     brokers.add(found.node_id.0, &found.host, found.port);
     Ok(found.node_id.0)
+}
+
+fn as_list(old: FindCoordinatorResponse) -> FindCoordinatorResponse {
+    let coordinator = Coordinator::default()
+        .with_node_id(old.node_id)
+        .with_host(old.host)
+        .with_port(old.port)
+        .with_error_code(old.error_code)
+        .with_error_message(old.error_message);
+    FindCoordinatorResponse::default().with_coordinators(vec![coordinator])
 }
 
 fn request((key_type, _): (i8, &str), id: &str) -> FindCoordinatorRequest {

@@ -1,7 +1,5 @@
 //! `klamm topic delete`.
 
-use std::io::{self, IsTerminal as _};
-
 use admin::connection::Connection;
 use admin::error_advice::refusal;
 use admin::output::{Output, note, table};
@@ -10,6 +8,8 @@ use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
 use types::ErrorCode;
+
+use crate::question::ask;
 
 /// `klamm topic delete`.
 #[derive(Debug, Args)]
@@ -82,14 +82,8 @@ impl DeleteArgs {
             return Ok(());
         }
         note(&warnings.join("\n"));
-        if self.yes || !io::stdin().is_terminal() || !io::stderr().is_terminal() {
-            return Ok(());
-        }
-        note("Delete anyway? (y/n)");
-        let mut answer = String::new();
-        io::stdin().read_line(&mut answer)?;
         ensure!(
-            matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"),
+            self.yes || ask("Delete anyway?")? != Some(false),
             "no topic was deleted"
         );
         Ok(())

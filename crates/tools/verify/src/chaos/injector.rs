@@ -1,6 +1,7 @@
 //! The thread that injects faults. After each fault, the thread waits until all replicas are in sync, and then pauses
 //! before the next fault.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
@@ -17,6 +18,7 @@ use super::nodes::Nodes;
 use super::repair::wait_for_repair;
 use super::schedule::Schedule;
 use crate::group_members::note_committed;
+use crate::mirror::Side;
 use crate::plan::{OFFSETS_TOPIC, Plan};
 use crate::probe::{Probe, Violation, failure};
 use crate::queue::STATE_TOPIC;
@@ -42,25 +44,35 @@ pub(crate) struct Injector {
     /// The pause between the cluster's recovery and the next fault.
     pub(crate) every: Duration,
     pub(crate) whole_within: Duration,
-    /// The number of faults to inject, or `None` for no limit.
-    pub(crate) faults: Option<u32>,
+    pub(crate) side: Side,
 }
 
 /// A handle to the running thread that injects faults.
 #[derive(Debug)]
 pub(crate) struct Injecting {
     stop: Arc<AtomicBool>,
-    thread: JoinHandle<Result<()>>,
+    thread: JoinHandle<Result<u32>>,
 }
 
 impl Injecting {
+    /// Starts the thread, which injects the faults with these `numbers`. The injectors, one for each cluster, take turns.
+    pub(crate) fn start(injectors: Vec<Injector>, numbers: Range<u32>) -> Result<Self> {
+        let stop = Arc::<AtomicBool>::default();
+        let own = Arc::clone(&stop);
+        let thread = std::thread::Builder::new()
+            .name("chaos".to_owned())
+            .spawn(move || take_turns(injectors, numbers, &own))?;
+        Ok(Self { stop, thread })
+    }
+
     /// Whether the injector thread has exited, either because all faults are done or because a fault has failed.
     pub(crate) fn is_finished(&self) -> bool {
         self.thread.is_finished()
     }
 
-    /// Stops the injector. A running fault is undone first. An error means that the run is invalid.
-    pub(crate) fn finish(self) -> Result<()> {
+    /// Stops the injector. A running fault is undone first. Returns the next unused number of a fault. An error means
+    /// that the run is invalid.
+    pub(crate) fn finish(self) -> Result<u32> {
         self.stop.store(true, Ordering::Relaxed);
         self.thread
             .join()
@@ -68,50 +80,50 @@ impl Injecting {
     }
 }
 
-impl Injector {
-    /// Starts the thread.
-    pub(crate) fn start(self) -> Result<Injecting> {
-        let stop = Arc::<AtomicBool>::default();
-        let own = Arc::clone(&stop);
-        let thread = std::thread::Builder::new()
-            .name("chaos".to_owned())
-            .spawn(move || self.run(&own))?;
-        Ok(Injecting { stop, thread })
-    }
-
-    fn run(mut self, stop: &AtomicBool) -> Result<()> {
-        let mut count = 0;
-        while self.faults.is_none_or(|faults| count < faults) {
-            if wait(self.every, stop) {
-                return Ok(());
-            }
-            let placement = Placement::of(&self.plan, &self.state);
-            let partition = self.schedule.partition(self.plan.partitions);
-            let Some(fault) = self.draw(partition, placement.coordinator(count)) else {
-                return Ok(());
-            };
-            let damaged = match self.inject(count, &fault, partition, placement, stop) {
-                Ok(damaged) => damaged,
-                Err(error) => {
-                    let what = format!("fault {count} ({}) couldn't be injected: {error:#}", fault.name);
-                    if !self.is_test_cluster {
-                        bail!(
-                            "the run is invalid, and says nothing about the cluster: {what}\n\
-                             correct the command, start any node that is down, and delete the topics {}*",
-                            self.plan.topic
-                        );
-                    }
-                    self.recorder.record(Event::Stalled { what });
-                    return Ok(());
-                }
-            };
-            let is_repaired = damaged.is_none_or(|damaged| self.is_repaired(count, &damaged, stop));
-            if !is_repaired || !self.has_recovered(count, &fault, stop) {
-                return Ok(());
-            }
-            count += 1;
+fn take_turns(mut injectors: Vec<Injector>, numbers: Range<u32>, stop: &AtomicBool) -> Result<u32> {
+    let clusters = u32::try_from(injectors.len())?.max(1);
+    for number in numbers.clone() {
+        let injector = injectors.get_mut((number % clusters) as usize);
+        let Some(injector) = injector.filter(|injector| !wait(injector.every, stop)) else {
+            return Ok(number);
+        };
+        if !injector.run_fault(number, number / clusters, stop)? {
+            return Ok(number + 1);
         }
-        Ok(())
+    }
+    Ok(numbers.end)
+}
+
+impl Injector {
+    /// Injects one fault, and waits for the recovery. Returns whether another fault may follow.
+    fn run_fault(&mut self, number: u32, round: u32, stop: &AtomicBool) -> Result<bool> {
+        let placement = if self.side.has_producers {
+            Placement::of(&self.plan, &self.state)
+        } else {
+            Placement::default()
+        };
+        let partition = self.schedule.partition(self.plan.partitions);
+        let Some(mut fault) = self.draw(partition, placement.coordinator(round)) else {
+            return Ok(false);
+        };
+        fault.name.insert_str(0, self.side.prefix);
+        let damaged = match self.inject(number, &fault, partition, placement, stop) {
+            Ok(damaged) => damaged,
+            Err(error) => {
+                let what = format!("fault {number} ({}) couldn't be injected: {error:#}", fault.name);
+                if !self.is_test_cluster {
+                    bail!(
+                        "the run is invalid, and says nothing about the cluster: {what}\n\
+                         correct the command, start any node that is down, and delete the topics {}*",
+                        self.plan.topic
+                    );
+                }
+                self.recorder.record(Event::Stalled { what });
+                return Ok(false);
+            }
+        };
+        let is_repaired = damaged.is_none_or(|damaged| self.is_repaired(number, &damaged, stop));
+        Ok(is_repaired && self.has_recovered(number, &fault, stop))
     }
 
     fn draw(&mut self, partition: u32, transaction_coordinator: Option<i32>) -> Option<Fault> {
@@ -247,7 +259,9 @@ impl Injector {
         }
         // Read the groups' committed offsets now. All replicas are in sync, so the response can't come from a former
         // coordinator with stale offsets.
-        if let Err(error) = note_committed(&self.plan, &self.recorder) {
+        if self.side.has_groups
+            && let Err(error) = note_committed(&self.plan, &self.recorder)
+        {
             let text = format!("reading the committed offsets failed: {error:#}");
             self.recorder.record(Event::Note { text });
         }

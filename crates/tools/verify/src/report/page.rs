@@ -36,7 +36,13 @@ fn page(summary: &Summary, timeline: &Timeline) -> String {
     );
     settings(&mut html, summary);
     tiles(&mut html, summary);
-    for line in summary.transaction_lines().into_iter().chain(summary.queue_lines()) {
+    for line in [
+        summary.transaction_lines(),
+        summary.queue_lines(),
+        summary.cutover_lines(),
+    ]
+    .concat()
+    {
         let _ = writeln!(html, "<p>{}</p>", escape(&line));
     }
     let times = (timeline.bucket_us(), timeline.end_us());

@@ -17,6 +17,7 @@ use rand::{Rng as _, SeedableRng as _};
 use super::instance::Instance;
 use super::reader::{Reader, Received};
 use super::setup::{COPY_JOBS, INPUTS, OUTPUTS, PARTITIONS, TRANSACTION_TIMEOUT, WRITERS, name};
+use crate::mirror::Mover;
 use crate::plan::Plan;
 use crate::recorder::Recorder;
 
@@ -48,6 +49,8 @@ enum Exit {
     Done,
     /// A new producer instance with the same transactional id takes over.
     Replaced,
+    /// The client moves to the new cluster. It has no open transaction and no zombie.
+    Moves,
     /// The producer instance freezes in this transaction. It continues as a zombie after its successor has fenced it.
     Frozen(TransactionId),
 }
@@ -68,23 +71,12 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(number: u16, plan: &Plan, recorder: &Recorder, signals: Arc<Signals>, seed: u64) -> Result<Self> {
-        let partitions = if COPY_JOBS.contains(&number) {
-            INPUTS.end
-        } else {
-            PARTITIONS
-        };
         Ok(Self {
             number,
             plan: plan.clone(),
             recorder: recorder.clone(),
             signals,
-            reader: Reader::new(
-                plan,
-                recorder,
-                &name(plan, number),
-                Isolation::ReadCommitted,
-                partitions,
-            )?,
+            reader: reader(number, plan, recorder)?,
             random: SmallRng::seed_from_u64(seed ^ u64::from(number)),
             begun: 0,
             current: None,
@@ -116,6 +108,10 @@ impl Client {
                     };
                 }
                 Ok(Exit::Replaced) => instance.kill(),
+                Ok(Exit::Moves) => {
+                    instance.kill();
+                    self.move_over()?;
+                }
                 Ok(Exit::Frozen(id)) => self.zombie = Some((instance, id)),
                 Err(error) => {
                     self.on_error(&error);
@@ -127,11 +123,22 @@ impl Client {
         Ok(())
     }
 
+    /// A writer's new reader begins at offset 0, so it reads on the new cluster what it has read on the source (MIR-3).
+    fn move_over(&mut self) -> Result<()> {
+        self.plan.move_over(Mover::Transactional(self.number));
+        let new = reader(self.number, &self.plan, &self.recorder)?;
+        std::mem::replace(&mut self.reader, new).close(&format!("transactional client {} on the source", self.number));
+        Ok(())
+    }
+
     fn work(&mut self, instance: &mut Instance) -> Result<Exit> {
         instance.initialize(self.number)?;
         self.wake_zombie();
         self.resume()?;
         while !instance.may_have_late_requests() && !self.signals.give_up.load(Ordering::Relaxed) {
+            if self.plan.must_move(Mover::Transactional(self.number)) {
+                return Ok(Exit::Moves);
+            }
             let finishing = self.signals.finish.load(Ordering::Relaxed);
             let id = if !self.is_copy_job() {
                 self.write(instance)?
@@ -282,4 +289,20 @@ impl Client {
     fn is_copy_job(&self) -> bool {
         COPY_JOBS.contains(&self.number)
     }
+}
+
+/// The consumer of a client. A copy job reads only the inputs.
+fn reader(number: u16, plan: &Plan, recorder: &Recorder) -> Result<Reader> {
+    let partitions = if COPY_JOBS.contains(&number) {
+        INPUTS.end
+    } else {
+        PARTITIONS
+    };
+    Reader::new(
+        plan,
+        recorder,
+        &name(plan, number),
+        Isolation::ReadCommitted,
+        partitions,
+    )
 }

@@ -16,5 +16,5 @@ mod value;
 mod workload;
 
 pub(super) use placement::Placement;
-pub(super) use setup::{PARTITIONS, check_support};
+pub(super) use setup::{CLIENTS, PARTITIONS, check_support};
 pub(super) use workload::Workload;

@@ -20,6 +20,8 @@ pub(super) const OUTPUTS: Range<u32> = INPUTS.end..PARTITIONS;
 pub(super) const WRITERS: Range<u16> = 0..2;
 /// The clients that copy records in transactions. Each copies all input partitions.
 pub(super) const COPY_JOBS: Range<u16> = WRITERS.end..4;
+/// All transactional clients.
+pub(crate) const CLIENTS: Range<u16> = WRITERS.start..COPY_JOBS.end;
 /// The transaction timeout, equal to the default of Kafka Streams. A long fault lasts longer than this, so transactions
 /// time out during it.
 pub(super) const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(10);

@@ -102,6 +102,14 @@ fn refusal(refused: ApiError) -> Coordinator {
         .with_error_message(refused.text())
 }
 
+/// Creates `__consumer_offsets` if it is missing, and waits until this broker has it. The error is the reason.
+pub(crate) async fn ensure_offsets_topic(broker: &BrokerContext) -> Result<(), String> {
+    image_for(broker, GROUP)
+        .await
+        .map(drop)
+        .map_err(|refused| refused.message)
+}
+
 /// Returns the cluster metadata and the name of the coordinator's internal topic. Creates that topic if it is missing.
 async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImage>, &'static str), ApiError> {
     let (topic, creation) = match kind {

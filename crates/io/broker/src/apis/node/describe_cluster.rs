@@ -1,13 +1,16 @@
 //! DescribeCluster (60): the cluster id, the controller, and the brokers with their addresses on the client's listener.
+//!
+//! It needs no permission. The calls about mirrors, which travel in a tagged field of this request, do.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use types::ErrorCode;
-use wire::UNREACHABLE_BROKER_TAG;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
+use wire::{MIRROR_TAG, UNREACHABLE_BROKER_TAG};
 
+use super::mirror_call;
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
@@ -21,6 +24,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: DescribeClusterRequest = decode(&header, request.body)?;
+    if let Some(call) = body.unknown_tagged_fields.get(&MIRROR_TAG) {
+        return respond(
+            &header,
+            &mirror_call::handle(&broker, &request.client, access, call.clone()).await,
+        );
+    }
     if body.endpoint_type != BROKERS {
         let (code, message) = if body.endpoint_type == CONTROLLERS {
             let message =

@@ -35,6 +35,13 @@ pub(crate) struct ProducerIdAllocator {
 
 impl ProducerIdAllocator {
     pub(crate) async fn next(&self, broker: &BrokerContext) -> Result<ProducerId, ErrorCode> {
+        // A block from before the ids have moved has the ids of other clusters (MIR-6).
+        if broker.shared.image.load().next_producer_id().is_random() {
+            self.block
+                .lock()
+                .await
+                .take_if(|(ids, _)| !ProducerId(ids.start).is_random());
+        }
         self.next_of(|| next_block(broker)).await
     }
 

@@ -1,9 +1,9 @@
 //! The group coordinator's view of the cluster metadata.
 
 use config::group_keys::validate_group_config;
-use coordinator::{ClusterView, GroupOverrides, TopicView};
+use coordinator::{ClusterView, GroupOverrides, MirroredTopic, TopicView};
 use metadata::ConfigResource;
-use types::{TopicId, TopicName};
+use types::{TimestampMs, TopicId, TopicName};
 
 use crate::coordinator::image_view::ImageView;
 
@@ -26,6 +26,17 @@ impl ClusterView for ImageView {
 
     fn is_rescued_from(&self, topic: TopicId, former: TopicId) -> bool {
         self.image.is_rescued_from(topic, former)
+    }
+
+    fn mirrored_topic(&self, name: &TopicName) -> Option<MirroredTopic> {
+        let id = self.image.topic(name.as_str())?.id;
+        let state = self.image.mirror_topic(id).filter(|state| !state.is_stopped())?;
+        Some(MirroredTopic {
+            id,
+            start: TimestampMs(state.started_ms),
+            is_adopted: state.is_adopted,
+            is_running: state.is_running(),
+        })
     }
 
     fn topic_names(&self) -> Vec<TopicName> {

@@ -140,6 +140,19 @@ impl GroupCoordinator {
         self.runtime.ask(partition, request).await
     }
 
+    /// Sends a request to the shard of one partition, if that is still in this leader epoch.
+    ///
+    /// # Errors
+    /// As [`CoordinatorRuntime::ask`].
+    pub(crate) async fn ask_in_epoch(
+        &self,
+        partition: PartitionIndex,
+        epoch: LeaderEpoch,
+        request: GroupRequest,
+    ) -> Result<GroupResponse, ErrorCode> {
+        self.runtime.ask_in_epoch(partition, epoch, request).await
+    }
+
     /// Creates the verification guard (KIP-890) for a transactional offset commit. Returns `None` if the transaction is
     /// already open in the group's `__consumer_offsets` partition.
     ///

@@ -1,6 +1,6 @@
 //! The part of the cluster's metadata that the group coordinator needs.
 
-use types::{TopicId, TopicName};
+use types::{TimestampMs, TopicId, TopicName};
 
 /// A topic, as input to an assignor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -9,6 +9,19 @@ pub struct TopicView {
     pub id: TopicId,
     /// The topic's partition count.
     pub partitions: i32,
+}
+
+/// A topic that only a mirror writes to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MirroredTopic {
+    /// The topic's id.
+    pub id: TopicId,
+    /// When the mirror took the topic, by the controller's clock.
+    pub start: TimestampMs,
+    /// Whether the topic existed before that.
+    pub is_adopted: bool,
+    /// False while the topic is paused.
+    pub is_running: bool,
 }
 
 /// The per-group overrides of the broker's settings (KIP-848). If a field is `None`, the broker's setting applies.
@@ -36,6 +49,11 @@ pub trait ClusterView {
     /// Whether a rescue has given the topic `_topic` the logs of the topic `_former`, which had the same name.
     fn is_rescued_from(&self, _topic: TopicId, _former: TopicId) -> bool {
         false
+    }
+
+    /// The topic, if it belongs to a mirror and isn't stopped.
+    fn mirrored_topic(&self, _name: &TopicName) -> Option<MirroredTopic> {
+        None
     }
 
     /// All topics, in any order.

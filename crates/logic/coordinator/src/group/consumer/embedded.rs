@@ -53,7 +53,10 @@ pub(crate) fn decode_subscription(bytes: &[u8]) -> Result<EmbeddedSubscription, 
 }
 
 /// Reads only the topics of a subscription. They are the first field in every version.
-pub(crate) fn decode_topics(bytes: &[u8]) -> Result<Vec<TopicName>, RecordError> {
+///
+/// # Errors
+/// The subscription is malformed.
+pub fn decode_topics(bytes: &[u8]) -> Result<Vec<TopicName>, RecordError> {
     topics(&mut Reader::new(bytes)).map(|(_, topics)| topics)
 }
 

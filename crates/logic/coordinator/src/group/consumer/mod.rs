@@ -14,8 +14,9 @@ mod state;
 mod target;
 
 pub use assignor::AssignorKind;
-pub use cluster::{ClusterView, GroupOverrides, TopicFilter, TopicView};
+pub use cluster::{ClusterView, GroupOverrides, MirroredTopic, TopicFilter, TopicView};
 pub(crate) use consumer_group::{AWAY, ConsumerGroup, ConsumerMember};
+pub use embedded::decode_topics as subscribed_topics;
 pub(crate) use embedded::{
     EmbeddedSubscription, NamedPartitions, decode_assignment, decode_subscription, decode_topics, encode_assignment,
 };

@@ -25,7 +25,7 @@ pub use consumer_group::{
 };
 pub use group_metadata::{GroupMetadata, PersistedMember};
 pub use key::RecordKey;
-pub use offset_commit::CommittedOffset;
+pub use offset_commit::{CommittedOffset, MirrorMark};
 pub use share_group::{ShareAssignment, ShareEntry, ShareEpoch, ShareKey, ShareSubscription, ShareTopic, ShareTopics};
 
 #[cfg(test)]

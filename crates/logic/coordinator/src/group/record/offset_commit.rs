@@ -5,6 +5,39 @@ use types::{LeaderEpoch, Offset, TimestampMs, TopicId, Uuid};
 
 use crate::encoding::{Reader, RecordError, Writer};
 
+/// The tag of [`MirrorMark`]. It is far above Kafka's, and readers skip tags that they don't know.
+const MIRROR_TAG: u32 = 10_000;
+
+/// How an offset came about in a mirrored topic. The time identifies the start of the mirroring.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MirrorMark {
+    /// The mirror has copied the offset. It doesn't expire.
+    Copied(TimestampMs),
+    /// A client has committed the offset in this cluster.
+    Committed(TimestampMs),
+    /// A copy whose topic was stopped. Its retention period starts no earlier than at its commit timestamp.
+    Released,
+}
+
+impl MirrorMark {
+    fn decode(field: &mut Reader<'_>) -> Option<Self> {
+        match field.i8().ok()? {
+            0 => Some(Self::Copied(TimestampMs(field.i64().ok()?))),
+            1 => Some(Self::Committed(TimestampMs(field.i64().ok()?))),
+            2 => Some(Self::Released),
+            _ => None,
+        }
+    }
+
+    fn encode(self) -> Bytes {
+        match self {
+            Self::Copied(start) => Writer::structure().i8(0).i64(start.0).finish(),
+            Self::Committed(start) => Writer::structure().i8(1).i64(start.0).finish(),
+            Self::Released => Writer::structure().i8(2).finish(),
+        }
+    }
+}
+
 /// A committed offset. As in Kafka, it is written as v4 with the topic's id, which every release of Klamm reads. An
 /// offset with an expiry time is written as v1, which has neither a leader epoch nor an id.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +54,8 @@ pub struct CommittedOffset {
     pub expire_timestamp: Option<TimestampMs>,
     /// The topic's id (v4, tag 0). Releases before 0.3 didn't write it.
     pub topic_id: Option<TopicId>,
+    /// Set if the topic was mirrored at the commit (v4 only).
+    pub mirror: Option<MirrorMark>,
 }
 
 impl CommittedOffset {
@@ -43,7 +78,7 @@ impl CommittedOffset {
         } else {
             None
         };
-        let mut topic_id = None;
+        let (mut topic_id, mut mirror) = (None, None);
         reader.tags(|tag, field| {
             if tag == 0 {
                 topic_id = field
@@ -51,6 +86,8 @@ impl CommittedOffset {
                     .ok()
                     .map(|id| TopicId(Uuid::from_bytes(id)))
                     .filter(|&id| id != TopicId::ZERO);
+            } else if tag == MIRROR_TAG {
+                mirror = MirrorMark::decode(field);
             }
         })?;
         let expire_timestamp = expire_timestamp.map(TimestampMs);
@@ -61,6 +98,7 @@ impl CommittedOffset {
             commit_timestamp,
             expire_timestamp,
             topic_id,
+            mirror,
         })
     }
 
@@ -74,13 +112,18 @@ impl CommittedOffset {
                 .i64(self.commit_timestamp.0)
                 .i64(expires.0)
                 .finish(),
-            (None, Some(id)) => Writer::flexible(4)
-                .i64(self.offset.0)
-                .i32(self.leader_epoch.0)
-                .string(&self.metadata)
-                .i64(self.commit_timestamp.0)
-                .tags(&[(0, Writer::structure().uuid(id.0.as_bytes()).finish())])
-                .finish(),
+            (None, Some(id)) => {
+                let id = (0, Writer::structure().uuid(id.0.as_bytes()).finish());
+                let fields = Writer::flexible(4)
+                    .i64(self.offset.0)
+                    .i32(self.leader_epoch.0)
+                    .string(&self.metadata)
+                    .i64(self.commit_timestamp.0);
+                match self.mirror {
+                    Some(mark) => fields.tags(&[id, (MIRROR_TAG, mark.encode())]).finish(),
+                    None => fields.tags(&[id]).finish(),
+                }
+            }
             (None, None) => Writer::new(3)
                 .i64(self.offset.0)
                 .i32(self.leader_epoch.0)

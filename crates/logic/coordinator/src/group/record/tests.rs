@@ -37,6 +37,7 @@ fn commit() -> CommittedOffset {
         commit_timestamp: TimestampMs(258),
         expire_timestamp: None,
         topic_id: None,
+        mirror: None,
     }
 }
 
@@ -190,6 +191,7 @@ proptest! {
             commit_timestamp: TimestampMs(at),
             expire_timestamp: expires.map(TimestampMs),
             topic_id: None,
+            mirror: None,
         };
         prop_assert_eq!(CommittedOffset::decode(&commit.encode()), Ok(commit));
     }

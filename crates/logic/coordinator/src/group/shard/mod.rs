@@ -35,9 +35,10 @@ pub use group_shard::GroupShard;
 pub use invariants::BrokenInvariant;
 pub use list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 pub use offsets::{
-    CommittedTopic, CompleteTransactionResponse, FetchedOffset, OffsetCommitRequest, OffsetCommitResponse,
-    OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit,
-    PartitionResult, Stability, TopicPartitions, TxnOffsetCommitResponse,
+    CommittedTopic, ComparedLog, CompleteTransactionResponse, CopyOffsetsResponse, CopyOutcome, FetchedOffset,
+    LowerOffsetsRequest, LowerOffsetsResponse, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
+    OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit, OffsetToCopy, PartitionResult,
+    Stability, TopicPartitions, TxnOffsetCommitResponse,
 };
 pub use share::{
     AlterShareOffsetsRequest, AlterShareOffsetsResponse, DeleteShareOffsetsRequest, DeleteShareOffsetsResponse,

@@ -44,7 +44,7 @@ impl GroupShard {
             effects.undo = Undo::Timers(ticked);
         }
         if self.expiry_at.is_some_and(|at| at <= now) {
-            self.expire_offsets(now, &mut effects.records);
+            self.expire_offsets(now, cluster, &mut effects.records);
         }
         effects
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use types::{TopicId, TopicName, Uuid};
 
-use crate::{ClusterView, GroupOverrides, TopicView};
+use crate::{ClusterView, GroupOverrides, MirroredTopic, TopicView};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct TestCluster {
@@ -13,6 +13,8 @@ pub(super) struct TestCluster {
     made: u128,
     /// The settings of every group.
     pub(super) overrides: GroupOverrides,
+    /// The state of every topic.
+    pub(super) mirrored: Option<MirroredTopic>,
 }
 
 impl TestCluster {
@@ -58,6 +60,10 @@ impl ClusterView for TestCluster {
     fn name_of(&self, topic: TopicId) -> Option<TopicName> {
         let found = self.topics.iter().find(|(_, view)| view.id == topic);
         found.map(|(name, _)| name.clone())
+    }
+
+    fn mirrored_topic(&self, _name: &TopicName) -> Option<MirroredTopic> {
+        self.mirrored
     }
 
     fn topic_names(&self) -> Vec<TopicName> {

@@ -5,6 +5,7 @@ mod consumer_groups;
 mod full_groups;
 mod group_life;
 mod member_epochs;
+mod mirrored_offsets;
 mod offsets;
 mod random_consumers;
 mod random_members;

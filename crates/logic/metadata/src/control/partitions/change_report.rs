@@ -152,6 +152,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         Request::RebalanceLeaders(_) => "the preferred leader is in sync".to_owned(),
         Request::AlterPartitionReassignments(_) => "a client has changed a reassignment".to_owned(),
         Request::AlterConfigs(_) => "a client has changed a configuration".to_owned(),
+        Request::ChangeMirror(_) | Request::RenewMirrorEpochs(_) => "a mirror has changed the partition".to_owned(),
         // These requests change no existing partition.
         Request::CreateTopics(_)
         | Request::DeleteTopics(_)

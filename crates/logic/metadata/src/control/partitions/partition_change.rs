@@ -308,6 +308,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             adding: changed(&now.adding, &self.adding),
             removing: changed(&now.removing, &self.removing),
             recovering: (recovering != recovering_now).then_some(recovering),
+            mirrored: None,
         };
         let changes_something = self.refused
             || change.replicas.is_some()

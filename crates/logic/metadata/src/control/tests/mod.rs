@@ -15,6 +15,7 @@ mod full_replicas;
 mod isr;
 mod keep;
 mod levels;
+mod mirrors;
 mod quotas;
 mod random_decisions;
 mod reachability;

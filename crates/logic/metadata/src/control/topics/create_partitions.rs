@@ -31,6 +31,9 @@ pub enum CreatePartitionsError {
          their offsets and transactions would no longer be found"
     )]
     CoordinatorTopic(String),
+    /// The topic gets its partitions from another cluster.
+    #[error("the topic is mirrored: add the partitions on the source, or run `klamm mirror stop` first")]
+    Mirrored,
     /// The request has an assignment list, but the list is empty.
     #[error("Attempted to add partitions, but only 0 assignment(s) were specified.")]
     NoAssignments,
@@ -137,6 +140,9 @@ fn grow(
     let added = added.filter(|added| *added > 0).ok_or(no_increase)?;
     if is_coordinator_topic(&item.name) {
         return Err(CreatePartitionsError::CoordinatorTopic(item.name.clone()));
+    }
+    if image.is_mirrored(topic.id) {
+        return Err(CreatePartitionsError::Mirrored);
     }
     budget.check_partitions(added)?;
     let first = topic.partition(PartitionIndex(0));

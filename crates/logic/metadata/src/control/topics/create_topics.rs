@@ -158,7 +158,7 @@ fn requested_partitions(item: &CreateTopicItem, context: &ControlContext<'_>) ->
 
 /// The partition counts and names of the topics that this request has created so far.
 #[derive(Debug, Default)]
-pub(super) struct EarlierTopics {
+pub(in crate::control) struct EarlierTopics {
     budget: Budget,
     /// The topics' names with each `.` replaced by `_`, to find topics whose metric names would collide.
     collision_names: BTreeSet<String>,
@@ -214,7 +214,7 @@ fn create(
     Ok(Decision { records, response })
 }
 
-pub(super) fn check_name(
+pub(in crate::control) fn check_name(
     image: &MetadataImage,
     name: &TopicName,
     earlier: &EarlierTopics,

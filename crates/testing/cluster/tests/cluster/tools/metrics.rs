@@ -95,6 +95,10 @@ fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
         .filter(|line| !line.contains("_linux_") && !line.starts_with("klamm_security_"))
     {
         let name = line.split(['{', ' ']).next().unwrap();
+        if name.starts_with("klamm_mirror_") {
+            assert!(!served.contains(name), "{name} has a series without a mirror");
+            continue;
+        }
         // These metrics have series only while a transaction hangs, or while there is a share group.
         if name == "klamm_partition_late_transaction_start_offset" || name.starts_with("klamm_share_group_") {
             continue;

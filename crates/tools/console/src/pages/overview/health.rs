@@ -140,6 +140,7 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::NodeLoginFailed
         | CareKind::LogSetAside
         | CareKind::ReplicaStuck
+        | CareKind::MirrorFailed
         | CareKind::VoterSilent
         | CareKind::VoterBehind
         | CareKind::VotersEven

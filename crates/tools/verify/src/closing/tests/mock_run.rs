@@ -59,6 +59,7 @@ impl MockRun {
             transactions: false,
             administrator: false,
             queue: None,
+            moves: None,
             properties: Vec::new(),
         };
         if swallow == Swallow::Commits {

@@ -2,6 +2,7 @@
 
 mod complete_transaction;
 mod deleted_topics;
+mod mirrored_offsets;
 mod offset_commit;
 mod offset_delete;
 mod offset_expiry;
@@ -11,6 +12,9 @@ mod txn_offset_commit;
 pub use complete_transaction::CompleteTransactionResponse;
 pub use deleted_topics::CommittedTopic;
 pub(super) use deleted_topics::is_of_deleted_topic;
+pub use mirrored_offsets::{
+    ComparedLog, CopyOffsetsResponse, CopyOutcome, LowerOffsetsRequest, LowerOffsetsResponse, OffsetToCopy,
+};
 pub use offset_commit::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit, PartitionResult};
 pub use offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 pub use offset_fetch::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};

@@ -8,7 +8,7 @@ use super::deleted_topics::is_of_deleted_topic;
 use crate::encoding::MAX_STRING_BYTES;
 use crate::group::consumer::{ClusterView, ConsumerGroup, ConsumerMember};
 use crate::group::kinds::Group;
-use crate::group::record::{CommittedOffset, HeldPartitions, RecordKey};
+use crate::group::record::{CommittedOffset, HeldPartitions, MirrorMark, RecordKey};
 use crate::group::shard::GroupShard;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
@@ -142,6 +142,7 @@ impl GroupShard {
                 Ok(()) => ErrorCode::None,
             };
             if error.is_none() {
+                let mirrored = cluster.mirrored_topic(&topic);
                 let committed = CommittedOffset {
                     offset,
                     leader_epoch: if leader_epoch.0 < 0 {
@@ -152,7 +153,8 @@ impl GroupShard {
                     metadata,
                     commit_timestamp: now,
                     expire_timestamp,
-                    topic_id,
+                    topic_id: topic_id.or(mirrored.map(|topic| topic.id)),
+                    mirror: mirrored.map(|topic| MirrorMark::Committed(topic.start)),
                 };
                 let key = RecordKey::encode_offset_commit(&request.group_id, &topic, partition);
                 effects.records.push(CoordinatorRecord {

@@ -10,6 +10,8 @@
 //! While an open transaction has an offset for a partition, neither that partition's committed offset nor the group
 //! expires (KAFKA-19163).
 //!
+//! The offsets of a mirrored topic don't expire. The period of a mirror's copy starts at the first check after the stop.
+//!
 //! A share group never expires. A streams group stays for at least one more interval between checks. Its members may
 //! only have paused, and GROUP_ID_NOT_FOUND would end them.
 
@@ -19,17 +21,30 @@ use types::{TimestampMs, TopicName};
 
 use crate::group::classic::GroupId;
 use crate::group::kinds::Group;
-use crate::group::record::{CommittedOffset, RecordKey};
+use crate::group::record::{CommittedOffset, MirrorMark, RecordKey};
 use crate::group::shard::GroupShard;
-use crate::{CoordinatorRecord, GroupState};
+use crate::{ClusterView, CoordinatorRecord, GroupState};
 
 /// The maximum number of tombstones that one check for expired offsets writes, so that each append stays small. If a
 /// check reaches the limit, the next check follows after 1 ms.
 const MAX_TOMBSTONES: usize = 2_000;
+/// The pause after a check that has only started the retention period of a mirror's copies.
+const RELEASE_PAUSE_MS: i64 = 1_000;
 
 impl GroupShard {
     /// Writes tombstones for expired offsets, and schedules the next check for expired offsets.
-    pub(in crate::group::shard) fn expire_offsets(&mut self, now: TimestampMs, records: &mut Vec<CoordinatorRecord>) {
+    pub(in crate::group::shard) fn expire_offsets(
+        &mut self,
+        now: TimestampMs,
+        cluster: &dyn ClusterView,
+        records: &mut Vec<CoordinatorRecord>,
+    ) {
+        let released = self.release_copies(now, cluster);
+        if !released.is_empty() {
+            records.extend(released);
+            self.expiry_at = Some(now.plus_ms(RELEASE_PAUSE_MS));
+            return;
+        }
         let limit = records.len() + MAX_TOMBSTONES;
         let interval_ms = self.config.offsets_retention_check_interval_ms.max(1);
         let mut unused_since = BTreeMap::new();
@@ -37,7 +52,8 @@ impl GroupShard {
             if records.len() >= limit {
                 break;
             }
-            let is_needed = |topic: &TopicName| group.needs_offsets_of(topic);
+            let is_needed =
+                |topic: &TopicName| group.needs_offsets_of(topic) || cluster.mirrored_topic(topic).is_some();
             let is_expired = |committed: &CommittedOffset| {
                 let since = retention_start(group, committed);
                 since.is_some_and(|since| self.is_expired(committed, since, now))
@@ -102,7 +118,11 @@ fn retention_start(group: &Group, committed: &CommittedOffset) -> Option<Timesta
     match group {
         Group::Classic(group) if group.protocol_type.is_some() => {
             if group.state == GroupState::Empty {
-                return group.current_state_timestamp.or(Some(committed.commit_timestamp));
+                let released = (committed.mirror == Some(MirrorMark::Released)).then_some(committed.commit_timestamp);
+                return group
+                    .current_state_timestamp
+                    .max(released)
+                    .or(Some(committed.commit_timestamp));
             }
             let knows_topics =
                 group.state == GroupState::Stable && group.is_consumers() && group.subscribed_topics.is_some();

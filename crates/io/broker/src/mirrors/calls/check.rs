@@ -1,0 +1,159 @@
+//! `check`: copies what isn't records now, and compares both clusters. A planned stop does the same.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use metadata::Mirroring;
+use metadata::proto::{CheckMirror, MirrorFinding, MirrorReply, MirrorSeverity, MirrorState};
+use mirror::finding::{blocking, waiting, worst};
+use mirror::{Demand, SourceMetadata, SourceOffsets, compare_partition, late_records, missing_start};
+use tokio::time::{Instant, sleep};
+use types::TopicPartition;
+
+use super::asked::{Asked, Selected, names};
+use super::describe::{name_of, statuses, without_leader};
+use crate::mirrors::refusal::Refusal;
+use crate::mirrors::running::Setup;
+use crate::mirrors::source::{EARLIEST, LATEST, Source};
+use crate::mirrors::sync::{compare_access, compare_groups, copy_acls, copy_topics, find_fences};
+
+/// How long `check` waits for the records that were on their way when it began.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// The pause between two looks at the partitions.
+pub(super) const POLL: Duration = Duration::from_millis(50);
+
+/// Both clusters, at one check.
+#[derive(Debug, Default)]
+pub(super) struct Comparison {
+    pub(super) topics: Vec<Selected>,
+    pub(super) source: BTreeMap<TopicPartition, SourceOffsets>,
+    /// A fingerprint of the source's committed offsets.
+    pub(super) commits: u64,
+    pub(super) findings: Vec<MirrorFinding>,
+}
+
+pub(super) async fn check(asked: &Asked<'_>, call: &CheckMirror) -> Result<MirrorReply, Refusal> {
+    let setup = asked.mirror()?.setup(asked.broker).await?;
+    let mut findings = if call.groups.is_empty() {
+        let mut findings = compare(asked, &setup, Demand::Complete).await?.findings;
+        findings.extend(compare_access(asked.broker, &setup.source).await?);
+        findings
+    } else {
+        compare_groups(asked, &call.groups, Demand::Final).await.0
+    };
+    let topics = names(&asked.selected());
+    if topics.is_empty() {
+        let name = &asked.name;
+        findings.push(blocking(
+            format!("mirror {name}"),
+            "it copies none of these topics",
+            format!("`klamm mirror start {name}` starts them"),
+        ));
+    }
+    Ok(MirrorReply {
+        is_done: worst(&findings) == MirrorSeverity::Note,
+        findings,
+        topics,
+        ..MirrorReply::default()
+    })
+}
+
+/// For a stop, it leaves out the topics that are stopped already.
+pub(super) async fn compare(asked: &Asked<'_>, setup: &Setup, demand: Demand) -> Result<Comparison, Refusal> {
+    let mut comparison = Comparison::default();
+    if setup.is_active(&asked.broker.mirrors.image()) {
+        let all = setup.source.metadata(None).await?;
+        comparison.findings = copy_acls(asked.broker, setup).await?;
+        comparison
+            .findings
+            .extend(copy_topics(asked.broker, setup, &all, &asked.topics).await?);
+    }
+    comparison
+        .findings
+        .extend(find_fences(asked.broker, setup, &asked.topics));
+    comparison.topics = asked.selected();
+    comparison
+        .topics
+        .retain(|(_, state)| demand == Demand::Complete || !state.is_stopped());
+    let (of_groups, commits) = compare_groups(asked, &[], demand).await;
+    comparison.commits = commits;
+    comparison.findings.extend(of_groups);
+    // Only the answer for a named topic tells a missing permission from a deletion.
+    let named: Vec<_> = comparison.topics.iter().map(|(topic, _)| topic.name.clone()).collect();
+    let metadata = setup.source.metadata(Some(&named)).await?;
+    comparison.list_offsets(&asked.name, &setup.source, &metadata).await;
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let findings = comparison.compare_partitions(asked, demand).await;
+        if demand == Demand::Final || worst(&findings) != MirrorSeverity::Waiting || Instant::now() >= deadline {
+            comparison.findings.extend(findings);
+            return Ok(comparison);
+        }
+        sleep(POLL).await;
+    }
+}
+
+impl Comparison {
+    /// Each partition that isn't stopped gets its source's offsets, or a finding.
+    async fn list_offsets(&mut self, mirror: &str, source: &Source, metadata: &SourceMetadata) {
+        let mut leaders = BTreeMap::new();
+        for (topic, state) in &self.topics {
+            let (name, subject) = (topic.name.as_str(), format!("topic {}", topic.name));
+            if state.state() == MirrorState::Paused {
+                self.findings.push(blocking(
+                    subject,
+                    "it is paused",
+                    format!("`klamm mirror resume {mirror}` goes on"),
+                ));
+                continue;
+            }
+            if matches!(metadata.topics.get(name), Some(Ok(other)) if other.partitions.len() > topic.partitions.len()) {
+                self.findings
+                    .push(waiting(subject, "it has more partitions on the source", ""));
+            }
+            for (index, _) in topic
+                .partitions()
+                .filter(|(_, partition)| partition.mirroring != Mirroring::Never)
+            {
+                match metadata.leader(name, &state.source_topic_id, index) {
+                    Ok(leader) => _ = leaders.insert(name_of(name, index.0), leader),
+                    Err(problem) if state.is_stopped() && problem.is_failure() => {}
+                    Err(problem) => self.findings.push(problem.finding(mirror, name, index.0)),
+                }
+            }
+        }
+        let starts = source.list_offsets(&leaders, EARLIEST).await;
+        for ((name, start), end) in starts
+            .into_iter()
+            .zip(source.list_offsets(&leaders, LATEST).await.into_values())
+        {
+            match (start, end) {
+                (Ok(start), Ok(end)) => _ = self.source.insert(name, SourceOffsets { start, end }),
+                (Err(problem), _) | (_, Err(problem)) => {
+                    self.findings
+                        .push(problem.finding(mirror, name.topic.as_str(), name.partition.0))
+                }
+            }
+        }
+    }
+
+    async fn compare_partitions(&self, asked: &Asked<'_>, demand: Demand) -> Vec<MirrorFinding> {
+        let own = statuses(asked).await.partitions;
+        let adopted: BTreeSet<_> = self
+            .topics
+            .iter()
+            .filter(|(_, state)| state.is_adopted)
+            .map(|(topic, _)| &topic.name)
+            .collect();
+        let findings =
+            self.source
+                .iter()
+                .filter_map(|(name, source)| match own.get(name).map(|own| (own, own.stop_offset)) {
+                    Some((_, Some(stop_offset))) => late_records(name, source.end.0 - stop_offset),
+                    Some((own, None)) => compare_partition(own, *source, demand)
+                        .or_else(|| missing_start(own, *source).filter(|_| adopted.contains(&name.topic))),
+                    None => Some(without_leader(name)),
+                });
+        findings.collect()
+    }
+}

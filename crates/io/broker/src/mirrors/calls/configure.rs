@@ -1,0 +1,67 @@
+//! `create` and `alter`. Both log in to the source before they store the settings.
+
+use metadata::control::check_new_mirror;
+use metadata::proto::change_mirror_request::Change;
+use metadata::proto::{ConfigureMirror, Mirror, MirrorReply, MirrorSource};
+use mirror::altered_settings;
+use types::ErrorCode;
+
+use super::asked::{Asked, done};
+use super::start::foresee;
+use crate::mirrors::refusal::Refusal;
+use crate::mirrors::running::change_mirror;
+use crate::mirrors::source::Source;
+
+pub(super) async fn create(asked: &Asked<'_>, call: &ConfigureMirror) -> Result<MirrorReply, Refusal> {
+    let (broker, image) = (asked.broker, asked.broker.mirrors.image());
+    check_new_mirror(&image, &asked.name).map_err(|error| Refusal::new(error.code, error.message))?;
+    let settings = altered_settings(&[], &call.settings, &[]);
+    let cluster_id = Source::new(broker, &settings, None)
+        .await?
+        .metadata(Some(&[]))
+        .await?
+        .cluster_id;
+    if image.cluster_id().is_some_and(|own| own.0 == cluster_id) {
+        let message = format!(
+            "the source has this cluster's id, {cluster_id}. Check the address. If it is another cluster, set this one up with an id of its own"
+        );
+        return Err(Refusal::new(ErrorCode::InconsistentClusterId, message));
+    }
+    let (_, reply) = foresee(asked, &*Source::new(broker, &settings, Some(&cluster_id)).await?, false).await?;
+    if !call.validate_only {
+        let new = Mirror {
+            name: asked.name.clone(),
+            ..Mirror::default()
+        };
+        change_mirror(
+            broker,
+            &new,
+            Change::Create(MirrorSource { cluster_id, settings }),
+            asked.origin.clone(),
+        )
+        .await?;
+    }
+    Ok(MirrorReply { is_done: true, ..reply })
+}
+
+pub(super) async fn alter(asked: &Asked<'_>, call: &ConfigureMirror) -> Result<MirrorReply, Refusal> {
+    let record = asked.mirror()?.record(asked.broker)?;
+    let (cluster_id, settings) = (
+        record.source_cluster_id.clone(),
+        altered_settings(&record.settings, &call.settings, &call.removed),
+    );
+    Source::new(asked.broker, &settings, Some(&cluster_id))
+        .await?
+        .metadata(Some(&[]))
+        .await?;
+    if !call.validate_only {
+        change_mirror(
+            asked.broker,
+            &record,
+            Change::Alter(MirrorSource { cluster_id, settings }),
+            asked.origin.clone(),
+        )
+        .await?;
+    }
+    Ok(done())
+}

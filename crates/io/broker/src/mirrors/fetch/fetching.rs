@@ -1,0 +1,109 @@
+//! The partitions of one mirror that this broker leads.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use metadata::proto::MirrorPartition;
+use mirror::Pattern;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use types::{TimestampMs, TopicIdPartition};
+
+use super::led::Led;
+use super::routes::route;
+use super::upkeep::{follow_log_starts, renew_epochs, watch_stopped};
+use crate::context::BrokerContext;
+use crate::mirrors::running::Running;
+
+/// The rate is the average of this many whole seconds.
+const RATE_SECONDS: i64 = 3;
+
+/// What the tasks that fetch for a mirror share.
+#[derive(Debug, Default)]
+pub(in crate::mirrors) struct Fetching {
+    led: Mutex<BTreeMap<TopicIdPartition, Arc<Led>>>,
+    /// The source's leaders may have changed.
+    pub(super) doubts: Notify,
+    /// A partition needs a new leader epoch.
+    pub(super) renewals: Notify,
+    /// The source has deleted records.
+    pub(super) deletions: Notify,
+    /// The bytes that this process has copied.
+    pub(in crate::mirrors) bytes: AtomicU64,
+    /// The last seconds with bytes, and those bytes.
+    recent: Mutex<VecDeque<(i64, u64)>>,
+}
+
+/// Runs until the mirror is deleted.
+pub(in crate::mirrors) async fn run(broker: Arc<BrokerContext>, mirror: Arc<Running>) {
+    tokio::join!(
+        route(&broker, &mirror),
+        renew_epochs(&broker, &mirror),
+        follow_log_starts(&broker, &mirror),
+        watch_stopped(&broker, &mirror)
+    );
+}
+
+impl Running {
+    /// The partitions that this broker leads now. Each keeps its progress for as long as its leader epoch lasts.
+    pub(super) fn led(&self, broker: &BrokerContext) -> Vec<Arc<Led>> {
+        let mut led = self.fetching.led.lock();
+        let (image, now, mut known) = (broker.mirrors.image(), broker.mirrors.now(), std::mem::take(&mut *led));
+        for (topic, state) in image.topics_of_mirror(&self.name) {
+            for (id, registration) in topic
+                .partitions_with_ids()
+                .filter(|(_, partition)| partition.leader == Some(broker.shared.local))
+            {
+                let (Some(partition), epoch) = (broker.replicas.partition(id), registration.leader_epoch) else {
+                    continue;
+                };
+                // The metadata may arrive in parts, with a stop before its epochs.
+                let is_same = |known: &Arc<Led>| known.epoch == epoch && known.topic.is_stopped() == state.is_stopped();
+                let same = known
+                    .remove(&id)
+                    .filter(|known| is_same(known) && Arc::ptr_eq(&known.partition, &partition));
+                led.insert(
+                    id,
+                    same.unwrap_or_else(|| Led::new(partition, epoch, Arc::clone(state), now)),
+                );
+            }
+        }
+        led.values().cloned().collect()
+    }
+
+    /// The progress of the partitions that this broker leads. It takes no partition's lock, and lacks the fields that
+    /// need it.
+    pub(in crate::mirrors) fn progress(&self, broker: &BrokerContext) -> Vec<MirrorPartition> {
+        self.led(broker).iter().map(|led| led.progress(broker)).collect()
+    }
+
+    /// The full status of the partitions that this broker leads.
+    pub(in crate::mirrors) fn status(&self, broker: &BrokerContext, topics: &Pattern) -> Vec<MirrorPartition> {
+        let led = self.led(broker);
+        led.iter()
+            .filter(|led| topics.matches(led.name.topic.as_str()))
+            .map(|led| led.status(broker))
+            .collect()
+    }
+}
+
+impl Fetching {
+    pub(super) fn count(&self, bytes: usize, now: TimestampMs) {
+        let (bytes, second, mut recent) = (bytes as u64, now.0 / 1_000, self.recent.lock());
+        self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        recent.retain(|(at, _)| *at >= second - RATE_SECONDS);
+        match recent.back_mut() {
+            Some((at, sum)) if *at >= second => *sum += bytes,
+            Some(_) | None => recent.push_back((second, bytes)),
+        }
+    }
+
+    pub(in crate::mirrors) fn bytes_per_second(&self, now: TimestampMs) -> u64 {
+        let (second, recent) = (now.0 / 1_000, self.recent.lock());
+        let counted = recent
+            .iter()
+            .filter(|(at, _)| (second - RATE_SECONDS..second).contains(at));
+        counted.map(|(_, bytes)| bytes).sum::<u64>() / RATE_SECONDS.unsigned_abs()
+    }
+}

@@ -1,0 +1,15 @@
+//! Copies the records of the mirrored partitions that this broker leads.
+//!
+//! `routes` gives each partition to the `link` with its source's leader. The link fetches in a `session`, and appends.
+//! `upkeep` does what needs the controller: new leader epochs, and deletions.
+
+mod fetching;
+mod led;
+mod link;
+mod routes;
+mod session;
+mod truncation;
+mod upkeep;
+
+pub(super) use fetching::{Fetching, run};
+pub(super) use truncation::{find_cuts, truncate};

@@ -1,0 +1,216 @@
+//! The work beside fetching: new leader epochs, the source's deletions, and its writes after a stop.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::control::has_epoch_margin;
+use metadata::proto::control_request::Request;
+use metadata::proto::{RenewMirrorEpochsRequest, RenewedEpoch};
+use mirror::late_records;
+use replicas::{AppendError, MirrorCut};
+use tokio::time::{sleep, timeout};
+use types::{LeaderEpoch, Offset, TopicPartition};
+
+use super::led::Led;
+use super::routes::topics_of;
+use crate::context::BrokerContext;
+use crate::mirrors::calls::{Asked, statuses};
+use crate::mirrors::refusal::Refusal;
+use crate::mirrors::running::{Running, UNUSABLE_PAUSE, ask_controller};
+use crate::mirrors::source::LATEST;
+
+/// The least time between two rounds of a task. The partitions that become due meanwhile share the next round.
+const PAUSE: Duration = Duration::from_millis(50);
+/// How often log starts are looked at without a reason. One may have waited for the high watermark.
+const LOG_START_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Asks the controller for new leader epochs: after a cut, and when the source's epoch comes close (MIR-4).
+pub(super) async fn renew_epochs(broker: &BrokerContext, mirror: &Running) {
+    loop {
+        let partitions: Vec<RenewedEpoch> = mirror.led(broker).iter().filter_map(|led| renewal(led)).collect();
+        if partitions.is_empty() {
+            mirror.fetching.renewals.notified().await;
+            continue;
+        }
+        let request = RenewMirrorEpochsRequest {
+            broker_id: broker.shared.local.0,
+            broker_epoch: broker.shared.broker_epoch().0,
+            partitions,
+        };
+        if let Err(error) = ask_controller(broker, Request::RenewMirrorEpochs(request).into()).await {
+            tracing::debug!(mirror = mirror.name, %error, "failed to renew leader epochs, retrying");
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+fn renewal(led: &Led) -> Option<RenewedEpoch> {
+    let state = led.state.lock();
+    let source_epoch = state.leader.as_ref().map(|leader| leader.epoch);
+    let is_due = state.cut.is_some() || source_epoch.is_some_and(|source| !has_epoch_margin(led.epoch, source));
+    is_due.then(|| RenewedEpoch {
+        topic_id: led.topic.topic_id.clone(),
+        index: led.name.partition.0,
+        leader_epoch: led.epoch.0,
+        source_epoch: source_epoch.map_or(0, |epoch| epoch.0),
+        has_truncated: matches!(state.cut, Some(MirrorCut::Truncate(_))),
+    })
+}
+
+/// Deletes the records that the source has deleted.
+pub(super) async fn follow_log_starts(broker: &BrokerContext, mirror: &Arc<Running>) {
+    loop {
+        let _ = timeout(LOG_START_INTERVAL, mirror.fetching.deletions.notified()).await;
+        if let Err(error) = delete_records(broker, mirror).await {
+            tracing::debug!(mirror = mirror.name, %error, "failed to follow the source's log starts, retrying");
+        }
+        relieve_full_followers(broker, mirror).await;
+        sleep(PAUSE).await;
+    }
+}
+
+/// Gives the followers on a full disk their leaders' log start offsets.
+async fn relieve_full_followers(broker: &BrokerContext, mirror: &Running) {
+    if !broker.replicas.logs().healths().any(|health| health.is_full()) {
+        return;
+    }
+    let asked = Asked::about_all(broker, &mirror.name);
+    // The replicas are taken first, so that no offset of a deleted topic reaches a new one with its name.
+    let partitions = broker.replicas.partitions();
+    let leaders = statuses(&asked).await.partitions;
+    for partition in partitions {
+        let name = TopicPartition {
+            topic: partition.topic().clone(),
+            partition: partition.id().partition,
+        };
+        if let Some(leader) = leaders
+            .get(&name)
+            .filter(|leader| leader.log_start_offset > partition.gauges().log_start_offset.0)
+        {
+            let (epoch, start) = (LeaderEpoch(leader.leader_epoch), Offset(leader.log_start_offset));
+            let pool = broker.replicas.pool_of(partition.directory());
+            pool.run(move || partition.take_leaders_log_start(epoch, start)).await;
+        }
+    }
+}
+
+/// The offsets are noted first. Then the source must still have the same topics, and this cluster must still mirror them
+/// (CONFIRM-2). So a broker that has missed a stop or a pause deletes nothing.
+async fn delete_records(broker: &BrokerContext, mirror: &Arc<Running>) -> Result<(), Refusal> {
+    let mut due: Vec<(Arc<Led>, Offset, Offset)> = Vec::new();
+    for led in mirror.led(broker) {
+        let (log, state) = (led.partition.gauges(), led.state.lock());
+        let committed = state
+            .following
+            .deleted_below()
+            .map(|start| start.min(log.high_watermark));
+        if let Some(start) = state
+            .following
+            .restart()
+            .or(committed)
+            .filter(|start| *start > log.log_start_offset)
+        {
+            due.push((Arc::clone(&led), log.log_end_offset, start));
+        }
+    }
+    if due.is_empty() {
+        return Ok(());
+    }
+    let topics = topics_of(due.iter().map(|(led, ..)| led));
+    let metadata = mirror.setup(broker).await?.source.metadata(Some(&topics)).await?;
+    if !broker.replicas.confirm_metadata().await {
+        return Ok(());
+    }
+    let (image, mut restarts) = (broker.mirrors.image(), Vec::new());
+    for (led, log_end, start) in due {
+        let is_running = image
+            .mirror_topic(led.partition.id().topic_id)
+            .is_some_and(|topic| topic.is_running());
+        if !is_running || led.leader_in(&metadata).is_err() {
+            continue;
+        }
+        if start > log_end {
+            restarts.push((led, log_end, MirrorCut::Restart(start)));
+        } else {
+            // A failed disk is reported by the partition, and a lost leadership needs nothing.
+            let pool = broker.replicas.pool_of(led.partition.directory());
+            pool.run(move || drop(led.partition.follow_log_start(led.epoch, start)))
+                .await;
+        }
+    }
+    cut_logs(broker, mirror, restarts).await;
+    Ok(())
+}
+
+/// Cuts logs that still have the given end offsets, and has their epochs renewed. Returns those that weren't cut. It is
+/// one blocking job, so that a cancelled caller leaves no partition without a leader.
+pub(super) async fn cut_logs(
+    broker: &BrokerContext,
+    mirror: &Arc<Running>,
+    mut cuts: Vec<(Arc<Led>, Offset, MirrorCut)>,
+) -> Vec<(Arc<Led>, AppendError)> {
+    let (replicas, mirror) = (Arc::clone(&broker.replicas), Arc::clone(mirror));
+    let job = move || {
+        let mut failed = Vec::new();
+        cuts.retain(|(led, log_end, cut)| {
+            led.cut(*log_end, *cut)
+                .map_err(|error| failed.push((Arc::clone(led), error)))
+                .is_ok()
+        });
+        for directory in BTreeSet::from_iter(cuts.iter().map(|(led, ..)| led.partition.directory())) {
+            // A failed write takes the directory offline.
+            let _ = replicas.write_checkpoints(directory);
+        }
+        for (led, _, cut) in cuts {
+            led.state.lock().cut = Some(cut);
+            mirror.fetching.renewals.notify_one();
+        }
+        failed
+    };
+    broker.replicas.pool().run(job).await.unwrap_or_default()
+}
+
+/// Reports producers that still write to the source after the stop (MIR-7).
+pub(super) async fn watch_stopped(broker: &BrokerContext, mirror: &Running) {
+    loop {
+        let mut stopped = mirror.led(broker);
+        stopped.retain(|led| led.topic.is_stopped());
+        // After the stop, a source that is gone is no problem.
+        let interval = count_late_records(broker, mirror, &stopped)
+            .await
+            .unwrap_or(UNUSABLE_PAUSE);
+        let findings = stopped
+            .iter()
+            .filter_map(|led| late_records(&led.name, led.state.lock().records_after_stop));
+        mirror.report("stopped", Ok(findings.collect()));
+        sleep(interval).await;
+    }
+}
+
+/// Returns the time until the next count.
+async fn count_late_records(
+    broker: &BrokerContext,
+    mirror: &Running,
+    stopped: &[Arc<Led>],
+) -> Result<Duration, Refusal> {
+    let source = &mirror.setup(broker).await?.source;
+    if !stopped.is_empty() {
+        let metadata = source.metadata(Some(&topics_of(stopped))).await?;
+        let leaders: BTreeMap<_, _> = stopped
+            .iter()
+            .filter_map(|led| Some((led.name.clone(), led.leader_in(&metadata).ok()?)))
+            .collect();
+        let ends = source.list_offsets(&leaders, LATEST).await;
+        for led in stopped {
+            if let (Some(Ok(end)), Some(stop), Some(leader)) =
+                (ends.get(&led.name), led.stop_offset(), leaders.get(&led.name))
+            {
+                // A source whose epoch has passed the stop epoch follows this cluster now (MIR-4).
+                let late = if leader.epoch > led.epoch { 0 } else { end.0 - stop.0 };
+                led.state.lock().records_after_stop = late.max(0);
+            }
+        }
+    }
+    Ok(source.settings.refresh_interval)
+}

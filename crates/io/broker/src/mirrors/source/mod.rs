@@ -1,0 +1,13 @@
+//! The connections to a mirror's source, and the questions that it is asked. No request here changes the source (MIR-2).
+
+mod cluster;
+mod group_list;
+mod group_offsets;
+mod offsets;
+mod security;
+mod topics;
+
+pub(super) use cluster::{CALL_TIMEOUT, Source, by_topic, checked, wire_name};
+pub(super) use group_list::{GroupKind, GroupList, PROBE};
+pub(super) use group_offsets::SourceGroups;
+pub(super) use offsets::{EARLIEST, LATEST, list_offsets_request, listed_offsets};

@@ -1,0 +1,170 @@
+//! Asks a source's leaders for offsets.
+
+use std::collections::BTreeMap;
+
+use futures::future::join_all;
+use mirror::{Problem, SourceLeader};
+use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName, TopicPartition};
+use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use wire::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
+use wire::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest};
+
+use super::{CALL_TIMEOUT, Source, by_topic, checked};
+use crate::coordinator::milliseconds;
+
+/// The timestamp that asks for the high watermark.
+pub(in crate::mirrors) const LATEST: i64 = -1;
+/// The timestamp that asks for the log start offset.
+pub(in crate::mirrors) const EARLIEST: i64 = -2;
+const CONSUMER: BrokerId = BrokerId(-1);
+
+/// An answer for each partition that was asked for.
+type Answers<T> = BTreeMap<TopicPartition, Result<T, Problem>>;
+
+impl Source {
+    /// The offset of each partition at `timestamp`.
+    pub(in crate::mirrors) async fn list_offsets(
+        &self,
+        leaders: &BTreeMap<TopicPartition, SourceLeader>,
+        timestamp: i64,
+    ) -> Answers<Offset> {
+        let mut calls = Vec::new();
+        for (address, asked) in by_leader(leaders) {
+            calls.push(async move {
+                match self
+                    .call(address, &list_offsets_request(&asked, timestamp), i16::MAX)
+                    .await
+                {
+                    Ok(response) => listed_offsets(&asked, &response),
+                    Err(refusal) => unanswered(&asked, &Problem::Unreachable(refusal.message)),
+                }
+            });
+        }
+        join_all(calls).await.into_iter().flatten().collect()
+    }
+
+    /// Where each partition's epoch in `epochs` ends.
+    pub(in crate::mirrors) async fn epoch_ends(
+        &self,
+        leaders: &BTreeMap<TopicPartition, SourceLeader>,
+        epochs: &BTreeMap<TopicPartition, LeaderEpoch>,
+    ) -> Answers<EpochEnd> {
+        let mut all = Answers::new();
+        for (address, mut asked) in by_leader(leaders) {
+            asked.retain(|(name, _)| epochs.contains_key(name));
+            let response = match self.call(address, &epoch_ends_request(&asked, epochs), i16::MAX).await {
+                Ok(response) => response,
+                Err(refusal) => {
+                    all.extend(unanswered(&asked, &Problem::Unreachable(refusal.message)));
+                    continue;
+                }
+            };
+            let mut answers = unanswered(&asked, &Problem::NoLeader);
+            for topic in &response.topics {
+                for found in &topic.partitions {
+                    let end = EpochEnd {
+                        epoch: LeaderEpoch(found.leader_epoch),
+                        end_offset: Offset(found.end_offset),
+                    };
+                    let end = offset_of(found.error_code, found.end_offset).map(|_| end);
+                    note(&mut answers, (topic.topic.as_str(), found.partition), end);
+                }
+            }
+            all.extend(answers);
+        }
+        all
+    }
+}
+
+/// Each partition comes with the epoch of its leader, so that a deposed leader doesn't answer.
+pub(in crate::mirrors) fn list_offsets_request(
+    asked: &[(TopicPartition, LeaderEpoch)],
+    timestamp: i64,
+) -> ListOffsetsRequest {
+    let partitions = asked.iter().map(|(name, epoch)| {
+        let partition = ListOffsetsPartition::default().with_partition_index(name.partition.0);
+        (
+            &name.topic,
+            partition.with_current_leader_epoch(epoch.0).with_timestamp(timestamp),
+        )
+    });
+    let topics = by_topic(partitions)
+        .map(|(name, partitions)| ListOffsetsTopic::default().with_name(name).with_partitions(partitions));
+    ListOffsetsRequest::default()
+        .with_replica_id(CONSUMER)
+        .with_timeout_ms(milliseconds(CALL_TIMEOUT))
+        .with_topics(topics.collect())
+}
+
+pub(in crate::mirrors) fn listed_offsets(
+    asked: &[(TopicPartition, LeaderEpoch)],
+    response: &ListOffsetsResponse,
+) -> Answers<Offset> {
+    let mut answers = unanswered(asked, &Problem::NoLeader);
+    for topic in &response.topics {
+        for found in &topic.partitions {
+            note(
+                &mut answers,
+                (topic.name.as_str(), found.partition_index),
+                offset_of(found.error_code, found.offset),
+            );
+        }
+    }
+    answers
+}
+
+fn epoch_ends_request(
+    asked: &[(TopicPartition, LeaderEpoch)],
+    epochs: &BTreeMap<TopicPartition, LeaderEpoch>,
+) -> OffsetForLeaderEpochRequest {
+    let partitions = asked.iter().filter_map(|(name, current)| {
+        let partition = OffsetForLeaderPartition::default().with_partition(name.partition.0);
+        Some((
+            &name.topic,
+            partition
+                .with_current_leader_epoch(current.0)
+                .with_leader_epoch(epochs.get(name)?.0),
+        ))
+    });
+    let topics = by_topic(partitions).map(|(name, partitions)| {
+        OffsetForLeaderTopic::default()
+            .with_topic(name)
+            .with_partitions(partitions)
+    });
+    OffsetForLeaderEpochRequest::default()
+        .with_replica_id(CONSUMER)
+        .with_topics(topics.collect())
+}
+
+fn by_leader(leaders: &BTreeMap<TopicPartition, SourceLeader>) -> BTreeMap<&str, Vec<(TopicPartition, LeaderEpoch)>> {
+    let mut asked: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    for (name, leader) in leaders {
+        asked
+            .entry(&leader.address)
+            .or_default()
+            .push((name.clone(), leader.epoch));
+    }
+    asked
+}
+
+fn unanswered<T>(asked: &[(TopicPartition, LeaderEpoch)], problem: &Problem) -> Answers<T> {
+    asked
+        .iter()
+        .map(|(name, _)| (name.clone(), Err(problem.clone())))
+        .collect()
+}
+
+fn note<T>(answers: &mut Answers<T>, (topic, index): (&str, i32), answer: Result<T, Problem>) {
+    let name = TopicPartition {
+        topic: TopicName::new(topic),
+        partition: PartitionIndex(index),
+    };
+    answers.entry(name).and_modify(|known| *known = answer);
+}
+
+fn offset_of(code: i16, offset: i64) -> Result<Offset, Problem> {
+    checked(code).map_err(Problem::Refused)?;
+    (offset >= 0)
+        .then_some(Offset(offset))
+        .ok_or(Problem::Refused(ErrorCode::OffsetNotAvailable))
+}

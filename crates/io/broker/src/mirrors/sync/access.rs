@@ -1,0 +1,153 @@
+//! Copies ACLs, and compares permissions, users and quotas. The rules are in `mirror::LocalAcls`.
+
+use std::collections::BTreeSet;
+
+use access::Acl;
+use metadata::proto::change_mirror_request::Change;
+use metadata::proto::{CopyAcls, MirrorFinding};
+use mirror::finding::{blocking, note, waiting};
+use mirror::{AclChanges, LocalAcls, Pattern, differing_quotas, missing_users};
+use types::ErrorCode;
+
+use crate::context::BrokerContext;
+use crate::mirrors::refusal::Refusal;
+use crate::mirrors::running::{Setup, change_mirror};
+use crate::mirrors::source::{PROBE, Source};
+
+/// The ACLs in one request to the controller. With the longest names, their records have 2.5 MB.
+const ACLS_AT_ONCE: usize = 200;
+const WITHOUT_ACLS: &str = "or go without its ACLs: `klamm mirror alter NAME --set 'acls.exclude=.*'`";
+
+/// Makes the mirror's ACLs equal to the source's.
+pub(in crate::mirrors) async fn copy_acls(
+    broker: &BrokerContext,
+    setup: &Setup,
+) -> Result<Vec<MirrorFinding>, Refusal> {
+    let mut findings = Vec::new();
+    let Some(mut acls) = acls_to_copy(broker, &setup.source, &mut findings).await? else {
+        return Ok(findings);
+    };
+    let mut changes: AclChanges = with_local(broker, setup, |local| local.changes(&acls));
+    if !changes.removed.is_empty() {
+        // A broker of the source may be behind, so the next one must agree.
+        let Some(second) = acls_to_copy(broker, &setup.source, &mut findings).await? else {
+            return Ok(findings);
+        };
+        acls.extend(second);
+        changes = with_local(broker, setup, |local| local.changes(&acls));
+    }
+    let entries = |acls: &[Acl]| acls.iter().map(Into::into).collect();
+    let mut requests = Vec::new();
+    requests.extend(
+        changes
+            .created
+            .chunks(ACLS_AT_ONCE)
+            .map(|acls| (entries(acls), Vec::new())),
+    );
+    requests.extend(
+        changes
+            .removed
+            .chunks(ACLS_AT_ONCE)
+            .map(|acls| (Vec::new(), entries(acls))),
+    );
+    for (created, removed) in requests {
+        change_mirror(
+            broker,
+            &setup.record,
+            Change::CopyAcls(CopyAcls { created, removed }),
+            None,
+        )
+        .await?;
+    }
+    Ok(changes.findings)
+}
+
+/// Names the ACLs that would refuse the clients of `topics` after their stop.
+pub(in crate::mirrors) fn find_fences(broker: &BrokerContext, setup: &Setup, topics: &Pattern) -> Vec<MirrorFinding> {
+    with_local(broker, setup, |local| local.fences(topics))
+}
+
+/// Lists missing permissions on the source, users to create, and quotas that differ. It changes nothing.
+pub(in crate::mirrors) async fn compare_access(
+    broker: &BrokerContext,
+    source: &Source,
+) -> Result<Vec<MirrorFinding>, Refusal> {
+    let (mut findings, image) = (Vec::new(), broker.mirrors.image());
+    acls_to_copy(broker, source, &mut findings).await?;
+    if !source.settings.groups.excludes_all() && !source.shows_any_group().await? {
+        let text = "the mirror's user may not describe all of them, and hidden groups aren't copied";
+        findings.push(if source.settings.groups.takes(PROBE) {
+            blocking(
+                "groups of the source",
+                text,
+                "allow it Describe on the group '*' there, or name the groups in the mirror's groups.include",
+            )
+        } else {
+            note(
+                "groups of the source",
+                text,
+                "it needs Describe on each group of groups.include",
+            )
+        });
+    }
+    match source.scram_users().await? {
+        Ok(users) => findings.extend(missing_users(&image, &users)),
+        Err(code) => findings.extend(not_compared("users", code, "Describe")),
+    }
+    match source.quotas().await? {
+        Ok(quotas) => findings.extend(differing_quotas(&image, &quotas)),
+        Err(code) => findings.extend(not_compared("quotas", code, "DescribeConfigs")),
+    }
+    Ok(findings)
+}
+
+fn not_compared(what: &str, code: ErrorCode, operation: &str) -> Option<MirrorFinding> {
+    let text = format!("they aren't compared: the source answers {}", code.name());
+    let hint = format!("the mirror's user needs {operation} on the cluster there");
+    (code != ErrorCode::UnsupportedVersion).then(|| note(format!("{what} of the source"), text, hint))
+}
+
+/// The source's ACLs. `None` if the ACLs here must stay as they are: an error is no deletion.
+async fn acls_to_copy(
+    broker: &BrokerContext,
+    source: &Source,
+    findings: &mut Vec<MirrorFinding>,
+) -> Result<Option<BTreeSet<Acl>>, Refusal> {
+    let (subject, principals) = ("ACLs of the source", &source.settings.acls);
+    if principals.excludes_all() {
+        return Ok(None);
+    }
+    match source.acls().await? {
+        Ok(acls) if broker.authorizer.is_some() => return Ok(Some(acls)),
+        Ok(acls) if acls.iter().any(|acl| principals.takes(&acl.principal)) => findings.push(blocking(
+            subject,
+            "this cluster has no authorizer, so topics that are protected there are open to every client here",
+            format!("set authorizer.class.name on all nodes, {WITHOUT_ACLS}"),
+        )),
+        Ok(_) | Err(ErrorCode::SecurityDisabled) => {}
+        Err(ErrorCode::ClusterAuthorizationFailed) => findings.push(blocking(
+            subject,
+            "the mirror's user may not read them",
+            format!("allow it Describe on the cluster there, {WITHOUT_ACLS}"),
+        )),
+        Err(code) => findings.push(waiting(
+            subject,
+            format!("reading them fails with {}", code.name()),
+            format!("check the source, {WITHOUT_ACLS}"),
+        )),
+    }
+    Ok(None)
+}
+
+/// Asks the rules about the current metadata. Without an authorizer, there is nothing to ask.
+fn with_local<T: Default>(broker: &BrokerContext, setup: &Setup, ask: impl FnOnce(&LocalAcls<'_>) -> T) -> T {
+    let (Some(authorizer), image) = (&broker.config.security.authorizer, broker.mirrors.image()) else {
+        return T::default();
+    };
+    ask(&LocalAcls::of(
+        &image,
+        &setup.record.name,
+        &setup.source.settings.acls,
+        authorizer.allows_without_acl,
+    ))
+}

@@ -1,0 +1,193 @@
+//! Creates the topics of a mirror's source, and keeps their partitions and configs equal to the source's.
+//!
+//! A topic that exists, and that the mirror hasn't created, is taken only at the operator's request.
+
+use thiserror::Error;
+use types::{TopicId, TopicName};
+
+use super::epochs::{above, mirrored_change};
+use crate::control::topics::assignment::{AssignmentError, partition_records};
+use crate::control::topics::coordinator_topics::is_coordinator_topic;
+use crate::control::topics::create_topics::{EarlierTopics, check_name};
+use crate::control::topics::topic_rules::{Budget, BudgetError};
+use crate::control::{AlterConfigsError, ControlContext, CreateTopicError, Decision, PlacementError, place};
+use crate::image::{ConfigResource, MetadataImage, TopicImage, config_record};
+use crate::proto::metadata_record::Record;
+use crate::proto::{
+    ChangeMirrorResponse, CopiedTopic, CopyTopics, MetadataRecord, Mirror, MirrorTopic, RefusedTopic, Topic,
+};
+use crate::record::{CLUSTER_METADATA_TOPIC, ReplayError, uuid_bytes, uuid_from};
+
+/// Why a topic isn't copied.
+#[derive(Debug, Error)]
+enum CopyError {
+    #[error("a topic of this name exists here, and isn't a copy of the source's")]
+    OtherTopic,
+    #[error("it belongs to mirror {0}")]
+    OtherMirror(String),
+    #[error("it takes writes in this cluster")]
+    NotMirrored,
+    #[error("it is an internal topic, or has no partitions")]
+    Unfit,
+    #[error("it has more partitions here than on the source")]
+    MorePartitions,
+    #[error(transparent)]
+    Name(#[from] CreateTopicError),
+    #[error(transparent)]
+    Config(#[from] AlterConfigsError),
+    #[error(transparent)]
+    Budget(#[from] BudgetError),
+    #[error(transparent)]
+    Placement(#[from] PlacementError),
+    #[error(transparent)]
+    Assignment(#[from] AssignmentError),
+    #[error(transparent)]
+    Replay(#[from] ReplayError),
+}
+
+type Records = Result<Vec<MetadataRecord>, CopyError>;
+
+/// Each topic succeeds or fails by itself.
+pub(super) fn copy_topics(
+    image: &MetadataImage,
+    mirror: &Mirror,
+    request: &CopyTopics,
+    context: &mut ControlContext<'_>,
+) -> Decision<ChangeMirrorResponse> {
+    let (mut image, mut decision) = (image.clone(), Decision::unchanged(ChangeMirrorResponse::default()));
+    for copied in &request.topics {
+        let decided = match image.topic(&copied.name) {
+            _ if is_unfit(copied) => Err(CopyError::Unfit),
+            None => create(&image, mirror, copied, context),
+            Some(topic) => update(&image, mirror, (topic, copied), request.adopts, context),
+        };
+        let mut after = image.clone();
+        match decided.and_then(|records| Ok(after.replay_all(&records).map(|()| records)?)) {
+            Ok(records) => {
+                image = after;
+                decision.records.extend(records);
+            }
+            Err(error) => decision.response.refused.push(RefusedTopic {
+                name: copied.name.clone(),
+                reason: error.to_string(),
+            }),
+        }
+    }
+    decision
+}
+
+fn is_unfit(copied: &CopiedTopic) -> bool {
+    is_coordinator_topic(&copied.name) || copied.name == CLUSTER_METADATA_TOPIC || copied.source_epochs.is_empty()
+}
+
+fn create(image: &MetadataImage, mirror: &Mirror, copied: &CopiedTopic, context: &mut ControlContext<'_>) -> Records {
+    check_name(image, &TopicName::new(&copied.name), &EarlierTopics::default())?;
+    // A broker that was down during a deletion would take its old log for a replica of a new topic with the same id.
+    let is_free = |id: &TopicId| id.0.as_u128() > 1 && image.topic_by_id(*id).is_none() && !image.was_deleted(*id);
+    let of_source = uuid_from(&copied.source_topic_id).ok().map(TopicId).filter(is_free);
+    let id = of_source.unwrap_or_else(|| context.new_topic_id(image));
+    let topic = Topic {
+        topic_id: uuid_bytes(id.0),
+        name: copied.name.clone(),
+    };
+    let mut records = vec![topic.into(), started(id, mirror, copied, context).into()];
+    records.extend(configs(image, copied, context)?);
+    let factor = usize::try_from(copied.replication_factor).unwrap_or(0).max(1);
+    records.extend(partitions(image, id, factor, copied, context)?);
+    Ok(records)
+}
+
+fn update(
+    image: &MetadataImage,
+    mirror: &Mirror,
+    (topic, copied): (&TopicImage, &CopiedTopic),
+    adopts: bool,
+    context: &mut ControlContext<'_>,
+) -> Records {
+    if !image.has_same_origin(topic.id, &copied.source_topic_id) {
+        return Err(CopyError::OtherTopic);
+    }
+    let mut records = Vec::new();
+    match image.mirror_topic(topic.id).filter(|state| !state.is_stopped()) {
+        Some(state) if state.mirror != mirror.name => return Err(CopyError::OtherMirror(state.mirror.clone())),
+        Some(state) if !state.is_running() => return Ok(records),
+        Some(_) => {}
+        None if !adopts => return Err(CopyError::NotMirrored),
+        None if topic.partitions.len() > copied.source_epochs.len() => return Err(CopyError::MorePartitions),
+        None => {
+            records.push(
+                MirrorTopic {
+                    is_adopted: true,
+                    ..started(topic.id, mirror, copied, context)
+                }
+                .into(),
+            );
+            let with_epochs = topic.partitions_with_ids().zip(&copied.source_epochs);
+            records.extend(with_epochs.map(|((id, partition), epoch)| mirrored_change(id, partition, *epoch).into()));
+        }
+    }
+    records.extend(configs(image, copied, context)?);
+    let factor = topic
+        .partitions
+        .front()
+        .map_or(1, |first| first.replicas.len() - first.removing.len());
+    records.extend(partitions(image, topic.id, factor, copied, context)?);
+    Ok(records)
+}
+
+fn started(id: TopicId, mirror: &Mirror, copied: &CopiedTopic, context: &ControlContext<'_>) -> MirrorTopic {
+    MirrorTopic {
+        topic_id: uuid_bytes(id.0),
+        mirror: mirror.name.clone(),
+        source_topic_id: copied.source_topic_id.clone(),
+        started_ms: context.now.0,
+        ..MirrorTopic::default()
+    }
+}
+
+fn configs(image: &MetadataImage, copied: &CopiedTopic, context: &ControlContext<'_>) -> Records {
+    let resource = ConfigResource::Topic(TopicName::new(&copied.name));
+    let (mut configs, mut records) = (image.config(&resource).clone(), Vec::new());
+    for key in copied
+        .removed_configs
+        .iter()
+        .filter(|key| configs.remove(*key).is_some())
+    {
+        records.push(config_record(&resource, key, None));
+    }
+    for entry in &copied.configs {
+        if configs.insert(entry.key.clone(), entry.value.clone()).as_ref() != Some(&entry.value) {
+            records.push(config_record(&resource, &entry.key, Some(&entry.value)));
+        }
+    }
+    context.config_rules.validate(&resource, &configs)?;
+    Ok(records)
+}
+
+/// The partitions that the topic lacks.
+fn partitions(
+    image: &MetadataImage,
+    id: TopicId,
+    factor: usize,
+    copied: &CopiedTopic,
+    context: &mut ControlContext<'_>,
+) -> Records {
+    let first = image.topic_by_id(id).map_or(0, |topic| topic.partition_count());
+    let epochs = copied.source_epochs.iter().skip(first.unsigned_abs() as usize);
+    if epochs.len() == 0 {
+        return Ok(Vec::new());
+    }
+    Budget::default().take(
+        image,
+        epochs.len(),
+        epochs.len().saturating_mul(factor),
+        context.defaults,
+    )?;
+    let mut records = partition_records(image, id, first, place(image, epochs.len(), factor, context.random)?)?;
+    for (record, source_epoch) in records.iter_mut().zip(epochs) {
+        if let Some(Record::Partition(partition)) = &mut record.record {
+            (partition.mirrored, partition.leader_epoch) = (true, above(*source_epoch));
+        }
+    }
+    Ok(records)
+}

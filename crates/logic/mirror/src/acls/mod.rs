@@ -1,0 +1,10 @@
+//! Decides which of the source's ACLs are copied, and finds those that would lock clients out after the move.
+
+mod changes;
+mod fences;
+mod local;
+#[cfg(test)]
+mod tests;
+
+pub use changes::AclChanges;
+pub use local::LocalAcls;

@@ -1,0 +1,190 @@
+use access::{Acl, Acls, Operation, PatternType, Permission, ResourceType};
+use metadata::proto::MirrorSeverity::{self, Blocking, Note};
+use metadata::proto::{MirrorFinding, MirrorState};
+
+use super::{AclChanges, LocalAcls};
+use crate::{Filter, Pattern};
+
+const WRITER: &str = "ALLOW app WRITE TOPIC orders";
+const FENCE: &str = "DENY * WRITE TOPIC orders";
+
+fn acl(text: &str) -> Acl {
+    let words: Vec<&str> = text.split(' ').collect();
+    let prefix = words[4].strip_suffix('*').filter(|prefix| !prefix.is_empty());
+    Acl {
+        permission: *Permission::VALUES
+            .iter()
+            .find(|value| value.name() == words[0])
+            .unwrap(),
+        principal: format!("User:{}", words[1]),
+        operation: *Operation::VALUES.iter().find(|value| value.name() == words[2]).unwrap(),
+        resource_type: *ResourceType::VALUES
+            .iter()
+            .find(|value| value.name() == words[3])
+            .unwrap(),
+        resource_name: prefix.unwrap_or(words[4]).to_owned(),
+        pattern_type: prefix.map_or(PatternType::Literal, |_| PatternType::Prefixed),
+        host: "*".to_owned(),
+    }
+}
+
+fn acls<T: FromIterator<Acl>>(texts: &[&str]) -> T {
+    texts.iter().copied().map(acl).collect()
+}
+
+/// A cluster with the mirrored topics `orders` and `visits`, and its own topic `native`.
+#[derive(Default, Clone, Copy)]
+struct Here<'a> {
+    copied: &'a [&'a str],
+    own: &'a [&'a str],
+    orders: MirrorState,
+    exclude: &'a str,
+    allows_without_acl: bool,
+}
+
+impl Here<'_> {
+    fn with<T>(self, ask: impl FnOnce(&LocalAcls<'_>) -> T) -> T {
+        let (all, copied): (Acls, Vec<Acl>) = (acls(&[self.copied, self.own].concat()), acls(self.copied));
+        let principals = Filter {
+            exclude: Pattern::parse("", self.exclude).unwrap(),
+            ..Filter::default()
+        };
+        ask(&LocalAcls {
+            mirror: "m",
+            principals: &principals,
+            allows_without_acl: self.allows_without_acl,
+            all: &all,
+            copied: copied.iter().collect(),
+            topics: [
+                ("native", None),
+                ("orders", Some(self.orders)),
+                ("visits", Some(MirrorState::Mirroring)),
+            ]
+            .into(),
+        })
+    }
+
+    fn changes(self, source: &[&str]) -> AclChanges {
+        self.with(|local| local.changes(&acls(source)))
+    }
+
+    fn fences(self) -> Vec<MirrorSeverity> {
+        let findings = self.with(|local| local.fences(&Pattern::parse("", "orders").unwrap()));
+        findings.iter().map(MirrorFinding::severity).collect()
+    }
+}
+
+#[test]
+fn only_the_mirrors_own_acls_of_included_principals_change() {
+    let here = Here {
+        copied: &[WRITER, "ALLOW eve READ GROUP g"],
+        own: &["ALLOW bob READ GROUP g"],
+        exclude: "User:eve",
+        ..Here::default()
+    };
+    let (allow, deny) = ("ALLOW * READ TOPIC *", "DENY bob READ TOPIC visits");
+    let changes = here.changes(&[
+        allow,
+        deny,
+        "ALLOW eve READ GROUP h",
+        "ALLOW app READ TOPIC native",
+        "ALLOW broker CLUSTER_ACTION CLUSTER kafka-cluster",
+    ]);
+    assert_eq!(
+        (changes.created, changes.removed),
+        (acls(&[deny, allow]), acls(&[WRITER]))
+    );
+}
+
+#[test]
+fn closing_the_source_during_or_after_a_stop_closes_nothing_here() {
+    for orders in [MirrorState::Stopping, MirrorState::Stopped] {
+        let here = Here {
+            copied: &[WRITER, "ALLOW app READ GROUP g"],
+            orders,
+            ..Here::default()
+        };
+        let other = "DENY bob READ TOPIC visits";
+        let changes = here.changes(&[FENCE, "DENY * WRITE TOPIC ord*", "DENY app ALL TOPIC *", other]);
+        assert_eq!((changes.created, changes.removed), (acls(&[other]), Vec::new()));
+        assert!(changes.findings.len() >= 3);
+    }
+    let stopping = Here {
+        copied: &[FENCE],
+        orders: MirrorState::Stopping,
+        ..Here::default()
+    };
+    assert_eq!(stopping.changes(&[]).removed, [acl(FENCE)]);
+}
+
+#[test]
+fn acls_of_the_cluster_never_lock_out_nodes_or_operators() {
+    let allow = "ALLOW app DESCRIBE CLUSTER kafka-cluster";
+    let open = Here {
+        allows_without_acl: true,
+        ..Here::default()
+    };
+    assert_eq!(open.changes(&[allow, WRITER]).created, [acl(WRITER)]);
+    let closed = Here {
+        own: &["ALLOW ops ALTER CLUSTER kafka-cluster"],
+        ..open
+    };
+    assert_eq!(
+        closed
+            .changes(&[allow, "DENY eve ALL CLUSTER kafka-cluster"])
+            .created
+            .len(),
+        2
+    );
+    for deny in [
+        "DENY ops ALL CLUSTER kafka-cluster",
+        "DENY * CLUSTER_ACTION CLUSTER kafka-cluster",
+    ] {
+        let changes = closed.changes(&[allow, deny]);
+        assert_eq!((changes.created.len(), changes.findings.len()), (0, 1));
+    }
+}
+
+#[test]
+fn a_copied_fence_blocks_until_the_operator_has_decided() {
+    for fence in [FENCE, "DENY app ALL TOPIC ord*", "DENY * WRITE TRANSACTIONAL_ID *"] {
+        let here = Here {
+            copied: &[WRITER, fence],
+            ..Here::default()
+        };
+        assert_eq!(here.fences(), [Blocking]);
+        assert_eq!(Here { exclude: ".*", ..here }.fences(), [Note]);
+    }
+}
+
+#[test]
+fn lasting_rules_and_missing_writers_are_notes() {
+    let fences = |copied: &[&str]| {
+        Here {
+            copied,
+            ..Here::default()
+        }
+        .fences()
+    };
+    assert!(fences(&[WRITER, "DENY * WRITE TOPIC visits"]).is_empty());
+    assert_eq!(fences(&[WRITER, "DENY eve WRITE TOPIC orders"]), [Note]);
+    assert_eq!(
+        fences(&[WRITER, "ALLOW bob READ TOPIC *", "DENY bob READ TOPIC orders"]),
+        [Note]
+    );
+    assert_eq!(fences(&["ALLOW app READ TOPIC orders"]), [Note]);
+    assert!(
+        Here {
+            allows_without_acl: true,
+            ..Here::default()
+        }
+        .fences()
+        .is_empty()
+    );
+}
+
+#[test]
+fn an_invalid_acl_is_reported() {
+    let changes = Here::default().changes(&["DENY app ALL CLUSTER other"]);
+    assert_eq!((changes.created.len(), changes.findings[0].severity()), (0, Blocking));
+}

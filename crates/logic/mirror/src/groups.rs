@@ -1,0 +1,275 @@
+//! What a group lacks before it can move. The coordinator decides which offset is stored (MIR-5).
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use metadata::proto::{MirrorFinding, MirrorPartition, MirrorSeverity};
+use types::{ErrorCode, Offset, TopicName, TopicPartition};
+
+use crate::Demand;
+use crate::finding::{blocking, note, waiting};
+
+/// The hint of the findings that hold up a move, but are normal before it.
+const STOP_CONSUMERS: &str = "before the group moves, stop its consumers on the source";
+/// A broker reports this many groups that are active on the source, so that they can't crowd out other findings.
+const ACTIVE_MAX: usize = 200;
+
+/// A group of the source, as far as it concerns the selected topics.
+#[derive(Debug, Clone, Default)]
+pub struct SourceGroup {
+    /// Each committed offset, with its metadata string.
+    pub offsets: BTreeMap<TopicPartition, (Offset, String)>,
+    /// The topics that its members read. `None` if it has members, and the source doesn't tell their topics.
+    pub read_topics: Option<Vec<TopicName>>,
+    /// Why offsets are missing.
+    pub error: Option<ErrorCode>,
+}
+
+impl SourceGroup {
+    /// What the source's side says against a move.
+    #[must_use]
+    pub fn gap(&self) -> Option<GroupGap> {
+        let read = match &self.read_topics {
+            Some(topics) => topics.first(),
+            None => self.offsets.keys().next().map(|partition| &partition.topic),
+        };
+        match self.error {
+            Some(ErrorCode::UnstableOffsetCommit) => Some(GroupGap::Unstable),
+            Some(code) => Some(GroupGap::Refused(code)),
+            None => read.cloned().map(GroupGap::Active),
+        }
+    }
+
+    /// Changes with each offset. The groups' fingerprints are added up, so their coordinators don't matter.
+    #[must_use]
+    pub fn fingerprint(&self, id: &str) -> u64 {
+        self.offsets.iter().fold(0, |sum: u64, (partition, (offset, _))| {
+            let mut hasher = DefaultHasher::new();
+            (id, partition, offset).hash(&mut hasher);
+            sum.wrapping_add(hasher.finish())
+        })
+    }
+}
+
+/// The highest offset that a group may get in a partition. `None` unless the log is known to be the source's.
+#[must_use]
+pub fn offset_limit(status: &MirrorPartition) -> Option<Offset> {
+    let replicated = status.replicated_offset.filter(|_| status.is_following)?;
+    // Below the log start, `auto.offset.reset` would send the consumer to the end.
+    Some(Offset(replicated.max(status.log_start_offset)))
+}
+
+/// Why a group wouldn't continue here exactly where it is on the source.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum GroupGap {
+    /// Members read this topic on the source.
+    Active(TopicName),
+    /// An open transaction has committed offsets on the source.
+    Unstable,
+    /// The source hasn't given the offsets.
+    Refused(ErrorCode),
+    /// The operator has named a group that the source doesn't list.
+    Unknown,
+    /// The operator has named a group that the settings leave out.
+    Excluded,
+    /// It is a share group on the source.
+    Share,
+    /// The partition isn't ready for the source's offset.
+    Lagging(TopicPartition),
+    /// An open transaction has committed an offset here.
+    Pending(TopicPartition),
+    /// Members have started here before the last offset was copied.
+    InUse(TopicPartition),
+    /// A client has committed a lower offset here.
+    CommittedLower(TopicPartition),
+    /// The coordinator can't store the offsets.
+    Unfit,
+}
+
+impl GroupGap {
+    fn finding(&self, mirror: &str, group: &str) -> MirrorFinding {
+        let subject = format!("group {group}");
+        let exclude = format!("or leave it out with `klamm mirror alter {mirror} --set groups.exclude=REGEX`");
+        match self {
+            Self::Active(topic) => waiting(
+                subject,
+                format!("its members still read {topic} on the source"),
+                STOP_CONSUMERS,
+            ),
+            Self::Unstable => waiting(
+                subject,
+                "it has offsets in an open transaction on the source",
+                STOP_CONSUMERS,
+            ),
+            Self::Refused(ErrorCode::GroupAuthorizationFailed) => blocking(
+                subject,
+                "the mirror's user may not read its offsets",
+                format!("allow Describe on the group on the source, {exclude}"),
+            ),
+            Self::Refused(code) => waiting(
+                subject,
+                format!("its coordinator on the source answers {}", code.name()),
+                "",
+            ),
+            Self::Unknown => waiting(
+                subject,
+                "the source lists no such group",
+                "check the name, and that the mirror's user may describe the group",
+            ),
+            Self::Excluded => blocking(
+                subject,
+                "the mirror doesn't copy it",
+                "change the mirror's groups.include or groups.exclude",
+            ),
+            Self::Share => note(
+                subject,
+                "it is a share group, whose state isn't copied",
+                "before it starts here, set its offsets with `kafka-share-groups --reset-offsets`",
+            ),
+            Self::Lagging(partition) => waiting(
+                subject,
+                format!("its offset in {partition} isn't the source's yet"),
+                format!("it follows when the partition has caught up: see `klamm mirror describe {mirror}`"),
+            ),
+            Self::Pending(partition) => waiting(
+                subject,
+                format!("its offset in {partition} is in an open transaction here"),
+                "that ends with its producer's commit, or after its transaction.timeout.ms",
+            ),
+            // Waiting wouldn't help: these members may be unable to commit until the topics take writes.
+            Self::InUse(partition) => note(
+                subject,
+                format!("it has started here without the source's last offset in {partition}"),
+                "it continues at an earlier copy, or by auto.offset.reset if there was none",
+            ),
+            Self::CommittedLower(partition) => note(
+                subject,
+                format!("it has committed a lower offset in {partition} here than on the source"),
+                "that commit stays. If it was a trial, delete the group here, and the mirror copies it again",
+            ),
+            Self::Unfit => blocking(
+                subject,
+                "a share group has its id here, or its id or metadata has more than 32,767 bytes",
+                format!("delete that group, {exclude}"),
+            ),
+        }
+    }
+}
+
+/// The findings for [`Demand::Final`] about these groups.
+#[must_use]
+pub fn group_findings(mirror: &str, gaps: &[(String, GroupGap)]) -> Vec<MirrorFinding> {
+    let all = gaps.iter().map(|(group, gap)| gap.finding(mirror, group));
+    let (mut findings, others): (Vec<_>, Vec<_>) = all.partition(|finding| finding.hint == STOP_CONSUMERS);
+    if findings.len() > ACTIVE_MAX {
+        let more = findings.split_off(ACTIVE_MAX).len();
+        findings.push(waiting(
+            "groups",
+            format!("{more} more are active on the source"),
+            STOP_CONSUMERS,
+        ));
+    }
+    findings.extend(others);
+    findings
+}
+
+/// Turns the findings of [`group_findings`] that don't count for `demand` into notes.
+pub fn relax_group_findings(findings: &mut [MirrorFinding], demand: Demand) {
+    for finding in findings {
+        if demand == Demand::Complete && finding.hint == STOP_CONSUMERS {
+            finding.set_severity(MirrorSeverity::Note);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use types::PartitionIndex;
+
+    use super::*;
+    use crate::finding::{tidy, worst};
+
+    fn partition() -> TopicPartition {
+        TopicPartition {
+            topic: TopicName::new("t"),
+            partition: PartitionIndex(0),
+        }
+    }
+
+    fn at(offset: i64) -> SourceGroup {
+        SourceGroup {
+            offsets: [(partition(), (Offset(offset), String::new()))].into(),
+            ..SourceGroup::default()
+        }
+    }
+
+    fn severity(gaps: impl IntoIterator<Item = GroupGap>, demand: Demand) -> MirrorSeverity {
+        let gaps: Vec<_> = (0..).map(|group| format!("{group:05}")).zip(gaps).collect();
+        let mut findings = group_findings("m", &gaps);
+        tidy(&mut findings);
+        relax_group_findings(&mut findings, demand);
+        worst(&findings)
+    }
+
+    #[test]
+    fn members_with_unknown_topics_read_those_of_their_offsets() {
+        assert_eq!(at(5).gap(), Some(GroupGap::Active(TopicName::new("t"))));
+        assert_eq!(
+            SourceGroup {
+                read_topics: Some(Vec::new()),
+                ..at(5)
+            }
+            .gap(),
+            None
+        );
+        assert_eq!(SourceGroup::default().gap(), None);
+    }
+
+    #[test]
+    fn active_groups_hold_up_only_a_move_and_hide_no_missing_offset() {
+        let active = || std::iter::repeat_n(GroupGap::Active(TopicName::new("t")), 2_000);
+        assert_eq!(severity(active(), Demand::Final), MirrorSeverity::Waiting);
+        assert_eq!(severity(active(), Demand::Complete), MirrorSeverity::Note);
+        for gap in [
+            GroupGap::Lagging(partition()),
+            GroupGap::Refused(ErrorCode::CoordinatorLoadInProgress),
+        ] {
+            assert_eq!(
+                severity(active().chain([gap]), Demand::Complete),
+                MirrorSeverity::Waiting
+            );
+        }
+    }
+
+    #[test]
+    fn groups_that_have_moved_hold_up_no_stop() {
+        let gaps = [
+            GroupGap::InUse(partition()),
+            GroupGap::CommittedLower(partition()),
+            GroupGap::Share,
+        ];
+        assert_eq!(severity(gaps, Demand::Final), MirrorSeverity::Note);
+    }
+
+    #[test]
+    fn the_fingerprint_tells_offsets_and_groups_apart() {
+        let sum = |a, b| at(a).fingerprint("a").wrapping_add(at(b).fingerprint("b"));
+        assert_ne!(sum(1, 2), sum(2, 1));
+        assert_eq!(SourceGroup::default().fingerprint("of other topics"), 0);
+    }
+
+    #[test]
+    fn only_a_compared_and_replicated_log_takes_offsets() {
+        let limit = |is_following, replicated_offset| {
+            offset_limit(&MirrorPartition {
+                is_following,
+                replicated_offset,
+                log_start_offset: 10,
+                ..MirrorPartition::default()
+            })
+        };
+        assert_eq!(limit(true, Some(20)), Some(Offset(20)));
+        assert_eq!(limit(true, Some(0)), Some(Offset(10)));
+        assert_eq!((limit(false, Some(20)), limit(true, None)), (None, None));
+    }
+}

@@ -1,0 +1,31 @@
+//! The rules of a mirror, which copies topics from another cluster, its *source*, with the same bytes and offsets.
+//!
+//! `metadata/control/mirrors` stores the state, `replicas/partition/mirrored` writes the log, and `broker/mirror` talks
+//! to the source.
+
+mod accept;
+mod acls;
+mod comparison;
+pub mod finding;
+mod following;
+mod groups;
+mod lag;
+mod problem;
+mod selection;
+mod settings;
+mod source;
+mod topic_configs;
+mod users;
+
+pub use acls::{AclChanges, LocalAcls};
+pub use comparison::{Demand, Quiet, SourceOffsets, compare_partition, late_records, missing_start};
+pub use following::{Answer, Compaction, Following, LocalLog, Position, Step};
+pub use groups::{GroupGap, SourceGroup, group_findings, offset_limit, relax_group_findings};
+pub use problem::Problem;
+pub use selection::{Filter, Pattern, Rules, Standing};
+pub use settings::{
+    KEYS as MIRROR_KEYS, MirrorSettings, SettingsError, altered_settings, is_mirror_key, shown_settings,
+};
+pub use source::{SourceLeader, SourceMetadata, SourceTopic};
+pub use topic_configs::{ConfigChanges, SourceConfig, config_changes};
+pub use users::{differing_quotas, missing_users};

@@ -1,0 +1,89 @@
+//! Why a partition doesn't follow its source, and what the operator can do.
+
+use metadata::proto::MirrorFinding;
+use thiserror::Error;
+use types::{ErrorCode, Offset};
+
+use crate::finding::{blocking, waiting};
+
+/// Why a partition doesn't follow its source. It keeps its records, and tries again.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum Problem {
+    /// The connection or the login failed.
+    #[error("{0}")]
+    Unreachable(String),
+    /// The source has no leader for the partition.
+    #[error("it has no leader on the source")]
+    NoLeader,
+    /// The source has answered with an error.
+    #[error("the source answers {}", .0.name())]
+    Refused(ErrorCode),
+    /// This cluster can't take the records now.
+    #[error("{0}")]
+    Local(String),
+    /// The source's topic is deleted.
+    #[error("the source no longer has the topic")]
+    Deleted,
+    /// The source's topic has another id.
+    #[error("the topic was deleted on the source, and created again")]
+    Recreated,
+    /// The logs differ.
+    #[error("the log has records that the source lacks")]
+    Diverged,
+    /// The source may have removed tombstones or markers that this log needs.
+    #[error("it was behind for longer than delete.retention.ms, so it may have missed tombstones")]
+    MissedTombstones,
+    /// The source has batches from before Kafka 0.11.
+    #[error("the records from offset {0} on have a format from before Kafka 0.11")]
+    OldFormat(Offset),
+    /// The source's answer can't be right.
+    #[error("the source's answer is invalid: {0}")]
+    Invalid(String),
+}
+
+impl Problem {
+    /// Whether the partition is FAILED: it won't follow again by itself.
+    #[must_use]
+    pub fn is_failure(&self) -> bool {
+        match self {
+            Self::Unreachable(_) | Self::NoLeader | Self::Local(_) => false,
+            Self::Refused(code) => *code == ErrorCode::TopicAuthorizationFailed,
+            Self::Deleted
+            | Self::Recreated
+            | Self::Diverged
+            | Self::MissedTombstones
+            | Self::OldFormat(_)
+            | Self::Invalid(_) => true,
+        }
+    }
+
+    /// The problem of a partition, with the next step.
+    #[must_use]
+    pub fn finding(&self, mirror: &str, topic: &str, partition: i32) -> MirrorFinding {
+        let subject = format!("partition {topic}-{partition}");
+        if !self.is_failure() {
+            return waiting(subject, self, "");
+        }
+        let which = format!("{mirror} --topics '{}'", regex::escape(topic));
+        let keep = format!("`klamm mirror stop {which} --force` keeps the records here");
+        let anew = format!("`klamm topic delete {topic}`");
+        let hint = match self {
+            Self::Refused(_) => "give the mirror's user Read on the topic, on the source".to_owned(),
+            Self::Deleted => format!("{keep}, and {anew} deletes them"),
+            Self::Recreated => format!("{keep}. After {anew}, the mirror copies the new topic"),
+            Self::Diverged => {
+                format!("{keep}. `klamm mirror start {which} --truncate` drops those that differ, and {anew} all")
+            }
+            Self::MissedTombstones => {
+                format!(
+                    "after {anew}, the mirror copies it anew. The source's delete.retention.ms must cover that copy"
+                )
+            }
+            Self::OldFormat(_) => "delete those records on the source, or copy the topic with a consumer".to_owned(),
+            Self::Invalid(_) | Self::Unreachable(_) | Self::NoLeader | Self::Local(_) => {
+                "check the leader's log on the source, or elect another leader there".to_owned()
+            }
+        };
+        blocking(subject, self, hint)
+    }
+}

@@ -1,0 +1,65 @@
+//! The source's answer to Metadata.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use metadata::control::SOURCE_EPOCH_MAX;
+use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex};
+
+use crate::Problem;
+
+/// The brokers and topics of a source.
+#[derive(Debug, Clone, Default)]
+pub struct SourceMetadata {
+    /// The source's cluster id.
+    pub cluster_id: String,
+    /// Each broker's `host:port`.
+    pub brokers: BTreeMap<BrokerId, String>,
+    /// The topics by name, without internal ones.
+    pub topics: BTreeMap<String, Result<SourceTopic, ErrorCode>>,
+}
+
+/// A topic of the source.
+#[derive(Debug, Clone, Default)]
+pub struct SourceTopic {
+    /// Its topic id. Empty if the source has none.
+    pub id: Bytes,
+    /// Each partition's leader and leader epoch. The leader is -1 if there is none.
+    pub partitions: Vec<(BrokerId, LeaderEpoch)>,
+    /// The lowest number of replicas of a partition.
+    pub replication_factor: usize,
+    /// Whether the source has said that the mirror may not read it.
+    pub is_read_denied: bool,
+}
+
+/// The leader of a source's partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SourceLeader {
+    /// Its `host:port`.
+    pub address: String,
+    /// Its leader epoch.
+    pub epoch: LeaderEpoch,
+}
+
+impl SourceMetadata {
+    /// The leader of a partition, if its topic still has the id `topic_id`. An empty id matches any.
+    ///
+    /// # Errors
+    /// Why the partition can't be fetched.
+    pub fn leader(&self, topic: &str, topic_id: &[u8], partition: PartitionIndex) -> Result<SourceLeader, Problem> {
+        let topic = match self.topics.get(topic) {
+            Some(Ok(topic)) if topic_id.is_empty() || topic.id == topic_id => topic,
+            Some(Ok(_)) => return Err(Problem::Recreated),
+            Some(Err(ErrorCode::UnknownTopicOrPartition)) => return Err(Problem::Deleted),
+            Some(Err(code)) => return Err(Problem::Refused(*code)),
+            None => return Err(Problem::NoLeader),
+        };
+        let found = topic.partitions.get(partition.0.unsigned_abs() as usize);
+        let (leader, epoch) = *found.ok_or(Problem::NoLeader)?;
+        let address = self.brokers.get(&leader).ok_or(Problem::NoLeader)?.clone();
+        if !(LeaderEpoch(0)..=SOURCE_EPOCH_MAX).contains(&epoch) {
+            return Err(Problem::Invalid(format!("leader epoch {epoch}")));
+        }
+        Ok(SourceLeader { address, epoch })
+    }
+}

@@ -1,0 +1,107 @@
+//! Compares what a mirror doesn't copy: SCRAM users, whose keys no API gives out, and quotas, which depend on the brokers.
+//!
+//! The findings are notes, because only the operator knows which users will move.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use metadata::proto::MirrorFinding;
+use metadata::{MetadataImage, QuotaEntity, QuotaMap};
+
+use crate::finding::note;
+
+/// A finding for each of the source's SCRAM users that this cluster lacks.
+#[must_use]
+pub fn missing_users(image: &MetadataImage, source: &[String]) -> Vec<MirrorFinding> {
+    let present: BTreeSet<&str> = image.scram_users().collect();
+    let missing = source.iter().filter(|user| !present.contains(user.as_str()));
+    let findings = missing.map(|user| {
+        note(
+            format!("user {user}"),
+            "it has a SCRAM password on the source, and none here",
+            format!(
+                "passwords can't be copied: run `klamm user create {}`",
+                shell_word(user)
+            ),
+        )
+    });
+    findings.collect()
+}
+
+/// A finding for each entity with a quota on the source that it doesn't have here.
+#[must_use]
+pub fn differing_quotas(image: &MetadataImage, source: &BTreeMap<QuotaEntity, QuotaMap>) -> Vec<MirrorFinding> {
+    let findings = source
+        .iter()
+        .filter_map(|(entity, limits)| differing_quota(entity, limits, image.client_quota(entity)));
+    findings.collect()
+}
+
+fn differing_quota(entity: &QuotaEntity, source: &QuotaMap, own: Option<&QuotaMap>) -> Option<MirrorFinding> {
+    let differing = source
+        .iter()
+        .filter(|(key, value)| own.and_then(|own| own.get(*key)) != Some(*value));
+    let limits = Vec::from_iter(differing.map(|(key, value)| format!("{key}={}", value.get()))).join(",");
+    let (mut subject, mut command) = (
+        "quota of".to_owned(),
+        format!("kafka-configs --alter --add-config {}", shell_word(&limits)),
+    );
+    for (kind, name) in entity.parts() {
+        let which = name.map_or_else(|| "default".to_owned(), |name| format!("name {}", shell_word(name)));
+        subject += &format!(" {kind} {}", name.unwrap_or("<default>"));
+        command += &format!(" --entity-type {}s --entity-{which}", kind.trim_end_matches("-id"));
+    }
+    (!limits.is_empty()).then(|| {
+        note(
+            subject,
+            format!("only the source has {limits}"),
+            format!("`{command}` sets it here"),
+        )
+    })
+}
+
+/// Quotes a text of the source, because the operator may paste it into a shell.
+fn shell_word(text: &str) -> String {
+    if !text.is_empty()
+        && text
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "._-=,@".contains(letter))
+    {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::{EntityName, QuotaValue};
+
+    use super::*;
+
+    #[test]
+    fn a_missing_user_comes_with_a_command_that_can_be_pasted() {
+        let findings = missing_users(&MetadataImage::default(), &["app".to_owned(), "o'neil $x".to_owned()]);
+        assert!(findings[0].hint.ends_with("`klamm user create app`"));
+        assert!(findings[1].hint.ends_with(r"`klamm user create 'o'\''neil $x'`"));
+    }
+
+    #[test]
+    fn only_the_limits_that_differ_are_named() {
+        let entity = QuotaEntity {
+            user: Some(EntityName::Named("app".into())),
+            client_id: Some(EntityName::Default),
+            ip: None,
+        };
+        let limits = |rate| {
+            QuotaMap::from([
+                ("consumer_byte_rate".into(), QuotaValue::new(5.0)),
+                ("producer_byte_rate".into(), QuotaValue::new(rate)),
+            ])
+        };
+        assert_eq!(differing_quota(&entity, &limits(9.0), Some(&limits(9.0))), None);
+        assert_eq!(
+            differing_quota(&entity, &limits(9.0), Some(&limits(1.0))).unwrap().hint,
+            "`kafka-configs --alter --add-config producer_byte_rate=9 --entity-type users --entity-name app \
+             --entity-type clients --entity-default` sets it here"
+        );
+    }
+}

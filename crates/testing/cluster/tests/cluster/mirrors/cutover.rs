@@ -1,0 +1,80 @@
+//! The planned stop, the forced one, and the failback.
+
+use rdkafka::error::RDKafkaErrorCode;
+use rdkafka::producer::Producer as _;
+
+use super::clients::{ORDERS, PATIENCE, delivered, send};
+use super::sites::{STOP, create, nodes, two_sites};
+
+const OPEN: &str = "a transaction is open on the source";
+
+#[test]
+fn a_stop_gives_up_or_waits_with_its_producers_and_a_late_producer_is_reported() {
+    let (old, new) = two_sites(&nodes(1));
+    let open = old.begin(ORDERS, "a");
+    new.run("mirror start old --wait");
+    let refusal = |settings| {
+        delivered(send(&new.producer(settings), ORDERS, "refused"))
+            .unwrap_err()
+            .rdkafka_error_code()
+    };
+    new.refuses(&format!("{STOP} --within 500ms"), "MIRRORING again");
+    assert_eq!(refusal(&[]), Some(RDKafkaErrorCode::PolicyViolation));
+    let stop = new.spawn(STOP);
+    stop.wait_for(OPEN);
+    stop.interrupt().end(1, "MIRRORING again");
+    assert_eq!(new.status()["state"], "MIRRORING");
+
+    let stop = new.spawn(STOP);
+    stop.wait_for(OPEN);
+    let producer = new.producer(&[("enable.idempotence", "true")]);
+    let waiting = ["c", "d"].map(|value| send(&producer, ORDERS, value));
+    assert_eq!(refusal(&[("retries", "0")]), Some(RDKafkaErrorCode::NotEnoughReplicas));
+    delivered(send(&open, ORDERS, "b")).unwrap();
+    open.commit_transaction(PATIENCE).unwrap();
+    stop.end(0, "Stopped 1 topic (orders)");
+    waiting.into_iter().try_for_each(delivered).unwrap();
+    new.comes_to_have(ORDERS, "0:a 1:b 3:c 4:d");
+
+    old.write(ORDERS, "late later");
+    new.refuses("mirror check old", "the source has 2 offsets beyond the stop");
+    new.comes_to_say("mirror describe old", "the source has 2 offsets beyond the stop");
+    assert_eq!(new.status()["recordsAfterStop"], 2);
+}
+
+#[test]
+fn after_a_forced_stop_the_old_primary_drops_its_tail_follows_and_takes_over_again() {
+    let (mut old, new) = two_sites(&nodes(1));
+    old.write(ORDERS, "a");
+    let open = old.begin(ORDERS, "torn");
+    new.run("mirror start old --wait");
+    new.says("mirror pause old", "Paused 1 topic");
+    open.commit_transaction(PATIENCE).unwrap();
+    old.wait_for_offset(ORDERS, 3);
+    old.write(ORDERS, "lost");
+    old.run(&create("back", &new.0.bootstrap()));
+    old.refuses(
+        "mirror start back --truncate --yes",
+        "mirrors topic orders from this cluster",
+    );
+    old.0.kill9(1).unwrap();
+
+    let warning = new.refuses("mirror stop old --force", "add --yes");
+    assert!(warning.contains("Open transactions in 1 partition are aborted"));
+    assert_eq!(new.status()["state"], "PAUSED");
+    new.says("mirror stop old --force --yes", "Stopped 1 topic");
+    new.wait_for_offset(ORDERS, 3);
+    new.write(ORDERS, "b c");
+
+    old.0.restart(1).unwrap();
+    old.wait_for_offset(ORDERS, 4);
+    old.refuses("mirror start back", "--truncate");
+    old.comes_to_say("mirror start back --truncate --dry-run", "The mirror can start");
+    old.refuses("mirror start back --truncate", "drops up to 2 records in 1 partition");
+    old.comes_to_have(ORDERS, "0:a 1:torn 3:lost");
+    old.run("mirror start back --truncate --yes --wait");
+    old.run("mirror stop back --quiet-for 100ms");
+    old.says("mirror check back --records", "the same in 2 partitions");
+    old.write(ORDERS, "d");
+    old.comes_to_have(ORDERS, "0:a 3:b 4:c 5:d");
+}

@@ -1,0 +1,79 @@
+//! The offsets of groups (MIR-5).
+
+use std::time::Duration;
+
+use cluster::wait_until;
+use rdkafka::consumer::{BaseConsumer, Consumer as _};
+
+use super::clients::ORDERS;
+use super::sites::{STOP, Site, create, nodes, two_sites};
+
+/// A member that has its assignment, and never commits.
+fn member(site: &Site, group: &str, protocol: &str, topic: &str) -> BaseConsumer {
+    let mut config = site.0.client();
+    config
+        .set("group.id", group)
+        .set("group.protocol", protocol)
+        .set("enable.auto.commit", "false");
+    let consumer: BaseConsumer = config.set("fetch.wait.max.ms", "10").create().unwrap();
+    consumer.subscribe(&[topic]).unwrap();
+    wait_until("an assignment", 60, || {
+        let _ = consumer.poll(Duration::ZERO);
+        Ok((consumer.assignment()?.count() > 0).then_some(()))
+    })
+    .unwrap();
+    consumer
+}
+
+#[test]
+fn only_groups_that_still_read_the_topics_on_the_source_hold_up_a_stop() {
+    let (old, new) = two_sites(&nodes(1).property("group.initial.rebalance.delay.ms", "0"));
+    old.run("topic create other");
+    old.write(ORDERS, "a b c");
+    new.run("mirror start old --topics orders --wait");
+    new.catch_up();
+    old.refuses("topic describe __consumer_offsets", "__consumer_offsets");
+
+    for (group, offset) in [("beyond", 99), ("early", 1), ("moved", 1), ("elsewhere", 2)] {
+        old.commit(group, ORDERS, offset);
+    }
+    let _elsewhere = member(&old, "elsewhere", "classic", "other");
+    let readers = ["classic", "consumer"].map(|protocol| member(&old, protocol, protocol, "orders"));
+    new.catch_up();
+    new.refuses("mirror check old --group classic", "still read orders");
+    new.refuses("mirror check old --group consumer", "still read orders");
+    new.refuses("mirror check old --group misspelt", "no such group");
+
+    let _early = member(&new, "early", "classic", "orders");
+    old.commit("early", ORDERS, 2);
+    new.commit("moved", ORDERS, 3);
+    let stop = new.spawn(STOP);
+    stop.wait_for("still read orders");
+    drop(readers);
+    stop.end(0, "started here without the source's last offset");
+    assert_eq!(
+        ["beyond", "early", "moved", "elsewhere"].map(|group| new.committed(group, ORDERS)),
+        [3, 1, 3, 2]
+    );
+}
+
+#[test]
+fn after_a_failback_no_group_skips_the_records_that_replace_the_dropped_ones() {
+    let (old, new) = two_sites(&nodes(1));
+    old.write(ORDERS, "a");
+    new.run("mirror start old --wait");
+    new.run("mirror stop old --force --yes");
+    old.write(ORDERS, "lost too");
+    old.commit("moved", ORDERS, 3);
+    old.commit("never-copied", ORDERS, 3);
+    new.write(ORDERS, "b c d e");
+    new.commit("moved", ORDERS, 2);
+
+    old.run(&create("back", &new.0.bootstrap()));
+    old.run("mirror start back --truncate --yes --wait");
+    old.run("mirror stop back --quiet-for 100ms");
+    assert_eq!(
+        ["moved", "never-copied"].map(|group| old.committed(group, ORDERS)),
+        [2, 1]
+    );
+}

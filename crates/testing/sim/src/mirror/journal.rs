@@ -1,0 +1,140 @@
+//! What the clients of all sites have sent and received, and its comparison with the logs: ACK, MIR-3, MIR-5 and MIR-6.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use types::{Offset, ProducerId};
+
+use super::sites::{NAMES, Outcome, Sites, ensure};
+use super::watch::{Written, records_of};
+use crate::clients::values_of;
+use crate::dialer::Site;
+use crate::run::Counts;
+use crate::transactions::Place;
+
+/// A response about a partition.
+#[derive(Debug)]
+pub(super) enum Response {
+    /// The record with this value was acknowledged.
+    Acked(Offset, usize),
+    /// A fetch with `read_committed`.
+    Read {
+        range: Range<Offset>,
+        high_watermark: Offset,
+        values: BTreeMap<Offset, usize>,
+    },
+    /// A group's offset that no client has committed in this site, and the time when it was fetched.
+    MirroredOffset(Offset, u64),
+}
+
+/// The commits of one group for one partition in one site.
+#[derive(Debug, Default, Clone)]
+pub(super) struct Commits {
+    pub(super) sent: BTreeSet<Offset>,
+    pub(super) acked: Option<Offset>,
+    /// The offsets that may replace a higher one, because their request was repeated and may arrive late.
+    pub(super) rewinding: BTreeSet<Offset>,
+}
+
+impl Commits {
+    /// Whether a group that had reached `floor` may be at `offset` now.
+    pub(super) fn allows(&self, floor: Option<Offset>, offset: Option<Offset>) -> bool {
+        offset >= floor || offset.is_some_and(|offset| self.rewinding.contains(&offset))
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Journal {
+    pub(super) unjudged: Vec<(Site, Place, Response)>,
+    pub(super) commits: BTreeMap<(Site, &'static str, Place), Commits>,
+    /// The offset below which a client or retention may have deleted records.
+    pub(super) deleted: BTreeMap<(Site, Place), Offset>,
+    /// The site that has allocated each producer id.
+    pub(super) producers: BTreeMap<ProducerId, Site>,
+    /// The end of the last acknowledged batch of each partition.
+    pub(super) acked: BTreeMap<(Site, Place), Offset>,
+    /// Each record has another number as its value.
+    pub(super) next_value: usize,
+    pub(super) counts: Counts,
+}
+
+impl Journal {
+    pub(super) fn commits(&mut self, site: Site, group: &'static str, place: Place) -> &mut Commits {
+        self.commits.entry((site, group, place)).or_default()
+    }
+
+    /// The highest offset that the group has committed in any site.
+    pub(super) fn furthest(&self, group: &'static str, place: Place) -> Option<Offset> {
+        let sites = (0..NAMES.len()).filter_map(|site| self.commits.get(&(site, group, place)));
+        sites.filter_map(|commits| commits.sent.last().copied()).max()
+    }
+}
+
+impl Sites<'_> {
+    /// Judges the responses whose records the invariants have seen. The others wait.
+    pub(super) fn judge_responses(&self) -> Outcome {
+        let responses = std::mem::take(&mut self.journal.lock().unjudged);
+        for (site, place, response) in responses {
+            let Some(id) = self.id(site, place) else { continue };
+            let (written, end) = (self.written((site, id)), self.end(site, place));
+            let why = || {
+                format!(
+                    "{place:?} of {} ends at {end}, and contradicts {response:?}",
+                    NAMES[site]
+                )
+            };
+            match &response {
+                Response::Acked(offset, value) if *offset < end => {
+                    let found = written.batches(*offset).next().map(|batch| values_of(&batch.bytes));
+                    ensure(
+                        found.is_some_and(|found| found.contains(&(*offset, value.to_string()))),
+                        "ACK",
+                        why,
+                    )?;
+                }
+                Response::Read {
+                    range,
+                    high_watermark,
+                    values,
+                } if *high_watermark <= end => {
+                    ensure(is_read_right(written, place, range, values.clone()), "MIR-3", why)?;
+                }
+                Response::MirroredOffset(offset, at_ms) if self.has_seen_all(site, place, *at_ms) => {
+                    ensure(*offset <= end, "MIR-5", why)?
+                }
+                _ => self.journal.lock().unjudged.push((site, place, response)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the invariants have read a leader of the partition since `at_ms`.
+    fn has_seen_all(&self, site: Site, place: Place, at_ms: u64) -> bool {
+        self.now_ms() > at_ms + crate::world::LOOK_EVERY_MS
+            && self.worlds[site].invariants.committed().saw_everything()
+            && self.replicas(site, place).any(|replica| replica.is_leader)
+    }
+}
+
+/// Whether `values` are the visible records of the range, except for those that compaction may remove.
+fn is_read_right(
+    written: Written<'_>,
+    place: Place,
+    range: &Range<Offset>,
+    mut values: BTreeMap<Offset, usize>,
+) -> bool {
+    let batches = written
+        .batches(range.start)
+        .take_while(|batch| batch.header.base_offset < range.end);
+    let visible = batches
+        .filter(|batch| written.is_visible(batch))
+        .flat_map(|batch| records_of(&batch));
+    let has_all =
+        visible
+            .filter(|record| range.contains(&record.offset))
+            .all(|record| match values.remove(&record.offset) {
+                Some(value) => record.value == Some(value.to_string().into()),
+                None => place == Place::Table && written.is_replaced(&record),
+            });
+    has_all && values.is_empty()
+}

@@ -1,0 +1,21 @@
+//! The mirror's workload. One cluster follows another, and takes over its clients. It checks MIR-1 to MIR-9 of
+//! docs/reliability.md, beside the invariants of each cluster.
+//!
+//! - `sites`: the clusters, which share one time, and the faults in and between them.
+//! - `course`: the phases of a simulation.
+//! - `operator`: the calls of `klamm mirror`, and what they must have achieved.
+//! - `actor`, `crew`: the clients' requests, and the clients that repeat them.
+//! - `journal`: compares the clients' responses with the logs.
+//! - `watch`: compares each mirrored log with its source.
+
+mod actor;
+mod course;
+mod crew;
+mod journal;
+mod operator;
+mod sites;
+#[cfg(test)]
+mod tests;
+mod watch;
+
+pub(crate) use course::{SETTINGS, chaos, live};

@@ -1,0 +1,162 @@
+//! Reads the groups' offsets here, and commits them on the source with their metadata.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, Result};
+use mirror::Pattern;
+use types::ErrorCode;
+use wire::messages::OffsetFetchRequest;
+use wire::protocol::StrBytes;
+
+use crate::brokers::Brokers;
+use crate::error_advice::{Refusal, accepted, is_refused_with};
+use crate::groups::{SHARE, TopicPartition, at_coordinator, commit_with_metadata, listed_groups, members_of};
+use crate::message_fields::group_id;
+use crate::mirrors::{Finding, MirrorStatus, Severity};
+
+/// The newest version of OffsetFetch that Kafka 2.8 has.
+const OFFSET_FETCH_VERSION: i16 = 7;
+
+/// A group's offsets, each with its metadata. Kafka Streams keeps its stream time there.
+pub(super) type Commits = BTreeMap<TopicPartition, (i64, StrBytes)>;
+
+/// The offsets in the mirror's topics of each group here, and findings about groups whose offsets aren't final.
+pub(super) async fn own_commits(
+    brokers: &mut Brokers,
+    mirror: &MirrorStatus,
+) -> Result<(BTreeMap<String, Commits>, Vec<Finding>)> {
+    let topics: BTreeSet<&str> = mirror.topics.iter().map(|topic| topic.name.as_str()).collect();
+    let pattern = |key: &str| {
+        mirror
+            .settings
+            .get(key)
+            .filter(|text| !text.is_empty())
+            .map(|text| Pattern::parse(key, text))
+            .transpose()
+    };
+    let (include, exclude) = (
+        pattern("groups.include")?.unwrap_or_default(),
+        pattern("groups.exclude")?,
+    );
+    let (mut all, mut findings) = (BTreeMap::new(), Vec::new());
+    for group in listed_groups(brokers).await? {
+        let name = group.group.as_str();
+        let mut report = |severity, text: &str, hint: &str| {
+            findings.push(Finding::new(severity, format!("group {name}"), text, hint))
+        };
+        if group.kind == SHARE {
+            report(Severity::Note, "the state of a share group isn't copied back", "");
+            continue;
+        }
+        let mut commits = match fetch(brokers, name, true, |topic| topics.contains(topic)).await {
+            Err(error) if is_refused_with(&error, ErrorCode::UnstableOffsetCommit) => {
+                report(
+                    Severity::Waiting,
+                    "an open transaction has offsets for it here",
+                    "run the command again when the transaction has ended",
+                );
+                continue;
+            }
+            commits => commits?,
+        };
+        if !include.matches(name) || exclude.as_ref().is_some_and(|exclude| exclude.matches(name)) {
+            if !std::mem::take(&mut commits).is_empty() {
+                report(
+                    Severity::Note,
+                    "the mirror's settings leave it out, so its offsets aren't copied back",
+                    "",
+                );
+            }
+        } else if !group.is_empty() {
+            let members = members_of(brokers, &group).await?;
+            let mut assigned = members.iter().flat_map(|member| member.partitions.keys()).peekable();
+            // During a rebalance nothing is assigned.
+            if (assigned.peek().is_none() && !commits.is_empty())
+                || assigned.any(|topic| topics.contains(topic.as_str()))
+            {
+                report(
+                    Severity::Waiting,
+                    "it still has members here",
+                    "stop them, and run the command again",
+                );
+            }
+        }
+        all.extend((!commits.is_empty()).then(|| (name.to_owned(), commits)));
+    }
+    Ok((all, findings))
+}
+
+/// Raises the group's offsets on the source, and returns whether any was lower. A higher one stays, because the group
+/// has never left the source, or has gone on there.
+pub(super) async fn return_commits(
+    source: &mut Brokers,
+    group: &str,
+    mut commits: Commits,
+    writes: bool,
+    findings: &mut Vec<Finding>,
+) -> Result<bool> {
+    let mut report =
+        |severity, text: &str, hint: &str| findings.push(Finding::new(severity, format!("group {group}"), text, hint));
+    let raised = async {
+        let there = fetch(source, group, false, |_| true).await?;
+        if commits
+            .iter()
+            .any(|(place, own)| there.get(place).is_some_and(|other| other.0 > own.0))
+        {
+            report(
+                Severity::Note,
+                "it is further on the source, and keeps those offsets",
+                "",
+            );
+        }
+        commits.retain(|place, own| there.get(place).is_none_or(|other| other.0 < own.0));
+        if writes && !commits.is_empty() {
+            commit_with_metadata(source, group, &commits).await?;
+        }
+        anyhow::Ok(!commits.is_empty())
+    };
+    let raised = raised.await;
+    let refusal = raised.as_ref().err().and_then(|error| error.downcast_ref::<Refusal>());
+    match refusal.map(|refusal| ErrorCode::from_code(refusal.code())) {
+        None => return raised.context("the source"),
+        Some(ErrorCode::UnknownMemberId | ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration) => {
+            report(
+                Severity::Blocking,
+                "it has members on the source, so its offsets can't be set",
+                "stop them, and run the command again",
+            );
+        }
+        Some(code) => report(
+            Severity::Blocking,
+            &format!("its offsets aren't set: the source answers {}", code.name()),
+            "the user of --mirror-config needs Read on the group and its topics. Then run the command again",
+        ),
+    }
+    Ok(false)
+}
+
+async fn fetch(brokers: &mut Brokers, group: &str, is_stable: bool, takes: impl Fn(&str) -> bool) -> Result<Commits> {
+    let request = OffsetFetchRequest::default()
+        .with_group_id(group_id(group))
+        .with_topics(None)
+        .with_require_stable(is_stable);
+    let what = format!("reading the offsets of group {group}");
+    at_coordinator(brokers, group, async |brokers, coordinator| {
+        let response = brokers.call_up_to(coordinator, &request, OFFSET_FETCH_VERSION).await?;
+        accepted(&what, response.error_code, None)?;
+        let mut commits = Commits::new();
+        for topic in response.topics.into_iter().filter(|topic| takes(topic.name.as_str())) {
+            for one in topic.partitions {
+                accepted(&what, one.error_code, None)?;
+                if one.committed_offset >= 0 {
+                    commits.insert(
+                        (topic.name.to_string(), one.partition_index),
+                        (one.committed_offset, one.metadata.unwrap_or_default()),
+                    );
+                }
+            }
+        }
+        Ok(commits)
+    })
+    .await
+}

@@ -1,0 +1,198 @@
+//! The way back of one stopped partition: what is still to copy, and where each group's offset lies on the source.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use anyhow::Result;
+use records::Record;
+
+use super::alignment::{Alignment, Step};
+use super::writer::{Writer, producer_id};
+use crate::groups::TopicPartition;
+use crate::mirrors::log_reader::{BatchReader, RecordReader};
+use crate::mirrors::side::{Bounds, Sides, subject};
+use crate::mirrors::{Finding, Severity};
+
+/// The records of one batch, before compression. Kafka's default limit is 1 MiB.
+const BATCH_BYTES: usize = 900_000;
+/// The most bytes that a record needs beside its key, value and headers, and that a header needs.
+const OVERHEAD_BYTES: usize = 32;
+
+#[derive(Debug)]
+pub(super) struct WayBack {
+    pub(super) place: TopicPartition,
+    stop_offset: i64,
+    /// The offsets here that are still to copy.
+    pub(super) left: Range<i64>,
+    /// The offset on the source of the next copy.
+    source_end: i64,
+    /// The groups' offsets whose next record hasn't been seen yet.
+    unplaced: BTreeSet<i64>,
+    /// The groups' offsets, each with the offset of its next record on the source.
+    placed: BTreeMap<i64, i64>,
+    /// Whether a record has another offset on the source.
+    pub(super) is_shifted: bool,
+    /// Whether a record has another timestamp on the source.
+    pub(super) is_restamped: bool,
+}
+
+impl WayBack {
+    /// Reads what earlier runs have copied. The inner error says why nothing may be copied. `commits` has the groups'
+    /// offsets.
+    pub(super) async fn survey(
+        sides: &mut Sides,
+        place: &TopicPartition,
+        stop_offset: i64,
+        commits: BTreeSet<i64>,
+    ) -> Result<Result<Self, Finding>> {
+        let (own, source) = tokio::try_join!(sides.own.bounds(place), sides.source.bounds(place))?;
+        // Kafka Streams deletes the records of these topics as soon as it has processed them. Nobody needs them again.
+        let is_purged = place.0.ends_with("-repartition") && commits.first().is_some_and(|lowest| *lowest >= own.start);
+        let mut way = Self {
+            place: place.clone(),
+            stop_offset,
+            left: own.start.max(stop_offset)..own.stable.max(stop_offset),
+            source_end: source.end,
+            unplaced: commits,
+            placed: BTreeMap::new(),
+            is_shifted: false,
+            is_restamped: false,
+        };
+        let text = if own.start > stop_offset && !is_purged {
+            format!(
+                "the records from the stop at offset {stop_offset} to offset {} were deleted here",
+                own.start - 1
+            )
+        } else if source.end < stop_offset {
+            format!(
+                "the source's log ends at offset {}, before the stop at {stop_offset}",
+                source.end
+            )
+        } else if let Some(offset) = way.other_write(sides, source).await? {
+            format!("the source's log has grown by other writes, from offset {offset} on")
+        } else if source.stable < source.end {
+            "a transaction is open on the source".to_owned()
+        } else if !way.pass_copied(sides, source).await? {
+            "records since the stop were removed, so it is unknown which ones the source has got".to_owned()
+        } else {
+            return Ok(Ok(way));
+        };
+        let hint =
+            "choose the other topics with --topics. Copy this one with a consumer, and reset its groups on the source";
+        Ok(Err(Finding::new(Severity::Blocking, subject(place), text, hint)))
+    }
+
+    /// The records that the source has got from all runs so far.
+    pub(super) fn copied(&self) -> u64 {
+        self.source_end.abs_diff(self.stop_offset)
+    }
+
+    /// After the copy: the offset on the source from which a group gets the same records as from `offset` here.
+    pub(super) fn translate(&self, offset: i64) -> i64 {
+        if offset <= self.stop_offset {
+            offset
+        } else {
+            self.placed.get(&offset).copied().unwrap_or(self.source_end)
+        }
+    }
+
+    /// Copies the rest, or only counts it. `on_batch` gets the number of offsets that each batch has covered.
+    pub(super) async fn copy(&mut self, sides: &mut Sides, writes: bool, mut on_batch: impl FnMut(u64)) -> Result<()> {
+        let (place, producer) = (&self.place.clone(), producer_id(&sides.own.id, self.stop_offset));
+        let mut reader = RecordReader::new(&mut sides.own, place, self.left.clone());
+        let mut writer = Writer {
+            source: &mut sides.source,
+            place,
+            producer,
+            stop_offset: self.stop_offset,
+            end: self.source_end,
+            is_restamped: false,
+        };
+        while !self.left.is_empty() {
+            let (from, mut batch, mut bytes) = (self.left.start, Vec::new(), 0);
+            let responses = reader.responses();
+            // A record keeps its whole response in memory, which may be full of aborted ones.
+            while bytes < BATCH_BYTES && reader.responses() < responses + 2 {
+                let Some(found) = reader.next().await? else {
+                    self.left.start = self.left.end;
+                    break;
+                };
+                self.pass(found.record.offset.0, self.source_end);
+                self.source_end += 1;
+                bytes += size(&found.record);
+                batch.push(found);
+            }
+            if writes {
+                writer.write(&batch).await?;
+            }
+            on_batch(self.left.start.abs_diff(from));
+        }
+        self.is_restamped = writer.is_restamped;
+        Ok(())
+    }
+
+    /// Notes that the next record here, at `offset`, is at `source_offset` on the source.
+    fn pass(&mut self, offset: i64, source_offset: i64) {
+        while self.unplaced.first().is_some_and(|commit| *commit <= offset) {
+            self.placed
+                .extend(self.unplaced.pop_first().map(|commit| (commit, source_offset)));
+        }
+        self.is_shifted |= offset != source_offset;
+        self.left.start = offset + 1;
+    }
+
+    /// The offset of the source's first batch after the stop that isn't a copy.
+    async fn other_write(&self, sides: &mut Sides, source: Bounds) -> Result<Option<i64>> {
+        let producer = producer_id(&sides.own.id, self.stop_offset);
+        let mut batches = BatchReader::new(
+            &mut sides.source,
+            &self.place,
+            self.stop_offset.max(source.start)..source.end,
+        );
+        while let Some(batch) = batches.next().await? {
+            if batch.header.producer_id != producer {
+                return Ok(Some(batch.header.base_offset.0));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Passes the records that the source has got. Returns false if it can't tell them.
+    async fn pass_copied(&mut self, sides: &mut Sides, source: Bounds) -> Result<bool> {
+        let (place, mut alignment) = (&self.place.clone(), Alignment::new(self.stop_offset));
+        let mut originals = RecordReader::new(&mut sides.own, place, self.left.clone());
+        let mut copies = RecordReader::new(&mut sides.source, place, self.stop_offset.max(source.start)..source.end);
+        let (mut next_copy, mut unpaired) = (copies.next().await?, None);
+        if self.left.start > self.stop_offset {
+            unpaired = originals.next().await?;
+            // After a purge, the first copies may have no originals.
+            let Some(first) = &mut unpaired else { return Ok(true) };
+            first.follows_gap = true;
+        }
+        while let Some(copy) = &next_copy {
+            if unpaired.is_none() {
+                unpaired = originals.next().await?;
+            }
+            let Some(own) = unpaired.take() else { return Ok(false) };
+            let step = alignment.step(&own, copy);
+            match step {
+                Step::Pair | Step::CopyRemoved => self.pass(own.record.offset.0, copy.record.offset.0),
+                Step::OriginalRemoved => unpaired = Some(own),
+                Step::Differ => return Ok(false),
+            }
+            if step != Step::CopyRemoved {
+                next_copy = copies.next().await?;
+            }
+        }
+        Ok(alignment.is_certain(source.end))
+    }
+}
+
+fn size(record: &Record) -> usize {
+    let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
+    let headers = record
+        .headers
+        .iter()
+        .map(|header| OVERHEAD_BYTES + header.key.len() + length(header.value.as_deref()));
+    OVERHEAD_BYTES + length(record.key.as_deref()) + length(record.value.as_deref()) + headers.sum::<usize>()
+}

@@ -1,0 +1,121 @@
+//! Appends records to a partition of the source, each exactly once.
+//!
+//! The producer id follows from this cluster's id and the stop offset, and the sequence from the offset. So the source
+//! also recognises a batch that a killed run has sent, and that wasn't committed yet when the next run began.
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use records::{BatchBuilder, Record};
+use types::{ErrorCode, Offset, ProducerEpoch, ProducerId, crc32c};
+use wire::messages::ProduceRequest;
+use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
+
+use crate::error_advice::{accepted, is_refused_with};
+use crate::groups::TopicPartition;
+use crate::message_fields::topic_name;
+use crate::mirrors::log_reader::Committed;
+use crate::mirrors::side::{Side, subject};
+
+/// The newest version of Produce that names topics.
+const VERSION_WITH_NAMES: i16 = 12;
+/// No cluster allocates ids from here on: Kafka counts from 0, and Klamm starts below 2^52.
+const FIRST_PRODUCER_ID: i64 = 3 << 51;
+
+/// The producer id of all copies from the cluster `own_id` after this stop.
+pub(super) fn producer_id(own_id: &str, stop_offset: i64) -> ProducerId {
+    ProducerId(FIRST_PRODUCER_ID + i64::from(crc32c(format!("{own_id} {stop_offset}").as_bytes())))
+}
+
+#[derive(Debug)]
+pub(super) struct Writer<'a> {
+    pub(super) source: &'a mut Side,
+    pub(super) place: &'a TopicPartition,
+    pub(super) producer: ProducerId,
+    pub(super) stop_offset: i64,
+    /// The source's log end offset.
+    pub(super) end: i64,
+    /// Whether the source has replaced timestamps with its own time.
+    pub(super) is_restamped: bool,
+}
+
+impl Writer<'_> {
+    /// Appends the records as one batch, or as smaller ones if the source demands that.
+    pub(super) async fn write(&mut self, mut records: &[Committed]) -> Result<()> {
+        let mut count = records.len();
+        while !records.is_empty() {
+            let (batch, rest) = records.split_at(count.min(records.len()));
+            let Err(error) = self.send(batch).await else {
+                records = rest;
+                continue;
+            };
+            let is = |code| is_refused_with(&error, code);
+            ensure!(
+                !is(ErrorCode::OutOfOrderSequenceNumber) && !is(ErrorCode::DuplicateSequenceNumber),
+                "{}: another run of copy-back has written to the source meanwhile: run the command again",
+                subject(self.place)
+            );
+            if batch.len() == 1 || !(is(ErrorCode::MessageTooLarge) || is(ErrorCode::RecordListTooLarge)) {
+                return Err(error);
+            }
+            count = batch.len() / 2;
+        }
+        Ok(())
+    }
+
+    async fn send(&mut self, records: &[Committed]) -> Result<()> {
+        let data = PartitionProduceData::default()
+            .with_index(self.place.1)
+            .with_records(Some(self.batch(records)?));
+        let topic = TopicProduceData::default()
+            .with_name(topic_name(&self.place.0))
+            .with_partition_data(vec![data]);
+        let request = ProduceRequest::default()
+            .with_acks(-1)
+            .with_timeout_ms(self.source.timeout_ms)
+            .with_topic_data(vec![topic]);
+        let answer = self.source.at_leader(self.place, async |brokers, leader| {
+            let topics = brokers
+                .call_up_to(leader, &request, VERSION_WITH_NAMES)
+                .await?
+                .responses;
+            let found = topics.into_iter().flat_map(|topic| topic.partition_responses).next();
+            let found = found.context("the response lacks the partition")?;
+            accepted("writing", found.error_code, found.error_message.as_deref())?;
+            Ok(found)
+        });
+        let written = answer.await?;
+        ensure!(
+            written.base_offset == self.end,
+            "{}: another producer writes to the source, so {} records are at offset {} in place of {}",
+            subject(self.place),
+            records.len(),
+            written.base_offset,
+            self.end
+        );
+        // For a duplicate, Kafka returns the batch's own time in this field.
+        let time = written.log_append_time_ms;
+        self.is_restamped |= time >= 0 && records.iter().all(|one| one.record.timestamp.0 != time);
+        self.end += records.len() as i64;
+        Ok(())
+    }
+
+    fn batch(&self, records: &[Committed]) -> Result<Bytes> {
+        // Sequences wrap from 2^31 - 1 to 0.
+        let sequence = i32::try_from((self.end - self.stop_offset) % (1 << 31))?;
+        let codec = records
+            .first()
+            .context("a batch needs a record")?
+            .header
+            .compression()?;
+        let mut builder = BatchBuilder::new()
+            .producer(self.producer, ProducerEpoch(0), sequence)
+            .compression(codec);
+        for (delta, one) in (0..).zip(records) {
+            builder.retain(&Record {
+                offset: Offset(delta),
+                ..one.record.clone()
+            });
+        }
+        Ok(builder.finish()?)
+    }
+}

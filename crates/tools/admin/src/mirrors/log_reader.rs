@@ -1,0 +1,211 @@
+//! Reads a range of a partition as batches, or as committed records. It holds one response at a time.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use records::{Batch, BatchHeader, Batches, Record, Records, Tail, batches};
+use types::ErrorCode;
+use wire::messages::FetchRequest;
+use wire::messages::fetch_request::{FetchPartition, FetchTopic};
+
+use super::side::{Side, subject};
+use crate::error_advice::accepted;
+use crate::groups::TopicPartition;
+use crate::message_fields::topic_name;
+
+/// The newest version of Fetch that names topics.
+const VERSION_WITH_NAMES: i16 = 12;
+/// The size of a response. A larger batch comes alone.
+const FETCH_BYTES: i32 = 4 << 20;
+/// The empty responses in a row after which reading fails, if the leader neither lags nor throttles.
+const EMPTY_MAX: usize = 10;
+
+/// The batches of a range of offsets.
+#[derive(Debug)]
+pub(super) struct BatchReader<'a> {
+    side: &'a mut Side,
+    place: &'a TopicPartition,
+    left: Range<i64>,
+    is_committed: bool,
+    responses: u64,
+    fetched: Batches,
+    /// The response's aborted transactions that haven't begun yet, as first offset and producer. The next is last.
+    aborts: Vec<(i64, i64)>,
+    /// The producers whose current transaction is aborted.
+    aborting: BTreeSet<i64>,
+}
+
+impl<'a> BatchReader<'a> {
+    /// The range must end at or below the high watermark.
+    pub(super) fn new(side: &'a mut Side, place: &'a TopicPartition, range: Range<i64>) -> Self {
+        Self {
+            side,
+            place,
+            left: range,
+            is_committed: false,
+            responses: 0,
+            fetched: batches(&Bytes::new(), Tail::MayBeTruncated),
+            aborts: Vec::new(),
+            aborting: BTreeSet::new(),
+        }
+    }
+
+    pub(super) async fn next(&mut self) -> Result<Option<Batch>> {
+        let mut fetches = 0;
+        while !self.left.is_empty() {
+            let Some(batch) = self.fetched.next() else {
+                // Compaction keeps a log's last batch, so this isn't the end of the records.
+                ensure!(
+                    fetches < EMPTY_MAX,
+                    "{}: the leader returns no batch for offset {}",
+                    subject(self.place),
+                    self.left.start
+                );
+                fetches += usize::from(!self.fetch().await?);
+                continue;
+            };
+            let batch = batch.and_then(|batch| batch.check_crc().map(|()| batch));
+            let batch = batch.with_context(|| format!("{}, offset {}", subject(self.place), self.left.start))?;
+            if batch.header.next_offset().0 > self.left.start {
+                self.left.start = batch.header.next_offset().0;
+                return Ok((batch.header.base_offset.0 < self.left.end).then_some(batch));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns whether the leader throttles this client. Its response is empty then.
+    async fn fetch(&mut self) -> Result<bool> {
+        let (offset, is_committed) = (self.left.start, self.is_committed);
+        let partition = FetchPartition::default()
+            .with_partition(self.place.1)
+            .with_fetch_offset(offset)
+            .with_partition_max_bytes(FETCH_BYTES);
+        let topic = FetchTopic::default()
+            .with_topic(topic_name(&self.place.0))
+            .with_partitions(vec![partition]);
+        let request = FetchRequest::default()
+            .with_max_bytes(FETCH_BYTES)
+            .with_min_bytes(1)
+            .with_max_wait_ms(self.side.timeout_ms.min(500))
+            .with_isolation_level(is_committed.into())
+            .with_topics(vec![topic]);
+        let answer = self.side.at_leader(self.place, async |brokers, leader| {
+            let response = brokers.call_up_to(leader, &request, VERSION_WITH_NAMES).await?;
+            accepted("reading", response.error_code, None)?;
+            let found = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
+            if let Ok(pause @ 1..) = u64::try_from(response.throttle_time_ms) {
+                tokio::time::sleep(std::time::Duration::from_millis(pause).min(brokers.timeout())).await;
+                if found
+                    .as_ref()
+                    .is_none_or(|found| found.records.as_ref().is_none_or(Bytes::is_empty))
+                {
+                    return Ok(None);
+                }
+            }
+            let found = found.context("the response lacks the partition")?;
+            accepted("reading", found.error_code, None)?;
+            // A new leader may not show yet what the old one has shown.
+            let visible = if is_committed {
+                found.last_stable_offset
+            } else {
+                found.high_watermark
+            };
+            if visible <= offset {
+                accepted("reading", ErrorCode::OffsetNotAvailable.code(), None)?;
+            }
+            Ok(Some(found))
+        });
+        let Some(found) = answer.await? else { return Ok(true) };
+        self.fetched = batches(&found.records.unwrap_or_default(), Tail::MayBeTruncated);
+        let aborts = found.aborted_transactions.into_iter().flatten();
+        self.aborts = aborts.map(|abort| (abort.first_offset, abort.producer_id.0)).collect();
+        self.aborts.sort_unstable_by_key(|abort| Reverse(*abort));
+        self.aborting.clear();
+        self.responses += 1;
+        Ok(false)
+    }
+
+    /// Whether consumers get the records of the batch that `next` has just returned.
+    fn is_visible(&mut self, batch: &Batch) -> Result<bool> {
+        let header = &batch.header;
+        while let Some((_, producer)) = self.aborts.pop_if(|(first, _)| *first <= header.last_offset().0) {
+            self.aborting.insert(producer);
+        }
+        if header.is_control() {
+            if header.record_count > 0 && batch.end_transaction_marker()?.is_some_and(|marker| !marker.committed) {
+                self.aborting.remove(&header.producer_id.0);
+            }
+            return Ok(false);
+        }
+        Ok(!header.is_transactional() || !self.aborting.contains(&header.producer_id.0))
+    }
+}
+
+/// A committed record.
+#[derive(Debug, Clone)]
+pub(super) struct Committed {
+    pub(super) record: Record,
+    pub(super) header: BatchHeader,
+    /// Whether compaction has removed an offset since the previous committed record.
+    pub(super) follows_gap: bool,
+}
+
+/// The records of a range of offsets that a `read_committed` consumer gets.
+#[derive(Debug)]
+pub(super) struct RecordReader<'a> {
+    batches: BatchReader<'a>,
+    current: Option<(BatchHeader, Records)>,
+    left: Range<i64>,
+}
+
+impl<'a> RecordReader<'a> {
+    /// The range must end at or below the last stable offset.
+    pub(super) fn new(side: &'a mut Side, place: &'a TopicPartition, range: Range<i64>) -> Self {
+        Self {
+            batches: BatchReader {
+                is_committed: true,
+                ..BatchReader::new(side, place, range.clone())
+            },
+            current: None,
+            left: range,
+        }
+    }
+
+    /// The number of responses so far.
+    pub(super) fn responses(&self) -> u64 {
+        self.batches.responses
+    }
+
+    pub(super) async fn next(&mut self) -> Result<Option<Committed>> {
+        let mut follows_gap = false;
+        loop {
+            if let Some((header, records)) = &mut self.current {
+                for record in records {
+                    let record = record?;
+                    if self.left.contains(&record.offset.0) {
+                        follows_gap |= record.offset.0 > self.left.start;
+                        self.left.start = record.offset.0 + 1;
+                        return Ok(Some(Committed {
+                            record,
+                            header: *header,
+                            follows_gap,
+                        }));
+                    }
+                }
+            }
+            let Some(batch) = self.batches.next().await? else {
+                return Ok(None);
+            };
+            if self.batches.is_visible(&batch)? {
+                self.current = Some((batch.header, batch.records()?));
+            } else {
+                follows_gap |= batch.header.base_offset.0 > self.left.start;
+                self.left.start = batch.header.next_offset().0;
+            }
+        }
+    }
+}

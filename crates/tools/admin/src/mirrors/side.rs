@@ -1,0 +1,153 @@
+//! One of a mirror's two clusters, for commands that read or write its partitions. It works from Kafka 2.8 on.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{Context as _, Error, Result, ensure};
+use tokio::time::{Instant, sleep};
+use types::ErrorCode;
+use wire::ClientError;
+
+use super::MirrorStatus;
+use crate::brokers::Brokers;
+use crate::connection::Connection;
+use crate::error_advice::{CONNECT_ADVICE, Refusal, accepted};
+use crate::groups::{EARLIEST, FoundOffsets, LATEST, TopicPartition, offsets_at, stable_offsets};
+use crate::partitions::leaders;
+use crate::printable::printable;
+
+/// Kafka's default of `retry.backoff.ms`.
+const BACKOFF: Duration = Duration::from_millis(100);
+/// The errors of a leader change, or of replicas that are catching up.
+const PASSING: [ErrorCode; 10] = [
+    ErrorCode::LeaderNotAvailable,
+    ErrorCode::NotLeaderOrFollower,
+    ErrorCode::UnknownTopicOrPartition,
+    ErrorCode::ReplicaNotAvailable,
+    ErrorCode::OffsetNotAvailable,
+    ErrorCode::RequestTimedOut,
+    ErrorCode::NetworkException,
+    ErrorCode::KafkaStorageError,
+    ErrorCode::NotEnoughReplicas,
+    ErrorCode::NotEnoughReplicasAfterAppend,
+];
+
+/// A cluster, with the leaders of its partitions.
+#[derive(Debug)]
+pub(super) struct Side {
+    /// `this cluster` or `the source`, for messages.
+    name: &'static str,
+    pub(super) id: String,
+    pub(super) brokers: Brokers,
+    pub(super) leaders: BTreeMap<TopicPartition, i32>,
+    pub(super) timeout_ms: i32,
+}
+
+/// The log start offset, the last stable offset and the high watermark of a partition.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Bounds {
+    pub(super) start: i64,
+    pub(super) stable: i64,
+    pub(super) end: i64,
+}
+
+/// Both clusters of a mirror.
+#[derive(Debug)]
+pub struct Sides {
+    pub(super) own: Side,
+    pub(super) source: Side,
+}
+
+impl Sides {
+    /// Connects to both clusters, and checks that `source` leads to the mirror's source.
+    pub async fn connect(own: &Connection, source: &Connection, mirror: &MirrorStatus) -> Result<Self> {
+        let advice = "this command connects to the source itself: --from names another address of it";
+        let found = Side::connect("the source", source).await;
+        let found =
+            found.map_err(|error| Error::msg(format!("the source: {error}").replace(CONNECT_ADVICE, advice)))?;
+        ensure!(
+            found.id == mirror.source_cluster_id,
+            "{} leads to cluster {}, but the mirror's source is cluster {}\n{advice}",
+            printable(&source.bootstrap()),
+            printable(&found.id),
+            printable(&mirror.source_cluster_id)
+        );
+        Ok(Self {
+            own: Side::connect("this cluster", own).await?,
+            source: found,
+        })
+    }
+}
+
+impl Side {
+    async fn connect(name: &'static str, connection: &Connection) -> Result<Self> {
+        let (brokers, metadata) = Brokers::of(connection).await?;
+        Ok(Self {
+            name,
+            leaders: leaders(&metadata),
+            id: metadata.cluster_id.unwrap_or_default().to_string(),
+            brokers,
+            timeout_ms: connection.timeout_ms(),
+        })
+    }
+
+    /// Runs `attempt` with the partition's leader. After an error that passes, it is repeated for the command's timeout.
+    pub(super) async fn at_leader<T>(
+        &mut self,
+        place: &TopicPartition,
+        mut attempt: impl AsyncFnMut(&mut Brokers, i32) -> Result<T>,
+    ) -> Result<T> {
+        let mut first_failure = None;
+        loop {
+            let leader = self
+                .leaders
+                .get(place)
+                .copied()
+                .filter(|leader| self.brokers.address(*leader).is_some());
+            let error = match leader {
+                Some(leader) => match attempt(&mut self.brokers, leader).await {
+                    Ok(value) => return Ok(value),
+                    Err(error) => error,
+                },
+                None => Error::msg("it has no leader"),
+            };
+            let is_late = first_failure.get_or_insert_with(Instant::now).elapsed() > self.brokers.timeout();
+            if is_late || (leader.is_some() && !passes(&error)) {
+                return Err(error.context(format!("{} on {}", subject(place), self.name)));
+            }
+            sleep(BACKOFF).await;
+            if let Ok(metadata) = self.brokers.refresh(Some(&[place.0.as_str()])).await {
+                self.leaders.extend(leaders(&metadata));
+            }
+        }
+    }
+
+    pub(super) async fn bounds(&mut self, place: &TopicPartition) -> Result<Bounds> {
+        let only = |mut found: FoundOffsets| {
+            let answer = found.remove(place).context("the response lacks the partition")?;
+            accepted("listing offsets", answer.err().unwrap_or(0), None)?;
+            answer.ok().flatten().context("the response has no offset")
+        };
+        self.at_leader(place, async |brokers, leader| {
+            let leaders = BTreeMap::from([(place.clone(), leader)]);
+            Ok(Bounds {
+                start: only(offsets_at(brokers, &leaders, [place], EARLIEST).await?)?,
+                stable: only(stable_offsets(brokers, &leaders, [place]).await?)?,
+                end: only(offsets_at(brokers, &leaders, [place], LATEST).await?)?,
+            })
+        })
+        .await
+    }
+}
+
+/// A partition as the subject of a finding.
+pub(super) fn subject((topic, index): &TopicPartition) -> String {
+    format!("partition {topic}-{index}")
+}
+
+fn passes(error: &Error) -> bool {
+    let code = error
+        .downcast_ref::<Refusal>()
+        .map(|refusal| ErrorCode::from_code(refusal.code()));
+    code.map_or(error.is::<ClientError>(), |code| PASSING.contains(&code))
+}

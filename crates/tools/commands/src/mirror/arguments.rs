@@ -1,0 +1,77 @@
+//! The arguments that several of the commands have.
+
+use std::path::PathBuf;
+
+use admin::connection::Connection;
+use admin::mirrors::{GivenSettings, MirrorClient, MirrorStatus, Sides};
+use admin::output::Output;
+use anyhow::Result;
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+
+/// A mirror of a cluster.
+#[derive(Debug, Args)]
+pub struct Named {
+    /// The mirror's name
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(super) name: String,
+    #[command(flatten)]
+    pub(super) connection: Connection,
+    #[command(flatten)]
+    pub(super) output: Output,
+}
+
+impl Named {
+    pub(super) fn client(&self) -> MirrorClient {
+        MirrorClient::new(&self.connection, &self.name, "")
+    }
+}
+
+/// Some topics of a mirror.
+#[derive(Debug, Args)]
+pub struct Selected {
+    /// Only these topics: names or regular expressions for whole names, separated by commas [default: all]
+    // An empty value is refused, because a script's unset variable would select all topics.
+    #[arg(long, value_name = "REGEX", value_parser = NonEmptyStringValueParser::new())]
+    topics: Option<String>,
+    #[command(flatten)]
+    pub(super) mirror: Named,
+}
+
+impl Selected {
+    pub(super) fn pattern(&self) -> &str {
+        self.topics.as_deref().unwrap_or_default()
+    }
+
+    pub(super) fn client(&self) -> MirrorClient {
+        MirrorClient::new(&self.mirror.connection, &self.mirror.name, self.pattern())
+    }
+
+    /// Another command for the same topics, for a hint.
+    pub(super) fn command(&self, verb: &str) -> String {
+        let topics = self.topics.as_ref().map(|topics| format!(" --topics '{topics}'"));
+        format!(
+            "`klamm mirror {verb} {}{}`",
+            self.mirror.name,
+            topics.unwrap_or_default()
+        )
+    }
+}
+
+/// How the command itself reaches the source.
+#[derive(Debug, Args)]
+pub(super) struct SourceAccess {
+    /// Properties of a Kafka client, with which this command logs in to the source
+    #[arg(long, value_name = "FILE")]
+    mirror_config: Option<PathBuf>,
+    /// The source's bootstrap servers for this command [default: the mirror's]
+    #[arg(long, value_name = "HOST:PORT,…", value_parser = NonEmptyStringValueParser::new())]
+    from: Option<String>,
+}
+
+impl SourceAccess {
+    pub(super) async fn connect(&self, own: &Connection, mirror: &MirrorStatus) -> Result<Sides> {
+        let given = GivenSettings::read(self.mirror_config.as_deref(), &[], None)?;
+        Sides::connect(own, &given.connection_to(mirror, self.from.as_deref(), own)?, mirror).await
+    }
+}
