@@ -6,6 +6,7 @@ import changes from "./stories/changes.js";
 import failures from "./stories/failures.js";
 import groups from "./stories/groups.js";
 import messages from "./stories/messages.js";
+import mirrors from "./stories/mirrors.js";
 import pages from "./stories/pages.js";
 import security from "./stories/security.js";
 
@@ -13,7 +14,7 @@ const { values, positionals: words } = parseArgs({
   allowPositionals: true,
   options: { short: { type: "boolean" }, kafka: { type: "string" } },
 });
-const stories = [...messages, ...pages, ...groups, ...changes, ...security, ...failures].filter(
+const stories = [...messages, ...pages, ...groups, ...changes, ...security, ...failures, ...mirrors].filter(
   ({ name, isShort, isReading }) =>
     (isShort || !values.short) &&
     (isReading || !values.kafka) &&

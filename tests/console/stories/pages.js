@@ -37,6 +37,7 @@ const OTHER_PAGES = {
   "/node?id=1": ["zone-"],
   "/node?id=1&tab=configs": ["min.insync.replicas"],
   "/transactions": ["invoice-writer", "invoices"],
+  "/mirrors": [/No mirrors|This cluster can't mirror/, "klamm mirror create"],
   "/access": ["billing", "orders"],
   "/access?tab=check": ["May this user do that?"],
   "/access?tab=users": ["billing", "SHA-512"],

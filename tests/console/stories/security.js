@@ -54,6 +54,7 @@ export default [
           ["/topics", `${user}-topic`],
           ["/groups", `${user}-group`],
           ["/nodes", "Nodes"],
+          ["/mirrors", "Describe on the cluster"],
           ["/access", "Not allowed"],
           ["/find?q=-", `${user}-group`],
         ]) {

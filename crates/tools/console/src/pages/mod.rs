@@ -5,6 +5,7 @@ pub(crate) mod at_hand;
 pub(crate) mod find;
 pub(crate) mod group;
 pub(crate) mod groups;
+pub(crate) mod mirrors;
 pub(crate) mod nodes;
 pub(crate) mod overview;
 mod table;

@@ -1,6 +1,6 @@
 //! The table of pages, by their paths.
 
-use super::{access, group, groups, nodes, overview, topic, topics, transactions};
+use super::{access, group, groups, mirrors, nodes, overview, topic, topics, transactions};
 use crate::ui::Page;
 use crate::visit::Visit;
 
@@ -15,6 +15,7 @@ pub(crate) async fn page(visit: &Visit) -> Option<Page> {
         "/nodes" => Box::pin(nodes::page(visit)).await,
         "/node" => Box::pin(nodes::node_page(visit)).await,
         "/transactions" => Box::pin(transactions::page(visit)).await,
+        "/mirrors" => Box::pin(mirrors::page(visit)).await,
         "/access" => Box::pin(access::page(visit)).await,
         _ => return None,
     })

@@ -35,6 +35,7 @@ static ASSETS: [Asset; 9] = [
             "topics.css",
             "messages.css",
             "groups.css",
+            "mirrors.css",
             "changes.css",
             "sign_in.css"
         ]

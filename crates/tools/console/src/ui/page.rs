@@ -13,17 +13,19 @@ pub(crate) enum Section {
     Groups,
     Nodes,
     Transactions,
+    Mirrors,
     Access,
 }
 
 impl Section {
     /// All sections, in the sidebar's order.
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 7] = [
         Self::Overview,
         Self::Topics,
         Self::Groups,
         Self::Nodes,
         Self::Transactions,
+        Self::Mirrors,
         Self::Access,
     ];
 
@@ -35,6 +37,7 @@ impl Section {
             Self::Groups => ("Groups", "/groups", Icon::Groups),
             Self::Nodes => ("Nodes", "/nodes", Icon::Nodes),
             Self::Transactions => ("Transactions", "/transactions", Icon::Transactions),
+            Self::Mirrors => ("Mirrors", "/mirrors", Icon::Mirrors),
             Self::Access => ("Access", "/access", Icon::Access),
         }
     }

@@ -1,0 +1,60 @@
+//! A mirror's problems, each with its commands. Their texts may come from the source.
+
+use admin::mirrors::{Finding, FoldedFinding, Severity, fold};
+use maud::{Markup, html};
+
+use crate::command_line::CommandLine;
+use crate::ui::{self, Card, Tone, format};
+use crate::visit::Visit;
+
+/// The most causes that are shown.
+const PROBLEMS_MAX: usize = 12;
+
+/// The card with one entry for each cause. There is none while all is well.
+pub(super) fn card(visit: &Visit, findings: &[Finding]) -> Markup {
+    let all = fold(findings);
+    if all.is_empty() {
+        return html! {};
+    }
+    Card::new("Needs care").with(html! {
+        ul.problems { @for finding in all.iter().take(PROBLEMS_MAX) { (problem(visit, finding)) } }
+        @if all.len() > PROBLEMS_MAX {
+            p.muted { code { "klamm mirror describe" } " shows " (format::exact(all.len() - PROBLEMS_MAX)) " more." }
+        }
+    })
+}
+
+fn problem(visit: &Visit, finding: &FoldedFinding) -> Markup {
+    let tone = match finding.severity {
+        Severity::Note => Tone::Plain,
+        Severity::Waiting => Tone::Warning,
+        Severity::Blocking => Tone::Bad,
+    };
+    html! {
+        li {
+            span class=(tone.class()) { (tone.icon()) }
+            div {
+                strong { (format::name(&finding.subject)) ": " (format::name(&finding.text)) }
+                @if !finding.hint.is_empty() { div.mirror-hint { (hint(visit, &finding.hint)) } }
+            }
+        }
+    }
+}
+
+/// The next step as a sentence. Its commands name this cluster, because the operator works with two.
+fn hint(visit: &Visit, hint: &str) -> Markup {
+    let cluster = CommandLine::new(&visit.viewer, []).to_string();
+    html! {
+        @for (index, piece) in hint.split('`').enumerate() {
+            @if index % 2 == 0 { (format::name(piece)) }
+            @else if is_plain_command(piece) { (ui::command(cluster.replacen("klamm", piece, 1))) }
+            @else { code { (format::name(piece)) } }
+        }
+    }
+}
+
+/// Whether the command has its arguments, and a shell would run only `klamm`. Other text gets no button that copies it.
+fn is_plain_command(text: &str) -> bool {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || r" -_.:,='\".contains(letter);
+    text.starts_with("klamm ") && text.split(' ').count() > 3 && text.chars().all(is_plain)
+}
