@@ -134,6 +134,8 @@ fn feature(name: &str, level: i32) -> MetadataRecord {
 
 impl Cluster {
     fn new(nodes: i32) -> Self {
+        // All nodes run on the test's thread, so each run of a test draws the same election timeouts.
+        seed_randomness(Some(1));
         Self {
             hub: Arc::default(),
             voters: (1..=nodes).map(address).collect(),

@@ -223,7 +223,7 @@ async fn only_a_voters_log_can_be_recovered_from() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_all_were_killed_at_once_a_leader_is_there_within_a_second() {
+async fn after_all_were_killed_at_once_a_leader_is_elected_without_waiting_for_the_old_lease() {
     let mut cluster = Cluster::started(3).await;
     let offset = cluster.write("a").await;
     cluster.agree(offset).await;
@@ -236,9 +236,10 @@ async fn after_all_were_killed_at_once_a_leader_is_there_within_a_second() {
             cluster.start(node).await.unwrap();
         }
         cluster.write("b").await;
-        // Waiting for the leader's lease and an election timeout would take a second and a half.
+        // The longest election timeout is a second, and Raft notices it at its next tick. The leader's lease and the
+        // shortest timeout together would take a second and a half.
         assert!(
-            began.elapsed() < Duration::from_millis(1_000),
+            began.elapsed() < Duration::from_millis(1_250),
             "took {:?}",
             began.elapsed()
         );
