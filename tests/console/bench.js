@@ -1,4 +1,4 @@
-// Measures the console's goals on three nodes with the shop's traffic, and prints a table. It takes about four minutes.
+// Measures the console's goals on three nodes with the shop's traffic, and prints a table. It takes about five minutes.
 // `--small` only tries the benchmark. Words choose parts, as in `bench lists search`.
 import { availableParallelism } from "node:os";
 import { inspect, parseArgs } from "node:util";

@@ -1,4 +1,8 @@
 // The table of results.
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** Chromium goes on building a new window's own controls after its tab is ready, on the same cores. */
+const WINDOW_START_MS = 1000;
 
 /** @param {number[]} values */
 export const median = (values) => values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)];
@@ -51,4 +55,16 @@ export async function pageCost(page) {
     return { ms: Math.max(paint.startTime, document.loadEventEnd), bytes };
   });
   return /** @type {{ms: number, bytes: number}} */ (await cost.jsonValue());
+}
+
+/**
+ * Opens a URL in a new browser profile, once its window has started.
+ * @param {import("../lib/stage.js").Stage} stage
+ * @param {string} url
+ */
+export async function inOpenWindow(stage, url) {
+  const page = await stage.blank(url);
+  await sleep(WINDOW_START_MS);
+  await page.goto(url);
+  return page;
 }

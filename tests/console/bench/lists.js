@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { Nodes, startConsole } from "../lib/cluster.js";
 import { until } from "../lib/processes.js";
 import { loaded } from "../lib/stage.js";
-import { pageCost, rounds, timeRow } from "./figures.js";
+import { inOpenWindow, pageCost, rounds, timeRow } from "./figures.js";
 
 const TOPICS_AT_ONCE = 500;
 
@@ -63,6 +63,26 @@ async function fill(nodes, size) {
 }
 
 /**
+ * The times until a page has its rows, and all their values. It then closes the page and its console.
+ * @param {import("../lib/stage.js").Stage} stage
+ * @param {import("playwright-core").Page} page
+ */
+async function firstList(stage, page) {
+  const age = () => page.evaluate(() => performance.now());
+  const { ms } = await pageCost(page);
+  await page.waitForFunction(() => Boolean(document.querySelector("tbody .row-link")));
+  const shown = await age();
+  await loaded(page);
+  const values = await age();
+  const [navigation] = await page.requests();
+  const html = await (await navigation.response())?.text();
+  // Rows that came by the event stream weren't there when the page was first painted.
+  const rows = html?.includes('class="row-link') ? ms : shown;
+  await stage.clear();
+  return { rows, values };
+}
+
+/**
  * @param {import("../lib/stage.js").Stage} stage
  * @param {number} count
  * @param {number} size
@@ -75,23 +95,16 @@ export async function lists(stage, count, size) {
     ["groups", "name"],
   ]) {
     const name = `${size.toLocaleString("en")} ${noun}`;
-    const cold = await rounds(Math.min(count, 3), async () => {
-      const page = await stage.open(`${stage.own(await startConsole(nodes)).origin}/${noun}`);
-      const age = () => page.evaluate(() => performance.now());
-      const { ms } = await pageCost(page);
-      const hadRows = (await page.locator("tbody .row-link").count()) > 0;
-      await page.waitForFunction(() => Boolean(document.querySelector("tbody .row-link")));
-      const rows = hadRows ? ms : await age();
-      await loaded(page);
-      const values = await age();
-      await stage.clear();
-      return { rows, values };
-    });
+    const newConsole = async () => `${stage.own(await startConsole(nodes)).origin}/${noun}`;
+    const cold = await rounds(count, async () => firstList(stage, await stage.open(await newConsole())));
     const [rows, values] = [cold.map((it) => it.rows), cold.map((it) => it.values)];
     timeRow(`${name}: the rows, from a new console`, 500, rows);
     timeRow(`${name}: all values of these rows`, undefined, values);
+    const later = await rounds(count, async () => firstList(stage, await inOpenWindow(stage, await newConsole())));
+    const laterRows = later.map((it) => it.rows);
+    timeRow(`${name}: the rows, from a new console, in a window that is already open`, 500, laterRows);
 
-    const page = await stage.open(`${stage.own(await startConsole(nodes)).origin}/${noun}`);
+    const page = await stage.open(await newConsole());
     await loaded(page);
     const views = ["", `?sort=${sorted}`, "?q=-7", "?page=2"];
     const warm = await rounds(count * views.length, async (round) => {

@@ -5,7 +5,7 @@ import kafkajs from "kafkajs";
 import { startConsole } from "../lib/cluster.js";
 import { TOPICS } from "../lib/shop.js";
 import { search, see } from "../lib/stage.js";
-import { median, pageCost, rounds, row, timeRow } from "./figures.js";
+import { inOpenWindow, median, pageCost, rounds, row, timeRow } from "./figures.js";
 
 /** @typedef {import("../lib/stage.js").Stage} Stage */
 /** @typedef {import("../lib/cluster.js").Nodes} Nodes */
@@ -42,6 +42,12 @@ export async function firstPage(stage, nodes, count) {
   });
   const durations = costs.map(({ ms }) => ms);
   timeRow("first page: a new console, an empty browser cache", 200, durations);
+  const later = await rounds(count, async () => {
+    const { ms } = await pageCost(await inOpenWindow(stage, stage.own(await startConsole(nodes)).link));
+    await stage.clear();
+    return ms;
+  });
+  timeRow("the same in a window that is already open", 200, later);
   const size = median(costs.map(({ bytes }) => bytes)) / 1000;
   row("its size, with style and script", "100 kB", `${Math.round(size)} kB`, size <= 100);
 }

@@ -71,11 +71,21 @@ export class Stage {
    * @param {import("playwright-core").BrowserContextOptions} options
    */
   async open(url, options = {}) {
+    const page = await this.blank(url, options);
+    await page.goto(url);
+    return page;
+  }
+
+  /**
+   * Opens an empty tab in a new browser profile for the console at this URL.
+   * @param {string} url
+   * @param {import("playwright-core").BrowserContextOptions} options
+   */
+  async blank(url, options = {}) {
     const profile = await openProfile(this.browser, new URL(url).origin, this.faults, options);
     this.#endings.push(() => profile.close());
     const page = await profile.newPage();
     this.pages.push(page);
-    await page.goto(url);
     return page;
   }
 

@@ -12,4 +12,5 @@ watchLinks();
 watchForms();
 watchPalette();
 watchPointer();
-listen();
+// The first frame comes before the first update.
+requestAnimationFrame(listen);

@@ -59,22 +59,20 @@ impl<'a> Tokens<'a> {
     /// Reads to the end of the value that starts with `first`.
     pub(super) fn skip_value(&mut self, first: &Token) {
         let mut depth = usize::from(matches!(first.kind, Kind::Object | Kind::Array));
+        // A search skips most of each record, so this looks at bytes and builds no tokens.
+        let mut at = self.at;
         while depth > 0
-            && let Some(token) = self.next()
+            && let Some(byte) = self.bytes.get(at)
         {
-            depth += usize::from(matches!(token.kind, Kind::Object | Kind::Array));
-            depth -= usize::from(token.kind == Kind::End);
-        }
-    }
-
-    fn skip_string(&mut self) {
-        while let Some(&byte) = self.bytes.get(self.at) {
-            self.at += if byte == b'\\' { 2 } else { 1 };
-            if byte == b'"' {
-                break;
+            at += 1;
+            match byte {
+                b'"' => at = string_end(self.bytes, at),
+                b'{' | b'[' => depth += 1,
+                b'}' | b']' => depth -= 1,
+                _ => {}
             }
         }
-        self.at = self.at.min(self.bytes.len());
+        self.at = at;
     }
 
     /// The content of a string, or the letters of any other token.
@@ -145,6 +143,7 @@ impl<'a> Tokens<'a> {
 impl Iterator for Tokens<'_> {
     type Item = Token;
 
+    #[inline]
     fn next(&mut self) -> Option<Token> {
         while self.bytes.get(self.at)?.is_ascii_whitespace() {
             self.at += 1;
@@ -158,7 +157,7 @@ impl Iterator for Tokens<'_> {
             b':' => Kind::Colon,
             b',' => Kind::Comma,
             b'"' => {
-                self.skip_string();
+                self.at = string_end(self.bytes, self.at);
                 Kind::Text
             }
             first => {
@@ -173,6 +172,36 @@ impl Iterator for Tokens<'_> {
         let span = start..self.at;
         Some(Token { kind, span })
     }
+}
+
+/// The offset after the closing quote of the string whose content starts at `at`.
+fn string_end(bytes: &[u8], mut at: usize) -> usize {
+    while let Some(rest) = bytes.get(at..)
+        && let Some(plain) = first_quote_or_escape(rest)
+    {
+        if rest[plain] == b'"' {
+            return at + plain + 1;
+        }
+        at += plain + 2;
+    }
+    bytes.len()
+}
+
+/// Looks at eight bytes at a time. Most strings are too short to repay a call of `memchr`.
+fn first_quote_or_escape(bytes: &[u8]) -> Option<usize> {
+    let repeated = |byte| u64::from_le_bytes([byte; 8]);
+    // The lowest bit of the result is in the word's first zero byte.
+    let zeros = |word: u64| word.wrapping_sub(repeated(1)) & !word & repeated(0x80);
+    let (words, tail) = bytes.as_chunks::<8>();
+    for (index, word) in words.iter().enumerate() {
+        let word = u64::from_le_bytes(*word);
+        let found = zeros(word ^ repeated(b'"')) | zeros(word ^ repeated(b'\\'));
+        if found != 0 {
+            return Some(index * 8 + found.trailing_zeros() as usize / 8);
+        }
+    }
+    let in_tail = tail.iter().position(|byte| matches!(byte, b'"' | b'\\'))?;
+    Some(words.len() * 8 + in_tail)
 }
 
 /// Whether the bytes start as an object or an array does. A log line such as `[INFO] …` doesn't.
@@ -250,6 +279,25 @@ mod tests {
             let read: Vec<u8> = Tokens::new(cut).flat_map(|token| cut[token.span].to_vec()).collect();
             assert_eq!(read, cut);
         }
+    }
+
+    #[test]
+    fn a_quote_or_an_escape_is_found_at_any_place_among_any_bytes() {
+        for other in (0..=u8::MAX).filter(|byte| !matches!(byte, b'"' | b'\\')) {
+            let mut bytes = [other; 21];
+            assert_eq!(first_quote_or_escape(&bytes), None);
+            for place in (0..bytes.len()).rev() {
+                bytes[place] = if place % 3 == 1 { b'\\' } else { b'"' };
+                assert_eq!(first_quote_or_escape(&bytes), Some(place), "among {other}");
+            }
+        }
+    }
+
+    #[test]
+    fn brackets_in_the_strings_of_a_skipped_value_do_not_count() {
+        let document = r#"{"a":{"b":"}\"\\","c":["]",{"id":"\\\"{"}],"id":1},"id":2}"#;
+        assert!(has(document, "id", "2"));
+        assert!(!has(document, "id", "1"));
     }
 
     #[test]

@@ -35,6 +35,17 @@ pub(crate) async fn at_hand<T: Send + Sync + 'static>(
     max_age: Duration,
     load: impl Future<Output = Answer<T>> + Send + 'static,
 ) -> Option<Answer<Arc<T>>> {
+    at_hand_within(WAIT, viewer, key, max_age, load).await
+}
+
+/// Like [`at_hand`], with another wait for the load.
+pub(crate) async fn at_hand_within<T: Send + Sync + 'static>(
+    wait: Duration,
+    viewer: &Viewer,
+    key: &str,
+    max_age: Duration,
+    load: impl Future<Output = Answer<T>> + Send + 'static,
+) -> Option<Answer<Arc<T>>> {
     let empty = Place::<T> {
         last: Mutex::new(None),
         good: Mutex::new(None),
@@ -59,7 +70,7 @@ pub(crate) async fn at_hand<T: Send + Sync + 'static>(
             drop(loading);
         });
         // After the timeout the task goes on, and a later update of the page shows its answer.
-        let _ = timeout(WAIT, task).await;
+        let _ = timeout(wait, task).await;
     }
     let (at, answer) = place.last.lock().clone()?;
     (at.elapsed() < max_age + GRACE).then_some(answer)

@@ -11,14 +11,22 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::snapshot::Snapshot;
 use super::stage::{Demand, PAUSE_MIN, Shared, Stage, State};
-use super::topology::Broker;
+use super::topology::{Broker, Topology};
 use super::{control, disks, groups, offsets, topology};
 use crate::problem::{Answer, Problem};
 
 /// How long the first page of a visit waits for the stages after Metadata. A small cluster's page is then complete.
 const GRACE: Duration = Duration::from_millis(100);
+/// With more topics, those stages take longer than [`GRACE`], so the first page doesn't wait for them.
+const GRACE_TOPICS_MAX: usize = 2_000;
+/// How long the page of groups waits for their names.
+const GROUPS_WAIT: Duration = Duration::from_millis(200);
 /// The shortest time between two updates of an event stream. Each stage publishes on its own.
 const UPDATE_GAP: Duration = Duration::from_millis(200);
+/// The time between two updates while only figures change. Rendering takes processor time from the node's clients.
+const CALM_GAP: Duration = Duration::from_secs(1);
+/// A new event stream gets every sample for this long, because parts of its page are still loading.
+const EAGER_TIME: Duration = Duration::from_secs(1);
 
 /// Polls one cluster with one principal's credentials. Dropping it ends its tasks.
 #[derive(Debug)]
@@ -53,6 +61,29 @@ pub(crate) struct Watcher {
     shared: Arc<Shared>,
     states: watch::Receiver<State>,
     quiet_until: Instant,
+    eager_until: Instant,
+    seen: Outline,
+}
+
+/// The facts whose change an event stream shows at once.
+#[derive(Debug, PartialEq, Eq)]
+struct Outline {
+    round: u64,
+    has_outage: bool,
+    is_complete: bool,
+    topology: Option<Arc<Topology>>,
+}
+
+impl Outline {
+    fn of(state: &State) -> Self {
+        let snapshot = state.snapshot.as_deref();
+        Self {
+            round: state.round,
+            has_outage: state.outage.is_some(),
+            is_complete: snapshot.is_some_and(Snapshot::is_complete),
+            topology: snapshot.map(|snapshot| Arc::clone(&snapshot.topology)),
+        }
+    }
 }
 
 impl Sampler {
@@ -74,8 +105,8 @@ impl Sampler {
         let round = self.shared.demand.borrow().round;
         if self.shared.state.borrow().round < round {
             let _ = watcher.states.wait_for(|state| state.round >= round).await;
-            let is_settled = |state: &State| state.outage.is_some() || state.snapshot.iter().all(|it| it.is_complete());
-            let _ = timeout(GRACE, watcher.states.wait_for(is_settled)).await;
+            let is_ready = |it: &Snapshot| it.is_complete() || it.topics().len() > GRACE_TOPICS_MAX;
+            self.wait_until(is_ready, GRACE).await;
         }
         let state = self.shared.state.borrow();
         match (&state.snapshot, &state.outage) {
@@ -83,6 +114,20 @@ impl Sampler {
             (None, Some(outage)) => Err(outage.problem.clone()),
             (None, None) => Err(anyhow!("the cluster hasn't answered yet").into()),
         }
+    }
+
+    /// Like [`Self::latest`], after a short wait for the list of groups.
+    pub(crate) async fn latest_with_groups(&self) -> Answer<Arc<Snapshot>> {
+        self.latest().await?;
+        self.wait_until(|it| it.groups.is_some(), GROUPS_WAIT).await;
+        self.latest().await
+    }
+
+    /// An outage also ends the wait.
+    async fn wait_until(&self, is_ready: fn(&Snapshot) -> bool, wait: Duration) {
+        let mut states = self.shared.state.subscribe();
+        let is_settled = |state: &State| state.outage.is_some() || state.snapshot.as_deref().is_none_or(is_ready);
+        let _ = timeout(wait, states.wait_for(is_settled)).await;
     }
 
     /// Starts a visit, or joins the current one.
@@ -95,11 +140,7 @@ impl Sampler {
             demand.round += u64::from(is_new);
             is_new
         });
-        Watcher {
-            shared: Arc::clone(&self.shared),
-            states: self.shared.state.subscribe(),
-            quiet_until: Instant::now(),
-        }
+        Watcher::new(&self.shared)
     }
 
     /// Ends all pauses, because the cluster was changed. [`Self::latest`] then waits for newer Metadata.
@@ -132,11 +173,29 @@ impl Sampler {
 }
 
 impl Watcher {
-    /// Waits for the next sample or failure. No sample is missed if this is cancelled.
+    /// The caller has counted it in the demand.
+    fn new(shared: &Arc<Shared>) -> Self {
+        let states = shared.state.subscribe();
+        let seen = Outline::of(&states.borrow());
+        Self {
+            shared: Arc::clone(shared),
+            states,
+            quiet_until: Instant::now(),
+            eager_until: Instant::now() + EAGER_TIME,
+            seen,
+        }
+    }
+
+    /// Waits until a new sample or failure is due on the screen. No sample is missed if this is cancelled.
     pub(crate) async fn changed(&mut self) {
+        if self.seen.is_complete && Instant::now() >= self.eager_until {
+            let mut states = self.states.clone();
+            let _ = timeout(CALM_GAP, states.wait_for(|state| Outline::of(state) != self.seen)).await;
+        }
         sleep_until(self.quiet_until).await;
         // `shared` holds the sender, so this can't fail.
         let _ = self.states.changed().await;
+        self.seen = Outline::of(&self.states.borrow_and_update());
         self.quiet_until = Instant::now() + UPDATE_GAP;
     }
 }
@@ -183,6 +242,28 @@ mod tests {
         assert!(!demand().is_visited());
         let _watcher = sampler.watch();
         assert_eq!(demand().visit, 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn figures_are_due_once_a_second_and_a_failover_at_once() {
+        let sampler = Sampler::new(Connection::to("127.0.0.1:1".to_owned(), Duration::from_secs(60)));
+        sampler.stages.set(JoinSet::new()).unwrap();
+        let mut complete = snapshot(&[1, 2], Vec::new()).with_ends(0, &[]).with_health(&[1], 1);
+        complete.groups = Some(Err(Problem::failed("no coordinator")));
+        let mut watcher = sampler.watch();
+        let mut delay_of = async |next: Snapshot| {
+            tokio::time::sleep(EAGER_TIME).await;
+            sampler
+                .shared
+                .state
+                .send_modify(|state| state.snapshot = Some(Arc::new(next)));
+            let published = Instant::now();
+            watcher.changed().await;
+            published.elapsed()
+        };
+        assert!(delay_of(complete.clone()).await < UPDATE_GAP);
+        assert!(delay_of(complete.then(&[1, 2], Vec::new())).await >= CALM_GAP);
+        assert!(delay_of(complete.then(&[1], Vec::new())).await < UPDATE_GAP);
     }
 
     #[tokio::test]

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 
 use admin::groups::{EARLIEST, LATEST};
 use admin::message_fields::topic_name;
@@ -17,6 +18,8 @@ use super::stage::{Stage, now_ms};
 const CARRY_MS: i64 = 5_000;
 /// Samples that are further apart than their pause plus this time have a gap between them.
 const GAP_MS: i64 = 5_000;
+/// A poll counts as at least this much work, which gives a pause of half a second.
+const WORK_MIN: Duration = Duration::from_millis(25);
 
 /// The offsets of all partitions, by topic.
 pub(super) type Offsets = HashMap<String, TopicOffsets>;
@@ -64,7 +67,7 @@ pub(super) async fn run(mut stage: Stage) {
             snapshot.history.write().record(at_ms, gap_ms, &offsets);
         }
         stage.publish(|snapshot| snapshot.offsets = Some(Arc::new(offsets)));
-        stage.worked(poll.work + answered.elapsed());
+        stage.worked(WORK_MIN.max(poll.work + answered.elapsed()));
     }
 }
 

@@ -13,42 +13,57 @@ pub(crate) struct Asset {
     pub(crate) text: &'static str,
 }
 
-macro_rules! asset {
-    ($name:literal, $content_type:expr, [$($file:literal),+]) => {
-        Asset { name: $name, content_type: $content_type, text: concat!($(include_str!(concat!("../../assets/", $file))),+) }
-    };
-    ($name:literal, $content_type:expr) => {
-        asset!($name, $content_type, [$name])
+macro_rules! joined {
+    ($($file:literal),+) => {
+        concat!($(include_str!(concat!("../../assets/", $file))),+)
     };
 }
 
-const SCRIPT: &str = "text/javascript; charset=utf-8";
+const STYLE: &str = joined!(
+    "base.css",
+    "parts.css",
+    "overview.css",
+    "topics.css",
+    "messages.css",
+    "groups.css",
+    "mirrors.css",
+    "changes.css",
+    "sign_in.css"
+);
 
-static ASSETS: [Asset; 9] = [
-    asset!(
-        "console.css",
-        "text/css; charset=utf-8",
-        [
-            "base.css",
-            "parts.css",
-            "overview.css",
-            "topics.css",
-            "messages.css",
-            "groups.css",
-            "mirrors.css",
-            "changes.css",
-            "sign_in.css"
-        ]
-    ),
-    asset!("logo.svg", "image/svg+xml"),
-    asset!("console.js", SCRIPT),
-    asset!("dom.js", SCRIPT),
-    asset!("live.js", SCRIPT),
-    asset!("navigation.js", SCRIPT),
-    asset!("forms.js", SCRIPT),
-    asset!("palette.js", SCRIPT),
-    asset!("pointer.js", SCRIPT),
-];
+/// The logo as an `svg` element.
+pub(super) const LOGO: &str = joined!("logo.svg");
+
+/// Each module follows those that it imports.
+const MODULES: &str = joined!(
+    "dom.js",
+    "live.js",
+    "navigation.js",
+    "forms.js",
+    "palette.js",
+    "pointer.js",
+    "console.js"
+);
+
+/// All modules as one, which saves the browser six requests. So an import must fit on one line and rename nothing, and
+/// top-level names must be unique.
+static SCRIPT: LazyLock<String> = LazyLock::new(|| {
+    let lines = MODULES.split_inclusive('\n');
+    lines.filter(|line| !line.starts_with("import ")).collect()
+});
+
+static ASSETS: LazyLock<[Asset; 3]> = LazyLock::new(|| {
+    let asset = |name, content_type, text| Asset {
+        name,
+        content_type,
+        text,
+    };
+    [
+        asset("console.css", "text/css; charset=utf-8", STYLE),
+        asset("logo.svg", "image/svg+xml", LOGO),
+        asset("console.js", "text/javascript; charset=utf-8", SCRIPT.as_str()),
+    ]
+});
 
 static FOLDER: LazyLock<String> = LazyLock::new(|| {
     let mut hasher = DefaultHasher::new();
@@ -72,4 +87,21 @@ pub(super) fn script() -> String {
 
 pub(super) fn logo() -> String {
     format!("{}logo.svg", *FOLDER)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_joined_script_defines_every_imported_name() {
+        for line in MODULES.lines().filter(|line| line.starts_with("import ")) {
+            let (names, _) = line.trim_start_matches("import { ").split_once(" } from ").unwrap();
+            for name in names.split(", ") {
+                let definitions = [format!("function {name}("), format!("export const {name} ")];
+                assert!(definitions.iter().any(|it| SCRIPT.contains(it)), "{line}");
+            }
+        }
+        assert!(!SCRIPT.contains("\nimport "));
+    }
 }

@@ -1,6 +1,6 @@
 //! The document around a page: sidebar, title, banners and overlays.
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::{Icon, Page, Patch, Section, Tone, assets, format, note, palette};
 use crate::sampler::{Status, now_ms};
@@ -26,7 +26,7 @@ pub(crate) fn bare(title: &str, content: &Markup) -> Markup {
         (DOCTYPE)
         html lang="en" {
             (head(title))
-            body { main.bare { (brand()) (content) } }
+            body { main.bare { (brand()) (content) } div #overlay {} }
         }
     }
 }
@@ -83,12 +83,14 @@ fn head(title: &str) -> Markup {
             title { (format::name(title)) " · Klamm" }
             link rel="icon" href=(assets::logo());
             link rel="stylesheet" href=(assets::style());
+            // The browser lays the page out once, and not again for each piece that it has parsed.
+            link rel="expect" href="#overlay" blocking="render";
         }
     }
 }
 
 fn brand() -> Markup {
-    html! { a.brand href="/" { img src=(assets::logo()) alt="" width="24" height="24"; "Klamm" } }
+    html! { a.brand href="/" { span aria-hidden="true" { (PreEscaped(assets::LOGO)) } "Klamm" } }
 }
 
 fn sidebar(visit: &Visit, current: Section, status: &Status, can_sign_out: bool) -> Markup {

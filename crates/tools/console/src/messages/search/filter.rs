@@ -57,9 +57,10 @@ pub(super) struct Term {
     pub(super) text: String,
     /// Whether the place must equal the text. Otherwise it must contain the text, in any case of the ASCII letters.
     pub(super) is_exact: bool,
-    /// The text in lower case. A text beyond ASCII also has the spelling that many writers of JSON give it.
+    /// The text, in lower case unless it is exact. A text beyond ASCII also has the spelling that many writers of JSON
+    /// give it.
     spellings: Vec<Finder<'static>>,
-    has_letters: bool,
+    ignores_case: bool,
 }
 
 /// A search. A record must match all its terms.
@@ -116,11 +117,16 @@ impl Filter {
 
 impl Term {
     pub(super) fn new(place: Place, text: String, is_exact: bool) -> Self {
-        let mut spellings = vec![text.to_ascii_lowercase(), escaped(&text.to_ascii_lowercase())];
+        let sought = if is_exact {
+            text.clone()
+        } else {
+            text.to_ascii_lowercase()
+        };
+        let mut spellings = vec![sought.clone(), escaped(&sought)];
         spellings.dedup();
         Self {
             spellings: spellings.iter().map(|it| Finder::new(it).into_owned()).collect(),
-            has_letters: text.bytes().any(|byte| byte.is_ascii_alphabetic() || !byte.is_ascii()),
+            ignores_case: !is_exact && text.bytes().any(|byte| byte.is_ascii_alphabetic() || !byte.is_ascii()),
             place,
             text,
             is_exact,
@@ -189,7 +195,7 @@ impl Term {
     }
 
     fn lowered<'a>(&self, bytes: &'a [u8]) -> Cow<'a, [u8]> {
-        if self.has_letters {
+        if self.ignores_case {
             Cow::Owned(bytes.to_ascii_lowercase())
         } else {
             Cow::Borrowed(bytes)
@@ -222,6 +228,16 @@ fn joined(marks: impl Iterator<Item = Range<usize>>) -> Vec<Range<usize>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_exact_text_keeps_its_case_in_every_spelling() {
+        let filter = Filter::parse("value.city=Zürich").unwrap();
+        for (written, hits) in [("Zürich", 1), (r"Z\u00FCrich", 1), (r"\u005aürich", 1), ("zürich", 0)] {
+            let value = format!(r#"{{"city":"{written}"}}"#);
+            assert_eq!(filter.may_match(value.as_bytes()), hits == 1, "{value}");
+            assert_eq!(filter.marks(Part::Value, value.as_bytes()).len(), hits, "{value}");
+        }
+    }
 
     #[test]
     fn a_text_is_also_found_where_json_has_escaped_it() {

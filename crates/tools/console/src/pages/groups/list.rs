@@ -47,7 +47,8 @@ pub(crate) async fn of_topic(visit: &Visit, topic: &str) -> Markup {
 
 /// `None` while the list is on its way.
 async fn sample(visit: &Visit) -> Answer<Option<Arc<GroupsSample>>> {
-    visit.viewer.sampler.latest().await?.groups.clone().transpose()
+    let snapshot = visit.viewer.sampler.latest_with_groups().await?;
+    snapshot.groups.clone().transpose()
 }
 
 fn figures(sample: Option<&GroupsSample>) -> Markup {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use admin::groups::TopicPartition;
 use admin::topics::{TopicDescription, records_between};
 
-use crate::pages::at_hand::at_hand;
+use crate::pages::at_hand::at_hand_within;
 use crate::problem::Answer;
 use crate::sampler::{Snapshot, now_ms};
 use crate::viewer::Viewer;
@@ -48,7 +48,8 @@ pub(in crate::pages) async fn load(visit: &Visit, snapshot: &Snapshot, topic: Op
         let key = format!("past of {:?}", topic.map(|topic| (&topic.topic, &topic.topic_id)));
         let end_ms = hour.get(unbroken(&hour)).map_or_else(now_ms, |point| point.0);
         let load = past(Arc::clone(&visit.viewer), leaders, end_ms);
-        match at_hand(&visit.viewer, &key, PAST_AGE, load).await {
+        // The points take a round of requests each, so the page doesn't wait. The tab's stream brings them.
+        match at_hand_within(Duration::ZERO, &visit.viewer, &key, PAST_AGE, load).await {
             Some(Ok(past)) => return joined(&past, &hour),
             // The axis has its hour already, so that it doesn't jump when the points arrive.
             None => return joined(&[], &hour),
