@@ -89,7 +89,26 @@ where
     K: AsRef<str>,
     V: AsRef<str>,
 {
-    topic_entries(overrides, |name, chain| places_of(name, chain, broker), broker)
+    describe_topic_keys(overrides, |_| true, broker)
+}
+
+/// Like [`describe_topic`], but builds only the entries of the wanted keys. Tools ask thousands of topics for one key.
+#[must_use]
+pub fn describe_topic_keys<K, V>(
+    overrides: impl IntoIterator<Item = (K, V)>,
+    is_wanted: impl Fn(&str) -> bool,
+    broker: &BrokerDefaults,
+) -> Vec<ConfigEntry>
+where
+    K: AsRef<str>,
+    V: AsRef<str>,
+{
+    topic_entries(
+        overrides,
+        is_wanted,
+        |name, chain| places_of(name, chain, broker),
+        broker,
+    )
 }
 
 /// Like [`describe_topic`], for the response to CreateTopics. The two results differ if a topic's value comes from a
@@ -101,11 +120,12 @@ where
     K: AsRef<str>,
     V: AsRef<str>,
 {
-    topic_entries(overrides, |_, chain| all_places_of(chain, broker), broker)
+    topic_entries(overrides, |_| true, |_, chain| all_places_of(chain, broker), broker)
 }
 
 fn topic_entries<K, V>(
     overrides: impl IntoIterator<Item = (K, V)>,
+    is_wanted: impl Fn(&str) -> bool,
     places: impl Fn(&str, &[&'static str]) -> Vec<ConfigSynonym>,
     broker: &BrokerDefaults,
 ) -> Vec<ConfigEntry>
@@ -121,6 +141,7 @@ where
         .collect();
     TOPIC_KEYS
         .iter()
+        .filter(|row| is_wanted(row.name))
         .map(|row| {
             let set = own
                 .get(row.name)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::Operation;
 use config::client_metrics::DEFAULT_INTERVAL_MS;
-use config::describe::{describe_broker, describe_cluster_default, describe_group, describe_topic};
+use config::describe::{describe_broker, describe_cluster_default, describe_group, describe_topic_keys};
 use config::{ConfigEntry, ConfigSource, ConfigType};
 use metadata::proto::ConfigResourceType;
 use metadata::{ConfigMap, ConfigResource, MetadataImage};
@@ -45,15 +45,16 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .with_resource_name(resource.resource_name.clone());
         let (kind, name) = (i32::from(resource.resource_type), resource.resource_name.as_str());
         let permitted = access.check_config(Operation::DescribeConfigs, kind, name);
-        match permitted.and_then(|()| describe(&broker, resource, detail)) {
+        let wanted: HashSet<&str> = resource
+            .configuration_keys
+            .iter()
+            .flatten()
+            .map(|key| key.as_str())
+            .collect();
+        let is_wanted = |key: &str| wanted.is_empty() || wanted.contains(key);
+        match permitted.and_then(|()| describe(&broker, resource, is_wanted, detail)) {
             Ok(mut configs) => {
-                let wanted: Option<HashSet<&str>> = resource
-                    .configuration_keys
-                    .as_ref()
-                    .map(|keys| keys.iter().map(|key| key.as_str()).collect());
-                if let Some(wanted) = wanted.filter(|wanted| !wanted.is_empty()) {
-                    configs.retain(|config| wanted.contains(config.name.as_str()));
-                }
+                configs.retain(|config| is_wanted(&config.name));
                 result.with_configs(configs)
             }
             Err(refused) => result
@@ -68,6 +69,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 fn describe(
     broker: &BrokerContext,
     resource: &DescribeConfigsResource,
+    is_wanted: impl Fn(&str) -> bool,
     detail: Detail,
 ) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
     let image = broker.shared.image.load();
@@ -85,7 +87,7 @@ fn describe(
     let entries = match &wanted {
         ConfigResource::Topic(topic) => {
             check_topic(&image, topic)?;
-            describe_topic(image.topic_config(topic), &broker.replicas.configs(&image))
+            describe_topic_keys(image.topic_config(topic), is_wanted, &broker.replicas.configs(&image))
         }
         ConfigResource::DefaultBroker => describe_cluster_default(&broker.replicas.configs(&image)),
         ConfigResource::Broker(id) => {
