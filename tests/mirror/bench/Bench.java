@@ -20,7 +20,7 @@ final class Bench {
     private static final List<String> PARTS = List.of("throughput", "lag", "kill", "cutover"), COPIERS = List.of("klamm", "mm2");
     private final List<String> parts, copiers;
     private final boolean isSmall;
-    private final int backlog, rate, seconds;
+    private final int backlog, rate, warmUpSeconds, seconds;
     private final Cluster source;
     private final Klamm target;
     /** The cells by row and copier. */
@@ -40,7 +40,9 @@ final class Bench {
         isSmall = words.contains("--small");
         backlog = isSmall ? 30_000 : 1_500_000;
         rate = isSmall ? 200 : 2000;
-        seconds = isSmall ? 3 : 15;
+        // Kafka's compiler threads take most of a core for a while after each new kind of load.
+        warmUpSeconds = isSmall ? 1 : 40;
+        seconds = isSmall ? 2 : 10;
         source = new Cluster(servers, "");
         target = new Klamm("klamm", "");
     }
@@ -61,7 +63,8 @@ final class Bench {
         if (parts.contains("cutover") && copiers.contains("klamm")) Checks.step("klamm: cutover", () -> cutover(mirror));
         System.out.printf("%n| from one Kafka node to three Klamm nodes | MirrorMaker 2 | `klamm mirror` |%n| --- | --- | --- |%n");
         table.forEach((row, cells) -> System.out.printf("| %s | %s | %s |%n", row, cells.getOrDefault("mm2", ""), cells.getOrDefault("klamm", "")));
-        System.out.printf("%nThe first third of the records is a warm-up. MirrorMaker's settings are in %s.%n", MirrorMaker.SETTINGS);
+        System.out.printf("%nThe warm-ups are a third of the backlog, and %d s for the lag. MirrorMaker's settings are in %s.%n",
+            warmUpSeconds, MirrorMaker.SETTINGS);
         if (isSmall) System.out.println("With --small, the figures aren't valid.");
     }
 
@@ -79,7 +82,7 @@ final class Bench {
 
     private void warmUp() throws Exception {
         source.create("direct", 6, Map.of());
-        double[] lags = new Traffic(rate, seconds).lags(source, "direct", source, "direct", () -> {});
+        double[] lags = new Traffic(rate, seconds / 2, seconds).lags(source, "direct", source, "direct", () -> {});
         System.out.printf("a consumer of the source itself has a lag of %.1f ms, p99 %.1f ms%n", lags[lags.length / 2], lags[lags.length * 99 / 100]);
     }
 
@@ -87,20 +90,23 @@ final class Bench {
         String topic = "live-" + name, copy = copier.copyOf(topic);
         source.create(topic, 6, Map.of());
         flushFiles();
+        // Room for three replicas, and for the copier itself.
+        var memory = WarmMemory.prepare((parts.contains("throughput") ? backlog : rate * (warmUpSeconds + seconds)) * 4L * VALUE.length());
         copier.start("backlog|" + topic);
         if (parts.contains("throughput")) Checks.step(name + ": throughput", () -> throughput(name, copier));
         target.cluster.awaitInSync(copy);
         flushFiles();
         if (parts.contains("lag")) Checks.step(name + ": lag", () -> {
-            double[] lags = new Traffic(rate, seconds).lags(source, topic, target.cluster, copy, () -> {});
+            double[] lags = new Traffic(rate, warmUpSeconds, seconds).lags(source, topic, target.cluster, copy, () -> {});
             note("lag at %,d records/s: median, p99".formatted(rate), name, "%.1f ms, %.1f ms", lags[lags.length / 2], lags[lags.length * 99 / 100]);
         });
         if (parts.contains("kill")) Checks.step(name + ": kill", () -> {
-            double[] lags = new Traffic(rate, 3).lags(source, topic, target.cluster, copy, copier.fetcher(topic)::destroyForcibly);
+            double[] lags = new Traffic(rate, 1, 2).lags(source, topic, target.cluster, copy, copier.fetcher(topic)::destroyForcibly);
             note("longest lag after `kill -9` of a fetching process", name, "%.2f s", lags[lags.length - 1] / 1000);
             target.cluster.awaitInSync(copy);
         });
         copier.stop();
+        memory.close();
     }
 
     /** One part's dirty pages must not slow down the next part. */

@@ -7,18 +7,18 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 
 /** Records at a fixed rate. A record's lag is the time from the source's acknowledgement until a consumer first gets its copy. */
 final class Traffic {
-    private final int rate;
+    private final int rate, warmUp;
     private final long[] acknowledged, arrived;
 
-    Traffic(int rate, int seconds) {
+    Traffic(int rate, int warmUpSeconds, int seconds) {
         this.rate = rate;
-        acknowledged = new long[rate * seconds];
-        arrived = new long[rate * seconds];
+        warmUp = rate * warmUpSeconds;
+        acknowledged = new long[warmUp + rate * seconds];
+        arrived = new long[acknowledged.length];
     }
 
-    /** Returns the sorted lags in ms. The first third of the records is a warm-up, and `event` follows when all of it has arrived. */
+    /** Returns the sorted lags in ms. `event` follows when all records of the warm-up have arrived. */
     double[] lags(Cluster source, String topic, Cluster target, String copy, Runnable event) throws Exception {
-        int warmUp = arrived.length / 3;
         // The consumer's own pauses must not hide those of the copy.
         try (var producer = source.producer(); var consumer = target.consumer("retry.backoff.ms=10", "retry.backoff.max.ms=50")) {
             consumer.assign(target.partitions(copy));
