@@ -285,6 +285,7 @@ impl State {
     /// Drops the state of the old role, and returns the waiting requests that must be answered (PART-1).
     pub(super) fn leave_role(&mut self) -> Wakes {
         self.slots.clear();
+        self.log.unsent_from(None);
         self.guards.clear();
         self.acks = None;
         self.progress = FollowProgress::default();

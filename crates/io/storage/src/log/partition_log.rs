@@ -185,9 +185,8 @@ impl Log {
         self.tail = TailCache::new(self.config.tail_cache_bytes, budget.clone(), self.log_end_offset);
     }
 
-    /// Tells the cache of newest batches that some follower hasn't been sent the batches from `offset` on. The next
-    /// append keeps those batches in memory, if they fit. That append must contain exactly one batch, which is always
-    /// true on a leader.
+    /// Tells the cache of newest batches that some follower hasn't been sent the batches from `offset` on. Appends
+    /// keep those batches in memory, if they fit. A leader calls this before each append, and when it resigns.
     pub fn unsent_from(&mut self, offset: Option<Offset>) {
         self.tail.unsent_from(offset);
     }

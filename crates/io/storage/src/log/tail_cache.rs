@@ -58,8 +58,7 @@ impl TailCache {
         }
     }
 
-    /// Sets the lowest offset that some follower hasn't been sent yet (TAIL-3). The value applies only to the next
-    /// append. The leader appends one batch at a time, and calls this before each append.
+    /// Sets the lowest offset that some follower hasn't been sent yet (TAIL-3).
     pub(crate) fn unsent_from(&mut self, offset: Option<Offset>) {
         self.unsent_from = offset;
     }
@@ -79,13 +78,14 @@ impl TailCache {
             next_offset,
             bytes: bytes.clone(),
         });
-        let unsent_from = self.unsent_from.take();
-        while self.is_too_large(unsent_from) && self.drop_oldest() {}
+        while self.is_too_large() && self.drop_oldest() {}
     }
 
-    fn is_too_large(&self, unsent_from: Option<Offset>) -> bool {
-        let oldest_is_unsent =
-            || unsent_from.is_some_and(|from| self.batches.front().is_some_and(|oldest| oldest.next_offset > from));
+    fn is_too_large(&self) -> bool {
+        let oldest_is_unsent = || {
+            self.unsent_from
+                .is_some_and(|from| self.batches.front().is_some_and(|oldest| oldest.next_offset > from))
+        };
         let max_bytes = if self.size_bytes > self.max_bytes && oldest_is_unsent() {
             self.max_bytes.saturating_mul(UNSENT_TIMES)
         } else {
@@ -196,19 +196,20 @@ mod tests {
     fn unsent_batches_stay_longer_but_not_without_limit() {
         let budget = TailBudget::new(10_000);
         let mut tail = TailCache::new(300, budget.clone(), Offset(0));
+        // A mirror appends many batches at once.
+        tail.unsent_from(Some(Offset(1)));
         for at in 0..5 {
-            tail.unsent_from(Some(Offset(1)));
             push(&mut tail, at, 200);
         }
         // Only the first batch was sent.
         assert!(tail.read(&request(0)).is_none() && tail.read(&request(1)).is_some());
         assert_eq!(tail.size_bytes(), 800);
         for at in 5..20 {
-            tail.unsent_from(Some(Offset(1)));
             push(&mut tail, at, 200);
         }
         assert_eq!((tail.size_bytes(), budget.used_bytes()), (1_200, 1_200));
         // Once no follower waits for batches, the usual size limit holds again.
+        tail.unsent_from(None);
         push(&mut tail, 20, 200);
         assert_eq!((tail.size_bytes(), budget.used_bytes()), (200, 200));
         assert!(tail.read(&request(20)).is_some());
