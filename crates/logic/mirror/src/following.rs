@@ -328,6 +328,12 @@ impl Following {
         self.phase == Phase::Follow && self.problem.is_none()
     }
 
+    /// Whether the log may have the only copy of some records. The next leader must be told, with [`Problem::Diverged`].
+    #[must_use]
+    pub fn has_diverged(&self) -> bool {
+        self.has_diverged
+    }
+
     /// Why the partition doesn't follow.
     #[must_use]
     pub fn problem(&self) -> Option<&Problem> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::Acl;
 use imbl::OrdMap;
-use types::TopicId;
+use types::{PartitionIndex, TopicId};
 
 use super::{MetadataImage, TopicImage};
 use crate::proto::{AccessControlEntry, MetadataRecord, Mirror, MirrorAcl, MirrorState, MirrorTopic};
@@ -32,6 +32,12 @@ impl MirrorTopic {
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.state() == MirrorState::Stopped
+    }
+
+    /// Whether a leader has reported that the partition has records which the source lacks.
+    #[must_use]
+    pub fn has_diverged(&self, partition: PartitionIndex) -> bool {
+        self.diverged.binary_search(&partition.0).is_ok()
     }
 }
 

@@ -25,7 +25,7 @@ pub(in crate::mirrors) struct Fetching {
     led: Mutex<BTreeMap<TopicIdPartition, Arc<Led>>>,
     /// The source's leaders may have changed.
     pub(super) doubts: Notify,
-    /// A partition needs a new leader epoch.
+    /// A partition needs a new leader epoch, or has diverged.
     pub(super) renewals: Notify,
     /// The source has deleted records.
     pub(super) deletions: Notify,

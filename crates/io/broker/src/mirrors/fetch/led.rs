@@ -44,13 +44,17 @@ impl Led {
         now: TimestampMs,
     ) -> Arc<Self> {
         let copied_since = TimestampMs(if topic.is_adopted { 0 } else { topic.started_ms });
+        let mut following = Following::new(copied_since, now);
+        if topic.has_diverged(partition.id().partition) {
+            following.on_problem(Problem::Diverged, now);
+        }
         Arc::new(Self {
             name: TopicPartition {
                 topic: partition.topic().clone(),
                 partition: partition.id().partition,
             },
             state: Mutex::new(LedState {
-                following: Following::new(copied_since, now),
+                following,
                 leader: None,
                 cut: None,
                 records_after_stop: 0,
@@ -152,16 +156,24 @@ impl Led {
     }
 
     pub(super) fn on_problem(&self, mirror: &Running, problem: Problem, now: TimestampMs) {
-        self.update(mirror, |state| state.following.on_problem(problem, now));
+        self.update(mirror, |state| {
+            // Without topic ids, the log start of a new topic with this name would pass for the old topic's.
+            if problem == Problem::Deleted && self.topic.source_topic_id.is_empty() {
+                state.following.on_problem(Problem::Diverged, now);
+            }
+            state.following.on_problem(problem, now);
+        });
     }
 
     /// Changes the state, and tells the tasks and the log what they must know of it.
     fn update<T>(&self, mirror: &Running, change: impl FnOnce(&mut LedState) -> T) -> T {
         let mut state = self.state.lock();
-        let (had_failed, result) = (
-            state.following.problem().is_some_and(Problem::is_failure),
-            change(&mut state),
-        );
+        let had_failed = state.following.problem().is_some_and(Problem::is_failure);
+        let had_diverged = state.following.has_diverged();
+        let result = change(&mut state);
+        if state.following.has_diverged() != had_diverged {
+            mirror.fetching.renewals.notify_one();
+        }
         match state.following.problem() {
             Some(problem) if problem.is_failure() && !had_failed => {
                 mirror.warn(&problem.finding(&mirror.name, self.name.topic.as_str(), self.name.partition.0));

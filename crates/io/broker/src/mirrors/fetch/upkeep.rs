@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::MetadataImage;
 use metadata::control::has_epoch_margin;
 use metadata::proto::control_request::Request;
-use metadata::proto::{RenewMirrorEpochsRequest, RenewedEpoch};
+use metadata::proto::{DivergedLog, RenewMirrorEpochsRequest, RenewedEpoch};
 use mirror::late_records;
 use replicas::{AppendError, MirrorCut};
 use tokio::time::{sleep, timeout};
@@ -24,20 +25,23 @@ use crate::mirrors::source::LATEST;
 const PAUSE: Duration = Duration::from_millis(50);
 /// How often log starts are looked at without a reason. One may have waited for the high watermark.
 const LOG_START_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the stored divergences are compared with the leaders' without a reason. A request may have arrived late.
+const DIVERGENCE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Asks the controller for new leader epochs: after a cut, and when the source's epoch comes close (MIR-4).
+/// Asks the controller for new leader epochs: after a cut, when the source's epoch comes close (MIR-4), and when a
+/// divergence has ended. It also has new divergences stored (MIR-9).
 pub(super) async fn renew_epochs(broker: &BrokerContext, mirror: &Running) {
     loop {
-        let partitions: Vec<RenewedEpoch> = mirror.led(broker).iter().filter_map(|led| renewal(led)).collect();
-        if partitions.is_empty() {
-            mirror.fetching.renewals.notified().await;
-            continue;
-        }
-        let request = RenewMirrorEpochsRequest {
+        let mut request = RenewMirrorEpochsRequest {
             broker_id: broker.shared.local.0,
             broker_epoch: broker.shared.broker_epoch().0,
-            partitions,
+            ..RenewMirrorEpochsRequest::default()
         };
+        add_due(&mut request, &mirror.led(broker), &broker.mirrors.image());
+        if request.partitions.is_empty() && request.diverged.is_empty() {
+            let _ = timeout(DIVERGENCE_INTERVAL, mirror.fetching.renewals.notified()).await;
+            continue;
+        }
         if let Err(error) = ask_controller(broker, Request::RenewMirrorEpochs(request).into()).await {
             tracing::debug!(mirror = mirror.name, %error, "failed to renew leader epochs, retrying");
         }
@@ -45,17 +49,34 @@ pub(super) async fn renew_epochs(broker: &BrokerContext, mirror: &Running) {
     }
 }
 
-fn renewal(led: &Led) -> Option<RenewedEpoch> {
-    let state = led.state.lock();
-    let source_epoch = state.leader.as_ref().map(|leader| leader.epoch);
-    let is_due = state.cut.is_some() || source_epoch.is_some_and(|source| !has_epoch_margin(led.epoch, source));
-    is_due.then(|| RenewedEpoch {
-        topic_id: led.topic.topic_id.clone(),
-        index: led.name.partition.0,
-        leader_epoch: led.epoch.0,
-        source_epoch: source_epoch.map_or(0, |epoch| epoch.0),
-        has_truncated: matches!(state.cut, Some(MirrorCut::Truncate(_))),
-    })
+/// The image must not be older than the partitions.
+fn add_due(request: &mut RenewMirrorEpochsRequest, partitions: &[Arc<Led>], image: &MetadataImage) {
+    for led in partitions {
+        let topic = image.mirror_topic(led.partition.id().topic_id);
+        let is_stored = topic.is_some_and(|topic| topic.has_diverged(led.name.partition));
+        let state = led.state.lock();
+        let has_diverged = state.following.has_diverged() && state.cut.is_none();
+        if has_diverged && !is_stored {
+            request.diverged.push(DivergedLog {
+                topic_id: led.topic.topic_id.clone(),
+                index: led.name.partition.0,
+                leader_epoch: led.epoch.0,
+            });
+        }
+        let source_epoch = state.leader.as_ref().map(|leader| leader.epoch);
+        let is_close = source_epoch.is_some_and(|source| !has_epoch_margin(led.epoch, source));
+        let ends_divergence = state.cut.is_some() || (is_stored && !has_diverged);
+        if is_close || ends_divergence {
+            request.partitions.push(RenewedEpoch {
+                topic_id: led.topic.topic_id.clone(),
+                index: led.name.partition.0,
+                leader_epoch: led.epoch.0,
+                source_epoch: source_epoch.map_or(0, |epoch| epoch.0),
+                has_truncated: matches!(state.cut, Some(MirrorCut::Truncate(_))),
+                ends_divergence,
+            });
+        }
+    }
 }
 
 /// Deletes the records that the source has deleted.

@@ -6,10 +6,13 @@
 
 use types::{BrokerEpoch, BrokerId, LeaderEpoch, TopicIdPartition};
 
+use super::divergences::Divergences;
 use crate::control::decision::check_broker_epoch;
 use crate::control::{ApiError, Decision};
 use crate::image::{MetadataImage, Mirroring, PartitionRegistration};
-use crate::proto::{BrokerIds, PartitionChange, RenewMirrorEpochsRequest, RenewMirrorEpochsResponse, RenewedEpoch};
+use crate::proto::{
+    BrokerIds, MetadataRecord, PartitionChange, RenewMirrorEpochsRequest, RenewMirrorEpochsResponse, RenewedEpoch,
+};
 use crate::record::{partition_from, uuid_bytes};
 
 /// A source with a higher leader epoch is refused, because the partition would run out of epochs.
@@ -23,38 +26,53 @@ pub fn has_epoch_margin(own: LeaderEpoch, source: LeaderEpoch) -> bool {
     own.0 >= above(source.0) - MARGIN / 2
 }
 
-/// Gives the leader's partitions new leader epochs. The leader stays.
+/// Gives the leader's partitions new leader epochs, and stores which logs have diverged. The leader stays.
 pub(in crate::control) fn renew_mirror_epochs(
     image: &MetadataImage,
     request: &RenewMirrorEpochsRequest,
 ) -> Result<Decision<RenewMirrorEpochsResponse>, ApiError> {
     let leader = BrokerId(request.broker_id);
     check_broker_epoch(image, leader, BrokerEpoch(request.broker_epoch))?;
-    let changes = request
-        .partitions
-        .iter()
-        .filter_map(|renewed| renewal(image, leader, renewed));
+    let led = |topic_id: &[u8], index: i32, leader_epoch: i32| {
+        let id = partition_from(topic_id, index).ok()?;
+        let partition = image.partition(id).filter(|partition| {
+            partition.mirroring == Mirroring::Mirrored
+                && partition.leader == Some(leader)
+                && partition.leader_epoch.0 == leader_epoch
+        })?;
+        Some((id, partition))
+    };
+    let (mut divergences, mut changes) = (Divergences::new(image), Vec::new());
+    for log in &request.diverged {
+        if let Some((id, _)) = led(&log.topic_id, log.index, log.leader_epoch) {
+            divergences.set(id, true);
+        }
+    }
+    for renewed in &request.partitions {
+        if let Some((id, partition)) = led(&renewed.topic_id, renewed.index, renewed.leader_epoch) {
+            changes.push(MetadataRecord::from(renewal(id, partition, renewed)));
+            if renewed.ends_divergence {
+                divergences.set(id, false);
+            }
+        }
+    }
     Ok(Decision {
-        records: changes.map(Into::into).collect(),
+        // The topics come first, because a leader reads them at the start of its epoch.
+        records: divergences.into_records().into_iter().chain(changes).collect(),
         response: RenewMirrorEpochsResponse {},
     })
 }
 
-fn renewal(image: &MetadataImage, leader: BrokerId, renewed: &RenewedEpoch) -> Option<PartitionChange> {
-    let id = partition_from(&renewed.topic_id, renewed.index).ok()?;
-    let partition = image.partition(id).filter(|partition| {
-        partition.mirroring == Mirroring::Mirrored
-            && partition.leader == Some(leader)
-            && partition.leader_epoch.0 == renewed.leader_epoch
-    })?;
+fn renewal(id: TopicIdPartition, partition: &PartitionRegistration, renewed: &RenewedEpoch) -> PartitionChange {
     let mut change = mirrored_change(id, partition, renewed.source_epoch);
     if renewed.has_truncated {
         // Outside the ISR, a follower whose compaction has relied on the dropped records starts anew.
-        change.isr = Some(BrokerIds { ids: vec![leader.0] });
+        let ids = partition.leader.iter().map(|leader| leader.0).collect();
+        change.isr = Some(BrokerIds { ids });
         change.elr = Some(BrokerIds::default());
         change.last_known_elr = Some(BrokerIds::default());
     }
-    Some(change)
+    change
 }
 
 /// The leader epoch for a partition whose source is in `source_epoch`.

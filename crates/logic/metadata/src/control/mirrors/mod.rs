@@ -3,6 +3,7 @@
 mod change_mirror;
 mod copy_acls;
 mod copy_topics;
+mod divergences;
 mod epochs;
 mod states;
 

@@ -45,6 +45,7 @@ pub(super) fn stop(
         let state = MirrorTopic {
             state: MirrorState::Stopped.into(),
             stop_offsets: stopped.stop_offsets.clone(),
+            diverged: Vec::new(),
             ..state.clone()
         };
         records.push(state.into());

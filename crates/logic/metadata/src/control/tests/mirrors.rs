@@ -188,11 +188,13 @@ fn an_epoch_is_renewed_once_and_never_after_the_stop() {
             leader_epoch,
             source_epoch: 600,
             has_truncated,
+            ends_divergence: false,
         }];
         let request = proto::RenewMirrorEpochsRequest {
             broker_id: leader,
             broker_epoch: cluster.epoch(leader),
             partitions,
+            diverged: Vec::new(),
         };
         cluster.request(Request::RenewMirrorEpochs(request));
         (cluster.partition(id).leader_epoch.0, cluster.partition(id).isr.len())
@@ -202,6 +204,40 @@ fn an_epoch_is_renewed_once_and_never_after_the_stop() {
     assert_eq!(renew(&mut cluster, 1_600, true), (1_601, 1));
     stop(&mut cluster, &[], true);
     assert_eq!(renew(&mut cluster, 1_602, false), (1_602, 1));
+}
+
+#[test]
+fn a_divergence_lasts_until_its_leader_ends_it_and_late_requests_change_nothing() {
+    let (mut cluster, id) = mirroring();
+    let BrokerId(leader) = cluster.partition(id).leader.unwrap();
+    let mut ask = |diverged, partitions| {
+        let request = proto::RenewMirrorEpochsRequest {
+            broker_id: leader,
+            broker_epoch: cluster.epoch(leader),
+            partitions,
+            diverged,
+        };
+        cluster.request(Request::RenewMirrorEpochs(request));
+        let topic = cluster.image.mirror_topic(id.topic_id).unwrap();
+        (cluster.partition(id).leader_epoch.0, topic.has_diverged(id.partition))
+    };
+    let report = |leader_epoch| proto::DivergedLog {
+        topic_id: SOURCE_ID,
+        index: 0,
+        leader_epoch,
+    };
+    let renewal = |leader_epoch, ends_divergence| proto::RenewedEpoch {
+        topic_id: SOURCE_ID,
+        leader_epoch,
+        ends_divergence,
+        ..Default::default()
+    };
+    assert_eq!(ask(vec![report(1_050)], vec![]), (1_050, true));
+    assert_eq!(ask(vec![], vec![renewal(1_050, false)]), (1_051, true));
+    assert_eq!(ask(vec![], vec![renewal(1_050, true)]), (1_051, true));
+    assert_eq!(ask(vec![], vec![renewal(1_051, true)]), (1_052, false));
+    assert_eq!(ask(vec![report(1_051)], vec![]), (1_052, false));
+    assert_eq!(ask(vec![report(1_052)], vec![renewal(1_052, false)]), (1_053, true));
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Sources that lose records, fall silent or answer nonsense (MIR-9 to MIR-11).
 
 use bytes::{Bytes, BytesMut};
-use types::{ErrorCode, Offset};
-use wire::messages::FetchResponse;
+use types::{ErrorCode, Offset, Uuid};
 use wire::messages::fetch_response::PartitionData;
+use wire::messages::{FetchResponse, MetadataResponse};
 use wire::protocol::{Decodable, Encodable};
 
-use super::script::{ROUNDS_MS, script};
+use super::script::{RESUME, ROUNDS_MS, script};
 use crate::dialer::Tamper;
 use crate::mirror::operator::Operator;
 use crate::mirror::sites::{A, B, FOR_LONG_MS, Outcome, Sites};
@@ -46,7 +46,7 @@ fn elect_uncleanly(sites: &mut Sites<'_>) -> Outcome<Operator> {
 fn keeps_its_records(sites: &mut Sites<'_>, mut operator: Operator, words: &str, end: i64) -> Outcome {
     sites.depose(B)?;
     operator.see_failure(sites, words)?;
-    sites.run_for(2 * ROUNDS_MS)?;
+    sites.run_for(3 * ROUNDS_MS)?;
     operator.force(sites)?;
     sites.write(B, Input, 1)?;
     sites.expect(B, 0..end + 10)
@@ -59,6 +59,41 @@ fn after_an_unclean_election_on_the_source_the_mirror_keeps_the_only_copy() {
         // The source's log start passes some of the records that it never had.
         sites.delete(A, 45)?.unwrap();
         keeps_its_records(sites, operator, "records that the source lacks", 50)
+    });
+}
+
+fn await_stored(sites: &mut Sites<'_>, diverged: &[i32]) -> Outcome {
+    let id = sites.id(B, Input).unwrap();
+    sites.wait("MIR-9", &format!("the diverged partitions are {diverged:?}"), |sites| {
+        sites
+            .image(B)
+            .mirror_topic(id.topic_id)
+            .is_some_and(|it| it.diverged == diverged)
+    })
+}
+
+#[test]
+fn a_new_leader_keeps_a_diverged_log_whose_end_the_sources_start_has_passed() {
+    script!(2, |sites| {
+        let operator = elect_uncleanly(sites)?;
+        sites.run_for(ROUNDS_MS)?;
+        sites.delete(A, 55)?.unwrap();
+        keeps_its_records(sites, operator, "records that the source lacks", 50)
+    });
+}
+
+#[test]
+fn a_stored_divergence_outlasts_a_restart_and_ends_with_a_truncation() {
+    script!(2, |sites| {
+        let mut operator = elect_uncleanly(sites)?;
+        await_stored(sites, &[0])?;
+        sites.delete(A, 55)?.unwrap();
+        sites.restart(B)?;
+        sites.run_for(4 * ROUNDS_MS)?;
+        sites.expect(B, 0..50)?;
+        operator.start_with_truncation(sites)?;
+        sites.expect(B, 55..60)?;
+        await_stored(sites, &[])
     });
 }
 
@@ -94,6 +129,35 @@ fn a_topic_that_the_source_creates_anew_keeps_its_records() {
         sites.write(A, Input, 5)?;
         sites.delete(A, 40)?.unwrap();
         keeps_its_records(sites, operator, "created again", 30)
+    });
+}
+
+fn without_topic_ids((key, version): (i16, i16), mut response: Bytes) -> Bytes {
+    if key != 3 {
+        return response;
+    }
+    let mut changed = BytesMut::from(&response.split_to(5)[..]);
+    let mut metadata = MetadataResponse::decode(&mut response, version).unwrap();
+    for topic in &mut metadata.topics {
+        topic.topic_id = Uuid::nil();
+    }
+    metadata.encode(&mut changed, version).unwrap();
+    changed.freeze()
+}
+
+#[test]
+fn without_topic_ids_the_log_start_of_a_new_topic_deletes_no_record_of_the_old_one() {
+    script!(2, |sites| {
+        sites.tamper(Some((A, |api, response| Some(without_topic_ids(api, response)))));
+        let mut operator = sites.begin(&[])?;
+        sites.delete_topic(A, Input)?;
+        operator.see_failure(sites, "no longer has the topic")?;
+        operator.pause(sites)?;
+        sites.create_topic(A, Input, &[])?;
+        sites.write(A, Input, 5)?;
+        sites.delete(A, 40)?.unwrap();
+        operator.insist(sites, &RESUME)?;
+        keeps_its_records(sites, operator, "records that the source lacks", 30)
     });
 }
 
@@ -213,6 +277,7 @@ fn a_source_that_hangs_or_answers_nonsense_costs_no_record_and_delays_no_other_t
             sites.tamper(None);
             sites.expect(B, 0..batches * 10)?;
         }
+        await_stored(sites, &[])?;
         sites.read_all(B)
     });
 }
