@@ -9,6 +9,9 @@ use metadata::proto::{MirrorFinding, MirrorSeverity};
 const CHARACTERS_MAX: usize = 1_000;
 /// A reply has at most this many findings. A lost source causes one for each partition.
 const FINDINGS_MAX: usize = 1_000;
+/// The note about a partition that `start --truncate` empties without a cut. The command asks first, as for a cut.
+pub const PASSED_BY_SOURCE: &str =
+    "all its records are deleted, because the source starts after them. The source may never have had them";
 
 /// Something that holds nothing up. `hint` is the next step, or empty.
 pub fn note(subject: impl Display, text: impl Display, hint: impl Display) -> MirrorFinding {

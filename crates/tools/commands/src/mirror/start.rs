@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use admin::mirrors::{Call, MirrorClient, Severity, StartMirror, State, counted};
+use admin::mirrors::{Call, MirrorClient, PASSED_BY_SOURCE, Severity, StartMirror, State, counted};
 use admin::output::{note, table, write_line};
 use anyhow::{Result, bail, ensure};
 use clap::Args;
@@ -97,11 +97,11 @@ impl StartArgs {
 
     fn announce(&self, plan: &Report) -> Result<()> {
         self.say(&format!("{}\n", plan.outlook()))?;
-        if plan.cuts.is_empty() {
-            return Ok(());
+        if !plan.cuts.is_empty() {
+            note(&format!("{}\n", cuts_text(&plan.cuts)));
         }
-        note(&format!("{}\n", cuts_text(&plan.cuts)));
-        if self.yes {
+        let is_passed = plan.findings.iter().any(|finding| finding.text == PASSED_BY_SOURCE);
+        if self.yes || (plan.cuts.is_empty() && !is_passed) {
             Ok(())
         } else {
             confirm("Drop these records?")

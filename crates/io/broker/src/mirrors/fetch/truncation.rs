@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use metadata::proto::{self, MirrorFinding, MirrorReply};
-use mirror::finding::{blocking, note, waiting};
+use mirror::finding::{PASSED_BY_SOURCE, blocking, note, waiting};
 use mirror::{Pattern, Problem, SourceLeader, Standing};
 use replicas::{AppendError, MirrorCut, Partition};
 use types::{LeaderEpoch, Offset, TopicPartition};
@@ -137,8 +137,8 @@ fn before_adoption(name: &TopicPartition, partition: &Partition, source_start: O
     is_passed.then(|| {
         note(
             subject,
-            "all its records are deleted, because the source starts after them",
-            "",
+            PASSED_BY_SOURCE,
+            "save them first with `klamm consume` if you need them",
         )
     })
 }

@@ -78,3 +78,23 @@ fn after_a_forced_stop_the_old_primary_drops_its_tail_follows_and_takes_over_aga
     old.write(ORDERS, "d");
     old.comes_to_have(ORDERS, "0:a 3:b 4:c 5:d");
 }
+
+#[test]
+fn a_failback_asks_before_it_deletes_a_log_that_the_sources_start_has_passed() {
+    let (old, new) = two_sites(&nodes(1));
+    old.write(ORDERS, "a");
+    new.run("mirror start old --wait");
+    new.run("mirror stop old --force --yes");
+    old.write(ORDERS, "only-here");
+    // A batch across the old log's end would show the difference, and make the partition FAILED.
+    new.write(ORDERS, "b c");
+    new.write(ORDERS, "d");
+    new.delete_before(ORDERS, 3);
+
+    old.run(&create("back", &new.0.bootstrap()));
+    let warning = old.refuses("mirror start back --truncate", "add --yes");
+    assert!(warning.contains("all its records are deleted"));
+    old.comes_to_have(ORDERS, "0:a 1:only-here");
+    old.run("mirror start back --truncate --yes --wait");
+    old.comes_to_have(ORDERS, "3:d");
+}
