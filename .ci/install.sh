@@ -80,6 +80,15 @@ install_browser() {
   bash tests/console/run.sh prepare
 }
 
+# For tests/bucket.
+install_s3_server() {
+  install curl curl
+  install_python
+  # An interrupted installation leaves a folder that micromamba refuses.
+  "$tools/seaweedfs/bin/weed" version >/dev/null 2>&1 || rm -rf "$tools/seaweedfs"
+  from_conda seaweedfs seaweedfs=4.18
+}
+
 start_docker() {
   install kcat kcat
   install dockerd docker.io iptables

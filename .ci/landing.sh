@@ -18,6 +18,7 @@ download() {
   install_clients
   bash tests/compat/run.sh --prepare --quick
   bash tests/compat/diff/run.sh --prepare
+  install_s3_server
   install_browser
   start_docker
 }
@@ -32,7 +33,7 @@ section_build() {
   # A section that lacks a download tries it again, and reports the failure.
   wait "$downloads" || cat "$logs/download"
   install_linters
-  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh
+  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh tests/bucket/*.sh
   check actionlint actionlint
 }
 
@@ -45,13 +46,15 @@ section_tests() {
 }
 
 # `klamm verify` with a share group on secured nodes, with most kinds of faults. Then damaged files, with an administrator.
-# Then a move to a mirror, with kills in both clusters.
+# Then a move to a mirror, with kills in both clusters. Then all disks are lost, and blank nodes restore from an S3 server.
 section_chaos() {
   install_faults
   use_debug_binary
   check 'chaos run: each' cargo xtask chaos --only each
   check 'chaos run: damage' cargo xtask chaos --only damage
   check 'chaos run: mirror' cargo xtask chaos --only mirror
+  install_s3_server
+  step 'a restore from SeaweedFS' bash tests/bucket/run.sh short
 }
 
 # Kafka's recorded answers and tools. The newest clients in C, Java, Python and Go, also with TLS, SASL and ACLs. Kafka Streams.

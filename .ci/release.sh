@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues mirror clients console image packages upgrade)
+sections=(build logic processes queues mirror bucket clients console image packages upgrade)
 
 use_shipped_binary() {
   install_compiler
@@ -73,6 +73,16 @@ section_mirror() {
   check 'chaos run: 60 kills around a cutover' cargo xtask chaos --full --only mirror
   step 'the steps of docs/migration.md' bash tests/mirror/run.sh
   check 'the benchmark beside MirrorMaker 2 runs' bash tests/mirror/run.sh bench --small
+}
+
+# All disks are lost 20 times with SeaweedFS as the bucket, and twice with a directory.
+section_bucket() {
+  install_s3_server
+  use_shipped_binary
+  check '1,000 seeds with a bucket' cargo xtask sim --release --bucket --seeds 1000
+  check 'the larger model of the tier' cargo test --locked --package model --lib tiering -- --ignored
+  step wipes bash tests/bucket/run.sh copied tiered secured directory
+  check 'the benchmark of the bucket runs' bash tests/bucket/run.sh bench --small
 }
 
 # A running Apache Kafka and its tools beside Klamm. All clients, also old versions, Node, Rust and Kafka Connect.

@@ -182,6 +182,38 @@ groups:
         annotations:
           summary: "{{ $labels.mirror }} {{ $labels.topic }}: the source has records beyond the cutover, which this cluster lacks"
           action: "Move the producer that still writes there, and produce those records here. `copy-back` raises it, too, until `klamm mirror delete`."
+      - alert: KlammBucketFails
+        expr: klamm_bucket_failing > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: requests to the bucket fail"
+          action: "Run `klamm cluster describe` for the error, then `klamm bucket check`. Watch the disks: tiered topics stay on them."
+      - alert: KlammBucketObjectLost
+        expr: klamm_bucket_lost_objects > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: an object in the bucket is missing or damaged"
+          action: "Run `klamm cluster describe` for its name and offsets. Put it back from the store's versions, and check the lifecycle rules."
+      - alert: KlammBucketUploadLag
+        expr: sum by (job, instance) (kafka_server_brokertopicmetrics_remotecopylagbytes) > 10 * 2^30
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: more than 10 GiB wait for their upload"
+          action: "Check the network and `remote.log.manager.copy.max.bytes.per.second`. The first upload of a large topic raises it, too."
+      - alert: KlammRestorePointLate
+        expr: time() - max by (job) (klamm_bucket_last_point_timestamp_seconds + 2 * klamm_bucket_point_interval_seconds) > 60
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }}: the cluster makes no restore points"
+          action: "Run `klamm cluster describe`. The log of the broker with the lowest id has the cause."
       - alert: KlammCertificateExpires
         expr: klamm_security_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         for: 1h

@@ -57,9 +57,9 @@ check 'work queue' examples/run work_queue
 check 'stream job' examples/run stream_job
 
 "$venv/bin/pip" install -q --disable-pip-version-check --no-compile --only-binary :all: -r tests/examples/requirements.txt
-check 'ruff check' "$venv/bin/ruff" check --no-cache examples
-check 'ruff format' "$venv/bin/ruff" format --no-cache --diff examples/*.py
-check mypy "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" examples/*.py
+check 'ruff check' "$venv/bin/ruff" check --no-cache examples tests/bucket
+check 'ruff format' "$venv/bin/ruff" format --no-cache --diff examples/*.py tests/bucket/bench
+check mypy "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" examples/*.py tests/bucket/bench
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

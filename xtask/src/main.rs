@@ -84,6 +84,9 @@ enum Command {
         /// Run two clusters, of which one mirrors the other
         #[arg(long)]
         mirror: bool,
+        /// Run tiered and copied topics, and restores from the bucket
+        #[arg(long)]
+        bucket: bool,
         /// Optimise fully. The longer build pays from about 1,000 seeds on
         #[arg(long)]
         release: bool,
@@ -171,6 +174,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             queues,
             streams,
             mirror,
+            bucket,
             release,
         } => sim::sim(
             &root,
@@ -184,6 +188,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--queues", queues),
                 ("--streams", streams),
                 ("--mirror", mirror),
+                ("--bucket", bucket),
             ],
         ),
         Command::Chaos {

@@ -13,6 +13,7 @@ use commands::{
 use console::ConsoleArguments;
 use verify::VerifyArgs;
 
+use crate::bucket_command::BucketCommand;
 use crate::container::ContainerCommand;
 use crate::node_tools::LinksArgs;
 use crate::quorum_command::QuorumCommand;
@@ -41,6 +42,9 @@ pub(crate) enum Command {
     /// Follow another cluster with the same offsets: move in from Kafka, or keep a standby.
     #[command(subcommand)]
     Mirror(Box<MirrorCommand>),
+    /// Check the bucket, and list its restore points. No cluster needs to run.
+    #[command(subcommand)]
+    Bucket(BucketCommand),
     /// List, add and remove ACLs, and check what they allow.
     #[command(subcommand)]
     Acl(AclCommand),
@@ -107,6 +111,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Quorum(command) => command.run(&runtime()?),
         Command::Log(command) => command.run(&runtime()?),
         Command::Mirror(command) => command.run(&runtime()?),
+        Command::Bucket(command) => runtime()?.block_on(command.run()),
         Command::Acl(command) => command.run(&runtime()?),
         Command::User(command) => command.run(&runtime()?),
         Command::Quota(command) => command.run(&runtime()?),

@@ -2,6 +2,7 @@
 //! Kafka's tools, such as `kafka-topics.sh`, it acts as that tool.
 
 mod allocator;
+mod bucket_command;
 mod command;
 #[cfg(test)]
 mod commands_page;

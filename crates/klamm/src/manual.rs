@@ -23,7 +23,7 @@ const SUBJECTS: &[&str] = &[
     "Groups",
     "Transactions",
     "Security",
-    "Tiered storage",
+    "The bucket and tiered storage",
 ];
 
 const CONFIGURATION: &str = "\

@@ -12,6 +12,7 @@ use rpc::SocketBudget;
 use storage::{RealFileSystem, with_file_budget};
 use types::{BootId, Clock, random_uuid};
 
+use crate::bucket_command::open_bucket;
 use crate::error_text::{directory_error, port_error};
 use crate::http::{self, NodeHealth};
 use crate::listening::bind;
@@ -48,6 +49,7 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
         release: Release::current(),
         network: Arc::new(security.network.clone()),
         dialer: Arc::new(broker::TcpDialer),
+        bucket: config.bucket.as_ref().map(open_bucket).transpose()?,
         security: Arc::clone(&security),
         file_system: with_file_budget(Arc::new(RealFileSystem), shares.logs),
         clock,

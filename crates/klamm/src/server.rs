@@ -25,8 +25,9 @@ use crate::systemd::report_start;
 ///
 /// The Raft library warns of each lost heartbeat, and reports an orderly stop as an error. The network libraries warn
 /// of each stream that an unresponsive peer left open. Klamm has its own log lines for unresponsive voters and peers,
-/// and for the reason why the process exits.
-const DEFAULT_LOG: &str = "info,openraft=off,h2=error,hyper_util=error,tonic=error,tower=error,sled=error";
+/// and for the reason why the process exits. The bucket's library logs each retry.
+const DEFAULT_LOG: &str =
+    "info,openraft=off,h2=error,hyper_util=error,tonic=error,tower=error,sled=error,object_store=off";
 
 /// The maximum number of threads in tokio's blocking pool. Each request that waits for a stalled disk may occupy one
 /// thread until that log directory goes offline. If the pool ran out of threads, the runtime's worker threads would

@@ -3,10 +3,12 @@
 use std::path::Path;
 
 use admin::client_properties::Machine;
+use admin::output::note;
 use admin::text_files::read_properties_text;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use config::{
-    ConfigErrors, GatheredProperties, Properties, ServerConfig, Warning, refuse_unknown_keys, resolve_providers,
+    BucketConfig, ConfigErrors, GatheredProperties, Properties, ServerConfig, Warning, refuse_unknown_keys,
+    resolve_providers,
 };
 
 use crate::first_users_file;
@@ -14,8 +16,10 @@ use crate::kafka_format::KafkaFormat;
 
 /// Environment variables that name a file whose content is the value of a configuration key. Containers get their
 /// secrets as such files.
-const SECRET_FILES: [(&str, &str); 2] = [
+const SECRET_FILES: [(&str, &str); 4] = [
     ("KLAMM_BOOTSTRAP_SCRAM_FILE", "klamm.bootstrap.scram"),
+    ("KLAMM_BUCKET_SEAL_KEY_FILE", "klamm.bucket.seal.key"),
+    ("KLAMM_BUCKET_SECRET_KEY_FILE", "klamm.bucket.secret.key"),
     ("KLAMM_CLUSTER_SECRET_FILE", "klamm.cluster.secret"),
 ];
 
@@ -63,6 +67,18 @@ impl Settings {
         };
         let properties = settings.gather(&source, Vec::new())?;
         ServerConfig::without_security(&properties).map_err(|errors| settings.explain(&errors))
+    }
+
+    /// Reads only the bucket's settings, for `klamm bucket`. Prints the warnings about them.
+    pub(crate) fn bucket(source: &SettingsSource<'_>, variables: Vec<(String, String)>) -> Result<BucketConfig> {
+        let mut settings = Self::unread();
+        let (config, warnings) = BucketConfig::from_properties(&settings.gather(source, variables)?);
+        settings.warn(&warnings);
+        for warning in &settings.warnings {
+            note(&format!("warning: {warning}"));
+        }
+        let config = config.map_err(|errors| settings.explain(&errors))?;
+        config.context("these settings have no bucket: set klamm.bucket.url")
     }
 
     fn unread() -> Self {

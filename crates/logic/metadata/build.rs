@@ -11,6 +11,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let files = [
         "metadata_records.proto",
         "controller.proto",
+        "bucket.proto",
         "mirror_changes.proto",
         "mirror_calls.proto",
     ];

@@ -21,6 +21,7 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * <pre>
  * klamm, kafka    the bootstrap servers
  * only            the beginning of the names of the chosen scenarios
+ * part            `secured`, `tiered` or nothing
  * users           the users of the secured node
  * recordings      the folder of {@link Recordings}
  * kafka.version, node.properties, sources    for {@link Fingerprint}
@@ -28,6 +29,7 @@ import org.apache.kafka.common.protocol.ApiKeys;
  */
 public final class Differ {
     private static final String ONLY = System.getProperty("only", "");
+    private static final String PART = (" " + System.getProperty("part", "")).stripTrailing();
     private static final boolean SECURED = System.getProperty("users") != null;
 
     private final Map<Path, List<Scenario>> files = new LinkedHashMap<>();
@@ -140,7 +142,7 @@ public final class Differ {
     private static boolean reportStale(List<String> reasons) {
         reasons.forEach(reason -> System.out.println("FAIL stale recording: " + reason));
         System.out.println("The hash covers the scenario's requests and their versions, the nodes' settings, Kafka's version, and the classes that "
-            + "Fingerprint.java names.\nRecord again with `tests/compat/diff/run.sh --record" + (SECURED ? " secured" : "")
+            + "Fingerprint.java names.\nRecord again with `tests/compat/diff/run.sh --record" + PART
             + " [SCENARIO]`, and commit the recordings.\n0 passed, " + reasons.size() + " failed");
         return false;
     }
@@ -178,7 +180,7 @@ public final class Differ {
     private static void noteTime(Scenario scenario, long start) {
         String file = System.getenv("KLAMM_TIMES");
         if (file != null && !file.isEmpty()) {
-            String name = (SECURED ? "diff secured: " : "diff: ") + scenario.name();
+            String name = "diff" + PART + ": " + scenario.name();
             String line = String.format(Locale.ROOT, "%.1f %s\n", (System.nanoTime() - start) / 1e9, name);
             try {
                 Files.writeString(Path.of(file), line, StandardOpenOption.CREATE, StandardOpenOption.APPEND);

@@ -72,3 +72,33 @@ listener.name.moment.plain.sasl.jaas.config=$plain;
 listener.name.moment.plain.connections.max.reauth.ms=100
 X
 }
+
+tiered_properties() { # tiered_properties NODE LOG_DIR PORT.. : one port for clients, and one for the controller
+  cat <<X
+process.roles=broker,controller
+node.id=$1
+controller.quorum.voters=1@127.0.0.1:$4
+listeners=PLAINTEXT://127.0.0.1:$3,CONTROLLER://127.0.0.1:$4
+controller.listener.names=CONTROLLER
+log.dirs=$2
+offsets.topic.replication.factor=1
+offsets.topic.num.partitions=1
+transaction.state.log.replication.factor=1
+transaction.state.log.num.partitions=1
+transaction.state.log.min.isr=1
+controller.quorum.append.linger.ms=0
+log.initial.task.delay.ms=100
+log.retention.check.interval.ms=100
+remote.log.storage.system.enable=true
+remote.log.manager.task.interval.ms=100
+# Only Kafka reads these.
+remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage
+remote.log.metadata.manager.listener.name=PLAINTEXT
+rlmm.config.remote.log.metadata.topic.replication.factor=1
+rlmm.config.remote.log.metadata.topic.min.isr=1
+rlmm.config.remote.log.metadata.topic.num.partitions=1
+rsm.config.dir=$2-bucket
+# Only Klamm reads this.
+klamm.bucket.url=file://$2-bucket
+X
+}

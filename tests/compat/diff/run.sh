@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
-# run.sh [MODE] [secured] [SCENARIO]   compares Klamm's responses with those of Apache Kafka, field by field. Both have the same
-#                                      server.properties. scenarios/ runs on three nodes, secured/ on one node with SASL and an authorizer.
+# run.sh [MODE] [PART] [SCENARIO]      compares Klamm's responses with those of Apache Kafka, field by field. Both have the same
+#                                      server.properties. scenarios/ runs on three nodes, secured/ on one node with SASL and an authorizer,
+#                                      and tiered/ on one node with tiered storage in a directory.
 #
 # no MODE     starts only Klamm, and compares with Kafka's recorded responses. Fails if a recording is stale.
 # --live      also starts Apache Kafka, and sends it the same requests. Needs 4 GB of memory.
-# --record    like --live, and writes recordings/ and secured/recordings/, each only if its scenarios have passed.
+# --record    like --live, and writes the recordings/ of each part, if its scenarios have passed.
 # --prepare   only downloads the jars that a run without MODE needs.
 #
-# secured     only secured/.
+# PART        only `secured` or `tiered`.
 # SCENARIO    only the scenarios whose names begin with it, by default of scenarios/. Responses can show the state that earlier scenarios
 #             have left. So a run without MODE first sends those without comparing them, and --record records all files up to the
 #             scenario's.
@@ -16,7 +17,7 @@
 # KLAMM_TIMES    a file that gets a line `SECONDS NAME` for each scenario
 # KLAMM_KEEP     keeps the nodes' files and logs
 # COMPAT_HOME    where jars are kept between runs (default: ~/.cache/klamm-compat)
-# Needs a JDK and Maven. A difference that isn't in differences.txt is a failure. Each of the two parts ends with `N passed, N failed`.
+# Needs a JDK and Maven. A difference that isn't in differences.txt is a failure. Each part ends with `N passed, N failed`.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export COMPAT_HOME=${COMPAT_HOME:-$HOME/.cache/klamm-compat} BROKER_VERSION=4.4.0
@@ -25,10 +26,10 @@ KLAMM_BIN=${KLAMM_BIN:-${CARGO_TARGET_DIR:-$here/../../../target}/debug/klamm}
 . "$here/../java/jars.sh"
 . "$here/properties.sh"
 
-mode=recorded parts=(secured plain)
+mode=recorded parts=(secured tiered plain)
 case ${1:-} in --live | --record | --prepare) mode=${1#--} && shift ;; esac
-if [ "${1:-}" = secured ]; then
-  parts=(secured) && shift
+if [[ ${1:-} = secured || ${1:-} = tiered ]]; then
+  parts=("$1") && shift
 elif [ -n "${1:-}" ]; then
   parts=(plain)
 fi
@@ -54,15 +55,16 @@ trap finish EXIT
 quick=-XX:TieredStopAtLevel=1
 declare -A servers
 # One call for all clusters, because two calls could return the same port.
-read -ra unused_ports < <(free_ports 24)
+read -ra unused_ports < <(free_ports 36)
 
 start_nodes() { # start_nodes PART klamm|kafka
   local ports=("${unused_ports[@]:0:6}") nodes=(1) node name
   unused_ports=("${unused_ports[@]:6}")
-  [ "$1" = secured ] || nodes=(1 2 3)
+  [ "$1" != plain ] || nodes=(1 2 3)
   for node in "${nodes[@]}"; do
     name=$WORK/$1-$2-$node
     "$1_properties" "$node" "$name" "${ports[@]}" >"$name.properties"
+    [ "$1" != tiered ] || mkdir "$name-bucket"
     "run_$2" "$name" >"$name.out" 2>&1 </dev/null &
     node_pids+=($!)
     servers[$1-$2]+=${servers[$1-$2]:+,}127.0.0.1:${ports[node - 1]}
@@ -82,11 +84,14 @@ start_differ() { # start_differ PART
   if [ "$1" = secured ]; then
     options=("-Drecordings=$here/secured/recordings" "-Dusers=$users")
     files=("$here"/secured/{differences,permissions,queues,acls,scram,tokens,logins}.txt)
+  elif [ "$1" = tiered ]; then
+    options=("-Drecordings=$here/tiered/recordings")
+    files=("$here"/tiered/{differences,settings,records}.txt)
   fi
   "$1_properties" 1 LOG_DIR PORT{1..6} >"$WORK/$1.properties"
   timeout 1500 java "$quick" -XX:+UseSerialGC -Xmx512m -Dfile.encoding=UTF-8 -cp "$WORK/classes:$clients/*" "${options[@]}" "-Donly=$only" \
     "-Dklamm=${servers[$1-klamm]}" "-Dkafka=${servers[$1-kafka]:-}" "-Dkafka.version=$BROKER_VERSION" "-Dsources=$here" \
-    "-Dnode.properties=$WORK/$1.properties" Differ "$mode" "${files[@]}" >"$WORK/$1.result" 2>&1 &
+    "-Dpart=${1#plain}" "-Dnode.properties=$WORK/$1.properties" Differ "$mode" "${files[@]}" >"$WORK/$1.result" 2>&1 &
   differ_pids+=($!)
 }
 
@@ -118,6 +123,9 @@ if [ "$mode" = recorded ]; then
 else
   arguments=$(bash "$here/../../chaos/kafka.sh" "$WORK" java)
   mapfile -t broker <<<"$arguments"
+  # The last argument is the class path.
+  fixtures=$(jars tiered "$BROKER_VERSION" tiered)
+  broker[-1]+=$(printf ':%s' "$fixtures"/*-test-fixtures.jar)
   # One after the other, because four brokers of Kafka would compete for the cores.
   for name in "${parts[@]}"; do run_together "$name"; done
 fi

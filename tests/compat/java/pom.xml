@@ -1,5 +1,6 @@
 <!-- Names the jars; there is nothing to build with Maven. -Dkafka.version picks the client, -Ptools the command-line tools,
-     -Pstreams Kafka Streams, -Pconnect Kafka Connect with its file connectors, -Pmirror-maker MirrorMaker 2. -->
+     -Pstreams Kafka Streams, -Pconnect Kafka Connect with its file connectors, -Pmirror-maker MirrorMaker 2,
+     -Ptiered the LocalTieredStorage of Kafka's tests. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>klamm</groupId>
@@ -85,6 +86,23 @@
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-mirror</artifactId>
           <version>${kafka.version}</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>tiered</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>kafka-storage</artifactId>
+          <version>${kafka.version}</version>
+          <classifier>test-fixtures</classifier>
+        </dependency>
+        <dependency>
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>kafka-clients</artifactId>
+          <version>${kafka.version}</version>
+          <classifier>test-fixtures</classifier>
         </dependency>
       </dependencies>
     </profile>

@@ -47,6 +47,8 @@ pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
         .iter()
         // Skip the `swap` fault, which needs the binary of another release. `tests/upgrade` covers it.
         .filter(|(name, lacking)| lacking.is_none() && name != "swap" && !campaign.without.contains(name))
+        // `wipe-all` is a run of its own, in `tests/bucket`.
+        .filter(|(name, _)| name != "wipe-all")
         .map(|(name, _)| name.clone())
         .collect();
     let left_out: Vec<String> = faults

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use access::StandardAuthorizer;
+use bucket::Bucket;
 use config::ServerConfig;
 use futures::future::BoxFuture;
 use login::NodeSecurity;
@@ -15,7 +16,7 @@ use replicas::{
     ImageListener, LogManager, LogManagerError, MetadataPublisher, ReplicaFetchers, ReplicaManager, ReplicationServer,
     SharedAddressWatch, report_isr_changes,
 };
-use rpc::{Network, PeerAddress, PeerIdentity, ReplicationService, ShareService, TransactionService};
+use rpc::{Network, PeerAddress, PeerIdentity, PointService, ReplicationService, ShareService, TransactionService};
 use storage::FileSystem;
 use tokio::sync::watch;
 use types::{BootId, BrokerEpoch, Clock, ClusterId, ProducerId};
@@ -30,6 +31,7 @@ use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
 use crate::share::SharePartitions;
 use crate::share_state::{ShareLeaders, ShareStateClient};
+use crate::tier::{LogReader, Points, Tier};
 use crate::transactions::TransactionCalls;
 
 /// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead
@@ -48,6 +50,8 @@ pub struct BrokerEnvironment {
     pub network: Arc<dyn Network>,
     /// The connections on which the node is a Kafka client: those of mirrors.
     pub dialer: Arc<dyn Dialer>,
+    /// The object store that `klamm.bucket.url` names.
+    pub bucket: Option<Arc<dyn Bucket>>,
     /// The keystores, truststores and login mechanisms, loaded from `config.security`.
     pub security: Arc<NodeSecurity>,
     /// This node's identity in messages to other nodes.
@@ -168,9 +172,18 @@ impl Broker {
         let transaction_calls =
             TransactionCalls::new(&environment, &replicas, &groups, &controllers, &metrics.transactions);
         let share_state = ShareStateClient::new(&environment, &replicas, &controllers, &metrics.shares);
-        let dead_letters = DeadLetters::new(config, &replicas, &controllers, &share_state.calls, &metrics.shares);
+        let reader = LogReader::new(&replicas);
+        let dead_letters = DeadLetters::new(
+            config,
+            &replicas,
+            &reader,
+            &controllers,
+            &share_state.calls,
+            &metrics.shares,
+        );
         let share_partitions = SharePartitions::new(
             Arc::clone(&replicas),
+            Arc::clone(&reader),
             Arc::clone(config),
             Arc::clone(&share_state),
             dead_letters,
@@ -191,6 +204,10 @@ impl Broker {
             Arc::clone(&mirrors) as _,
         ];
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
+        let tier = Tier::new(&environment, &publisher, &controllers, &metrics.bucket);
+        if let Some(tier) = &tier {
+            reader.attach(tier);
+        }
         replicas.start_tasks(config, faults.clone(), queues.disk);
         tokio::spawn(Arc::clone(&controllers).compare_images());
         tokio::spawn(Arc::clone(&transaction_calls).replace_lost_markers());
@@ -239,6 +256,8 @@ impl Broker {
             share_leaders,
             share_groups,
             mirrors,
+            tier,
+            reader,
             new_uuid: Arc::clone(new_uuid),
             security: Arc::clone(&environment.security),
             faults,
@@ -256,6 +275,11 @@ impl Broker {
     /// Starts to follow the sources of the mirrors in the metadata.
     pub fn start_mirrors(&self) {
         Mirrors::start(&self.context);
+    }
+
+    /// Starts the work with the bucket, if there is one.
+    pub fn start_tier(&self) {
+        Tier::start(&self.context);
     }
 
     /// The state that the API handlers use.
@@ -286,6 +310,12 @@ impl Broker {
     #[must_use]
     pub fn shares(&self) -> Arc<dyn ShareService> {
         Arc::clone(&self.context.share_leaders) as _
+    }
+
+    /// The gRPC service for the calls about restore points, if the broker has a bucket.
+    #[must_use]
+    pub fn points(&self) -> Option<Arc<dyn PointService>> {
+        Points::service(&self.context)
     }
 
     /// A receiver for fatal faults. Its value becomes `Some` when the process must exit.
@@ -333,6 +363,11 @@ impl Broker {
 }
 
 fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &FoundLogs) -> RegisterBrokerRequest {
+    let mut features = vec![
+        environment.identity.release().to_feature(),
+        metadata::inter_broker_feature(&environment.inter_broker_listener),
+    ];
+    features.extend(environment.bucket.is_some().then(metadata::control::bucket_feature));
     RegisterBrokerRequest {
         broker_id: environment.config.node_id.0,
         incarnation_id: metadata::record::uuid_bytes(environment.new_uuid.new_uuid()),
@@ -347,11 +382,9 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
         unclean_shutdown: found.unclean,
         unclean_partitions: found.unclean_partitions.iter().map(|id| (*id).into()).collect(),
         previous_broker_epoch: found.previous_epoch.map(|epoch| epoch.0),
-        features: vec![
-            environment.identity.release().to_feature(),
-            metadata::inter_broker_feature(&environment.inter_broker_listener),
-        ],
+        features,
         previous_incarnation_lives: false,
         highest_producer_id: None,
+        has_seen_lost_metadata: false,
     }
 }

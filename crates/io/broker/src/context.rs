@@ -23,6 +23,7 @@ use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
 use crate::share::SharePartitions;
 use crate::share_state::{ShareLeaders, ShareStateClient};
+use crate::tier::{LogReader, Tier};
 use crate::transactions::TransactionCalls;
 
 /// The parts of a running broker that API handlers use.
@@ -60,6 +61,10 @@ pub struct BrokerContext {
     pub(crate) share_groups: Arc<ShareGroups>,
     /// This broker's part in the mirrors.
     pub(crate) mirrors: Arc<Mirrors>,
+    /// This broker's part in the bucket, if it has one.
+    pub(crate) tier: Option<Arc<Tier>>,
+    /// Reads records for clients, from the local logs and from the bucket.
+    pub(crate) reader: Arc<LogReader>,
     /// The keystores, truststores and login mechanisms, loaded from `config.security`.
     pub security: Arc<NodeSecurity>,
     /// Takes faults that must end the process.

@@ -15,6 +15,7 @@ mod repeated_warnings;
 mod server;
 mod share;
 mod share_state;
+mod tier;
 mod transactions;
 
 pub use apis::ApiState;
@@ -23,8 +24,8 @@ pub use clients::ClientTelemetry;
 pub use context::{ApiRequest, BrokerContext, ClientConnection, ClientSoftware, NewUuid};
 pub use coordinator::GroupCoordinator;
 pub use metrics::{
-    ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes,
-    SharePartitionValue, TimeCounts, VolumeSnapshot,
+    ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, BucketMetrics, BucketSnapshot, BucketTopic, BucketTraffic,
+    GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes, SharePartitionValue, TimeCounts, Transfers, VolumeSnapshot,
 };
 pub use mirrors::{MirrorSnapshot, MirrorTopicSnapshot};
 pub use network::{ClientStreams, connection_limits};

@@ -96,6 +96,7 @@ impl Controller {
         let heard = |node| Instant::now().checked_sub(self.quorum.last_contact(node)?);
         let deposed = before.and_then(|node| Some((node, heard(node)?)));
         self.sessions.begin_term(deposed);
+        self.restore().await;
         self.bootstrap().await;
         let image = self.image();
         for broker in image.brokers().filter(|broker| !broker.fenced) {

@@ -14,6 +14,7 @@ mod mutation_quotas;
 pub mod raft;
 mod reachability;
 mod releases;
+mod restore;
 mod service;
 mod session;
 mod sessions;
@@ -24,6 +25,7 @@ mod writer;
 
 pub use active::ControllerConfig;
 pub use first_users::FirstUsers;
+pub use restore::{RestorePoint, RestoreSource};
 pub use service::Controller;
 pub use transport::RpcRaftTransport;
 pub use write_totals::WriteTotals;

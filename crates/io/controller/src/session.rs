@@ -176,6 +176,10 @@ impl Controller {
     /// Registers a newly started broker process, or resumes the session of one that is already registered.
     async fn admit(&self, header: &PeerHeader, hello: SessionHello) -> Result<(BrokerEpoch, MetadataOffset), ToBroker> {
         let broker = BrokerId(header.node_id);
+        if self.is_restoring() && self.image().cluster_id().is_none() {
+            // Reading the point takes a while. After this answer the broker retries without a warning for each attempt.
+            return Err(ToBroker::NotActive(self.not_active()));
+        }
         self.check_seen(broker, &hello).await?;
         let applied = MetadataOffset(hello.metadata_offset);
         let image = self.image();

@@ -52,6 +52,7 @@ impl<P: Ports> BrokerRole<P> {
             file_system: Arc::clone(&environment.file_system),
             network: Arc::clone(&environment.network),
             dialer: Arc::clone(&environment.dialer),
+            bucket: environment.bucket.clone(),
             security: Arc::clone(&environment.security),
             identity: identity.clone(),
             clock: Arc::clone(&environment.clock),
@@ -68,10 +69,12 @@ impl<P: Ports> BrokerRole<P> {
             replication: Some(broker.replication()),
             transactions: Some(broker.transactions()),
             shares: Some(broker.shares()),
+            points: broker.points(),
             ..Services::default()
         };
         let serving = ports.serve_broker(bound, broker.context(), services);
         broker.start_mirrors();
+        broker.start_tier();
         let state = session.state();
         session_runtime.spawn(session.run());
         Ok(Self {

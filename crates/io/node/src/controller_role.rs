@@ -16,6 +16,7 @@ use crate::directories::{self, METADATA_LOG, NamedCluster};
 use crate::environment::NodeEnvironment;
 use crate::error::NodeError;
 use crate::ports::Ports;
+use crate::restore_source::restore_source;
 
 /// Starts the metadata quorum on this node, and serves the controller's listeners. `named` has the cluster id that was
 /// found in the node's directories.
@@ -50,6 +51,7 @@ pub(crate) async fn start<P: Ports>(
         quorum_config.registered_in = named.registered;
     }
     quorum_config.accepts_loss = config.accepts_metadata_loss;
+    quorum_config.restore_source = restore_source(config, environment);
     quorum_config.formatted_for = named.formatted;
     quorum_config.snapshot_bytes = config.quorum.snapshot_after_bytes;
     quorum_config.voters = voters(config);

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use broker::{BlockingPool, Dialer, NewUuid};
+use bucket::Bucket;
 use controller::raft::{LogIo, QuorumConfig, RaftThreads};
 use login::NodeSecurity;
 use metadata::levels::Release;
@@ -22,6 +23,8 @@ pub struct NodeEnvironment {
     pub network: Arc<dyn Network>,
     /// The connections on which the node is a Kafka client: those of mirrors.
     pub dialer: Arc<dyn Dialer>,
+    /// The object store that `klamm.bucket.url` names.
+    pub bucket: Option<Arc<dyn Bucket>>,
     /// The keystores, truststores and logins that were loaded from the configuration.
     pub security: Arc<NodeSecurity>,
     /// The file system that holds the node's logs and metadata.

@@ -62,7 +62,7 @@ pub enum NodeFault {
     #[error("{0}")]
     Broker(String),
     /// This node's Klamm release doesn't support the cluster's format level, the version of the formats that nodes
-    /// write.
+    /// write. Or the broker lacks the bucket that a topic needs.
     #[error("{0}")]
     Release(String),
     /// The controller belongs to another cluster.

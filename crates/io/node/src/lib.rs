@@ -15,6 +15,7 @@ mod environment;
 mod error;
 mod node;
 mod ports;
+mod restore_source;
 
 pub use directories::METADATA_LOG;
 pub use directory_refusal::DirectoryRefusal;

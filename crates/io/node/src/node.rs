@@ -69,10 +69,20 @@ impl<P: Ports> Node<P> {
             }
             let broker = &*node.broker.insert(broker);
             let patience = config.sessions.initial_registration_timeout;
+            let overdue = async {
+                // Beside a bucket, a blank quorum may wait for the store or for the operator, and says why (RESTORE-5).
+                if let Some(quorum) = quorum.filter(|_| config.bucket.is_some()) {
+                    let _ = quorum
+                        .images()
+                        .wait_for(|applied| applied.image.cluster_id().is_some())
+                        .await;
+                }
+                sleep(patience).await;
+            };
             tokio::select! {
                 fault = fault(quorum, Some(broker)) => return Err(fault.into()),
                 registered = broker.registered(&identity) => registered?,
-                () = sleep(patience) => return Err(NodeError::NotRegistered(patience)),
+                () = overdue => return Err(NodeError::NotRegistered(patience)),
             }
         }
         Ok(node)

@@ -46,6 +46,8 @@ pub struct BrokerShared {
     pub peers: Peers,
     /// `replica.lag.time.max.ms`.
     pub lag_time_max_ms: i64,
+    /// `klamm.bucket.copy`: the bucket gets the records of all topics.
+    pub copies: bool,
     /// Partitions whose ISR proposal waits to be sent.
     pub proposals: mpsc::Sender<TopicIdPartition>,
     /// Set when an ISR proposal didn't fit into `proposals`. The ISR reporter then scans all partitions.
@@ -121,6 +123,7 @@ impl BrokerShared {
             image: ArcSwap::from_pointee(MetadataImage::new()),
             peers: Peers::default(),
             lag_time_max_ms: i64::try_from(config.replication.replica_lag_time_max.as_millis()).unwrap_or(i64::MAX),
+            copies: config.bucket.as_ref().is_some_and(|bucket| bucket.copy),
             proposals,
             proposals_overflowed: AtomicBool::new(false),
             flushes,

@@ -37,4 +37,5 @@ pub use partition::{
     Partition, PartitionSettings, PartitionStatus, PushError, PushOutcome, REACTOR_WRITES, ReadError, ReadRequest,
     ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange,
 };
+pub use partition::{RemoteRead, TierStatus};
 pub use replication::{ReplicaFetchers, ReplicationServer, report_isr_changes};

@@ -35,6 +35,7 @@ pub use network::{DialOutcome, Network, NetworkError};
 pub use peer::{PeerIdentity, PeerRefusal};
 pub use releases::controller_releases;
 pub use services::{
-    CallRefused, ControllerService, RaftService, ReplicationService, Services, ShareService, TransactionService,
+    CallRefused, ControllerService, PointService, RaftService, ReplicationService, Services, ShareService,
+    TransactionService,
 };
 pub use socket_budget::{SocketBudget, SocketPlace};

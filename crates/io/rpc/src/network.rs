@@ -10,8 +10,8 @@ use crate::address::PeerAddress;
 use crate::link::Link;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
-    ShareReply, TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall,
+    RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 
 /// Why a call to another node got no response. The peer may still have executed it, unless the variant says otherwise.
@@ -110,6 +110,9 @@ pub trait Network: Debug + Send + Sync + 'static {
 
     /// Opens a stream for calls about share groups. `deadline` only limits the time to open the stream.
     async fn shares(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<ShareCall, ShareReply>, NetworkError>;
+
+    /// Opens a stream for the calls of one restore point. `deadline` only limits the time to open the stream.
+    async fn points(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<PointCall, PointReply>, NetworkError>;
 
     /// Tries to open a TCP connection to the address, to find out whether a process listens there.
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome;

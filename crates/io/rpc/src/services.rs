@@ -10,8 +10,8 @@ use crate::link::Link;
 use crate::peer::PeerRefusal;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
-    ShareReply, TransactionCall, TransactionReply,
+    FollowerToLeader, LeaderToFollower, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall,
+    RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 
 /// Why a call was refused. Nothing was done.
@@ -81,6 +81,13 @@ pub trait ShareService: Debug + Send + Sync + 'static {
     async fn calls(&self, link: Link<ShareReply, ShareCall>);
 }
 
+/// A broker's part in the restore points.
+#[async_trait]
+pub trait PointService: Debug + Send + Sync + 'static {
+    /// Serves the calls for one point, and returns when the stream ends.
+    async fn calls(&self, link: Link<PointReply, PointCall>);
+}
+
 /// The services on one port of a node.
 #[derive(Debug, Clone, Default)]
 pub struct Services {
@@ -94,4 +101,6 @@ pub struct Services {
     pub transactions: Option<Arc<dyn TransactionService>>,
     /// The service for calls about share groups. Only brokers have it.
     pub shares: Option<Arc<dyn ShareService>>,
+    /// The service for calls about restore points. Only brokers have it.
+    pub points: Option<Arc<dyn PointService>>,
 }

@@ -44,7 +44,7 @@ pub use log::{
 };
 pub use log::{HorizonWrite, RetentionPoint};
 pub use log::{Remains, RepairStep, RepairedSegment, SegmentCheck, SegmentRepair};
-pub use log_config::{CompactionConfig, LogConfig};
+pub use log_config::{CompactionConfig, LogConfig, Retention};
 pub use log_error::LogError;
 pub use real_file_system::RealFileSystem;
 pub use room::{Reserve, is_full};

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use types::TimestampMs;
+
 /// How a log with `cleanup.policy=compact` is compacted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CompactionConfig {
@@ -15,6 +17,24 @@ pub struct CompactionConfig {
     pub delete_retention_ms: i64,
     /// The size at which the active segment is rolled so that it can be compacted, even if it is below `segment.bytes`.
     pub roll_bytes: Option<u64>,
+}
+
+/// Limits for the age and the size of a log. `None` is no limit.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Retention {
+    /// The age of a segment's newest record, in milliseconds.
+    pub ms: Option<i64>,
+    /// The size of the segments after the oldest one.
+    pub bytes: Option<u64>,
+}
+
+impl Retention {
+    /// Segments whose records are all older than this time have expired.
+    #[must_use]
+    pub fn cutoff(self, now: TimestampMs) -> Option<TimestampMs> {
+        let limit = self.ms.filter(|limit| *limit >= 0)?;
+        Some(TimestampMs(now.0.saturating_sub(limit)))
+    }
 }
 
 /// The settings of one log: segment rolling, retention, compaction and syncing. The defaults are Kafka's.
@@ -72,6 +92,15 @@ impl Default for LogConfig {
 }
 
 impl LogConfig {
+    /// `retention.ms` and `retention.bytes`, if they apply.
+    #[must_use]
+    pub fn retention(&self) -> Retention {
+        Retention {
+            ms: self.retention_ms.filter(|_| self.delete),
+            bytes: self.retention_bytes.filter(|_| self.delete),
+        }
+    }
+
     /// Whether records are acknowledged only after they are synced. That is true only with `flush.messages=1`. With any
     /// other value, records are acknowledged before the sync, as in Kafka.
     #[must_use]

@@ -17,6 +17,7 @@ use tokio::io::{AsyncWriteExt, ReadBuf};
 use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
 
+use crate::beyond_codec::codec_version;
 use crate::decode_guard::check_response;
 use crate::{ApiKey, ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened, Pipe, varint};
 
@@ -204,13 +205,16 @@ impl Client {
             });
         };
         let mut body = self.exchange(request, version, Deadline::after(timeout)).await?;
-        self.decode_response::<R>(version, &mut body)
+        self.decode_response::<R>(codec_version(R::KEY, version), &mut body)
     }
 
     /// The oldest and newest version in which the codec (`kafka-protocol`) has both request `R` and its response.
     fn versions<R: Request>() -> (i16, i16) {
         let (request, response) = (R::VERSIONS, <R::Response as Message>::VERSIONS);
-        (request.min.max(response.min), request.max.min(response.max))
+        // ListOffsets 11 has the fields of version 10. Brokers refuse its special timestamp -6 in older versions.
+        let beyond_codec = if R::KEY == ApiKey::ListOffsets as i16 { 11 } else { 0 };
+        let newest = request.max.min(response.max).max(beyond_codec);
+        (request.min.max(response.min), newest)
     }
 
     async fn api_versions(&mut self, deadline: Deadline) -> Result<Vec<ApiRange>, ClientError> {
@@ -353,7 +357,7 @@ impl Client {
             .encode(&mut frame, R::header_version(version))
             .map_err(|error| refuse(error.to_string()))?;
         request
-            .encode(&mut frame, version)
+            .encode(&mut frame, codec_version(R::KEY, version))
             .map_err(|error| refuse(error.to_string()))?;
         let size = i32::try_from(frame.len() - 4).map_err(|_| refuse("it is larger than 2 GiB".to_owned()))?;
         if let Some(prefix) = frame.first_chunk_mut::<4>() {

@@ -16,7 +16,7 @@ use console::Console;
 use processes::{Layout, LocalCluster, NodeOptions, PortChoice};
 
 use super::supervisor::{ANSWER_WITHIN, Supervisor};
-use super::{dev_console, secure_clients};
+use super::{dev_bucket, dev_console, secure_clients};
 use crate::server::DEBUG_BUILD;
 
 /// The first client port, unless the user chooses another one or it is in use.
@@ -42,6 +42,10 @@ pub(crate) struct DevArguments {
     /// Use TLS, SCRAM and ACLs on all listeners. Certificates and passwords are generated in DIR/security.
     #[arg(long)]
     secure: bool,
+    /// Use this directory as the bucket, for tiered storage and a copy of all topics. A cluster without data is restored
+    /// from it.
+    #[arg(long, value_name = "DIR")]
+    bucket: Option<PathBuf>,
     /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
@@ -85,6 +89,11 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         arguments.data.clone()
     };
     fs::create_dir_all(&data).with_context(|| format!("can't create {}", data.display()))?;
+    let mut overrides = match &arguments.bucket {
+        Some(directory) => dev_bucket::properties(directory, &data, arguments.nodes)?,
+        None => Vec::new(),
+    };
+    overrides.extend_from_slice(&arguments.overrides);
     let choice = match arguments.port {
         _ if arguments.free_ports => PortChoice::Free,
         Some(port) => PortChoice::From(port),
@@ -106,7 +115,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         &data,
         arguments.ephemeral,
         layout,
-        &arguments.overrides,
+        &overrides,
         NodeOptions {
             security: security.as_ref().map(LocalSecurity::node_properties),
             ..NodeOptions::default()
@@ -226,6 +235,9 @@ fn announce(
     }
     if let [_, _, .., last] = pids.as_slice() {
         writeln!(out, "  kill -9 {last}    # a failover; the node is started again")?;
+    }
+    if let Some(directory) = &arguments.bucket {
+        writeln!(out, "{}", dev_bucket::hints(directory, data, arguments.ephemeral))?;
     }
     writeln!(out)?;
     if cfg!(debug_assertions) {

@@ -1,5 +1,6 @@
 //! `klamm dev`: runs a cluster of real processes on this machine, for development and tests.
 
+mod dev_bucket;
 mod dev_command;
 mod dev_console;
 mod secure_clients;

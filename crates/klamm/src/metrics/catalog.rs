@@ -96,6 +96,7 @@ fn entry(origin: Origin, row: &Row) -> MetricEntry {
         Source::Connections | Source::RequestCounts | Source::RequestQuantiles | Source::ShareAcknowledgements => {
             "broker"
         }
+        Source::Bucket(_) | Source::BucketByTopic(_) => "broker with a bucket",
         Source::Controller(_) | Source::RaftState => "controller",
         Source::ActiveController(_) => "active controller",
         Source::Replica(_) => "replica",

@@ -1,6 +1,7 @@
 //! `/metrics`: Klamm's own metrics, and metrics under the names that the JMX exporter and kafka_exporter use. The
 //! module `table` lists the metrics that use those exporters' names.
 
+mod bucket_table;
 #[cfg(test)]
 mod catalog;
 mod format;

@@ -7,8 +7,8 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use broker::{
-    BrokerSnapshot, MirrorSnapshot, MirrorTopicSnapshot, PartitionLag, ReplicaGauges, ReplicaSnapshot,
-    SharePartitionValue, TopicTraffic, VolumeSnapshot,
+    BrokerSnapshot, BucketSnapshot, BucketTopic, MirrorSnapshot, MirrorTopicSnapshot, PartitionLag, ReplicaGauges,
+    ReplicaSnapshot, SharePartitionValue, TopicTraffic, VolumeSnapshot,
 };
 use metadata::{MetadataImage, PartitionRegistration};
 use prometheus_client::collector::Collector;
@@ -82,6 +82,8 @@ pub(super) enum Source {
     /// One series for each mirrored topic, about the partitions that this broker leads.
     MirrorTopic(fn(&MirrorTopicSnapshot) -> Option<f64>),
     MirrorStates,
+    Bucket(fn(&BucketSnapshot) -> Option<f64>),
+    BucketByTopic(fn(&BucketTopic) -> u64),
     BrokerCount,
     BrokerAddresses,
     PartitionCounts,
@@ -139,9 +141,10 @@ impl Source {
             | Self::Controller(_)
             | Self::ActiveController(_)
             | Self::ReplicaCount(_)
+            | Self::Bucket(_)
             | Self::BrokerCount => &[],
             Self::Volume(_) => &["directory"],
-            Self::Topic(_) | Self::PartitionCounts => &["topic"],
+            Self::Topic(_) | Self::BucketByTopic(_) | Self::PartitionCounts => &["topic"],
             Self::Replica(_) | Self::Leader(_) | Self::Partition(_) => &["topic", "partition"],
             Self::GroupPartition(_) => &["consumergroup", "topic", "partition"],
             Self::GroupTopic(_) => &["consumergroup", "topic"],
@@ -173,6 +176,7 @@ impl Source {
         let group_topics = || groups().flat_map(|group| group.topics.iter().map(move |topic| (&group.group_id, topic)));
         let mirrors = || broker.iter().flat_map(|broker| &broker.mirrors);
         let mirrored = || mirrors().flat_map(|mirror| mirror.topics.iter().map(move |topic| (&mirror.name, topic)));
+        let bucket = broker.and_then(|broker| broker.bucket.as_ref());
         let unfenced = || {
             first
                 .iter()
@@ -246,6 +250,11 @@ impl Source {
                 let labels = [Text(mirror), Text(&topic.name), Text(topic.state)];
                 out.put(&labels, topic.partitions as f64)
             }),
+            Self::Bucket(value) => out.put(&[], bucket.and_then(value)),
+            Self::BucketByTopic(value) => bucket
+                .iter()
+                .flat_map(|bucket| &bucket.topics)
+                .try_for_each(|(name, topic)| out.put(&[Text(name.as_str())], value(topic) as f64)),
             Self::BrokerCount => out.put(&[], first.map(|_| unfenced().count() as f64)),
             Self::BrokerAddresses => unfenced().try_for_each(|broker| {
                 let listener = broker.listener(&scrape.inter_broker_listener);

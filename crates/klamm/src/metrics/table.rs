@@ -5,6 +5,7 @@
 
 use metadata::MetadataImage;
 
+use super::bucket_table::{BUCKET, TIERED_STORAGE};
 use super::mirror_table::MIRRORS;
 use super::process;
 use super::row::Kind::*;
@@ -12,11 +13,13 @@ use super::row::Source::*;
 use super::row::{Origin, Row};
 use super::share_table::SHARE_GROUPS;
 
-pub(super) const TABLE: [(Origin, &[Row]); 5] = [
+pub(super) const TABLE: [(Origin, &[Row]); 7] = [
     (Origin::Klamm, OWN),
     (Origin::Klamm, SHARE_GROUPS),
     (Origin::Klamm, MIRRORS),
+    (Origin::Klamm, BUCKET),
     (Origin::Jmx, JMX),
+    (Origin::Jmx, TIERED_STORAGE),
     (Origin::KafkaExporter, KAFKA_EXPORTER),
 ];
 

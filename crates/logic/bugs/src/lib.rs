@@ -94,6 +94,22 @@ pub enum Bug {
     MirrorSharesProducerIds,
     /// A planned stop doesn't wait for the source's last records.
     MirrorStopsEarly,
+    /// Local retention drops records that aren't in the bucket yet.
+    TierDropsAboveMark,
+    /// A replica leads although its log doesn't continue the tiered records.
+    TierLeadsWithoutPrefix,
+    /// The controller accepts a mark from a deposed leader.
+    TierMarkNotFenced,
+    /// A tiered partition reports its first local offset as the log start offset.
+    TierStartsLocally,
+    /// The sweeper deletes old pieces although a manifest lists them.
+    TierSweepsNeededPieces,
+    /// A replica that was elected cleanly reads the bucket before it leads.
+    TierElectionNeedsBucket,
+    /// A piece's trailer lacks the aborted transactions.
+    TierForgetsAborted,
+    /// Coordinators go on deciding while a restore point takes its offsets.
+    PointWithoutPause,
 }
 
 impl Bug {

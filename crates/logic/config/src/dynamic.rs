@@ -9,10 +9,8 @@ use crate::error::{ConfigError, ConfigErrors};
 use crate::key::UpdateMode;
 use crate::server::ServerConfig;
 use crate::sources::providers::is_of_provider;
+use crate::topic_tier::SAME_AS_RETENTION;
 use crate::{security, value};
-
-/// The default of `log.local.retention.ms` and `.bytes`. It means that `log.retention.ms` or `.bytes` applies.
-const SAME_AS_RETENTION: i64 = -2;
 
 /// The keys that set the size of a thread pool. A dynamic change can at most double or halve the size.
 const THREAD_POOLS: &[&str] = &[

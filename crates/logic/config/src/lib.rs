@@ -39,6 +39,7 @@ mod throttled_replicas;
 mod tight_limits;
 pub mod topic;
 pub mod topic_keys;
+mod topic_tier;
 mod validator;
 mod value;
 mod without_effect;
@@ -54,9 +55,10 @@ pub use nearest::nearest;
 pub use pattern::compile_whole_match;
 pub use quorum::{QuorumConfig, QuorumVoter};
 pub use server::{
-    DeadLetterSettings, GroupConfig, GroupLayers, LogConfig, NetworkConfig, ProcessRoles, QuotaConfig,
-    ReplicationConfig, ServerConfig, SessionConfig, ShareConfig, ShareGroupSettings, ShareStateConfig, StreamsConfig,
-    StreamsGroupSettings, TopicCreationConfig, TransactionConfig, refuse_unknown_keys,
+    BucketConfig, BucketUrl, DeadLetterSettings, GroupConfig, GroupLayers, LogConfig, NetworkConfig, ProcessRoles,
+    QuotaConfig, ReplicationConfig, RestoreChoice, ServerConfig, SessionConfig, ShareConfig, ShareGroupSettings,
+    ShareStateConfig, StoreKind, StreamsConfig, StreamsGroupSettings, TopicCreationConfig, TransactionConfig,
+    refuse_unknown_keys,
 };
 pub use share_offset_reset::ShareOffsetReset;
 pub use sources::encoding::{EncodingError, decode_properties, decode_text, is_first_line_of_utf16, without_utf8_mark};
@@ -66,5 +68,6 @@ pub use sources::properties::Properties;
 pub use sources::providers::{NoSources, ProviderSources, resolve_providers};
 pub use throttled_replicas::ThrottledReplicas;
 pub use topic::{CleanupPolicy, CompressionType, TimestampType, TopicSettings};
+pub use topic_tier::TierSettings;
 pub use validator::Validator;
 pub use without_effect::{stored_without_effect, without_effect};

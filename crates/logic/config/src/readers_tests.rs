@@ -23,6 +23,7 @@ const PRODUCT: &[&str] = &[
     "crates/logic/partition",
     "crates/logic/quota",
     "crates/logic/telemetry",
+    "crates/logic/tier",
     "crates/klamm/src/http.rs",
     "crates/klamm/src/node.rs",
     "crates/klamm/src/server.rs",
@@ -31,13 +32,14 @@ const PRODUCT: &[&str] = &[
 const FILE: &str = "process.roles=broker,controller\nnode.id=2\nlog.dirs=/a,/b\n\
     listeners=PLAINTEXT://127.0.0.1:1,OTHER://127.0.0.1:3,CONTROLLER://127.0.0.1:2\ncontroller.listener.names=CONTROLLER\n\
     listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT,CONTROLLER:PLAINTEXT\n\
-    controller.quorum.voters=2@127.0.0.1:2\n";
+    controller.quorum.voters=2@127.0.0.1:2\nklamm.bucket.url=file:///c\n";
 
 /// Keys that this test can't change on their own, because other keys would have to change with them. Each is listed
 /// with the configuration field that it sets.
 const WITH_OTHERS: &[(&str, &str)] = &[
     ("log.dir", "log_dirs"),
     ("process.roles", "roles"),
+    ("remote.log.storage.system.enable", "bucket"),
     ("security.inter.broker.protocol", "inter_broker"),
 ];
 
@@ -76,6 +78,10 @@ const VALUES: &[(&str, &str)] = &[
     ("group.consumer.assignors", "range"),
     ("group.coordinator.rebalance.protocols", "classic"),
     ("inter.broker.listener.name", "OTHER"),
+    ("klamm.bucket.endpoint", "http://127.0.0.1:5"),
+    ("klamm.bucket.restore", "none"),
+    ("klamm.bucket.seal.key", "0123456789abcdef0123456789abcdef"),
+    ("klamm.bucket.url", "file:///d"),
     ("klamm.http.listener", "127.0.0.1:5"),
     ("leader.replication.throttled.replicas", "0:1"),
     ("listeners", "PLAINTEXT://127.0.0.1:7,CONTROLLER://127.0.0.1:2"),

@@ -9,6 +9,7 @@ use crate::error::ConfigError;
 use crate::sources::properties::Properties;
 use crate::throttled_replicas::ThrottledReplicas;
 use crate::topic_keys::{TOPIC_KEYS, topic_key};
+use crate::topic_tier::{self, TierSettings};
 use crate::value;
 
 /// Checks one topic configuration's name, type and range.
@@ -38,7 +39,8 @@ where
     for (key, value) in overrides.iter() {
         validate_topic_config(key, value)?;
     }
-    let settings = TopicSettings::resolve(overrides.iter(), broker);
+    let topic = Resolver { overrides, broker };
+    let settings = topic.settings();
     if settings.min_compaction_lag_ms > settings.max_compaction_lag_ms {
         return Err(ConfigError::invalid(
             "min.compaction.lag.ms",
@@ -49,14 +51,7 @@ where
             ),
         ));
     }
-    if settings.remote_storage_enable {
-        return Err(ConfigError::invalid(
-            "remote.storage.enable",
-            "true",
-            "tiered storage is disabled in the brokers: a topic can't use it",
-        ));
-    }
-    Ok(())
+    topic_tier::check(&topic)
 }
 
 /// The value of `cleanup.policy`. With neither policy, segments are kept for ever.
@@ -149,8 +144,8 @@ pub struct TopicSettings {
     pub max_compaction_lag_ms: i64,
     /// The uncompacted share of a log at which compaction starts, 0 to 1.
     pub min_cleanable_dirty_ratio: f64,
-    /// Whether the topic uses tiered storage.
-    pub remote_storage_enable: bool,
+    /// The settings of tiered storage.
+    pub tier: TierSettings,
     /// The replicas to which the leader's replication quota applies.
     pub leader_throttled_replicas: ThrottledReplicas,
     /// The replicas to which the follower's replication quota applies.
@@ -181,13 +176,17 @@ impl Default for TopicSettings {
     }
 }
 
-struct Resolver<'a> {
+pub(crate) struct Resolver<'a> {
     overrides: Properties,
-    broker: &'a BrokerDefaults,
+    pub(crate) broker: &'a BrokerDefaults,
 }
 
 impl Resolver<'_> {
     fn settings(&self) -> TopicSettings {
+        let tier = TierSettings::resolve(self);
+        let mut cleanup_policy = self.cleanup_policy();
+        // The controller can't see a broker's own default. Compaction would remove tombstones of tiered records.
+        cleanup_policy.compact &= !tier.enabled;
         TopicSettings {
             segment_bytes: self
                 .overrides
@@ -203,7 +202,7 @@ impl Resolver<'_> {
             index_interval_bytes: self.unsigned("index.interval.bytes"),
             retention_ms: Some(self.long("retention.ms")).filter(|limit| *limit >= 0),
             retention_bytes: u64::try_from(self.long("retention.bytes")).ok(),
-            cleanup_policy: self.cleanup_policy(),
+            cleanup_policy,
             max_message_bytes: u32::try_from(self.unsigned("max.message.bytes")).unwrap_or(u32::MAX),
             max_decompressed_message_bytes: self.unsigned("max.decompressed.message.bytes"),
             compression_type: self.compression_type(),
@@ -221,7 +220,7 @@ impl Resolver<'_> {
             min_compaction_lag_ms: self.long("min.compaction.lag.ms"),
             max_compaction_lag_ms: self.long("max.compaction.lag.ms"),
             min_cleanable_dirty_ratio: self.typed("min.cleanable.dirty.ratio", value::double).unwrap_or(0.5),
-            remote_storage_enable: self.boolean("remote.storage.enable"),
+            tier,
             leader_throttled_replicas: self.throttled_replicas("leader.replication.throttled.replicas"),
             follower_throttled_replicas: self.throttled_replicas("follower.replication.throttled.replicas"),
         }
@@ -237,7 +236,7 @@ impl Resolver<'_> {
             .or_else(|| row.default_text().and_then(|text| parse(text).ok()))
     }
 
-    fn long(&self, key: &str) -> i64 {
+    pub(crate) fn long(&self, key: &str) -> i64 {
         self.typed(key, value::long).unwrap_or_default()
     }
 
@@ -249,7 +248,7 @@ impl Resolver<'_> {
         u64::try_from(self.long(key)).unwrap_or_default()
     }
 
-    fn boolean(&self, key: &str) -> bool {
+    pub(crate) fn boolean(&self, key: &str) -> bool {
         self.typed(key, value::boolean).unwrap_or_default()
     }
 
@@ -257,7 +256,7 @@ impl Resolver<'_> {
         self.typed(key, |text| Ok(text.trim().to_owned())).unwrap_or_default()
     }
 
-    fn cleanup_policy(&self) -> CleanupPolicy {
+    pub(crate) fn cleanup_policy(&self) -> CleanupPolicy {
         let text = self.text("cleanup.policy");
         let entries = value::list(&text);
         CleanupPolicy {

@@ -8,6 +8,7 @@ use crate::defaults::BrokerDefaults;
 use crate::error::Warning;
 use crate::key::{ConfigKey, Support};
 use crate::security::{is_of_tls_listener, is_security_key, needs_restart};
+use crate::server::aiven;
 use crate::sources::properties::Properties;
 use crate::topic_keys::topic_key;
 
@@ -17,7 +18,7 @@ pub(crate) const OF_ONE_LISTENER: &[&str] = &["max.connections", "max.connection
 const OWN_PACE: &str = "Klamm adapts its threads, buffers and intervals to the load: nothing needs to be set";
 const QUORUM: &str = "Klamm's metadata quorum has its own timeouts and file sizes: nothing needs to be set";
 const REPLICATION: &str = "leaders push new records to followers at once: nothing needs to be set";
-const TIERED: &str = "tiered storage isn't supported: keep records with retention.ms and retention.bytes";
+const TIERED: &str = "tiered storage is built in, with its own threads and caches: it needs only klamm.bucket.url";
 const TRANSACTIONS: &str = "the coordinator has a timer for each transaction, and requests wait for it without polling";
 const METRICS: &str =
     "Java classes can't be loaded: set klamm.http.listener, and collect the metrics from its /metrics";
@@ -76,9 +77,6 @@ const INSTEAD: &[(&[&str], &str)] = &[
             "remote.",
             "rsm.config.",
             "rlmm.config.",
-            "local.retention.",
-            "log.local.retention.",
-            "log.remote.copy.lag.",
             "follower.fetch.last.tiered.offset.enable",
         ],
         TIERED,
@@ -228,6 +226,7 @@ pub(crate) fn warnings(properties: &Properties) -> Vec<Warning> {
         });
         let instead = match acts_for_all {
             Some(_) => Some("it can't be set for one listener: set it without listener.name.NAME"),
+            None if aiven::is_taken(key, properties) => None,
             None => without_effect(key, value),
         };
         if let Some(instead) = instead {
@@ -262,7 +261,7 @@ mod tests {
     fn keys_with_the_same_alternative_share_a_warning() {
         let text = "num.io.threads=16\nnum.network.threads=3\nbackground.threads=4\nmetric.reporters=com.example.Reporter\n\
                     listener.name.a.ssl.protocol=TLS\nlistener.name.a.num.partitions=5\nlistener.name.a.max.connections=5\n\
-                    rsm.config.chunk.size=1\nremote.log.storage.system.enable=TRUE\ntransaction.max.timeout.ms=\n";
+                    rsm.config.chunk.size=1\nremote.log.reader.threads=3\ntransaction.max.timeout.ms=\n";
         let texts: Vec<String> = warnings(&Properties::parse(text))
             .iter()
             .map(ToString::to_string)
@@ -272,7 +271,7 @@ mod tests {
             ("metric.reporters", "klamm.http.listener"),
             ("listener.name.a.ssl.protocol", "TLS"),
             ("listener.name.a.num.partitions", "without listener.name"),
-            ("remote.log.storage.system.enable, rsm.config.chunk.size", "tiered"),
+            ("remote.log.reader.threads, rsm.config.chunk.size", "tiered"),
         ] {
             let found = texts.iter().find(|text| text.contains(&format!(": {named} (")));
             assert!(found.is_some_and(|text| text.contains(others)), "{named} in {texts:#?}");
@@ -282,8 +281,8 @@ mod tests {
 
     #[test]
     fn topic_keys_have_alternatives_too() {
-        assert_eq!(without_effect("remote.log.copy.disable", "true"), Some(TIERED));
-        assert_eq!(without_effect("remote.log.copy.disable", "false"), None);
+        assert!(without_effect("preallocate", "true").is_some());
+        assert_eq!(without_effect("preallocate", "false"), None);
         assert_eq!(without_effect("retention.ms", "5"), None);
     }
 }

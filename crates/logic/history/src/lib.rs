@@ -45,6 +45,7 @@ mod latency;
 mod ledger;
 mod payload;
 mod queue;
+pub mod restore;
 mod state;
 mod timeline;
 mod totals;

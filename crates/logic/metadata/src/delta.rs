@@ -76,6 +76,7 @@ impl ImageDelta {
             | Record::RemoveMirror(_)
             | Record::MirrorTopic(_)
             | Record::MirrorAcl(_)
+            | Record::BucketState(_)
             | Record::ProducerIds(_)
             | Record::FeatureLevel(_)
             | Record::ClusterLevel(_)
@@ -100,6 +101,7 @@ impl ImageDelta {
             }
             Record::Partition(record) => self.note_partition(newer, &record.topic_id, record.index),
             Record::PartitionChange(record) => self.note_partition(newer, &record.topic_id, record.index),
+            Record::TierMark(record) => self.note_partition(newer, &record.topic_id, record.index),
             Record::Config(record) => self.note_config(newer, record),
         }
     }

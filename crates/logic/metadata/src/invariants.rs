@@ -155,7 +155,12 @@ fn check_change(
     if new.leader != old.leader && new.leader_epoch == old.leader_epoch {
         return Err(("META-2", "the leader changed without a new leader epoch".to_owned()));
     }
-    if new != old && new.partition_epoch == old.partition_epoch {
+    // A mark has its own version.
+    let with_new_mark = || PartitionRegistration {
+        tier: new.tier.clone(),
+        ..old.clone()
+    };
+    if new != old && *new != with_new_mark() && new.partition_epoch == old.partition_epoch {
         return Err(("META-2", "the partition changed without a new epoch".to_owned()));
     }
     if let Some(leader) = new.leader {

@@ -28,7 +28,7 @@ const LEVELS: &[(&str, &str)] = &[
     ),
     (
         "0.3",
-        "a list of deleted topics, the check for lost metadata, the rescue of logs that were set aside, share groups, streams groups and mirrors",
+        "a list of deleted topics, the check for lost metadata, the rescue of logs that were set aside, share groups, streams groups, mirrors and the bucket",
     ),
 ];
 
@@ -51,6 +51,8 @@ impl Level {
     pub const KEEP_AND_HEAL: Self = Self(3);
     /// From this level on, the cluster may copy topics from another one.
     pub const MIRRORS: Self = Self(3);
+    /// From this level on, the cluster may keep records in a bucket.
+    pub const BUCKET: Self = Self(3);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

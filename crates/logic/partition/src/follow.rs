@@ -86,7 +86,8 @@ pub trait EpochLookup {
 
 /// Compares the replica's last offset and epoch with the leader's log. The caller has checked the request's leader
 /// epoch.
-pub(crate) fn reconcile(log: &dyn EpochLookup, request: &FollowRequest) -> FollowAnswer {
+#[must_use]
+pub fn reconcile(log: &dyn EpochLookup, request: &FollowRequest) -> FollowAnswer {
     let log_start = log.log_start_offset();
     #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::SkipEpochCheck) {

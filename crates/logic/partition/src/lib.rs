@@ -34,7 +34,9 @@ mod visibility;
 
 pub use admission::{Acks, Admission, AdmissionRefusal, ProduceAttempt, admit, admit_marker};
 pub use epoch_check::EpochMismatch;
-pub use follow::{EpochLookup, FollowAnswer, FollowRefusal, FollowRequest, committed_without_proof, truncation_target};
+pub use follow::{
+    EpochLookup, FollowAnswer, FollowRefusal, FollowRequest, committed_without_proof, reconcile, truncation_target,
+};
 pub use follower::{FollowerState, PushRefusal};
 pub use isr::{Isr, IsrChange};
 pub use last_stable_offset::{UnreplicatedTransactions, is_snapshot_usable};

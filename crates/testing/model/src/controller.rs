@@ -10,6 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use metadata::control::{AnyConfig, ControlContext, ControlDefaults, MutationAccount, Unmetered, decide_batch};
 use metadata::invariants::{check_image, check_step};
+use metadata::levels::{Level, Release};
 use metadata::proto::control_request::Request;
 use metadata::proto::{
     BootstrapRequest, ControlRequest, ControlResponse, CreateTopicItem, CreateTopicsRequest, Listener,
@@ -34,7 +35,7 @@ pub(crate) struct View {
 }
 
 impl View {
-    fn new(image: MetadataImage) -> Self {
+    pub(crate) fn new(image: MetadataImage) -> Self {
         let id = image.topic(TOPIC).map(|topic| TopicIdPartition {
             topic_id: topic.id,
             partition: PartitionIndex(0),
@@ -123,7 +124,7 @@ pub(crate) fn decide(view: &View, request: Request, min_isr: usize) -> Result<De
 }
 
 /// A cluster of three registered brokers with one partition.
-pub(crate) fn form(min_isr: usize) -> Result<Arc<View>, Violation> {
+pub(crate) fn form(min_isr: usize, level: Level) -> Result<Arc<View>, Violation> {
     let ask = |view: Arc<View>, request: Request| -> Result<Arc<View>, Violation> {
         let (views, response) = decide(&view, request, min_isr)?;
         if response.error_code != 0 {
@@ -133,7 +134,7 @@ pub(crate) fn form(min_isr: usize) -> Result<Arc<View>, Violation> {
     };
     let bootstrap = BootstrapRequest {
         cluster_id: "castle".to_owned(),
-        level: 1,
+        level: level.0,
         first_users: Vec::new(),
         first_features: Vec::new(),
     };
@@ -186,6 +187,7 @@ pub(crate) fn registration(
             port: 9092,
             security_protocol: 0,
         }],
+        features: vec![Release::current().to_feature()],
         unclean_shutdown: unclean,
         previous_broker_epoch: previous.map(|epoch| epoch.0),
         ..RegisterBrokerRequest::default()

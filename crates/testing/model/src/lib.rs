@@ -12,7 +12,7 @@
 //! The model uses no clock, no randomness and no tasks. The broker and controller code that calls the rules is replaced
 //! by a simplified version. The simulation tests the real code.
 //!
-//! [`transactions`] is a second model, which tries random orders of events.
+//! [`transactions`] is a second model, which tries random orders of events. [`tiering`] is a third, for the bucket.
 
 mod checks;
 mod controller;
@@ -24,13 +24,14 @@ mod moves;
 mod node;
 mod scenario;
 mod search;
+pub mod tiering;
 pub mod transactions;
 mod world;
 
 pub use checks::Violation;
 pub use moves::Step;
 pub use scenario::{Scenario, scenarios};
-pub use search::{Outcome, explore};
+pub use search::{Outcome, Searchable, explore};
 pub use world::{Budget, World};
 
 #[cfg(test)]

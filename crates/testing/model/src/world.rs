@@ -58,7 +58,7 @@ pub struct World {
 
 impl World {
     pub(crate) fn new(settings: Settings, budget: Budget) -> Result<Self, Violation> {
-        let view = form(settings.min_isr)?;
+        let view = form(settings.min_isr, metadata::levels::Level(1))?;
         let node = |id: i32| {
             let mut node = Node::new(BrokerId(id));
             node.alive = true;

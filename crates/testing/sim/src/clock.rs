@@ -8,6 +8,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 use types::{Clock, TimestampMs};
 
+use crate::world::World;
+
+/// A node's wall clock is wrong by less than this.
+pub(crate) const SKEW_MS: i64 = 200;
 /// The wall clock's time when a run begins.
 const EPOCH_MS: i64 = 1_700_000_000_000;
 
@@ -57,5 +61,21 @@ impl SimClock {
 impl Clock for SimClock {
     fn now(&self) -> TimestampMs {
         TimestampMs(self.wall_ms())
+    }
+}
+
+impl World {
+    /// The time on a wall clock without skew.
+    pub(crate) fn wall_time(&self) -> TimestampMs {
+        TimestampMs(wall_time(self.now_ms).0 + self.jumped_ms)
+    }
+
+    /// Sets all wall clocks ahead. Timers don't notice it.
+    pub(crate) fn jump_clocks(&mut self, ms: i64) {
+        self.jumped_ms += ms;
+        let nodes = self.hosts.values().filter_map(|host| host.running.as_ref());
+        for scope in nodes.map(|node| &node.scope).chain([&self.client_scope]) {
+            scope.clock().skew_ms.fetch_add(ms, Ordering::Relaxed);
+        }
     }
 }

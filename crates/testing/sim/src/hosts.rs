@@ -6,6 +6,7 @@ use rand::{Rng, RngCore};
 use storage::testing::MemoryFileSystem;
 use tokio::sync::watch;
 
+use crate::clock::SKEW_MS;
 use crate::fabric::NodeId;
 use crate::faults::Crash;
 use crate::invariants::Violation;
@@ -112,7 +113,10 @@ impl World {
     }
 
     fn start(&mut self, node: NodeId) -> Result<(), Violation> {
-        let (seed, skew) = (self.dice.next_u64(), self.dice.random_range(-200..200));
+        let (seed, skew) = (
+            self.dice.next_u64(),
+            self.jumped_ms + self.dice.random_range(-SKEW_MS..SKEW_MS),
+        );
         let has_damaged_identity = self.meets_damaged_identity(node);
         let Some(host) = self.hosts.get_mut(&node) else {
             return Ok(());
@@ -135,7 +139,9 @@ impl World {
                 Workload::Queues => queues::settings(),
                 Workload::Streams => streams::SETTINGS.to_owned(),
                 Workload::Mirror => mirror::SETTINGS.to_owned(),
+                Workload::Bucket => self.tiering.settings(),
             },
+            bucket: (self.scenario.workload == Workload::Bucket).then(|| self.tiering.bucket(node)),
             release: host.release.clone(),
             has_broker: host.has_broker,
         };

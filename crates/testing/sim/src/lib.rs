@@ -19,6 +19,7 @@
 //! code, dispatch table and handlers (`entrance`). Consumer groups are included. The transactional clients are a
 //! separate workload, in `transactions`. A third workload, in `keeping`, has damaged files and an administrator.
 //! `queues` has a share group, and `streams` a streams group. `mirror` has several clusters, of which one follows another.
+//! `tiering` has a bucket.
 
 mod campaign;
 mod clients;
@@ -44,6 +45,7 @@ mod scope;
 mod steps;
 mod stream;
 mod streams;
+mod tiering;
 mod trace;
 mod transactions;
 mod view;

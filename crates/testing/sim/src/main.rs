@@ -18,7 +18,7 @@ const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
 const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--streams] [--mirror] \
-    [--seeds N] [--first F] [--jobs J]";
+    [--bucket] [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
 #[derive(Clone, Copy)]
@@ -30,7 +30,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 6] = [
+const WORKLOADS: [Workload; 7] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -60,6 +60,11 @@ const WORKLOADS: [Workload; 6] = [
         flag: "--mirror",
         scenario: Scenario::with_mirror,
         test: "one_mirror_seed",
+    },
+    Workload {
+        flag: "--bucket",
+        scenario: Scenario::with_bucket,
+        test: "one_bucket_seed",
     },
 ];
 

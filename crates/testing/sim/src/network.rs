@@ -9,8 +9,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
-    ShareReply, TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall,
+    RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 use rpc::{CallRefused, DialOutcome, Link, Network, NetworkError, PeerAddress, Services};
 use tokio::sync::oneshot;
@@ -323,6 +323,15 @@ impl Network for SimNetwork {
         let opened = self.open(to, deadline, move |process, link| {
             let shares = services_at(process, port)?.shares?;
             Some(async move { shares.calls(link).await })
+        });
+        Ok(opened.await?.0)
+    }
+
+    async fn points(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<PointCall, PointReply>, NetworkError> {
+        let port = to.port;
+        let opened = self.open(to, deadline, move |process, link| {
+            let points = services_at(process, port)?.points?;
+            Some(async move { points.calls(link).await })
         });
         Ok(opened.await?.0)
     }

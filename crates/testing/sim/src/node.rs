@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use ::node::{Entropy, NodeEnvironment, NodeThreads, PortError, Ports};
 use broker::{BrokerContext, ClientStreams};
+use bucket::Bucket;
 use config::{Listener, Properties, ServerConfig};
 use controller::Controller;
 use controller::raft::MetadataQuorum;
@@ -38,6 +39,7 @@ pub(crate) struct Boot {
     pub(crate) synced: bool,
     /// Broker properties that override the simulation's defaults.
     pub(crate) settings: String,
+    pub(crate) bucket: Option<Arc<dyn Bucket>>,
     pub(crate) release: Release,
     pub(crate) has_broker: bool,
 }
@@ -97,6 +99,7 @@ impl Node {
                 location: boot.location.clone(),
                 clock: clock.clone(),
             }),
+            bucket: boot.bucket.clone(),
             file_system: Arc::new(disk),
             clock: Arc::new(clock.clone()),
             entropy: Entropy::Seed(boot.seed),

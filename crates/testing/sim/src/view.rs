@@ -14,12 +14,14 @@ use crate::node::Node;
 use crate::queues::LETTERS;
 use crate::transactions::TABLE;
 
+/// The topic of the group coordinators.
+pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The topic of the transaction coordinators.
 pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 /// The topic of the share-partitions' states.
 pub(crate) const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// The topics that are compacted.
-const COMPACTED: [&str; 3] = ["__consumer_offsets", TRANSACTIONS_TOPIC, TABLE];
+const COMPACTED: [&str; 3] = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, TABLE];
 
 /// One replica.
 #[derive(Debug, Clone)]
@@ -30,7 +32,11 @@ pub(crate) struct ReplicaView {
     pub(crate) id: TopicIdPartition,
     pub(crate) is_leader: bool,
     pub(crate) leader_epoch: LeaderEpoch,
+    /// The first offset for clients. With tiered records, it is below the local `log_start`.
+    pub(crate) first_offset: Offset,
     pub(crate) log_start: Offset,
+    /// The replica may drop its records below this offset.
+    pub(crate) tiered_end: Offset,
     pub(crate) high_watermark: Offset,
     pub(crate) last_stable_offset: Offset,
     pub(crate) log_end: Offset,
@@ -70,7 +76,9 @@ impl NodeView {
                     id: partition.id(),
                     is_leader: status.is_leader,
                     leader_epoch: status.leader_epoch,
+                    first_offset: partition.gauges().log_start_offset,
                     log_start: status.log_start_offset,
+                    tiered_end: Offset(partition.tier_status().mark.map_or(0, |mark| mark.tiered_end)),
                     high_watermark: status.high_watermark,
                     last_stable_offset: Offset(status.high_watermark.0 - partition.gauges().last_stable_offset_lag),
                     log_end: status.log_end_offset,

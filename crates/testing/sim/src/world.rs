@@ -26,6 +26,7 @@ use crate::panics;
 use crate::queues::SharedQueue;
 use crate::run::Counts;
 use crate::scope::Scope;
+use crate::tiering::Tiering;
 use crate::trace::Trace;
 use crate::view::{NodeView, ReplicaView, event_partitions, newest_image, voters, watched_partitions};
 
@@ -47,6 +48,8 @@ pub enum Workload {
     Streams,
     /// Two clusters, of which one mirrors the other.
     Mirror,
+    /// Tiered and copied topics, and restores from the bucket.
+    Bucket,
 }
 
 /// The settings of a run.
@@ -86,17 +89,20 @@ impl Scenario {
 pub(crate) struct World {
     pub(crate) scenario: Scenario,
     pub(crate) now_ms: u64,
+    /// How far all wall clocks have jumped ahead.
+    pub(crate) jumped_ms: i64,
     pub(crate) trace: Trace,
     pub(crate) history: History,
     pub(crate) fabric: Arc<Fabric>,
     pub(crate) location: Location,
     pub(crate) clients: Clients,
-    client_scope: Scope,
+    pub(crate) client_scope: Scope,
     pub(crate) dice: StdRng,
     pub(crate) hosts: BTreeMap<NodeId, Host>,
     pub(crate) invariants: Invariants,
     pub(crate) keeping: Keeping,
     pub(crate) queue: SharedQueue,
+    pub(crate) tiering: Tiering,
     /// The replicas at the last check.
     pub(crate) replicas: Vec<ReplicaView>,
     pub(crate) counts: Counts,
@@ -167,6 +173,7 @@ impl World {
         Ok(Self {
             scenario,
             now_ms: 0,
+            jumped_ms: 0,
             trace,
             history,
             fabric,
@@ -178,6 +185,7 @@ impl World {
             invariants: Invariants::default(),
             keeping: Keeping::default(),
             queue: SharedQueue::default(),
+            tiering: Tiering::new(scenario.seed),
             replicas: Vec::new(),
             counts: Counts::default(),
             next_look: 0,
@@ -233,6 +241,7 @@ impl World {
 
     fn slice(&mut self) -> Result<(), Violation> {
         self.fabric.set_slice(self.now_ms);
+        self.advance_bucket();
         self.start_and_stop()?;
         let until = self.now_ms + SLICE_MS;
         self.client_scope.run_until(until);
@@ -283,6 +292,9 @@ impl World {
         let checked = if self.scenario.is_keeping() {
             let checked = self.invariants.check_roles(&views, &running, &self.history, &ailing);
             checked.and_then(|()| self.watch(&views))
+        } else if self.scenario.workload == Workload::Bucket {
+            let checked = self.invariants.check(&views, &running, &self.history, &ailing);
+            checked.and_then(|()| self.watch_bucket(&views))
         } else {
             self.invariants.check(&views, &running, &self.history, &ailing)
         };
@@ -320,7 +332,7 @@ impl World {
         let Some(image) = newest_image(views) else { return };
         let voters = voters(views);
         for (node, host) in self.hosts.iter_mut().filter(|(_, host)| host.dirty) {
-            let partitions = if self.scenario.is_keeping() {
+            let partitions = if matches!(self.scenario.workload, Workload::Keeping | Workload::Bucket) {
                 image.partitions_of(types::BrokerId(*node)).collect()
             } else {
                 watched_partitions(&image)

@@ -21,6 +21,14 @@ use super::trail::Trail;
 /// The environment variable that overrides the kernel's boot id for a node. It makes a simulated power cut look like a
 /// reboot.
 const BOOT_ID: &str = "KLAMM_BOOT_ID";
+/// A local node never inherits these variables, with or without `KAFKA_`. On a production machine, it would write its
+/// own restore points beside the real ones.
+const BUCKET_VARIABLES: [&str; 4] = [
+    "KLAMM_BUCKET_COPY",
+    "KLAMM_BUCKET_RESTORE",
+    "KLAMM_BUCKET_URL",
+    "REMOTE_LOG_STORAGE_SYSTEM_ENABLE",
+];
 /// The time limit for a readiness check.
 const READY_ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
@@ -159,6 +167,9 @@ impl NodeProcess {
         command.arg("server").arg(&self.properties);
         for assignment in &self.overrides {
             command.arg("--override").arg(assignment);
+        }
+        for name in BUCKET_VARIABLES {
+            command.env_remove(name).env_remove(format!("KAFKA_{name}"));
         }
         command.envs(self.clock.iter().flat_map(Clock::environment));
         if let Some(id) = self.disks.as_ref().and_then(NodeDisks::boot_id) {

@@ -73,6 +73,10 @@ impl ChaosArgs {
         self.chaos.iter().any(|kind| kind.damages_files())
     }
 
+    pub(super) fn wipes_all(&self) -> bool {
+        self.chaos.contains(&FaultKind::WipeAll)
+    }
+
     /// The properties for every node of the test cluster. Those of the user come last, so that they win.
     pub(super) fn node_overrides(&self, administer: bool) -> Vec<String> {
         let scrub = FREQUENT_SCRUB.into_iter().filter(|_| self.damages_files());

@@ -8,7 +8,8 @@ use anyhow::{Context as _, Result};
 use flate2::Compression;
 use flate2::bufread::MultiGzDecoder;
 use flate2::write::GzEncoder;
-use history::Entry;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 /// The name of the file in the folder of `--out`.
 pub(super) const HISTORY_FILE: &str = "history.jsonl.gz";
@@ -33,7 +34,7 @@ impl HistoryWriter {
     }
 
     /// Appends an event as one line of JSON.
-    pub(super) fn write(&mut self, entry: &Entry) -> Result<()> {
+    pub(super) fn write(&mut self, entry: &impl Serialize) -> Result<()> {
         self.line.clear();
         serde_json::to_writer(&mut self.line, entry)?;
         self.line.push(b'\n');
@@ -48,7 +49,7 @@ impl HistoryWriter {
 }
 
 /// Passes each event of a history to `take`. The file may also be uncompressed.
-pub(super) fn read_history(path: &Path, mut take: impl FnMut(&Entry) -> Result<()>) -> Result<()> {
+pub(super) fn read_history<E: DeserializeOwned>(path: &Path, mut take: impl FnMut(&E) -> Result<()>) -> Result<()> {
     let file = File::open(path).with_context(|| format!("can't read {}", path.display()))?;
     let mut plain = BufReader::new(file);
     let compressed = plain
@@ -66,7 +67,7 @@ pub(super) fn read_history(path: &Path, mut take: impl FnMut(&Entry) -> Result<(
         if line.trim().is_empty() {
             continue;
         }
-        let entry: Entry = serde_json::from_str(&line).with_context(place)?;
+        let entry: E = serde_json::from_str(&line).with_context(place)?;
         take(&entry).with_context(place)?;
     }
     Ok(())

@@ -10,6 +10,7 @@
 //! * `queue`: a share group on the run's topic, with members that are killed.
 //! * `administrator`: changes a third topic during the faults. `probe`: its client, which sends single requests.
 //! * `mirror`: a second cluster that mirrors the first, and the cutover of all clients.
+//! * `wipe_all`: a run of its own, in which all disks are lost and blank nodes restore from a bucket.
 //! * `replica_files`: compares the replicas on disk. `rest`: checks at the end that the cluster needs no care.
 //! * `closing`: closes a consumer, and checks that its last requests are answered.
 //! * `recorder`: a thread that writes the history, checks each event, and collects statistics over time.
@@ -41,5 +42,6 @@ mod summary;
 mod test_cluster;
 mod transactions;
 mod verify_command;
+mod wipe_all;
 
 pub use verify_command::VerifyArgs;

@@ -23,7 +23,7 @@ const SESSION_TIMEOUT_MS: u32 = 10_000;
 /// Kafka's internal topic for consumer groups.
 pub(super) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// Kafka's internal topic for transactions.
-const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
+pub(super) const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
 /// The settings of a run.
 #[derive(Debug, Clone)]

@@ -55,6 +55,7 @@ impl LoneBroker {
         pool: BlockingPool,
     ) -> Self {
         let environment = BrokerEnvironment {
+            bucket: None,
             dialer: Arc::new(wire::TcpDialer),
             config: Arc::new(lone_config(paths)),
             file_system,

@@ -37,5 +37,6 @@ mod secured_fixture;
 
 pub(crate) use exchange::{ApiFault, Handled, Handling};
 pub(crate) use groups::find_coordinator::ensure_offsets_topic;
+pub(crate) use internal_topics::is_internal;
 pub use state::ApiState;
 pub(crate) use table::{api_name, dispatch};

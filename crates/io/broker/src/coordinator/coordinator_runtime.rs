@@ -14,6 +14,7 @@ use super::coordinator_kind::{CoordinatorKind, Request, Response, Topic};
 use super::load_round::LoadRound;
 use super::partition_log::PartitionLog;
 use super::shard_clock::ShardClock;
+use super::shard_gate::ShardGate;
 use super::shard_handle::{ShardHandle, Write};
 use super::shard_task::ShardTask;
 
@@ -33,6 +34,7 @@ pub(super) struct CoordinatorRuntime<Kind: CoordinatorKind> {
     /// Held while the coordinator's topic is being created, so that only one of many requests creates it.
     creation: tokio::sync::Mutex<()>,
     shards: RwLock<HashMap<PartitionIndex, LedShard<Kind>>>,
+    pub(super) gate: ShardGate,
 }
 
 impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
@@ -43,6 +45,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
             replicas,
             creation: tokio::sync::Mutex::new(()),
             shards: RwLock::default(),
+            gate: ShardGate::default(),
         }
     }
 
@@ -158,6 +161,10 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
             if registration.leader != Some(self.replicas.shared().local) || shards.contains_key(&index) {
                 continue;
             }
+            // The replica doesn't lead yet, so its shard would end at once. The next mark starts the shard.
+            if registration.tier.as_ref().is_some_and(|mark| mark.is_restoring) {
+                continue;
+            }
             let id = TopicIdPartition {
                 topic_id: topic.id,
                 partition: index,
@@ -200,7 +207,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
             images,
             clock,
         );
-        tokio::spawn(task.in_round(Arc::clone(round)).run());
+        tokio::spawn(task.in_round(Arc::clone(round)).behind(self.gate.clone()).run());
         Some(handle)
     }
 }

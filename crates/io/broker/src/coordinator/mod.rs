@@ -25,6 +25,7 @@ mod load_round;
 mod loader;
 mod partition_log;
 mod shard_clock;
+mod shard_gate;
 mod shard_handle;
 mod shard_log;
 mod shard_metrics;

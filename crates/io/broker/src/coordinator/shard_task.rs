@@ -20,6 +20,7 @@ use super::image_view::{ImageSource, ImageView};
 use super::load_round::LoadRound;
 use super::loader::{LoadError, load, replay};
 use super::shard_clock::ShardClock;
+use super::shard_gate::ShardGate;
 use super::shard_handle::{Operation, Phase, ShardHandle, ShardState, Write};
 use super::shard_log::{InTransaction, ShardLog};
 use super::shard_metrics::ShardMetrics;
@@ -61,6 +62,7 @@ pub(super) struct ShardTask<Kind: CoordinatorKind> {
     /// Load totals for one log line, shared with the shards that started loading at the same time. Dropped when this
     /// shard is loaded.
     round: Option<Arc<LoadRound>>,
+    gate: ShardGate,
 }
 
 impl<Kind: CoordinatorKind> ShardTask<Kind> {
@@ -92,6 +94,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             removal_at: None,
             metrics: ShardMetrics::new(kind.metrics()),
             round: None,
+            gate: ShardGate::default(),
             kind,
         };
         (task, ShardHandle { operations, state })
@@ -100,6 +103,12 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
     /// Adds this shard to `round`, a set of shards that load together and share one summary log line.
     pub(super) fn in_round(mut self, round: Arc<LoadRound>) -> Self {
         self.round = Some(round);
+        self
+    }
+
+    /// Makes the shard handle events only while `gate` is open.
+    pub(super) fn behind(mut self, gate: ShardGate) -> Self {
+        self.gate = gate;
         self
     }
 
@@ -119,6 +128,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         loop {
             match load::<Kind>(self.partition, &*self.log, &mut self.shard).await {
                 Ok(records) => {
+                    let _pass = self.gate.pass().await;
                     self.on_loaded(records, began.elapsed());
                     return true;
                 }
@@ -165,11 +175,13 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
     /// Waits for one event and handles it. Returns false if the task must stop, for example because this broker lost
     /// the leadership.
     async fn step(&mut self) -> bool {
+        let pass = self.gate.pass().await;
         self.log.arm();
         let Some(offsets) = self.log.offsets() else {
             return false;
         };
         self.on_high_watermark(offsets.high_watermark);
+        drop(pass);
         let timer = self.shard.next_deadline().map(|at| self.clock.instant(at));
         let wake_at = [timer, self.held.next_deadline(), self.removal_at]
             .into_iter()
@@ -177,27 +189,37 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             .min();
         let log = Arc::clone(&self.log);
         let state = Arc::clone(&self.state);
-        loop {
+        let mut has_deleted_topics = false;
+        let operation = loop {
             tokio::select! {
                 () = log.woken() => {}
-                () = state.wake.notified() => self.remove_deleted_topics(),
+                () = state.wake.notified() => has_deleted_topics = true,
                 () = sleep_until(wake_at.unwrap_or_else(Instant::now)), if wake_at.is_some() => {}
                 operation = self.operations.recv() => {
                     let Some(operation) = operation else { return false };
-                    let is_scrape = Kind::is_scrape(&operation.request);
+                    if !Kind::is_scrape(&operation.request) {
+                        break Some(operation);
+                    }
+                    // A metrics scrape changes nothing, so the loop just waits for the next event. Starting a new
+                    // step would take the partition's lock, and a scrape must never wait for that lock (SCRAPE-1).
                     self.decide(operation);
-                    if is_scrape {
-                        // A metrics scrape changes nothing, so the loop just waits for the next event. Starting a new
-                        // step would take the partition's lock, and a scrape must never wait for that lock (SCRAPE-1).
-                        continue;
-                    }
-                    for _ in 1..OPERATIONS_PER_STEP {
-                        let Ok(operation) = self.operations.try_recv() else { break };
-                        self.decide(operation);
-                    }
+                    continue;
                 }
             }
-            break;
+            break None;
+        };
+        let _pass = self.gate.pass().await;
+        if has_deleted_topics {
+            self.remove_deleted_topics();
+        }
+        if let Some(operation) = operation {
+            self.decide(operation);
+            for _ in 1..OPERATIONS_PER_STEP {
+                let Ok(operation) = self.operations.try_recv() else {
+                    break;
+                };
+                self.decide(operation);
+            }
         }
         self.on_time();
         self.metrics.set_entries(self.shard.entry_count());
@@ -211,7 +233,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         }
         let token = ReplyToken(self.next_token);
         self.next_token += 1;
-        if self.removal_at.is_some() {
+        if self.removal_at.is_some() && !Kind::is_scrape(&operation.request) {
             self.remove_deleted_topics();
         }
         self.waiting.insert(token, operation.response);

@@ -16,6 +16,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId};
 use super::coordinator_kind::CoordinatorKind;
 use super::coordinator_runtime::CoordinatorRuntime;
 use super::image_view::ImageView;
+use super::shard_gate::ShardGate;
 use super::shard_metrics::LoadMetrics;
 use crate::metrics::ShareMetrics;
 
@@ -143,6 +144,11 @@ impl ShareCoordinator {
     /// The lock for creating `__share_group_state`.
     pub(crate) fn creation(&self) -> &tokio::sync::Mutex<()> {
         self.runtime.creation()
+    }
+
+    /// Pauses this coordinator's shards for a restore point.
+    pub(crate) fn gate(&self) -> &ShardGate {
+        &self.runtime.gate
     }
 
     pub(crate) fn on_image(&self, image: &MetadataImage, delta: &ImageDelta) {

@@ -16,6 +16,7 @@ use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, ProducerIdAndEpo
 use super::coordinator_kind::CoordinatorKind;
 use super::coordinator_runtime::CoordinatorRuntime;
 use super::image_view::ImageView;
+use super::shard_gate::ShardGate;
 use super::shard_metrics::LoadMetrics;
 use crate::metrics::TransactionMetrics;
 use crate::transactions::TransactionCalls;
@@ -37,6 +38,10 @@ struct TransactionKind {
 impl TransactionCluster for ImageView {
     fn transaction_version(&self) -> u16 {
         KafkaFeature::named(TRANSACTION_VERSION).map_or(0, |feature| feature.level(&self.image))
+    }
+
+    fn first_producer_id(&self) -> ProducerId {
+        ProducerId(self.image.restore().map_or(0, |restore| restore.first_producer_id))
     }
 }
 
@@ -189,6 +194,11 @@ impl TransactionCoordinator {
     /// The lock for creating `__transaction_state`.
     pub(crate) fn creation(&self) -> &tokio::sync::Mutex<()> {
         self.runtime.creation()
+    }
+
+    /// Pauses this coordinator's shards for a restore point.
+    pub(crate) fn gate(&self) -> &ShardGate {
+        &self.runtime.gate
     }
 
     pub(crate) fn on_image(&self, image: &MetadataImage, delta: &ImageDelta) {

@@ -35,7 +35,14 @@ impl Queue {
         let lone = LoneBroker::with_topics(&[SOURCE, LETTERS]).await;
         let (broker, metrics) = (lone.context(), ShareMetrics::default());
         let calls = &broker.share_state.calls;
-        let writer = DeadLetters::new(&broker.config, &broker.replicas, &broker.controllers, calls, &metrics);
+        let writer = DeadLetters::new(
+            &broker.config,
+            &broker.replicas,
+            &broker.reader,
+            &broker.controllers,
+            calls,
+            &metrics,
+        );
         let queue = Self { lone, writer, metrics };
         queue.set_group(TOPIC_NAME, LETTERS).await;
         queue.set_topic(ACCEPTS, "true").await;

@@ -10,7 +10,7 @@ use metadata::proto::CreateTopicItem;
 use partition::IsolationLevel;
 use prometheus_client::metrics::gauge::Gauge;
 use records::{Tail, batches};
-use replicas::{ControllerClient, Partition, ReadError, ReadRequest, ReplicaManager};
+use replicas::{ControllerClient, Partition, ReadRequest, ReplicaManager};
 use rpc::proto::ShareCall;
 use rpc::proto::share_call::Call;
 use thiserror::Error;
@@ -25,6 +25,7 @@ use crate::own_topics::{create_topic, setting};
 use crate::peer_calls::LeaderCalls;
 use crate::repeated_warnings::RepeatedWarnings;
 use crate::share_state::call_about;
+use crate::tier::{LogReadError, LogReader, awaits_download};
 
 /// Maximum number of batches that are being read, built or appended. It bounds the memory for letters.
 const BATCHES_MAX: usize = 16;
@@ -84,7 +85,7 @@ enum Failure {
     #[error("this broker no longer has the source partition")]
     NoSource,
     #[error("the source partition can't be read: {0}")]
-    Read(#[from] ReadError),
+    Read(#[from] LogReadError),
     #[error("the letters can't be built: {0}")]
     Build(#[from] records::BatchError),
     #[error("{0} is compacted, which would delete a letter without a key: set its cleanup.policy to delete")]
@@ -98,6 +99,7 @@ enum Failure {
 pub(crate) struct DeadLetters {
     config: Arc<ServerConfig>,
     replicas: Arc<ReplicaManager>,
+    reader: Arc<LogReader>,
     controllers: Arc<ControllerClient>,
     calls: Arc<LeaderCalls<ShareCall>>,
     metrics: ShareMetrics,
@@ -126,6 +128,7 @@ impl DeadLetters {
     pub(crate) fn new(
         config: &Arc<ServerConfig>,
         replicas: &Arc<ReplicaManager>,
+        reader: &Arc<LogReader>,
         controllers: &Arc<ControllerClient>,
         calls: &Arc<LeaderCalls<ShareCall>>,
         metrics: &ShareMetrics,
@@ -133,6 +136,7 @@ impl DeadLetters {
         Arc::new(Self {
             config: Arc::clone(config),
             replicas: Arc::clone(replicas),
+            reader: Arc::clone(reader),
             controllers: Arc::clone(controllers),
             calls: Arc::clone(calls),
             metrics: metrics.clone(),
@@ -239,7 +243,7 @@ impl DeadLetters {
     /// Reads batches of the source partition. Also returns the offset below which the log has nothing else, from `from`
     /// on.
     async fn read(&self, source: &Partition, from: Offset) -> Result<(Vec<Bytes>, Offset), Failure> {
-        let log_start = source.status().log_start_offset;
+        let log_start = source.read_view().log_start_offset;
         if from < log_start {
             return Ok((Vec::new(), log_start));
         }
@@ -252,9 +256,10 @@ impl DeadLetters {
             from_follower: false,
             isolation: IsolationLevel::ReadUncommitted,
         };
-        let read = source
-            .read(&request, self.replicas.reads_of(source.directory()))
-            .await?;
+        let read = self.reader.read(source, &request).await?;
+        if awaits_download(&read) {
+            return Err(LogReadError::Waiting.into());
+        }
         let found = read
             .records
             .iter()
@@ -263,7 +268,7 @@ impl DeadLetters {
         let read_to = last.map_or(read.high_watermark, |batch| batch.header.next_offset());
         if read_to <= from {
             // A new leader's high watermark may still be below the record.
-            return Err(ReadError::from(partition::ReadRefusal::OffsetNotAvailable).into());
+            return Err(LogReadError::Local(partition::ReadRefusal::OffsetNotAvailable.into()).into());
         }
         Ok((read.records, read_to))
     }

@@ -13,7 +13,7 @@ use prometheus_client::registry::Registry;
 use replicas::ReplicaMetrics;
 
 use super::request_times::RequestTimes;
-use super::{ShareMetrics, TransactionMetrics};
+use super::{BucketMetrics, ShareMetrics, TransactionMetrics};
 
 /// Labels of per-API metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -50,6 +50,8 @@ pub struct BrokerMetrics {
     pub(crate) group_load_seconds: LoadSeconds,
     /// The number of records that were replayed to load partitions of the offsets topic.
     pub group_loaded_records: Counter,
+    /// The traffic with the bucket.
+    pub bucket: Arc<BucketMetrics>,
     pub(crate) transactions: TransactionMetrics,
     pub(crate) shares: ShareMetrics,
 }

@@ -14,6 +14,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, timeout_at};
 use types::{BrokerId, Offset, PartitionIndex, TopicName};
 
+use super::bucket_snapshot::{BucketSnapshot, bucket_snapshot};
 use super::group_lag::group_lags;
 use super::share_lag::records_in_flight;
 use super::{ApiLabels, BrokerMetrics, GroupLag, SharePartitionValue, TimeCounts};
@@ -76,6 +77,8 @@ pub struct BrokerSnapshot {
     pub shares: ShareCounts,
     /// This broker's part in each mirror.
     pub mirrors: Vec<MirrorSnapshot>,
+    /// This broker's part in the bucket, if it has one.
+    pub bucket: Option<BucketSnapshot>,
     /// The volumes of the online data directories.
     pub volumes: Vec<VolumeSnapshot>,
     /// The number of open client connections, by listener.
@@ -140,6 +143,7 @@ impl BrokerScraper {
             share_records_in_flight: records_in_flight(broker, &image),
             shares: broker.share_partitions.counts(),
             mirrors: mirror_snapshots(broker, &image),
+            bucket: bucket_snapshot(broker),
             volumes: self.volumes(broker).await,
             image,
             metrics,

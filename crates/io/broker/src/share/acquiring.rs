@@ -127,10 +127,10 @@ impl LedPartition {
         }
     }
 
-    /// Reads batches into the cache. Fails with `None` if there are none.
+    /// Reads batches into the cache. Fails with `None` if there are none, or if they are on their way from the bucket.
+    /// Their arrival wakes the share-partition like an append.
     async fn read(&self, replica: &Partition, request: &ReadRequest) -> Result<(), Option<ErrorCode>> {
-        let pool = self.services.replicas.reads_of(replica.directory());
-        let read = replica.read(request, pool).await;
+        let read = self.services.reader.read(replica, request).await;
         // The log start may have passed the offset. The next look at the log's offsets sees that.
         let read = read.map_err(|error| Some(error.code()).filter(|code| *code != ErrorCode::OffsetOutOfRange))?;
         let mut state = self.lock();

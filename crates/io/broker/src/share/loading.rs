@@ -10,11 +10,12 @@ use coordinator::share_state::ShareState;
 use partition::IsolationLevel;
 use replicas::{KafkaError, ListOffsetsTarget};
 use share::{RecordState, SharePartition, StateBatch};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use types::{ErrorCode, LeaderEpoch, Offset};
 
 use super::led_partition::LedPartition;
 use super::services::millis;
+use crate::tier::SearchLimit;
 
 /// The pause before the coordinator or the log is asked again.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(20);
@@ -96,9 +97,13 @@ impl LedPartition {
     async fn reset_offset(&self) -> Result<Offset, ErrorCode> {
         let offset_reset = self.lock().settings.offset_reset;
         let replica = self.services.replica(self.key.partition)?;
-        let pool = self.services.replicas.reads_of(replica.directory());
+        let limit = SearchLimit {
+            since: Instant::now(),
+            timeout: None,
+        };
+        let reader = &self.services.reader;
         let list = async |target| {
-            let listed = replica.list_offset(target, IsolationLevel::ReadUncommitted, None, pool);
+            let listed = reader.list_offset(&replica, target, IsolationLevel::ReadUncommitted, None, limit);
             let listed = listed.await.map_err(|error| error.code())?;
             Ok::<_, ErrorCode>(listed.map(|(_, offset, _)| offset))
         };

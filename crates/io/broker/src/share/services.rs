@@ -13,11 +13,13 @@ use types::{ErrorCode, TimestampMs, TopicIdPartition};
 
 use crate::dead_letters::DeadLetters;
 use crate::share_state::ShareStateClient;
+use crate::tier::LogReader;
 
 /// The parts of the broker that share-partitions use.
 #[derive(Debug)]
 pub(super) struct Services {
     pub(super) replicas: Arc<ReplicaManager>,
+    pub(super) reader: Arc<LogReader>,
     pub(super) config: Arc<ServerConfig>,
     pub(super) state: Arc<ShareStateClient>,
     pub(super) dead_letters: Arc<DeadLetters>,

@@ -23,6 +23,7 @@ use super::sessions::{Session, SessionRequest, SessionTurn, Sessions};
 use super::task;
 use crate::dead_letters::DeadLetters;
 use crate::share_state::ShareStateClient;
+use crate::tier::LogReader;
 
 /// The state of one loaded share-partition, for metrics.
 #[derive(Debug, Clone)]
@@ -83,12 +84,14 @@ impl SharePartitions {
     /// Creates the state of a broker that serves no queue yet.
     pub(crate) fn new(
         replicas: Arc<ReplicaManager>,
+        reader: Arc<LogReader>,
         config: Arc<ServerConfig>,
         state: Arc<ShareStateClient>,
         dead_letters: Arc<DeadLetters>,
     ) -> Arc<Self> {
         let services = Services {
             replicas,
+            reader,
             config,
             state,
             dead_letters,

@@ -30,7 +30,7 @@ use crate::repeated_warnings::RepeatedWarnings;
 /// cluster's upgrade is finished, each call fails with UNSUPPORTED_VERSION.
 #[derive(Debug)]
 pub(crate) struct ShareStateClient {
-    pub(super) coordinator: ShareCoordinator,
+    pub(crate) coordinator: ShareCoordinator,
     /// The streams for all calls about share groups.
     pub(crate) calls: Arc<LeaderCalls<ShareCall>>,
     pub(super) shared: Arc<BrokerShared>,

@@ -38,9 +38,12 @@ impl UncleanPartitions {
         if image.topic(TRANSACTIONS_TOPIC).is_none() {
             return;
         }
+        // An incomplete restore point may lack markers, too.
+        let is_incomplete = image.restore().is_some_and(|restore| restore.is_incomplete);
         let elected = delta.partitions_changed.iter().filter(|id| {
             image.partition(**id).is_some_and(|partition| {
-                partition.leader == Some(local) && partition.recovery == LeaderRecovery::Recovering
+                let may_lack = is_incomplete && partition.tier.as_ref().is_some_and(|mark| mark.is_restored);
+                partition.leader == Some(local) && (may_lack || partition.recovery == LeaderRecovery::Recovering)
             })
         });
         self.0.lock().extend(elected);

@@ -4,9 +4,12 @@
 //! stop answering. A leader whose port refuses connections is replaced at once (see `election`).
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use types::{BrokerId, ClusterId};
+
+use crate::RestoreSource;
 
 /// The address of a controller.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -91,6 +94,8 @@ pub struct QuorumConfig {
     pub auto_join: bool,
     /// `klamm.accept.metadata.loss`: whether a copied directory takes part without waiting for all other voters.
     pub accepts_loss: bool,
+    /// The points of the node's bucket. The node asks for them before it creates a cluster.
+    pub restore_source: Option<Arc<dyn RestoreSource>>,
     /// Interval between the leader's heartbeats.
     pub heartbeat: Duration,
     /// Minimum election timeout.
@@ -142,6 +147,7 @@ impl QuorumConfig {
             wants_vote: true,
             auto_join: true,
             accepts_loss: false,
+            restore_source: None,
             heartbeat: Duration::from_millis(250),
             election_min: Duration::from_millis(500),
             election_max: Duration::from_millis(1000),

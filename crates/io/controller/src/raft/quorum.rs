@@ -333,6 +333,15 @@ impl MetadataQuorum {
         &self.inner.node.config.listener_name
     }
 
+    pub(crate) fn restore_source(&self) -> Option<&dyn crate::RestoreSource> {
+        self.inner.node.config.restore_source.as_deref()
+    }
+
+    /// Whether the quorum's first records come from a restore point.
+    pub(crate) fn is_founded_for_restore(&self) -> bool {
+        super::members::founding::is_restored(self.inner.node.wire.identity.recoveries())
+    }
+
     /// The id of this node's metadata log directory.
     #[must_use]
     pub fn directory_id(&self) -> DirectoryId {

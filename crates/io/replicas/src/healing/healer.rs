@@ -214,7 +214,7 @@ impl ReplicaManager {
     }
 
     /// Runs work that blocks on the replica's disk. `None` if its directory goes offline.
-    pub(super) async fn on_disk_of<T: Send + 'static>(
+    pub async fn on_disk_of<T: Send + 'static>(
         &self,
         partition: &Arc<Partition>,
         work: impl FnOnce(&Partition) -> T + Send + 'static,

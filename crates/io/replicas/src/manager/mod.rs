@@ -19,6 +19,7 @@ mod retention;
 mod role_news;
 mod set_aside;
 mod tasks;
+mod tiered_recovery;
 
 pub use moves::FutureReplica;
 pub use replica_manager::{OFFSETS_TOPIC, ReplicaManager, SHARE_STATE_TOPIC};

@@ -49,7 +49,7 @@ impl MetadataConfirmation {
     }
 
     /// Waits for a confirmation of `moment`. Returns false if no recent one comes in time.
-    pub(crate) async fn wait_for(&self, moment: Instant) -> bool {
+    pub async fn wait_for(&self, moment: Instant) -> bool {
         let mut changes = self.0.subscribe();
         let covered = async { while !self.covers(moment) && changes.changed().await.is_ok() {} };
         timeout(RECENT, covered).await.is_ok() && self.is_recent()

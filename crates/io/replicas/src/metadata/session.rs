@@ -219,6 +219,7 @@ impl BrokerSession {
         );
         self.broker.seen.clear();
         self.broker.registration.unclean_shutdown = true;
+        self.broker.registration.has_seen_lost_metadata = true;
         self.publisher.replicas().set_all_aside().await
     }
 

@@ -201,7 +201,7 @@ impl State {
             now,
             refused_at: self.refused_at,
         };
-        let log_start_offset = self.log.log_start_offset();
+        let log_start_offset = self.log_start();
         let producers = self.log.producers();
         #[cfg(feature = "bugs")]
         let (none, is_new) = (

@@ -88,7 +88,7 @@ impl Partition {
             all_in_sync: self.is_isr_full(),
             now,
             high_watermark: state.high_watermark(),
-            checkpointed,
+            checkpointed: checkpointed.min(self.cleanable_end(&state)),
             key_bytes_max,
         };
         Ok(state.log.plan_cleaning(input))

@@ -63,7 +63,7 @@ impl Partition {
     /// resolved.
     ///
     /// Followers receive the new offset with the leader's next message. [`Partition::deleted_everywhere`] waits for
-    /// them.
+    /// them. Tiered records stay until the caller has raised the mark's start, and called this again.
     ///
     /// # Errors
     /// This broker doesn't lead the partition, the offset is out of range, or the disk failed. Nothing was deleted.
@@ -94,7 +94,10 @@ impl Partition {
             if before > high_watermark || before.0 < 0 {
                 return Err(DeleteRecordsError::OutOfRange(before));
             }
-            if before > state.log.log_start_offset() {
+            if state.remote().is_some_and(|mark| mark.start_offset < before.0) {
+                // The mark's start rises first (TIER-3).
+                state.tier.wanted_start = Some((leader.leader_epoch(), before));
+            } else if before > state.log.log_start_offset() {
                 let now = self.shared.clock.now();
                 let retired = state
                     .log
@@ -142,7 +145,7 @@ impl Partition {
         let Role::Leader(_) = &state.role else {
             return Err(DeleteRecordsError::NotLeader);
         };
-        let own = state.durable_log_start();
+        let own = state.durable_log_start().min(state.log_start());
         let Some(registration) = image.partition(self.id) else {
             return Err(DeleteRecordsError::NotLeader);
         };
@@ -237,7 +240,13 @@ impl Partition {
             }
             let (before, now) = (state.log.log_start_offset(), self.shared.clock.now());
             // MIR-9: a mirrored log only frees the space of the records that its source has deleted.
-            let retired = if state.is_mirrored() {
+            // TIER-3: so does a tiered log, after its leader has raised the mark's start.
+            let deleted = state
+                .log
+                .advance_log_start(state.log_start().min(state.high_watermark()), now);
+            self.shared
+                .delete_later(deleted.inspect_err(|error| self.report_fault(error))?.deletion);
+            let retired = if state.is_mirrored() || state.is_tiered() {
                 state.log.delete_below_start(now)
             } else {
                 state.log.delete_retired_at(point, now)

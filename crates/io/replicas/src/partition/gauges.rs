@@ -38,6 +38,10 @@ pub struct ReplicaGauges {
     pub log_end_offset: Offset,
     /// Bytes on disk.
     pub size_bytes: u64,
+    /// Bytes of the partition in the bucket.
+    pub remote_bytes: u64,
+    /// On the leader: bytes whose upload is due.
+    pub upload_lag_bytes: u64,
     /// The number of requests that wait for the high watermark to advance.
     pub waiting: u32,
 }
@@ -72,6 +76,8 @@ pub(super) struct SharedGauges {
     transaction_written: AtomicI64,
     log_end_offset: AtomicI64,
     size_bytes: AtomicU64,
+    remote_bytes: AtomicU64,
+    upload_lag_bytes: AtomicU64,
     waiting: AtomicU32,
 }
 
@@ -101,10 +107,14 @@ impl SharedGauges {
         self.is_leader.store(leader.is_some(), Relaxed);
         self.under_min_isr.store(isr.is_some_and(|isr| isr.is_lt()), Relaxed);
         self.at_min_isr.store(isr.is_some_and(|isr| isr.is_eq()), Relaxed);
-        self.log_start_offset.store(state.log.log_start_offset().0, Relaxed);
+        self.log_start_offset.store(view.log_start_offset.0, Relaxed);
         self.high_watermark.store(state.high_watermark().0, Relaxed);
         self.log_end_offset.store(state.log.log_end_offset().0, Relaxed);
         self.size_bytes.store(state.log.size_bytes(), Relaxed);
+        self.remote_bytes
+            .store(state.tier.mark.as_ref().map_or(0, |mark| mark.size_bytes), Relaxed);
+        self.upload_lag_bytes
+            .store(leader.map_or(0, |_| state.tier.lag_bytes), Relaxed);
         self.waiting
             .store(u32::try_from(state.waiters.len()).unwrap_or(u32::MAX), Relaxed);
         self.latest_offset.store(latest.map_or(-1, |offset| offset.0), Release);
@@ -125,6 +135,8 @@ impl SharedGauges {
                 .then(|| (Offset(start), TimestampMs(self.transaction_written.load(Relaxed)))),
             log_end_offset: Offset(self.log_end_offset.load(Relaxed)),
             size_bytes: self.size_bytes.load(Relaxed),
+            remote_bytes: self.remote_bytes.load(Relaxed),
+            upload_lag_bytes: self.upload_lag_bytes.load(Relaxed),
             waiting: self.waiting.load(Relaxed),
         }
     }

@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use partition::{FollowAnswer, FollowRefusal, FollowRequest, FollowerAck, LeaderOffsets, is_too_old};
 use rpc::proto::{Ack, FollowRestart, FollowTruncate, Push};
 use storage::{CachedRead, FileRead, Log, LogError, PreparedRead, ReadOutcome, ReadRequest};
@@ -14,6 +15,7 @@ use types::{BrokerId, FollowId, Offset};
 
 use super::partition::{LogEpochs, Partition, Role, State};
 use super::push_stream::PushStream;
+use super::tiered::producers_before;
 use super::writer::handed_over;
 use crate::logging;
 
@@ -120,12 +122,13 @@ impl Partition {
             let state = &mut *state;
             let unclean_election = state.follows_unclean_election(request.last_epoch);
             // A follower below the log start offset is told to restart there.
-            let offset = if self.may_have_skipped_ahead(state, request) {
+            let offset = if self.may_have_skipped_ahead(state, request) || state.restarts_follower(request) {
                 Offset(-1)
             } else {
                 request.offset
             };
             let request = &FollowRequest { offset, ..*request };
+            let (restart_offset, has_remote) = (state.restart_offset(), state.remote().is_some());
             let Role::Leader(leader) = &mut state.role else {
                 return FollowReply::NotLeader;
             };
@@ -147,7 +150,7 @@ impl Partition {
             };
             state.slots.retain(|slot| slot.replica != request.replica);
             let own = LeaderOffsets {
-                log_start: state.log.log_start_offset(),
+                log_start: restart_offset,
                 removal_horizon: state.log.removal_horizon(),
                 high_watermark: leader.high_watermark(),
             };
@@ -156,6 +159,11 @@ impl Partition {
                 log_start_offset: own.log_start.0,
                 outdated,
                 unclean_election,
+                producers: if has_remote {
+                    producers_before(&state.log, restart_offset)
+                } else {
+                    Bytes::new()
+                },
             };
             let reply = match answer {
                 FollowAnswer::Append(_) if is_too_old(request, horizon, own) => {
@@ -188,7 +196,7 @@ impl Partition {
                     follow_id: request.follow_id.0,
                     epoch: end.epoch.0,
                     end_offset: end.end_offset.0,
-                    deleted_below: own.log_start.0,
+                    deleted_below: state.log.log_start_offset().0,
                     unclean_election,
                 }),
                 FollowAnswer::RestartAtLogStart(_) => FollowReply::Restart(restart(false)),
@@ -251,7 +259,7 @@ impl Partition {
         let mut state = self.lock();
         let state = &mut *state;
         let high_watermark = state.high_watermark();
-        let log_start = state.log.log_start_offset();
+        let log_start = state.log_start();
         let log_end = state.log.log_end_offset();
         let Some(slot) = state.slots.iter_mut().find(|slot| slot.is_of(stream, follow_id)) else {
             return NextPush::Nothing;

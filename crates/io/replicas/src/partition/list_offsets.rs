@@ -3,12 +3,15 @@
 //! LOOKUP-1: a look-up by timestamp reads on the blocking pool, without the partition's lock. So it doesn't delay
 //! writes and acknowledgements.
 
+use std::sync::Arc;
+
 use partition::{IsolationLevel, ReadRefusal};
 use storage::TimeLookup;
 use types::{LeaderEpoch, Offset, TimestampMs};
 
-use super::partition::Partition;
+use super::partition::{Partition, State};
 use super::read::ReadError;
+use super::tiered::RemoteRead;
 use crate::blocking::BlockingPool;
 
 /// Maximum attempts of a look-up by timestamp. A look-up restarts if compaction or a truncation changed the log
@@ -18,13 +21,19 @@ const LOOKUPS_MAX: usize = 5;
 /// The offset that ListOffsets asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListOffsetsTarget {
-    /// The log start offset.
+    /// The log start offset. It has no epoch if only the bucket has its record.
     Earliest,
+    /// The first offset on the leader's disk (KIP-405).
+    EarliestLocal,
+    /// The last offset in the tier (KIP-1005).
+    LatestTiered,
+    /// The first offset that isn't in the tier yet (KIP-1023).
+    EarliestPendingUpload,
     /// The high watermark, or the last stable offset for `read_committed`.
     Latest,
-    /// The record with the largest timestamp (KIP-734).
+    /// The local record with the largest timestamp (KIP-734).
     MaxTimestamp,
-    /// The first record at or after this time.
+    /// The first local record at or after this time.
     At(TimestampMs),
 }
 
@@ -78,6 +87,15 @@ impl Partition {
         Err(ReadRefusal::OffsetNotAvailable.into())
     }
 
+    /// The records that only the bucket has, if there are any.
+    #[must_use]
+    pub fn remote_records(&self) -> Option<RemoteRead> {
+        let state = self.lock();
+        let mark = Arc::clone(state.remote()?);
+        let offsets = state.log_start()..state.log.log_start_offset().min(Offset(mark.tiered_end));
+        (!offsets.is_empty()).then_some(RemoteRead { mark, offsets })
+    }
+
     fn begin_listing(
         &self,
         target: ListOffsetsTarget,
@@ -88,11 +106,24 @@ impl Partition {
         let view = state.view();
         view.check_leader(leader_epoch)?;
         let none = TimestampMs(-1);
+        let at = |offset| Step::Answer(Some((none, offset, state.local_epoch_at(offset))));
+        let local_start = state.log.log_start_offset().max(view.log_start_offset);
+        let tiered_end = Offset(state.tier.mark.as_ref().map_or(0, |mark| mark.tiered_end));
         Ok(match target {
-            ListOffsetsTarget::Earliest => {
-                let start = view.log_start_offset;
-                Step::Answer(Some((none, start, state.epoch_at(start))))
+            ListOffsetsTarget::Earliest => at(view.log_start_offset),
+            ListOffsetsTarget::EarliestLocal => at(local_start),
+            ListOffsetsTarget::LatestTiered => {
+                // As in Kafka, the offset stays when its record is deleted, but loses its epoch.
+                let epoch = state
+                    .remote()
+                    .map_or(LeaderEpoch::NONE, |mark| LeaderEpoch(mark.tiered_epoch));
+                let is_known = state.is_tiered() && tiered_end > Offset::ZERO;
+                Step::Answer(is_known.then(|| (none, tiered_end.plus(-1), epoch)))
             }
+            ListOffsetsTarget::EarliestPendingUpload if state.is_tiered() && view.log_end_offset > Offset::ZERO => {
+                at(local_start.max(tiered_end).min(view.log_end_offset))
+            }
+            ListOffsetsTarget::EarliestPendingUpload => Step::Answer(None),
             ListOffsetsTarget::Latest => {
                 let latest = view.latest_offset()?.min(view.visible_end(isolation));
                 Step::Answer(Some((none, latest, state.epoch_at_end())))
@@ -101,5 +132,16 @@ impl Partition {
                 Step::Lookup(Box::new(state.log.time_lookup()))
             }
         })
+    }
+}
+
+impl State {
+    /// As [`Self::epoch_at`], but no epoch below the local log. A client would take a later one for a truncation.
+    fn local_epoch_at(&self, offset: Offset) -> LeaderEpoch {
+        if offset < self.log.log_start_offset() {
+            LeaderEpoch::NONE
+        } else {
+            self.epoch_at(offset)
+        }
     }
 }

@@ -37,6 +37,11 @@ impl Partition {
         deleted_below: Offset,
         unclean_election: bool,
     ) -> Result<(), PushError> {
+        let last_epoch = state.log.latest_epoch().unwrap_or(LeaderEpoch::NONE);
+        let is_unclean = unclean_election || state.follows_unclean_election(last_epoch);
+        // After an unclean election, the bucket may have other records at the offsets that the leader has dropped.
+        let doubtful = state.remote().filter(|_| is_unclean);
+        let deleted_below = doubtful.map_or(deleted_below, |mark| deleted_below.min(Offset(mark.start_offset)));
         let committed = state.log.log_start_offset()..state.high_watermark();
         let Some(lost) = committed_without_proof(committed, target, deleted_below) else {
             return Ok(());
@@ -45,8 +50,6 @@ impl Partition {
             return Ok(());
         }
         if !std::mem::replace(&mut state.progress.has_reported_loss, true) {
-            let last_epoch = state.log.latest_epoch().unwrap_or(LeaderEpoch::NONE);
-            let is_unclean = unclean_election || state.follows_unclean_election(last_epoch);
             let is_cut = match state.mirroring {
                 Mirroring::Never => false,
                 Mirroring::Mirrored => true,

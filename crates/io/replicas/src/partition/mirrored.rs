@@ -43,8 +43,10 @@ pub struct MirroredLog {
 pub struct MirroredStatus {
     /// All in-sync replicas have acknowledged the log up to here. `None` below `min.insync.replicas`.
     pub replicated: Option<Offset>,
-    /// The end of the mirrored records after a stop, or the log start offset if that is higher.
+    /// The end of the mirrored records after a stop, or the local log's start if that is higher.
     pub stop_offset: Option<Offset>,
+    /// After a stop: the last epoch that mirrored records may have.
+    pub before_stop: Option<LeaderEpoch>,
     /// The producers with a mirrored transaction that has no marker.
     pub open_transactions: Vec<ProducerEntry>,
 }
@@ -66,7 +68,7 @@ impl Partition {
         let leader = state.mirroring_leader(epoch)?;
         let (high_watermark, end) = (leader.high_watermark(), state.log.log_end_offset());
         Some(MirroredLog {
-            start: state.log.log_start_offset(),
+            start: state.log_start(),
             end,
             last_epoch: state.log.latest_epoch(),
             uncommitted_bytes: if high_watermark < end {
@@ -184,7 +186,7 @@ impl Partition {
     /// Whether a follower's empty log may have been restarted at its source's log start, just before a forced stop. It
     /// would pass for a log that has deleted the records which producers have written since.
     pub(super) fn may_have_skipped_ahead(&self, state: &State, request: &FollowRequest) -> bool {
-        let is_ahead = request.last_epoch == LeaderEpoch::NONE && request.offset > state.log.log_start_offset();
+        let is_ahead = request.last_epoch == LeaderEpoch::NONE && request.offset > state.restart_offset();
         let is_out = |known: &Arc<PartitionRegistration>| !known.elr.contains(&request.replica);
         is_ahead
             && state.mirroring.stop_epoch().is_some()
@@ -202,10 +204,13 @@ impl Partition {
         let _writer = self.writer_or_offline().map_err(AppendError::Log)?;
         let mut state = self.lock();
         state.check_mirrored(epoch, log_end)?;
+        if !state.tier_allows(epoch, cut) {
+            return Err(AppendError::NotLeader);
+        }
         let truncated = match cut {
             MirrorCut::Restart(offset) => state.log.truncate_fully_and_start_at(offset, now),
             // No record stays. The producers' states and the log start offset go too, because they aren't the source's.
-            MirrorCut::Truncate(offset) if offset <= state.log.log_start_offset() => {
+            MirrorCut::Truncate(offset) if offset <= state.log_start() => {
                 state.log.truncate_fully_and_start_at(Offset::ZERO, now)
             }
             MirrorCut::Truncate(offset) => state.log.truncate_to(offset, now),
@@ -243,6 +248,7 @@ impl Partition {
         Some(MirroredStatus {
             replicated: replicated.filter(|_| !leader.is_under_min_isr()),
             stop_offset,
+            before_stop,
             open_transactions: mirrored_end.map(|end| state.open_below(end)).unwrap_or_default(),
         })
     }

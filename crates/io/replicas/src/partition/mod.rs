@@ -32,6 +32,9 @@ mod role;
 mod role_tests;
 #[cfg(test)]
 mod slow_disk_tests;
+mod tiered;
+mod tiered_recovery;
+mod tiered_retention;
 mod transactions;
 #[cfg(test)]
 mod transactions_tests;
@@ -58,5 +61,6 @@ pub(crate) use push_stream::PushStream;
 pub use read::{ReadError, ReadRequest, ReadResult, ReadWaiter};
 pub(crate) use relocation::{Adoption, NewDirectory, RelocationError};
 pub use role::RoleChange;
+pub use tiered::{RemoteRead, TierStatus};
 pub(crate) use truncation::Cut;
 pub use writer::REACTOR_WRITES;

@@ -25,6 +25,7 @@ use super::gauges::{ReplicaGauges, SharedGauges, StateGuard};
 use super::leader_side::FollowSlot;
 use super::partition_settings::PartitionSettings;
 use super::progress::FollowProgress;
+use super::tiered::TierState;
 use super::wakes::{Waiter, Wakes};
 use crate::broker_shared::BrokerShared;
 use crate::logging::Reminder;
@@ -139,6 +140,8 @@ pub(super) struct State {
     pub(super) mirroring: Mirroring,
     /// The leader epoch in which this leader has cut its mirrored log. It leads again only in a later one (HW-2).
     pub(super) resigned_in: Option<LeaderEpoch>,
+    /// What the bucket has of the partition.
+    pub(super) tier: TierState,
     /// Whether the replica is out of service and serves no more requests. It is set when the topic is deleted, the
     /// replica is reassigned, its disk fails, or the broker stops.
     pub(super) retired: bool,
@@ -178,7 +181,7 @@ pub struct PartitionStatus {
     pub is_leader: bool,
     /// The current leader epoch, whether this broker or another one is the leader.
     pub leader_epoch: LeaderEpoch,
-    /// Log start offset.
+    /// The first offset of the local log. The bucket may have earlier records.
     pub log_start_offset: Offset,
     /// Offset after the last committed record, as far as this replica knows.
     pub high_watermark: Offset,
@@ -220,6 +223,7 @@ impl Partition {
             unclean_epoch: LeaderEpoch::NONE,
             mirroring: Mirroring::Never,
             resigned_in: None,
+            tier: TierState::default(),
             log,
             health: Arc::clone(&health),
             settings: Arc::clone(&settings),

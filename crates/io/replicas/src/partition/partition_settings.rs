@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use config::{CompressionType, ThrottledReplicas};
+use config::{CompressionType, ThrottledReplicas, TierSettings};
 use records::{Compression, CompressionLevels};
 use storage::{CompactionConfig, LogConfig};
 
@@ -29,6 +29,8 @@ pub struct PartitionSettings {
     pub timestamp_after_max_ms: i64,
     /// `cleanup.policy` contains `compact`: producers must give keys.
     pub compacted: bool,
+    /// `remote.storage.enable` and the keys that go with it.
+    pub tier: TierSettings,
     /// `leader.replication.throttled.replicas`.
     pub leader_throttled_replicas: Arc<ThrottledReplicas>,
     /// `follower.replication.throttled.replicas`.
@@ -86,6 +88,7 @@ pub(crate) fn resolve(overrides: &metadata::ConfigMap, defaults: &config::Broker
         timestamp_before_max_ms: topic.timestamp_before_max_ms,
         timestamp_after_max_ms: topic.timestamp_after_max_ms,
         compacted: policy.compact,
+        tier: topic.tier,
         leader_throttled_replicas: Arc::new(topic.leader_throttled_replicas),
         follower_throttled_replicas: Arc::new(topic.follower_throttled_replicas),
     }

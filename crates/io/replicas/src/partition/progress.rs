@@ -107,7 +107,12 @@ impl Partition {
             && matches!(&state.role, Role::Follower(follower) if follower.leader_epoch == turn.leader_epoch);
         if is_current {
             state.progress.failures = state.progress.failures.saturating_add(1);
-            state.progress.setback = Some(setback);
+            let is_restoring = state.tier.mark.as_ref().is_some_and(|mark| mark.is_restoring);
+            state.progress.setback = Some(if is_restoring {
+                Setback::Shared("the leader still restores its records from the bucket".into())
+            } else {
+                setback
+            });
         }
         state.progress.pause()
     }

@@ -3,6 +3,7 @@
 //! `ReadView` in `logic/partition` decides which records a client may read. This module builds the `ReadView` under the
 //! partition's lock, and then reads the batches.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,6 +14,7 @@ use tokio::sync::Notify;
 use types::{BrokerId, EpochEnd, LeaderEpoch, Offset};
 
 use super::partition::{LogEpochs, Partition, Role, State};
+use super::tiered::RemoteRead;
 use crate::blocking::BlockingPool;
 
 /// One partition of a Fetch request.
@@ -50,6 +52,8 @@ pub struct ReadResult {
     /// Set if the client has fetched records that diverge from this log. Holds the end offset of the client's last
     /// fetched epoch in this log.
     pub diverging: Option<EpochEnd>,
+    /// Set in place of `records`, if only the bucket has them.
+    pub remote: Option<RemoteRead>,
 }
 
 /// Why a read failed.
@@ -150,6 +154,31 @@ impl Partition {
         self.run_read(self.plan(wanted).ok(), pool).await.ok()?
     }
 
+    /// Reads committed batches of the local log, for the bucket. The result is empty if `offsets` hold no whole batch.
+    ///
+    /// # Errors
+    /// This replica doesn't lead in `epoch`, the records aren't local, or the disk failed.
+    pub async fn read_local(
+        &self,
+        epoch: LeaderEpoch,
+        offsets: Range<Offset>,
+        max_bytes: usize,
+        pool: &BlockingPool,
+    ) -> Result<ReadOutcome, ReadError> {
+        let view = self.read_view();
+        view.check_leader(Some(epoch))?;
+        let wanted = storage::ReadRequest {
+            from: offsets.start,
+            max_bytes,
+            up_to: offsets.end.min(view.high_watermark),
+            min_one_batch: true,
+        };
+        let read = self.run_read(Some(self.plan(wanted)?), pool).await?;
+        // A deposed leader may have truncated its log during the read.
+        self.read_view().check_leader(Some(epoch))?;
+        Ok(read.ok_or(ReadRefusal::NotLeader)?)
+    }
+
     /// Passes the result of a read on, and reports damage to the healer.
     pub(super) fn noting_damage<T>(&self, read: Result<T, LogError>) -> Result<T, LogError> {
         if let Some(segment) = read.as_ref().err().and_then(LogError::damaged_segment) {
@@ -168,6 +197,10 @@ impl Partition {
         state: &State,
         request: &ReadRequest,
     ) -> Result<(ReadResult, Option<PlannedRead>), ReadError> {
+        if state.tier.awaited.is_some() {
+            // It is in the ISR, but its log isn't loaded. OFFSET_OUT_OF_RANGE would make a consumer skip or repeat records.
+            return Err(ReadRefusal::NotLeader.into());
+        }
         let view = state.view();
         let position = FetchPosition {
             offset: request.from,
@@ -186,8 +219,19 @@ impl Partition {
         if readable.is_empty() || (request.max_bytes == 0 && !request.min_one) {
             return Ok((result, None));
         }
+        let local_start = state.log.log_start_offset();
+        if let Some(mark) = state.remote().filter(|_| readable.start < local_start) {
+            let offsets = readable.start..readable.end.min(Offset(mark.tiered_end));
+            if !offsets.is_empty() {
+                let mark = Arc::clone(mark);
+                result.remote = Some(RemoteRead { mark, offsets });
+                return Ok((result, None));
+            }
+            // A follower's mark may be old. The leader has deleted the records between the tier and its local log.
+            view.check_leader(None)?;
+        }
         let wanted = storage::ReadRequest {
-            from: readable.start,
+            from: readable.start.max(local_start),
             max_bytes: request.max_bytes,
             up_to: readable.end,
             min_one_batch: request.min_one,
@@ -242,6 +286,14 @@ impl Partition {
             state.readers.retain(|reader| reader.strong_count() > 0);
         }
         state.readers.push(Arc::downgrade(&waiter.0));
+    }
+
+    /// Wakes the waiters of [`Self::wake_on_change`], because records have arrived from the bucket.
+    pub fn wake_readers(&self) {
+        let readers = std::mem::take(&mut self.lock().readers);
+        for reader in readers.iter().filter_map(std::sync::Weak::upgrade) {
+            reader.notify_one();
+        }
     }
 
     /// The end offset of a leader epoch, for OffsetForLeaderEpoch. `None` if this log has no end offset for the epoch.
@@ -351,6 +403,7 @@ impl State {
             Role::Follower(follower) => ReadView::of_follower(follower, &log),
         };
         ReadView {
+            log_start_offset: self.log_start(),
             last_stable_offset: self.log.last_stable_offset(view.high_watermark),
             ..view
         }

@@ -49,7 +49,11 @@ impl Partition {
             if state.retired {
                 return RoleChange::Leaderless;
             }
-            if registration.partition_epoch <= state.partition_epoch {
+            state.apply_mark(registration.tier.as_ref());
+            let is_recovering = state.tier.awaited == Some(registration.leader_epoch);
+            if registration.partition_epoch < state.partition_epoch
+                || (registration.partition_epoch == state.partition_epoch && !is_recovering)
+            {
                 return state.current_role(local, registration);
             }
             state.partition_epoch = registration.partition_epoch;
@@ -60,7 +64,14 @@ impl Partition {
             if registration.recovery == LeaderRecovery::Recovering {
                 state.unclean_epoch = registration.leader_epoch;
             }
-            let (wakes, change) = if registration.leader == Some(local) {
+            let is_elected = registration.leader == Some(local);
+            state.tier.awaited = (is_elected && !state.may_lead(registration)).then_some(registration.leader_epoch);
+            let (wakes, change) = if state.tier.awaited.is_some() {
+                state.follow(&PartitionRegistration {
+                    leader: None,
+                    ..registration.clone()
+                })
+            } else if is_elected {
                 self.count_isr_change(&state.role, &registration.isr);
                 self.lead(&mut state, registration, now)
             } else {

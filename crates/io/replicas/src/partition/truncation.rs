@@ -75,6 +75,8 @@ impl Partition {
             new_log_start_offset = %log_start, reason,
             "truncating the whole log, continuing at the leader's log start offset");
         let cut = self.start_anew(&mut state, log_start)?;
+        let adopted = state.log.adopt_producers(&answer.producers, self.shared.clock.now());
+        adopted.inspect_err(|error| self.report_fault(error))?;
         state.end_follow();
         Ok(cut)
     }
@@ -104,6 +106,7 @@ impl Partition {
 
     pub(super) fn after_cut(&self, state: &mut State, truncated: TruncateOutcome) -> Cut {
         self.shared.delete_later(truncated.deletion);
+        state.tier.deleted_below = state.tier.deleted_below.min(truncated.log_end_offset);
         if let Role::Follower(follower) = &mut state.role {
             follower.on_truncated(truncated.log_end_offset);
         }

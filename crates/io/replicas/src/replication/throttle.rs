@@ -89,6 +89,13 @@ impl Throttle {
         (!debt.is_zero()).then(|| debt.min(SLICE))
     }
 
+    async fn pass(&self, bytes: usize) {
+        self.take(bytes);
+        while let Some(wait) = self.wait() {
+            tokio::time::sleep(wait).await;
+        }
+    }
+
     /// Counts transferred bytes towards the rate.
     pub(crate) fn take(&self, bytes: usize) {
         if let Some(limit) = self.limit() {
@@ -105,6 +112,8 @@ pub(crate) struct Throttles {
     sending: Throttle,
     taking: Throttle,
     mirroring: Throttle,
+    uploading: Throttle,
+    downloading: Throttle,
     /// The throttle for future replicas, which move between this broker's data directories.
     pub(crate) moving: Throttle,
 }
@@ -115,6 +124,8 @@ impl Default for Throttles {
             sending: Throttle::new("leader.replication.throttled.rate"),
             taking: Throttle::new("follower.replication.throttled.rate"),
             mirroring: Throttle::new("mirror.replication.throttled.rate"),
+            uploading: Throttle::new("remote.log.manager.copy.max.bytes.per.second"),
+            downloading: Throttle::new("remote.log.manager.fetch.max.bytes.per.second"),
             moving: Throttle::new("replica.alter.log.dirs.io.max.bytes.per.second"),
         }
     }
@@ -123,7 +134,14 @@ impl Default for Throttles {
 impl Throttles {
     /// Reads the rates from the broker's configuration.
     pub(crate) fn configure(&self, configs: &BrokerDefaults) {
-        for throttle in [&self.sending, &self.taking, &self.mirroring, &self.moving] {
+        for throttle in [
+            &self.sending,
+            &self.taking,
+            &self.mirroring,
+            &self.uploading,
+            &self.downloading,
+            &self.moving,
+        ] {
             throttle.configure(configs);
         }
     }
@@ -164,10 +182,17 @@ impl ReplicaManager {
 
     /// Counts bytes that a mirror has fetched, and waits until the mirrors may fetch again.
     pub async fn throttle_mirror(&self, bytes: usize) {
-        self.throttles.mirroring.take(bytes);
-        while let Some(wait) = self.throttles.mirroring.wait() {
-            tokio::time::sleep(wait).await;
-        }
+        self.throttles.mirroring.pass(bytes).await;
+    }
+
+    /// Counts bytes for the bucket, and waits until they may be uploaded.
+    pub async fn throttle_bucket_copy(&self, bytes: usize) {
+        self.throttles.uploading.pass(bytes).await;
+    }
+
+    /// Counts bytes that consumers want from the bucket, and waits until they may be read.
+    pub async fn throttle_bucket_fetch(&self, bytes: usize) {
+        self.throttles.downloading.pass(bytes).await;
     }
 
     /// Counts bytes that were sent to a throttled replica.

@@ -6,8 +6,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
-    ShareReply, TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall,
+    RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 use rpc::{DialOutcome, Link, Network, NetworkError, PeerAddress};
 
@@ -79,6 +79,9 @@ impl Network for NoNetwork {
         nobody(to)
     }
     async fn shares(&self, to: &PeerAddress, _: Duration) -> Result<Link<ShareCall, ShareReply>, NetworkError> {
+        nobody(to)
+    }
+    async fn points(&self, to: &PeerAddress, _: Duration) -> Result<Link<PointCall, PointReply>, NetworkError> {
         nobody(to)
     }
     async fn dial(&self, _: &PeerAddress, _: Duration) -> DialOutcome {

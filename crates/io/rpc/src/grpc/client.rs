@@ -21,13 +21,14 @@ use crate::address::PeerAddress;
 use crate::link::{Link, LinkReceiver};
 use crate::network::{DialOutcome, Network, NetworkError};
 use crate::proto::controller_client::ControllerClient;
+use crate::proto::points_client::PointsClient;
 use crate::proto::raft_client::RaftClient;
 use crate::proto::shares_client::SharesClient;
 use crate::proto::transactions_client::TransactionsClient;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
-    ShareReply, TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall,
+    RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 
 /// The purpose of a connection. There is one connection to each peer for each purpose.
@@ -241,6 +242,15 @@ impl Network for GrpcNetwork {
     async fn shares(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<ShareCall, ShareReply>, NetworkError> {
         let mut client = sized!(SharesClient::new(self.channel(to, Purpose::Calls)?));
         let (tx, rx) = mpsc::channel(Link::<ShareCall, ()>::DEPTH);
+        let call = client.calls(ReceiverStream::new(rx));
+        let stream = self.within(to, Purpose::Calls, deadline, call).await?;
+        let rx = LinkReceiver::of_stream(stream.into_inner());
+        Ok(Link { tx, rx })
+    }
+
+    async fn points(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<PointCall, PointReply>, NetworkError> {
+        let mut client = sized!(PointsClient::new(self.channel(to, Purpose::Calls)?));
+        let (tx, rx) = mpsc::channel(Link::<PointCall, ()>::DEPTH);
         let call = client.calls(ReceiverStream::new(rx));
         let stream = self.within(to, Purpose::Calls, deadline, call).await?;
         let rx = LinkReceiver::of_stream(stream.into_inner());

@@ -24,14 +24,18 @@ use super::settings::{
 use crate::connections::ConnectionSlot;
 use crate::link::{Link, LinkReceiver};
 use crate::proto::controller_server::{Controller, ControllerServer};
+use crate::proto::points_server::{Points, PointsServer};
 use crate::proto::raft_server::{Raft, RaftServer};
 use crate::proto::shares_server::{Shares, SharesServer};
 use crate::proto::transactions_server::{Transactions, TransactionsServer};
 use crate::proto::{
-    BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker, PointCall,
+    PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall,
+    TransactionReply,
 };
-use crate::services::{CallRefused, ControllerService, RaftService, Services, ShareService, TransactionService};
+use crate::services::{
+    CallRefused, ControllerService, PointService, RaftService, Services, ShareService, TransactionService,
+};
 
 /// Maximum number of accepted connections that can be queued for the gRPC server.
 const ACCEPTED_DEPTH: usize = 128;
@@ -69,6 +73,9 @@ impl GrpcServer {
         let shares = services
             .shares
             .map(|service| SharesServer::new(ShareShell(service)).max_decoding_message_size(REQUEST_BYTES));
+        let points = services
+            .points
+            .map(|service| PointsServer::new(PointShell(service)).max_decoding_message_size(REQUEST_BYTES));
         tokio::spawn(async move {
             let served = Server::builder()
                 .initial_stream_window_size(STREAM_WINDOW_BYTES)
@@ -85,6 +92,7 @@ impl GrpcServer {
                 .add_optional_service(replication)
                 .add_optional_service(transactions)
                 .add_optional_service(shares)
+                .add_optional_service(points)
                 .serve_with_incoming(ReceiverStream::new(incoming))
                 .await;
             if let Err(error) = served {
@@ -201,6 +209,21 @@ impl Shares for ShareShell {
     type CallsStream = Outgoing<ShareReply>;
 
     async fn calls(&self, request: Request<Streaming<ShareCall>>) -> Result<Response<Self::CallsStream>, Status> {
+        let rx = LinkReceiver::of_stream(request.into_inner());
+        let (tx, stream) = outgoing();
+        let service = Arc::clone(&self.0);
+        tokio::spawn(async move { service.calls(Link { tx, rx }).await });
+        Ok(Response::new(stream))
+    }
+}
+
+struct PointShell(Arc<dyn PointService>);
+
+#[tonic::async_trait]
+impl Points for PointShell {
+    type CallsStream = Outgoing<PointReply>;
+
+    async fn calls(&self, request: Request<Streaming<PointCall>>) -> Result<Response<Self::CallsStream>, Status> {
         let rx = LinkReceiver::of_stream(request.into_inner());
         let (tx, stream) = outgoing();
         let service = Arc::clone(&self.0);

@@ -21,7 +21,7 @@ use crate::file_names::{SNAPSHOT, parse_segment_file};
 use crate::file_system::OpenMode;
 use crate::log::Log;
 use crate::log::read_outcome::ReadRequest;
-use crate::log_error::{LogError, StorageContext};
+use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
 use crate::segment::AbortedTransaction;
 use crate::segment::checked_scan::Piece;
@@ -255,6 +255,19 @@ impl Log {
     pub fn on_high_watermark(&mut self, high_watermark: Offset) {
         self.producers.high_watermark = high_watermark;
         self.producers.unreplicated.on_high_watermark(high_watermark);
+    }
+
+    /// Gives an empty log the producer states of the records before its start. An empty or invalid `snapshot` is ignored,
+    /// as a damaged file would be.
+    ///
+    /// # Errors
+    /// `Storage` if the snapshot's file can't be written.
+    pub fn adopt_producers(&mut self, snapshot: &[u8], now: TimestampMs) -> Result<(), LogError> {
+        let Ok(entries) = decode_snapshot(snapshot) else {
+            return Ok(());
+        };
+        self.producers.states.load(entries, now);
+        ignore_passing(self.write_producer_snapshot())
     }
 
     /// Writes a snapshot of the producer states at the log end offset.

@@ -14,6 +14,7 @@ use types::{Offset, TimestampMs};
 
 use crate::file_names::{DELETED, SEGMENT_FILES};
 use crate::log::{Log, SegmentInfo};
+use crate::log_config::Retention;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 
@@ -102,7 +103,7 @@ impl Log {
         if point.truncations != self.durability.truncations() {
             return Ok(Retired::default());
         }
-        let count = self.retired_count(point);
+        let count = self.retired_count(point, self.config.retention());
         self.delete_oldest(count, now)
     }
 
@@ -144,6 +145,15 @@ impl Log {
         self.delete_oldest(self.closed_below_start() + usize::from(with_active), now)
     }
 
+    /// The offset after the oldest segments that exceed `limits`, or else the log start offset. It is the log end offset
+    /// if the active segment exceeds them, too. Run [`Log::ages_for`] first.
+    #[must_use]
+    pub fn expired_end(&self, limits: Retention, now: TimestampMs, high_watermark: Offset) -> Offset {
+        let count = self.retired_count(self.retention_point(now, high_watermark), limits);
+        let kept = self.segments().nth(count);
+        kept.map_or(self.log_end_offset, |kept| kept.base_offset.max(self.log_start_offset))
+    }
+
     fn closed_below_start(&self) -> usize {
         (0..self.segments.closed().len())
             .take_while(|at| self.segments.end_of_closed(*at) <= self.log_start_offset)
@@ -151,7 +161,7 @@ impl Log {
     }
 
     /// How many of the oldest segments have to be deleted. The count may include the active segment.
-    fn retired_count(&self, point: RetentionPoint) -> usize {
+    fn retired_count(&self, point: RetentionPoint, limits: Retention) -> usize {
         let RetentionPoint {
             now, high_watermark, ..
         } = point;
@@ -160,11 +170,9 @@ impl Log {
             Ordering::Equal => segment.size_bytes.min(point.active_bytes),
             Ordering::Greater => 0,
         };
-        let mut excess = match self.config.retention_bytes {
-            Some(limit) if self.config.delete => self.segments().map(size_then).sum::<u64>().saturating_sub(limit),
-            _ => 0,
-        };
-        let retired_before = self.retired_before(now);
+        let size: u64 = self.segments().map(size_then).sum();
+        let mut excess = limits.bytes.map_or(0, |limit| size.saturating_sub(limit));
+        let retired_before = limits.cutoff(now);
         let closed = self.segments.closed();
         for (at, segment) in closed.iter().enumerate() {
             let end = self.segments.end_of_closed(at);

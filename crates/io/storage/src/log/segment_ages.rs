@@ -4,7 +4,7 @@
 use types::TimestampMs;
 
 use crate::log::Log;
-use crate::log_config::CompactionConfig;
+use crate::log_config::{CompactionConfig, Retention};
 use crate::log_error::LogError;
 use crate::log_files::LogFiles;
 use crate::segment::ClosedSegment;
@@ -53,7 +53,13 @@ impl Log {
     /// A task that reads the segment ages that [`Log::delete_retired_segments`] needs. `None` when they are known.
     #[must_use]
     pub fn ages_for_retention(&self, now: TimestampMs) -> Option<AgeCheck> {
-        self.age_check(self.retired_before(now), None)
+        self.ages_for(self.config.retention(), now)
+    }
+
+    /// A task that reads the segment ages that [`Log::expired_end`] needs. `None` when they are known.
+    #[must_use]
+    pub fn ages_for(&self, limits: Retention, now: TimestampMs) -> Option<AgeCheck> {
+        self.age_check(limits.cutoff(now), None)
     }
 
     /// A task that reads the segment ages that [`Log::plan_cleaning`] needs. `None` when they are known.
@@ -83,15 +89,6 @@ impl Log {
             time,
             first_dirty,
         })
-    }
-
-    /// The cutoff time of `retention.ms`: segments whose records are all older are deleted.
-    pub(super) fn retired_before(&self, now: TimestampMs) -> Option<TimestampMs> {
-        let limit = self
-            .config
-            .retention_ms
-            .filter(|limit| self.config.delete && *limit >= 0)?;
-        Some(TimestampMs(now.0.saturating_sub(limit)))
     }
 }
 

@@ -59,9 +59,9 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The bytes of batches between two entries of the offset index.";
     "log.index.size.max.bytes": Int = "10485760", AtLeast(4); ClusterWide Acts;
         "The largest size of a segment's index.";
-    "log.local.retention.bytes": Long = "-2", AtLeast(-2); ClusterWide Accepts;
+    "log.local.retention.bytes": Long = "-2", AtLeast(-2); ClusterWide Acts;
         "With tiered storage: bytes of a partition kept on local disk; -2 means as much as log.retention.bytes.";
-    "log.local.retention.ms": Long = "-2", AtLeast(-2); ClusterWide Accepts;
+    "log.local.retention.ms": Long = "-2", AtLeast(-2); ClusterWide Acts;
         "With tiered storage: how long segments stay on local disk; -2 means as long as log.retention.ms.";
     "log.message.timestamp.after.max.ms": Long = "3600000", AtLeast(0); ClusterWide Acts;
         "How far a record's timestamp can be ahead of the broker's clock.";
@@ -71,9 +71,9 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The clock that sets the timestamps of records: the producer's (CreateTime) or the leader's (LogAppendTime).";
     "log.preallocate": Boolean = "false", Any; ClusterWide Accepts;
         "Whether a new segment's file is allocated with its full size.";
-    "log.remote.copy.lag.bytes": Long = "-1", AtLeast(-1); ClusterWide Accepts;
+    "log.remote.copy.lag.bytes": Long = "-1", AtLeast(-1); ClusterWide Acts;
         "The default of a topic's remote.copy.lag.bytes.";
-    "log.remote.copy.lag.ms": Long = "0", AtLeast(-1); ClusterWide Accepts;
+    "log.remote.copy.lag.ms": Long = "0", AtLeast(-1); ClusterWide Acts;
         "The default of a topic's remote.copy.lag.ms.";
     "log.retention.bytes": Long = "-1", Any; ClusterWide Acts;
         "The size of a partition above which its oldest segments are deleted; -1 means no limit.";

@@ -1,21 +1,44 @@
-//! The broker keys for tiered storage. Klamm doesn't support tiered storage, but it validates and stores these keys,
-//! and DescribeConfigs returns them.
+//! The broker keys for the bucket and for tiered storage.
 
 use crate::key::ConfigKey;
 use crate::table::keys;
-use crate::validator::Validator::{Any, AtLeast, BetweenReal, NonEmpty};
+use crate::validator::Validator::{Any, AtLeast, Between, BetweenReal, NonEmpty, OneOf};
 
 /// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
-    "remote.fetch.max.wait.ms": Int = "500", AtLeast(1); ClusterWide Accepts;
+    "klamm.bucket.access.key": Password = null, Any; ReadOnly Acts;
+        "The access key id for S3, or the name of the storage account for Azure.";
+    "klamm.bucket.copy": Boolean = "false", Any; ReadOnly Acts;
+        "Whether the bucket holds a copy of all topics, with restore points.";
+    "klamm.bucket.credentials": String = "static", OneOf(&["static", "cloud"]); ReadOnly Acts;
+        "With static, the node uses the two keys and connects only to the store. With cloud, it asks its environment and the cloud's metadata service.";
+    "klamm.bucket.endpoint": String = null, Any; ReadOnly Acts;
+        "The address of a store that isn't the cloud's own, as in https://store.example.com:9000.";
+    "klamm.bucket.keep.ms": Long = "86400000", AtLeast(3_600_000); ReadOnly Acts;
+        "How long restore points stay in the bucket, and with them the records that were deleted since.";
+    "klamm.bucket.point.interval.ms": Long = "10000", Between(100, 3_600_000); ReadOnly Acts;
+        "The time between two restore points.";
+    "klamm.bucket.region": String = null, Any; ReadOnly Acts;
+        "The region of an S3 bucket. Without it, us-east-1 applies, or AWS_REGION with the cloud's credentials.";
+    "klamm.bucket.restore": String = null, Any; ReadOnly Acts;
+        "The restore point to which a blank cluster returns: latest, a time, or none to start empty. @GENERATION may follow latest or a time. A cluster that has metadata ignores it.";
+    "klamm.bucket.restore.brokers": Int = null, AtLeast(1); ReadOnly Acts;
+        "The number of brokers that a restore waits for. Without it, it waits for as many as had replicas. Fewer brokers may lower replication factors.";
+    "klamm.bucket.seal.key": Password = null, Any; ReadOnly Acts;
+        "Encrypts the metadata in the bucket, which then includes SCRAM users, tokens and passwords. At least 32 random characters. A restore needs it.";
+    "klamm.bucket.secret.key": Password = null, Any; ReadOnly Acts;
+        "The secret access key for S3, the JSON key of a service account for Google, or the key of the storage account for Azure.";
+    "klamm.bucket.url": String = null, Any; ReadOnly Acts;
+        "The bucket, the same on all nodes: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///DIRECTORY.";
+    "remote.fetch.max.wait.ms": Int = "500", AtLeast(1); ClusterWide Acts;
         "How long a fetch waits for tiered storage.";
-    "remote.list.offsets.request.timeout.ms": Long = "30000", AtLeast(1); ClusterWide Accepts;
+    "remote.list.offsets.request.timeout.ms": Long = "30000", AtLeast(1); ClusterWide Acts;
         "How long an offset lookup waits for tiered storage.";
     "remote.log.index.file.cache.total.size.bytes": Long = "1073741824", AtLeast(1); ClusterWide Accepts;
         "Disk space for indexes of remote segments.";
     "remote.log.manager.copier.thread.pool.size": Int = "10", AtLeast(1); ClusterWide Accepts;
         "Threads that copy segments to tiered storage.";
-    "remote.log.manager.copy.max.bytes.per.second": Long = "9223372036854775807", AtLeast(1); ClusterWide Accepts;
+    "remote.log.manager.copy.max.bytes.per.second": Long = "9223372036854775807", AtLeast(1); ClusterWide Acts;
         "The most bytes per second that are copied to tiered storage.";
     "remote.log.manager.copy.quota.window.num": Int = "11", AtLeast(1); ReadOnly Accepts;
         "The number of windows over which the copy rate is measured.";
@@ -23,7 +46,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The length of one window of the copy rate.";
     "remote.log.manager.expiration.thread.pool.size": Int = "10", AtLeast(1); ClusterWide Accepts;
         "Threads that delete from tiered storage.";
-    "remote.log.manager.fetch.max.bytes.per.second": Long = "9223372036854775807", AtLeast(1); ClusterWide Accepts;
+    "remote.log.manager.fetch.max.bytes.per.second": Long = "9223372036854775807", AtLeast(1); ClusterWide Acts;
         "The most bytes per second that are read from tiered storage.";
     "remote.log.manager.fetch.quota.window.num": Int = "11", AtLeast(1); ReadOnly Accepts;
         "The number of windows over which the fetch rate is measured.";
@@ -31,7 +54,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The length of one window of the fetch rate.";
     "remote.log.manager.follower.thread.pool.size": Int = "2", AtLeast(1); ClusterWide Accepts;
         "Threads that handle tiered storage for follower replicas.";
-    "remote.log.manager.task.interval.ms": Long = "30000", AtLeast(1); ReadOnly Accepts;
+    "remote.log.manager.task.interval.ms": Long = "30000", AtLeast(1); ReadOnly Acts;
         "How often each partition is checked for segments to copy or delete.";
     "remote.log.manager.thread.pool.size": Int = "2", AtLeast(1); ReadOnly Accepts;
         "Threads that schedule tasks for tiered storage.";
@@ -55,8 +78,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The class path of the storage manager.";
     "remote.log.storage.manager.impl.prefix": String = "rsm.config.", NonEmpty; ReadOnly Accepts;
         "The prefix of the storage manager's own keys.";
-    "remote.log.storage.system.enable": Boolean = "false", Any; ReadOnly Accepts;
-        "Whether the cluster has tiered storage. Klamm doesn't support it yet.";
+    "remote.log.storage.system.enable": Boolean = "false", Any; ReadOnly Acts;
+        "Whether the cluster has tiered storage. It needs a bucket, from the rsm.config.storage keys of Aiven's plugin. klamm.bucket.url turns it on by itself.";
 };
 
 /// Kafka's internal keys. A properties file may set them, but DescribeConfigs doesn't list them.

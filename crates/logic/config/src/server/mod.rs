@@ -1,14 +1,19 @@
 //! The checked configuration of a node.
 
+pub(crate) mod aiven;
+mod bucket;
 mod groups;
 mod overrides;
+mod restore_choice;
 mod server_config;
 mod share;
 mod streams;
 mod together;
 
+pub use bucket::{BucketConfig, BucketUrl, StoreKind};
 pub use groups::GroupConfig;
 pub use overrides::GroupLayers;
+pub use restore_choice::RestoreChoice;
 pub use server_config::{
     LogConfig, NetworkConfig, ProcessRoles, QuotaConfig, ReplicationConfig, ServerConfig, SessionConfig,
     TopicCreationConfig, TransactionConfig, refuse_unknown_keys,

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use types::{BrokerId, ClusterId};
 
+use super::bucket::{BucketConfig, SYSTEM_ENABLE};
 use super::groups::GroupConfig;
 use super::share::{ShareConfig, ShareStateConfig};
 use super::streams::StreamsConfig;
@@ -197,6 +198,8 @@ pub struct ServerConfig {
     pub streams: StreamsConfig,
     /// The settings of the transaction coordinator.
     pub transactions: TransactionConfig,
+    /// The bucket for tiered storage, the copy and a restore.
+    pub bucket: Option<BucketConfig>,
     /// The node's properties as text. They supply the defaults of topic configurations and the values for
     /// DescribeConfigs.
     pub defaults: BrokerDefaults,
@@ -268,6 +271,10 @@ impl ServerConfig {
         let mut file = properties.clone();
         file.set("node.id", node_id.to_string());
         file.set("broker.id", node_id.to_string());
+        let bucket = BucketConfig::read(reader);
+        if bucket.is_some() {
+            file.set(SYSTEM_ENABLE, "true");
+        }
         Self {
             node_id,
             roles,
@@ -317,6 +324,7 @@ impl ServerConfig {
                 max_timeout: reader.milliseconds("transaction.max.timeout.ms"),
                 transactional_id_expiration: reader.milliseconds("transactional.id.expiration.ms"),
             },
+            bucket,
             defaults: BrokerDefaults::new(file),
         }
     }

@@ -238,7 +238,7 @@ fn unknown_keys_are_warned_about_and_refused_when_strict() {
         "unknown configuration log.dirz is ignored; did you mean log.dirs?"
     );
     assert!(texts[1].contains("removed"));
-    assert!(texts[2].contains("tiered storage isn't supported"));
+    assert!(texts[2].contains("tiered storage is built in"));
     let refused = refuse_unknown_keys(warnings).unwrap_err();
     assert_eq!(refused.0.len(), 1);
     assert_eq!(refuse_unknown_keys(Vec::new()), Ok(Vec::new()));

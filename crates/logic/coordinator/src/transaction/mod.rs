@@ -17,6 +17,8 @@
 //!   arrival. Kafka makes clients retry instead.
 //! - TXCO-5: no client gets the producer epoch 32767. That epoch is reserved for the markers of a producer id's last
 //!   transaction.
+//! - TXCO-6: a producer from before a restore can't continue, because the restore may have lost its records. Its
+//!   transaction is completed if it is prepared, and aborted otherwise. Then its transactional id is removed.
 
 mod add_partitions;
 mod describe;

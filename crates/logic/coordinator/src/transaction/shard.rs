@@ -4,11 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use types::{ErrorCode, LeaderEpoch, Offset, ProducerIdAndEpoch, TimestampMs, TransactionVersion};
+use types::{ErrorCode, LeaderEpoch, Offset, ProducerId, ProducerIdAndEpoch, TimestampMs, TransactionVersion};
 
 use super::operations::Decision;
 use super::record::{decode_key, record};
-use super::{ProducerOperation, ProducerRequest, TransactionMetadata, TransactionRequest, TransactionResponse};
+use super::{
+    ProducerOperation, ProducerRequest, TransactionMetadata, TransactionRequest, TransactionResponse, TransactionState,
+};
 use crate::effects::append_error_for_clients;
 use crate::{
     CoordinatorRecord, CoordinatorShard, Effects, RecordError, Reply, ReplyToken, ShardEffects, refused_replies,
@@ -33,6 +35,11 @@ pub struct TransactionConfig {
 pub trait TransactionCluster {
     /// The level of the feature `transaction.version`.
     fn transaction_version(&self) -> u16;
+
+    /// The producer ids below this one belong to the cluster from which this one was restored (TXCO-6).
+    fn first_producer_id(&self) -> ProducerId {
+        ProducerId(0)
+    }
 }
 
 /// The transactional ids of one partition of `__transaction_state`.
@@ -45,6 +52,8 @@ pub struct TransactionShard {
     /// The transactional ids whose markers aren't sent yet, by the offset of their PrepareCommit or PrepareAbort.
     pub(super) unsent: BTreeMap<Offset, Arc<str>>,
     pub(super) high_watermark: Offset,
+    /// See [`TransactionCluster::first_producer_id`].
+    pub(super) first_producer_id: ProducerId,
     last_offset: Option<Offset>,
     paused_until: TimestampMs,
 }
@@ -136,6 +145,7 @@ impl TransactionShard {
             timers: BTreeSet::new(),
             unsent: BTreeMap::new(),
             high_watermark: Offset::ZERO,
+            first_producer_id: ProducerId(0),
             last_offset: None,
             paused_until: TimestampMs(0),
         }
@@ -165,9 +175,13 @@ impl TransactionShard {
         let Waiting { token, request, .. } = &waiting;
         let (id, sender) = (&request.transactional_id, request.operation.sender());
         let entry = self.entries.get_mut(id);
-        match decide(request, entry.as_deref(), step.now)
-            .unwrap_or_else(|error| Decision::Respond(TransactionResponse::Refused(error)))
-        {
+        let decided = match entry.as_deref() {
+            Some(entry) if entry.metadata.producer.id < self.first_producer_id => {
+                decide_restored(request, entry, step.now)
+            }
+            entry => decide(request, entry, step.now),
+        };
+        match decided.unwrap_or_else(|error| Decision::Respond(TransactionResponse::Refused(error))) {
             Decision::Respond(response) => {
                 if request.confirm_leadership {
                     step.confirm_leadership();
@@ -193,6 +207,14 @@ impl TransactionShard {
                 entry.waiting.push_front(waiting);
             }
         }
+    }
+}
+
+/// Treats a transactional id from before the restore as removed. Its open transaction still needs markers (TXCO-6).
+fn decide_restored(request: &ProducerRequest, entry: &Entry, now: TimestampMs) -> Result<Decision, ErrorCode> {
+    match (&request.operation, entry.metadata.state) {
+        (ProducerOperation::Init(_), TransactionState::Ongoing) => Ok(Decision::AbortFirst),
+        _ => decide(request, None, now),
     }
 }
 
@@ -248,7 +270,8 @@ impl CoordinatorShard for TransactionShard {
         Ok(())
     }
 
-    fn on_load_finished(&mut self, now: TimestampMs, _: &Self::Cluster) -> ShardEffects<Self> {
+    fn on_load_finished(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self> {
+        self.first_producer_id = cluster.first_producer_id();
         #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::PrepareNotResumed) {
             self.unsent.clear();
@@ -264,6 +287,9 @@ impl CoordinatorShard for TransactionShard {
             entry.metadata.started = now;
             corrected.push(Arc::clone(id));
         }
+        let entries = self.entries.iter();
+        let restored = entries.filter(|(_, entry)| entry.metadata.producer.id < self.first_producer_id);
+        corrected.extend(restored.map(|(id, _)| Arc::clone(id)));
         for id in &corrected {
             self.schedule(id);
         }

@@ -282,3 +282,50 @@ fn values_of_both_versions_are_read_back_and_cut_ones_are_refused() {
         }
     }
 }
+
+/// A cluster that was restored after the producer id 7 was given out.
+struct Restored;
+
+impl TransactionCluster for Restored {
+    fn transaction_version(&self) -> u16 {
+        2
+    }
+
+    fn first_producer_id(&self) -> ProducerId {
+        ROTATED.id
+    }
+}
+
+/// The next coordinator, in the restored cluster.
+fn restored(before: Driver) -> Driver {
+    let mut driver = Driver::load(before.log);
+    let _ = driver.shard.on_load_finished(driver.now, &Restored);
+    driver
+}
+
+#[test]
+fn a_restore_ends_each_transaction_and_removes_its_id_also_across_a_kill() {
+    for state in TransactionState::ALL {
+        let mut driver = restored(Driver::with(state, 5));
+        driver.advance(0);
+        let expected = if state == Ongoing { PrepareAbort } else { state };
+        assert_eq!(driver.state(), expected.is_prepared().then_some(expected));
+        let mut driver = restored(driver);
+        driver.write_markers();
+        assert_eq!(driver.state(), None, "{state:?}");
+    }
+}
+
+#[test]
+fn a_producer_from_before_the_restore_can_only_initialise_again() {
+    let mut driver = restored(Driver::with(Ongoing, 5));
+    assert_eq!(driver.end(V2, 5, true), [Refused(InvalidProducerIdMapping)]);
+    assert_eq!(driver.add(at(5)), [Refused(InvalidProducerIdMapping)]);
+    assert_eq!(driver.init(Some(at(9))), []);
+    assert_eq!(driver.state(), Some(PrepareAbort));
+    assert_eq!(driver.write_markers(), [Done(ROTATED)]);
+    assert_eq!(driver.add(ROTATED), [Done(ROTATED)]);
+    let mut driver = restored(driver);
+    driver.advance(0);
+    assert_eq!(driver.state(), Some(Ongoing));
+}

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use types::{ErrorCode, TimestampMs};
+use types::{ErrorCode, ProducerId, TimestampMs};
 
 use super::record::record;
 use super::shard::{Entry, Step};
@@ -21,7 +21,7 @@ impl TransactionShard {
     /// Sets the timer of a transactional id. Call it after every change of the id's entry.
     pub(super) fn schedule(&mut self, id: &Arc<str>) {
         let Some(entry) = self.entries.get_mut(id) else { return };
-        let due = entry.next_work(self.config.id_expiration_ms);
+        let due = entry.next_work(self.config.id_expiration_ms, self.first_producer_id);
         if let Some(before) = std::mem::replace(&mut entry.due, due) {
             self.timers.remove(&(before, Arc::clone(id)));
         }
@@ -70,11 +70,11 @@ impl TransactionShard {
 }
 
 impl Entry {
-    fn next_work(&self, id_expiration_ms: i64) -> Option<TimestampMs> {
+    fn next_work(&self, id_expiration_ms: i64, first_producer_id: ProducerId) -> Option<TimestampMs> {
         let metadata = &self.metadata;
         if metadata.state.is_prepared() && !metadata.partitions.is_empty() {
             self.waiting.front().map(|waiting| waiting.until)
-        } else if metadata.state.is_prepared() || !self.waiting.is_empty() {
+        } else if metadata.state.is_prepared() || !self.waiting.is_empty() || metadata.producer.id < first_producer_id {
             Some(AT_ONCE)
         } else if metadata.state == TransactionState::Ongoing {
             // A timeout of `i32::MAX` stands for a two-phase commit, which never times out (KIP-939).

@@ -28,7 +28,7 @@ pub(super) fn audited_changes(request: &ControlRequest, records: &[MetadataRecor
     let origin = request.origin.as_ref();
     let is_own = matches!(
         request.request,
-        Some(Request::Bootstrap(_) | Request::RemoveExpiredTokens(_) | Request::CreateTopics(_))
+        Some(Request::Bootstrap(_) | Request::Restore(_) | Request::RemoveExpiredTokens(_) | Request::CreateTopics(_))
     );
     if is_own && origin.is_none() {
         return Vec::new();

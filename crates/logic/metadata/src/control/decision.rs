@@ -137,6 +137,11 @@ impl ControlContext<'_> {
         charged.map(|_| ())
     }
 
+    /// A name for the cluster's folder in the bucket. By its time, a restore tells an heir from a test copy.
+    pub(crate) fn new_generation(&mut self) -> String {
+        format!("{}-{:08x}", self.now.0, (self.random)() >> 32)
+    }
+
     /// A topic id that isn't in use.
     pub(crate) fn new_topic_id(&mut self, image: &MetadataImage) -> TopicId {
         loop {

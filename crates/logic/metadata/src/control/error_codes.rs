@@ -139,7 +139,9 @@ impl From<RegisterBrokerError> for ApiError {
             RegisterBrokerError::NotFormed => ErrorCode::NotController,
             RegisterBrokerError::Duplicate(_) => ErrorCode::DuplicateBrokerRegistration,
             RegisterBrokerError::Invalid(_) => ErrorCode::InvalidRegistration,
-            RegisterBrokerError::Level(_) => ErrorCode::UnsupportedVersion,
+            RegisterBrokerError::Level(_)
+            | RegisterBrokerError::NoBucket(_)
+            | RegisterBrokerError::NoBucketToRestore => ErrorCode::UnsupportedVersion,
         };
         Self::new(code, error)
     }

@@ -20,6 +20,7 @@ mod mirrors;
 mod partitions;
 mod raise_level;
 mod requests;
+mod restore;
 mod security;
 #[cfg(test)]
 mod tests;
@@ -45,6 +46,7 @@ pub use configs::alter_client_quotas::{AlterClientQuotasError, alter_client_quot
 pub use configs::alter_configs::{AlterConfigsError, alter_configs, altered};
 pub use configs::config_rules::{AnyConfig, ConfigRules};
 pub use configs::kafka_config_rules::{KafkaConfigRules, stored_value_error};
+pub use configs::tiered_topics::bucket_feature;
 pub use decision::{ApiError, BrokerEpochError, ControlContext, ControlDefaults, Decision};
 pub use mark_history::mark_history;
 pub use mirrors::{SOURCE_EPOCH_MAX, check_new_mirror, has_epoch_margin};
@@ -54,6 +56,7 @@ pub use partitions::change_report::{ChangeKind, ChangeReport};
 pub use partitions::elect_last_known::{elect_last_known, is_waiting_for_reports};
 pub use partitions::elect_leaders::{ElectLeadersError, elect_leaders};
 pub use partitions::rebalance_leaders::rebalance_leaders;
+pub use partitions::tier_mark::change_bucket;
 pub use requests::{Sender, decide_one, sender};
 pub use security::check_security_level;
 pub use topics::create_partitions::{CreatePartitionsError, create_partitions};

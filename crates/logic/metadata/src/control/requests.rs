@@ -3,15 +3,16 @@
 use types::ErrorCode;
 
 use super::mirrors::{change_mirror, renew_mirror_epochs};
+use super::restore::restore;
 use super::security::{
     alter_scram_credentials, create_acls, create_token, delete_acls, expire_token, remove_expired_tokens, renew_token,
 };
 use super::{
     ApiError, ControlContext, Decision, allocate_producer_ids, alter_client_quotas, alter_configs, alter_partition,
-    alter_partition_reassignments, bootstrap, broker_reachability, controlled_shutdown, create_partitions,
-    create_topics, delete_topics, directories_offline, elect_last_known, elect_leaders, fence_broker, mark_history,
-    rebalance_leaders, register_broker, replicas_damaged, replicas_full, rescue_topic, set_topic_aside, unfence_broker,
-    unregister_broker, update_features,
+    alter_partition_reassignments, bootstrap, broker_reachability, change_bucket, controlled_shutdown,
+    create_partitions, create_topics, delete_topics, directories_offline, elect_last_known, elect_leaders,
+    fence_broker, mark_history, rebalance_leaders, register_broker, replicas_damaged, replicas_full, rescue_topic,
+    set_topic_aside, unfence_broker, unregister_broker, update_features,
 };
 use crate::image::MetadataImage;
 use crate::proto::ControlRequest;
@@ -71,12 +72,14 @@ requests! {
     RenewToken from Client: renew_token(image, request, context.now)?,
     ExpireToken from Client: expire_token(image, request, context.now)?,
     RescueTopic from Client: rescue_topic(image, request, context)?,
-    SetTopicAside from Client: set_topic_aside(image, request),
+    SetTopicAside from Client: set_topic_aside(image, request)?,
     ChangeMirror from Client: change_mirror(image, request, context)?,
     AlterPartition from Broker: alter_partition(image, request, context)?,
     AllocateProducerIds from Broker: allocate_producer_ids(image, request)?,
     RenewMirrorEpochs from Broker: renew_mirror_epochs(image, request)?,
+    ChangeBucket from Broker: change_bucket(image, request, context)?,
     Bootstrap from Controller: bootstrap(image, request, context)?,
+    Restore from Controller: restore(image, request, context)?,
     MarkHistory from Controller: mark_history(image, request, context),
     RegisterBroker from Controller: register_broker(image, request, context)?,
     ControlledShutdown from Controller: controlled_shutdown(image, request, context)?,

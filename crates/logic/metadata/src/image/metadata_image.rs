@@ -37,6 +37,7 @@ pub struct MetadataImage {
     pub(super) security: SecurityImage,
     pub(super) history: History,
     pub(super) mirrors: MirrorsImage,
+    pub(super) bucket: Option<Arc<crate::proto::BucketState>>,
 }
 
 impl fmt::Debug for MetadataImage {
@@ -81,6 +82,18 @@ impl MetadataImage {
     #[must_use]
     pub fn level(&self) -> Level {
         self.level
+    }
+
+    /// The restore that has created this cluster.
+    #[must_use]
+    pub fn restore(&self) -> Option<&crate::proto::Restore> {
+        self.bucket()?.restore.as_ref()
+    }
+
+    /// Whether the metadata still lacks records of a restore point (RESTORE-1).
+    #[must_use]
+    pub fn is_restore_unfinished(&self) -> bool {
+        self.restore().is_some_and(|restore| restore.is_unfinished)
     }
 
     /// A registered broker.

@@ -7,6 +7,7 @@
 //! META-7: the lookup indexes (partitions by broker, leaderless partitions, topic ids by name) always match the topics.
 
 mod broker;
+mod bucket;
 mod configs;
 mod effective;
 mod group_settings;

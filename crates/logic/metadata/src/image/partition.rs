@@ -4,6 +4,8 @@
 //! refuses a record with any other epochs, so a decision that was based on an outdated state is never applied.
 //! Only a change for a mirror may raise `leader_epoch` further (MIR-4).
 
+use std::sync::Arc;
+
 use types::{BrokerId, LeaderEpoch, PartitionEpoch, TopicIdPartition};
 
 use crate::proto;
@@ -77,6 +79,8 @@ pub struct PartitionRegistration {
     pub recovery: LeaderRecovery,
     /// Whether a mirror writes to the partition.
     pub mirroring: Mirroring,
+    /// What the bucket has of the partition. A change of the mark raises no epoch.
+    pub tier: Option<Arc<proto::TierMark>>,
 }
 
 impl PartitionRegistration {
@@ -102,6 +106,7 @@ impl PartitionRegistration {
             removing: Vec::new(),
             recovery: LeaderRecovery::Recovered,
             mirroring: Mirroring::Never,
+            tier: None,
         }
     }
 
@@ -146,6 +151,7 @@ impl PartitionRegistration {
             removing: broker_ids(&record.removing),
             recovery: recovery_from(record.recovering),
             mirroring: Mirroring::from_fields(record.mirrored, record.stop_epoch),
+            tier: None,
         }
     }
 

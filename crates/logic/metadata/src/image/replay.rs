@@ -77,6 +77,11 @@ impl MetadataImage {
             Record::RemoveMirror(record) => self.mirrors.remove(&record.name),
             Record::MirrorTopic(record) => self.apply_mirror_topic(record),
             Record::MirrorAcl(record) => self.mirrors.add_acl(record),
+            Record::TierMark(record) => self.apply_tier_mark(record),
+            Record::BucketState(record) => {
+                self.bucket = Some(Arc::new(record.clone()));
+                Ok(())
+            }
         }
     }
 

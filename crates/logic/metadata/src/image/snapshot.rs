@@ -68,6 +68,7 @@ impl MetadataImage {
             .chain(self.security.to_records())
             .chain(self.history.to_records())
             .chain(self.mirrors.to_records())
+            .chain(self.bucket_records())
     }
 
     /// Builds the image at `offset` from the records of a snapshot.

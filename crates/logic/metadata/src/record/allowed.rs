@@ -27,6 +27,7 @@ fn since(record: &Record) -> Level {
         Record::Mirror(_) | Record::RemoveMirror(_) | Record::MirrorTopic(_) | Record::MirrorAcl(_) => Level::MIRRORS,
         Record::Partition(partition) if partition.mirrored || partition.stop_epoch != 0 => Level::MIRRORS,
         Record::PartitionChange(change) if change.mirrored.is_some() => Level::MIRRORS,
+        Record::TierMark(_) | Record::BucketState(_) => Level::BUCKET,
         Record::AccessControlEntry(_)
         | Record::RemoveAccessControlEntry(_)
         | Record::UserScramCredential(_)

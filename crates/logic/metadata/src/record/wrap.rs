@@ -41,4 +41,6 @@ record_of!(
     RemoveMirror,
     MirrorTopic,
     MirrorAcl,
+    TierMark,
+    BucketState,
 );

@@ -178,6 +178,26 @@ impl ProducerStates {
         self.forgotten_below = self.forgotten_below.max(next);
     }
 
+    /// The states for a log that starts at `offset`, which must not be above the last stable offset. Appending the later
+    /// batches to them gives the present states.
+    #[must_use]
+    pub fn before(&self, offset: Offset) -> Self {
+        let mut earlier = Self::with_max_producers(self.max_producers);
+        for (id, Known { entry, seen }) in &self.producers {
+            if entry.batches().next().is_some_and(|first| first.last_offset >= offset) {
+                // Its sequence at `offset` is unknown. An entry without batches would demand sequence 0.
+                continue;
+            }
+            earlier.change(*id, *seen, |new| {
+                new.set_epoch(entry.producer_epoch);
+                (new.coordinator_epoch, new.last_timestamp) = (entry.coordinator_epoch, entry.last_timestamp);
+                let batches = entry.batches().filter(|batch| batch.last_offset < offset);
+                batches.for_each(|batch| new.push(*batch));
+            });
+        }
+        earlier
+    }
+
     /// Removes all producers, also those with open transactions, before a snapshot is loaded.
     pub fn clear(&mut self) {
         self.producers.clear();

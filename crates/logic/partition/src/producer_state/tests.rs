@@ -53,6 +53,22 @@ fn out_of_order(sequence: i32, last_sequence: i32) -> Result<Admission, Sequence
 }
 
 #[test]
+fn the_states_before_an_offset_and_the_later_batches_give_the_present_states() {
+    let log: Vec<_> = (0..8)
+        .map(|at| batch(PID, 0, at, 1, at.into()))
+        .chain([batch(PID + 1, 2, 0, 1, 8)])
+        .collect();
+    for (at, next) in log.iter().enumerate() {
+        let mut states = with(&log).before(next.base_offset);
+        let mut restarted = states.clone();
+        restarted.may_have_forgotten_below(ProducerId(PID + 2));
+        assert_eq!(restarted.check(next), Ok(Admission::Append));
+        log[at..].iter().for_each(|header| states.on_append(header, NOW));
+        assert_eq!(states, with(&log));
+    }
+}
+
+#[test]
 fn batches_without_a_producer_id_are_not_tracked() {
     let plain = batch(-1, -1, -1, 1, 0);
     let states = with(&[plain]);

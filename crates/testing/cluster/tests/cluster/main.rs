@@ -12,7 +12,9 @@ mod membership;
 mod mirrors;
 mod records;
 mod releases;
+mod restore;
 mod security;
+mod tiering;
 mod tools;
 
 use cluster::{Cluster, History, TopicSpec, Workload, read_all, replicas};

@@ -20,7 +20,7 @@ use crate::view::NodeView;
 pub struct Violation {
     /// The guarantee's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7,
     /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, KEEP, HEAL, VALID, REST, SHR-1 to SHR-6, STR-1 to STR-3,
-    /// MIR-1 to MIR-11, LIVE, FAULT.
+    /// MIR-1 to MIR-11, TIER-1 to TIER-5, POINT-1, LIVE, FAULT.
     pub id: &'static str,
     /// A description of what the check found.
     pub why: String,
@@ -126,6 +126,19 @@ impl Invariants {
     /// Lets a partition replace its records from `offset` on with those of `epoch` or a later one.
     pub(crate) fn allow_truncation(&mut self, id: TopicIdPartition, offset: Offset, epoch: LeaderEpoch) {
         self.committed.allow_truncation(id, offset, epoch);
+    }
+
+    /// Lets compaction remove a partition's tombstones.
+    pub(crate) fn allow_tombstone_removal(&mut self, id: TopicIdPartition) {
+        self.committed.allow_tombstone_removal(id);
+    }
+
+    /// Called when all disks are lost. The next cluster has other metadata, but must have the same records.
+    pub(crate) fn on_lost_cluster(&mut self) {
+        *self = Self {
+            committed: std::mem::take(&mut self.committed),
+            ..Self::default()
+        };
     }
 
     /// Called when a host loses power, or its disk is wiped or restored. Its logs may have lost records.

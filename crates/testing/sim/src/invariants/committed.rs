@@ -92,6 +92,10 @@ impl CommittedLog {
         self.deletable.insert(id, below);
     }
 
+    pub(super) fn allow_tombstone_removal(&mut self, id: TopicIdPartition) {
+        self.fixed.entry(id).or_default().compacted.tombstones_expire = true;
+    }
+
     pub(super) fn allow_restart(&mut self, id: TopicIdPartition, source_start: Offset) {
         self.fixed.entry(id).or_default().source_start = source_start;
     }
@@ -159,7 +163,7 @@ impl CommittedLog {
         let fixed = self.fixed.entry(replica.id).or_default();
         while *compared < replica.high_watermark {
             // A kill between a deletion and its checkpoint leaves a log whose first records seem lost, until the repair.
-            let is_deleted = *compared == replica.log_start && *compared < deletable;
+            let is_deleted = *compared <= replica.log_start && replica.log_start < deletable.max(replica.tiered_end);
             let (bytes, next) = match node.scope.inside(|| committed_after(node, replica.id, *compared)) {
                 Ok(read) => read,
                 Err(_) if is_ailing || is_deleted => {

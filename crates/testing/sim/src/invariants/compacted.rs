@@ -4,7 +4,7 @@
 //! Compaction may remove an aborted record at any time. It may remove a transaction marker once it has removed all
 //! records of that transaction.
 //!
-//! Tombstones are never removed here, because `delete.retention.ms` is longer than any simulation.
+//! A tombstone may be removed only if `delete.retention.ms` is short, and only after the older records of its key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +24,7 @@ pub(super) struct CompactedLog {
     producers: BTreeMap<Offset, ProducerId>,
     /// Whether each marker is a commit.
     markers: BTreeMap<(ProducerId, Offset), bool>,
+    pub(super) tombstones_expire: bool,
 }
 
 impl CompactedLog {
@@ -71,7 +72,16 @@ impl CompactedLog {
                 continue;
             }
             let is_marker_or_aborted = marker.is_some_and(|(at, committed)| at == *offset || !committed);
-            if !is_marker_or_aborted && self.newest.get(key).is_none_or(|newest| newest <= offset) {
+            if !is_marker_or_aborted && self.tombstones_expire && value.is_none() {
+                let has_key = |at: &&Offset| self.records.get(*at).is_some_and(|(other, _)| other == key);
+                // A follower that has copied a compacted range has the record that replaced the tombstone instead.
+                let is_replaced = offsets.range(*offset..).any(|at| has_key(&at)) || self.newest.get(key) >= Some(&to);
+                if let Some(at) = offsets.range(..*offset).find(has_key).filter(|_| !is_replaced) {
+                    return Err(format!(
+                        "the tombstone at {offset} was removed before the record at {at}"
+                    ));
+                }
+            } else if !is_marker_or_aborted && self.newest.get(key).is_none_or(|newest| newest <= offset) {
                 return Err(format!(
                     "{key:?} = {value:?} at {offset} was removed, although no newer record has its key"
                 ));

@@ -22,11 +22,11 @@ const ANSWER: Duration = Duration::from_millis(CREATE_MS.unsigned_abs() as u64 +
 const TOPIC_RESOURCE: i8 = 2;
 
 /// Topic configs, as keys and values.
-pub(super) type Configs = &'static [(&'static str, &'static str)];
+pub(crate) type Configs = &'static [(&'static str, &'static str)];
 
 /// A change to a topic. The numbers are partitions, unless a variant says otherwise.
 #[derive(Debug, Clone)]
-pub(super) enum Action {
+pub(crate) enum Action {
     /// Creates the topic with these replicas for each partition.
     Create(Vec<Vec<NodeId>>, Configs),
     Delete,
@@ -58,14 +58,20 @@ impl Action {
 }
 
 #[derive(Debug)]
-pub(super) struct Administrator {
-    pub(super) client: Client,
+pub(crate) struct Administrator {
+    pub(crate) client: Client,
     pub(super) ledger: SharedLedger,
 }
 
 impl Administrator {
+    /// An administrator for another workload.
+    pub(crate) fn without_ledger(client: Client) -> Self {
+        let ledger = SharedLedger::default();
+        Self { client, ledger }
+    }
+
     /// Sends one request to `node`. Returns whether the change is confirmed.
-    pub(super) async fn act(&mut self, node: NodeId, topic: &str, action: &Action) -> bool {
+    pub(crate) async fn act(&mut self, node: NodeId, topic: &str, action: &Action) -> bool {
         let deleted = match action {
             Action::Delete => Some(None),
             Action::DeleteRecords(partition, below) => Some(Some((PartitionIndex(*partition), *below))),

@@ -35,5 +35,6 @@ mod stored_log;
 mod tests;
 mod watch;
 
+pub(crate) use administrator::{Action, Administrator};
 pub(crate) use course::{Keeping, live};
 pub(crate) use schedule::chaos;

@@ -49,10 +49,12 @@ pub(super) struct Producer {
 }
 
 #[derive(Debug)]
-pub(super) struct Actor {
-    pub(super) router: Router,
+pub(crate) struct Actor {
+    pub(crate) router: Router,
     pub(super) site: Site,
-    pub(super) journal: Arc<Mutex<Journal>>,
+    pub(crate) journal: Arc<Mutex<Journal>>,
+    /// Whether some records of the compacted topic have no value.
+    pub(crate) writes_tombstones: bool,
 }
 
 fn name(place: Place) -> TopicName {
@@ -60,9 +62,14 @@ fn name(place: Place) -> TopicName {
 }
 
 impl Actor {
-    pub(super) fn new(clients: Clients, seed: u64, site: Site, journal: Arc<Mutex<Journal>>) -> Self {
+    pub(crate) fn new(clients: Clients, seed: u64, site: Site, journal: Arc<Mutex<Journal>>) -> Self {
         let router = Router::new(clients, seed).expecting(&EXPECTED);
-        Self { router, site, journal }
+        Self {
+            router,
+            site,
+            journal,
+            writes_tombstones: false,
+        }
     }
 
     fn note(&self, place: Place, response: Response) {
@@ -106,12 +113,13 @@ impl Actor {
             .producer(producer.identity.id, producer.identity.epoch, *sequence)
             .transactional(producer.id.is_some());
         let now = self.router.client.clients.network.now();
+        let has_tombstones = self.writes_tombstones && place == Place::Table;
+        let is_tombstone = |value: usize| has_tombstones && value.is_multiple_of(5);
         for value in values.clone() {
-            batch.append(NewRecord::new(
-                now,
-                (value % KEYS).to_string() + &" ".repeat(producer.padding),
-                value.to_string(),
-            ));
+            let key = (value % KEYS).to_string() + &" ".repeat(producer.padding);
+            let mut record = NewRecord::new(now, key, value.to_string());
+            record.value.take_if(|_| is_tombstone(value));
+            batch.append(record);
         }
         let partition = PartitionProduceData::default()
             .with_index(place.index())
@@ -129,7 +137,7 @@ impl Actor {
         });
         let base = Offset(sent.await?.responses[0].partition_responses[0].base_offset);
         *sequence += i32::from(count);
-        for (offset, value) in (base.0..).zip(values) {
+        for (offset, value) in (base.0..).zip(values).filter(|(_, value)| !is_tombstone(*value)) {
             self.note(place, Response::Acked(Offset(offset), value));
         }
         let mut journal = self.journal.lock();
@@ -159,7 +167,7 @@ impl Actor {
 
     /// Fetches once from a replica with `read_committed`, and returns the next position. A position that is out of range
     /// moves up to the log start offset.
-    pub(super) async fn read(&mut self, node: NodeId, place: Place, from: Offset) -> Option<Offset> {
+    pub(crate) async fn read(&mut self, node: NodeId, place: Place, from: Offset) -> Option<Offset> {
         let partition = FetchPartition::default()
             .with_partition(place.index())
             .with_fetch_offset(from.0)
@@ -205,7 +213,7 @@ impl Actor {
     }
 
     /// Commits as a consumer with assigned partitions. Such a group has no members, so only its commits protect it.
-    pub(super) async fn commit(&mut self, group: &'static str, place: Place, offset: Offset) {
+    pub(crate) async fn commit(&mut self, group: &'static str, place: Place, offset: Offset) {
         let partition = OffsetCommitRequestPartition::default()
             .with_partition_index(place.index())
             .with_committed_offset(offset.0);
@@ -230,7 +238,7 @@ impl Actor {
     }
 
     /// Fetches a group's offset. It must not be below a commit in this site, or above the commits in all sites (MIR-5).
-    pub(super) async fn committed(&mut self, group: &'static str, place: Place) -> Option<Offset> {
+    pub(crate) async fn committed(&mut self, group: &'static str, place: Place) -> Option<Offset> {
         let topic = OffsetFetchRequestTopic::default()
             .with_name(name(place))
             .with_partition_indexes(vec![place.index()]);
@@ -263,7 +271,7 @@ impl Actor {
         offset
     }
 
-    pub(super) async fn delete_records(&mut self, place: Place, below: Offset) -> Result<(), ErrorCode> {
+    pub(crate) async fn delete_records(&mut self, place: Place, below: Offset) -> Result<(), ErrorCode> {
         self.journal
             .lock()
             .deleted

@@ -14,7 +14,7 @@ pub(crate) const SETTINGS: &str = "offsets.topic.num.partitions=1\n\
     transaction.state.log.num.partitions=1\n\
     log.roll.ms=700\n\
     log.retention.check.interval.ms=500\n";
-pub(super) const COMPACTED: [(&str, &str); 3] = [
+pub(crate) const COMPACTED: [(&str, &str); 3] = [
     ("cleanup.policy", "compact"),
     ("segment.ms", "300"),
     ("flush.ms", "300"),

@@ -17,7 +17,7 @@ const TRANSACTION_TIMEOUT_MS: i32 = 800;
 
 /// Running clients. Dropping them kills them, also in the middle of a transaction.
 #[derive(Debug, Default)]
-pub(super) struct Crew(Vec<AbortHandle>);
+pub(crate) struct Crew(pub(crate) Vec<AbortHandle>);
 
 impl Drop for Crew {
     fn drop(&mut self) {
@@ -66,11 +66,11 @@ impl Sites<'_> {
 }
 
 impl Actor {
-    fn any_place(&mut self) -> Place {
+    pub(crate) fn any_place(&mut self) -> Place {
         Place::ALL[self.router.client.dice.random_range(0..Place::ALL.len())]
     }
 
-    async fn produce(mut self, id: Option<&'static str>) {
+    pub(crate) async fn produce(mut self, id: Option<&'static str>) {
         loop {
             let _ = self.produce_until_refused(id).await;
             self.router.client.rest(100..400).await;
@@ -127,7 +127,7 @@ impl Actor {
         }
     }
 
-    async fn read_replica(mut self, node: i32, place: Place, end: Offset) {
+    pub(crate) async fn read_replica(mut self, node: i32, place: Place, end: Offset) {
         let mut from = Offset::ZERO;
         while from < end {
             match self.read(node, place, from).await {

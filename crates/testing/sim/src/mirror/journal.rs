@@ -14,7 +14,7 @@ use crate::transactions::Place;
 
 /// A response about a partition.
 #[derive(Debug)]
-pub(super) enum Response {
+pub(crate) enum Response {
     /// The record with this value was acknowledged.
     Acked(Offset, usize),
     /// A fetch with `read_committed`.
@@ -27,11 +27,30 @@ pub(super) enum Response {
     MirroredOffset(Offset, u64),
 }
 
+impl Response {
+    /// Whether an acknowledgement or a fetch agrees with the log. `None` until the invariants have seen its records.
+    pub(crate) fn agrees_with(&self, written: Written<'_>, place: Place) -> Option<bool> {
+        let end = written.0.end(written.1);
+        match self {
+            Self::Acked(offset, value) if *offset < end => {
+                let found = written.batches(*offset).next().map(|batch| values_of(&batch.bytes));
+                Some(found.is_some_and(|found| found.contains(&(*offset, value.to_string()))))
+            }
+            Self::Read {
+                range,
+                high_watermark,
+                values,
+            } if *high_watermark <= end => Some(is_read_right(written, place, range, values.clone())),
+            _ => None,
+        }
+    }
+}
+
 /// The commits of one group for one partition in one site.
 #[derive(Debug, Default, Clone)]
-pub(super) struct Commits {
+pub(crate) struct Commits {
     pub(super) sent: BTreeSet<Offset>,
-    pub(super) acked: Option<Offset>,
+    pub(crate) acked: Option<Offset>,
     /// The offsets that may replace a higher one, because their request was repeated and may arrive late.
     pub(super) rewinding: BTreeSet<Offset>,
 }
@@ -44,18 +63,18 @@ impl Commits {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Journal {
-    pub(super) unjudged: Vec<(Site, Place, Response)>,
-    pub(super) commits: BTreeMap<(Site, &'static str, Place), Commits>,
+pub(crate) struct Journal {
+    pub(crate) unjudged: Vec<(Site, Place, Response)>,
+    pub(crate) commits: BTreeMap<(Site, &'static str, Place), Commits>,
     /// The offset below which a client or retention may have deleted records.
-    pub(super) deleted: BTreeMap<(Site, Place), Offset>,
+    pub(crate) deleted: BTreeMap<(Site, Place), Offset>,
     /// The site that has allocated each producer id.
     pub(super) producers: BTreeMap<ProducerId, Site>,
     /// The end of the last acknowledged batch of each partition.
-    pub(super) acked: BTreeMap<(Site, Place), Offset>,
+    pub(crate) acked: BTreeMap<(Site, Place), Offset>,
     /// Each record has another number as its value.
-    pub(super) next_value: usize,
-    pub(super) counts: Counts,
+    pub(crate) next_value: usize,
+    pub(crate) counts: Counts,
 }
 
 impl Journal {
@@ -83,23 +102,10 @@ impl Sites<'_> {
                     NAMES[site]
                 )
             };
-            match &response {
-                Response::Acked(offset, value) if *offset < end => {
-                    let found = written.batches(*offset).next().map(|batch| values_of(&batch.bytes));
-                    ensure(
-                        found.is_some_and(|found| found.contains(&(*offset, value.to_string()))),
-                        "ACK",
-                        why,
-                    )?;
-                }
-                Response::Read {
-                    range,
-                    high_watermark,
-                    values,
-                } if *high_watermark <= end => {
-                    ensure(is_read_right(written, place, range, values.clone()), "MIR-3", why)?;
-                }
-                Response::MirroredOffset(offset, at_ms) if self.has_seen_all(site, place, *at_ms) => {
+            match (&response, response.agrees_with(written, place)) {
+                (Response::Acked(..), Some(agrees)) => ensure(agrees, "ACK", why)?,
+                (_, Some(agrees)) => ensure(agrees, "MIR-3", why)?,
+                (Response::MirroredOffset(offset, at_ms), _) if self.has_seen_all(site, place, *at_ms) => {
                     ensure(*offset <= end, "MIR-5", why)?
                 }
                 _ => self.journal.lock().unjudged.push((site, place, response)),
@@ -133,6 +139,8 @@ fn is_read_right(
         visible
             .filter(|record| range.contains(&record.offset))
             .all(|record| match values.remove(&record.offset) {
+                // A tombstone may have expired.
+                _ if record.value.is_none() => true,
                 Some(value) => record.value == Some(value.to_string().into()),
                 None => place == Place::Table && written.is_replaced(&record),
             });

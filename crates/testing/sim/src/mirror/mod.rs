@@ -18,4 +18,9 @@ mod sites;
 mod tests;
 mod watch;
 
-pub(crate) use course::{SETTINGS, chaos, live};
+pub(crate) use actor::Actor;
+pub(crate) use course::{COMPACTED, SETTINGS, chaos, live};
+pub(crate) use crew::Crew;
+pub(crate) use journal::{Journal, Response};
+pub(crate) use sites::{Outcome, ensure};
+pub(crate) use watch::{Written, records_of};

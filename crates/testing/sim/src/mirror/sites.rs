@@ -26,10 +26,10 @@ pub(super) const NAMES: [&str; 3] = ["A", "B", "C"];
 /// A downtime that lasts until `World::end_chaos`.
 pub(super) const FOR_LONG_MS: u64 = 1 << 40;
 
-pub(super) type Outcome<T = ()> = Result<T, Violation>;
+pub(crate) type Outcome<T = ()> = Result<T, Violation>;
 
 /// Fails with a violation of `promise` unless `holds`.
-pub(super) fn ensure(holds: bool, promise: &'static str, why: impl FnOnce() -> String) -> Outcome {
+pub(crate) fn ensure(holds: bool, promise: &'static str, why: impl FnOnce() -> String) -> Outcome {
     holds.then_some(()).ok_or_else(|| Violation::new(promise, why()))
 }
 

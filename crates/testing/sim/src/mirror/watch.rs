@@ -58,21 +58,21 @@ impl Watch {
 
 /// Every batch that a partition has committed, also the deleted ones.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Written<'a>(&'a CommittedLog, TopicIdPartition);
+pub(crate) struct Written<'a>(pub(crate) &'a CommittedLog, pub(crate) TopicIdPartition);
 
-pub(super) fn records_of(batch: &Batch) -> Vec<Record> {
+pub(crate) fn records_of(batch: &Batch) -> Vec<Record> {
     batch.records().into_iter().flatten().flatten().collect()
 }
 
 impl Written<'_> {
     /// The batches that end above `offset`.
-    pub(super) fn batches(self, offset: Offset) -> impl Iterator<Item = Batch> {
+    pub(crate) fn batches(self, offset: Offset) -> impl Iterator<Item = Batch> {
         let batches = self.0.bytes_around(self.1, offset).flat_map(Batch::parse);
         batches.filter(move |batch| batch.header.next_offset() > offset)
     }
 
     /// Whether `read_committed` gives the batch's records.
-    pub(super) fn is_visible(self, Batch { header, .. }: &Batch) -> bool {
+    pub(crate) fn is_visible(self, Batch { header, .. }: &Batch) -> bool {
         let own = self
             .batches(header.next_offset())
             .filter(|later| later.header.producer_id == header.producer_id);

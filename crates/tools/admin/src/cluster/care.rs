@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::bucket::care_for_bucket;
 use super::damaged_records::damaged_records;
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
 use super::set_aside::care_for_set_aside;
@@ -56,6 +57,12 @@ pub enum CareKind {
     ReplicaStuck,
     /// Partitions of a mirror no longer follow their source.
     MirrorFailed,
+    /// An object in the bucket is missing or damaged.
+    BucketObjectLost,
+    /// Requests to the bucket fail.
+    BucketFails,
+    /// The copy is on, and there is no recent restore point.
+    RestorePointLate,
     /// A voter doesn't answer.
     VoterSilent,
     /// A voter isn't caught up.
@@ -88,6 +95,7 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
         care.extend(damaged_records(node.id, &node.findings, bootstrap));
         care.extend(stuck_replicas(node.id, &node.findings, bootstrap));
     }
+    care.extend(care_for_bucket(&cluster.nodes));
     care.extend(care_for_set_aside(cluster, bootstrap));
     if let QuorumState::Led { voters, observers } = &cluster.quorum {
         care.extend(advisor.voters(voters));

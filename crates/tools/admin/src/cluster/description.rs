@@ -6,16 +6,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-use metadata::proto::Finding;
+use metadata::proto::{BucketProgress, Finding};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use types::ErrorCode;
 use wire::messages::{DescribeClusterRequest, DescribeLogDirsRequest, DescribeLogDirsResponse};
 use wire::{Client, ClientError, FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
 
+use super::bucket::BucketHealth;
 use super::care::{Care, needs_care};
 use super::failed_mirrors::failed_mirrors;
-use super::findings::{failed_logins_in, findings_in};
+use super::findings::{failed_logins_in, report_in};
 use crate::brokers::describe_cluster;
 use crate::connection::{CLIENT_ID, Cluster, Connection, host_port};
 use crate::error_advice::is_refused_with;
@@ -43,6 +44,9 @@ pub struct ClusterDescription {
     pub nodes: Vec<NodeDescription>,
     /// The partitions, by their faults.
     pub partitions: PartitionHealth,
+    /// The state of the bucket, if the cluster has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bucket: Option<BucketHealth>,
     /// The problems that an operator must solve, the most urgent first.
     pub needs_care: Vec<Care>,
     /// The state of the metadata quorum.
@@ -95,6 +99,9 @@ pub struct NodeDescription {
     /// The problems that the broker has found in its logs.
     #[serde(skip)]
     pub findings: Vec<Finding>,
+    /// The broker's progress with the bucket.
+    #[serde(skip)]
+    pub bucket: Option<BucketProgress>,
     /// The nodes that refuse this broker's login, each with the reason.
     #[serde(skip)]
     pub failed_logins: Vec<String>,
@@ -194,6 +201,7 @@ impl ClusterDescription {
             description.note("the state of the partitions is unknown", &error);
         }
         description.add_log_dirs(connection).await;
+        description.bucket = BucketHealth::of(&description.nodes);
         description.needs_care = needs_care(&description, &connection.bootstrap());
         let mirrors = failed_mirrors(&mut cluster, &connection.bootstrap()).await;
         description.needs_care.extend(mirrors);
@@ -305,7 +313,8 @@ impl NodeDescription {
                 return Ok(Vec::new());
             }
         };
-        self.findings = findings_in(&response);
+        let report = report_in(&response);
+        (self.findings, self.bucket) = (report.findings, report.bucket);
         self.failed_logins = failed_logins_in(&response);
         let log_dirs = log_dirs_of(self.id, response)?;
         self.log_dirs = log_dirs.iter().map(LogDirHealth::of).collect();

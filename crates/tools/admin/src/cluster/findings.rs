@@ -9,9 +9,14 @@ use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG};
 
 /// The findings in a broker's response. Apache Kafka and releases before 0.3 send none.
 pub fn findings_in(response: &DescribeLogDirsResponse) -> Vec<Finding> {
+    report_in(response).findings
+}
+
+/// The findings, and the broker's progress with the bucket.
+pub(super) fn report_in(response: &DescribeLogDirsResponse) -> Findings {
     let bytes = response.unknown_tagged_fields.get(&FINDINGS_TAG);
     let decoded = bytes.and_then(|bytes| Findings::decode(bytes.clone()).ok());
-    decoded.unwrap_or_default().findings
+    decoded.unwrap_or_default()
 }
 
 /// The address and the reason for each node that refuses the broker's login.

@@ -1,5 +1,6 @@
 //! The state of the whole cluster: its nodes, their releases, and the problems that an operator must solve.
 
+mod bucket;
 mod care;
 mod damaged_records;
 mod description;
@@ -10,6 +11,7 @@ mod set_aside;
 mod stuck_replicas;
 mod versions;
 
+pub use bucket::BucketHealth;
 pub use care::{Care, CareKind, needs_care};
 pub use description::{
     ClusterDescription, LogDirHealth, LogDirState, NodeDescription, PartitionHealth, QuorumPlace, QuorumState,

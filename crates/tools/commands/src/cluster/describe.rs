@@ -99,8 +99,13 @@ fn render(cluster: &ClusterDescription) -> String {
             "  moving:            {}",
             count(&partitions.moving, "cluster reassign --list")
         ),
-        String::new(),
     ];
+    lines.extend(
+        cluster
+            .bucket
+            .map(|bucket| format!("Bucket:      {}", bucket.summary())),
+    );
+    lines.push(String::new());
     if cluster.needs_care.is_empty() {
         lines.push("Needs care:  nothing".to_owned());
     } else {

@@ -45,6 +45,9 @@ pub(crate) enum FaultKind {
     Corrupt,
     /// One node loses a replica's indexes, snapshots or checkpoints, one of its segments, or its directory
     RemoveFiles,
+    /// SIGKILL of all nodes, and all disks are deleted; blank nodes restore from a directory, or from the bucket in
+    /// --override klamm.bucket.url=URL. It can't be combined with other faults
+    WipeAll,
 }
 
 impl FaultKind {
@@ -68,6 +71,7 @@ impl FaultKind {
             | Self::FsyncError
             | Self::Clock
             | Self::Wipe
+            | Self::WipeAll
             | Self::Restore
             | Self::Swap
             | Self::Corrupt
@@ -84,7 +88,13 @@ impl FaultKind {
     /// guarantees nothing if two nodes lose data.
     pub(super) fn loses_data(self) -> bool {
         match self {
-            Self::Power | Self::PowerAll | Self::Wipe | Self::Restore | Self::Corrupt | Self::RemoveFiles => true,
+            Self::Power
+            | Self::PowerAll
+            | Self::Wipe
+            | Self::WipeAll
+            | Self::Restore
+            | Self::Corrupt
+            | Self::RemoveFiles => true,
             Self::Kill
             | Self::KillAgain
             | Self::Pause

@@ -40,6 +40,7 @@ impl FaultSupport {
                 | FaultKind::PauseLong
                 | FaultKind::Stop
                 | FaultKind::Wipe
+                | FaultKind::WipeAll
                 | FaultKind::Restore
                 | FaultKind::Swap
                 | FaultKind::Corrupt

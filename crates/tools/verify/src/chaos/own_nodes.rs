@@ -108,6 +108,7 @@ impl Nodes for OwnNodes {
             FaultKind::Power | FaultKind::PowerAll | FaultKind::DiskFull => {
                 nodes.try_for_each(|node| node.disks().map(|_| ()))
             }
+            FaultKind::WipeAll => bail!("wipe-all has a run of its own"),
             FaultKind::Clock => {
                 ensure!(
                     nodes.all(NodeProcess::uses_its_clock),

@@ -158,6 +158,8 @@ impl Schedule {
                 draft("cut the power of", &begin, Action::PowerOn, downtime)
             }
             FaultKind::Wipe => draft("wipe", &[Action::Kill, Action::Wipe], Action::Start, downtime),
+            // The module `wipe_all` runs it, without a schedule.
+            FaultKind::WipeAll => return None,
             FaultKind::Restore => restored(target, *nodes.first()?, duration, downtime),
             FaultKind::FsyncError => draft("fail the syncs of", &[Action::FailSyncs], Action::Start, downtime),
             FaultKind::Clock => {
@@ -278,7 +280,7 @@ impl Schedule {
             Target::SameAgain,
         ];
         let (one, many): (&[Target], &[Target]) = match kind {
-            FaultKind::PowerAll => (&[], &[Target::All]),
+            FaultKind::PowerAll | FaultKind::WipeAll => (&[], &[Target::All]),
             FaultKind::Kill | FaultKind::DiskFull => (&ONE, &[Target::Two, Target::All]),
             FaultKind::Pause => (&ONE, &[Target::Two]),
             FaultKind::Clock => (&ONE, &[Target::All, Target::All]),
@@ -379,7 +381,8 @@ mod tests {
     use super::*;
 
     fn all() -> Vec<FaultKind> {
-        FaultKind::value_variants().to_vec()
+        let kinds = FaultKind::value_variants().iter().copied();
+        kinds.filter(|kind| *kind != FaultKind::WipeAll).collect()
     }
 
     fn roles() -> Roles {

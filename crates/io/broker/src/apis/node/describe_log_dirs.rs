@@ -16,6 +16,7 @@ use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG};
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
+use crate::metrics::bucket_progress;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
@@ -25,7 +26,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut response = DescribeLogDirsResponse::default().with_results(results.collect());
     if body.unknown_tagged_fields.contains_key(&FINDINGS_TAG) {
         let findings = broker.replicas.shared().findings.all();
-        let encoded = Findings { findings }.encode_to_vec();
+        let bucket = bucket_progress(&broker);
+        let encoded = Findings { findings, bucket }.encode_to_vec();
         response.unknown_tagged_fields.insert(FINDINGS_TAG, encoded.into());
         let failed = broker.security.failed_logins.lines(Instant::now());
         if !failed.is_empty() {

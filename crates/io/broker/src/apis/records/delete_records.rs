@@ -56,7 +56,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let mut results = Vec::with_capacity(partitions.len());
         for (index, deleted) in partitions {
             let (error, low_watermark) = match deleted {
-                Ok((partition, before)) => match partition.deleted_everywhere(before, deadline).await {
+                Ok((partition, before)) => match finish(&broker, &partition, before, deadline).await {
                     Ok(start) => (ErrorCode::None, start.0),
                     Err(DeleteRecordsError::Pending(start)) => (ErrorCode::RequestTimedOut, start.0),
                     Err(error) => (error.code(), NO_LOW_WATERMARK),
@@ -77,6 +77,19 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         );
     }
     respond(&header, &DeleteRecordsResponse::default().with_topics(topics))
+}
+
+/// Deletes tiered records, too, and waits for the followers. Returns the low watermark.
+async fn finish(
+    broker: &BrokerContext,
+    partition: &Partition,
+    before: Offset,
+    deadline: Instant,
+) -> Result<Offset, DeleteRecordsError> {
+    if let Some(tier) = &broker.tier {
+        tier.delete_records(partition, before, deadline).await?;
+    }
+    partition.deleted_everywhere(before, deadline).await
 }
 
 fn exists(broker: &BrokerContext, topic: &TopicName, asked: &DeleteRecordsPartition) -> Result<(), ErrorCode> {

@@ -25,6 +25,7 @@ use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, timeout, topic_name};
 use crate::clients::{Charge, QuotaKind};
 use crate::context::{ApiRequest, BrokerContext};
+use crate::tier::{LogReadError, awaits_download};
 
 /// From this version on, requests identify topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;
@@ -216,6 +217,25 @@ fn session_request(body: FetchRequest, version: i16, user: &str) -> SessionReque
 
 type Answers = Vec<(FetchTarget, FetchPartition)>;
 
+/// One look at all partitions of a fetch.
+#[derive(Default)]
+struct Round {
+    answers: Answers,
+    bytes: usize,
+    /// Whether records come from the bucket. As in Kafka, they don't wait for `min_bytes`.
+    has_remote_records: bool,
+    /// Whether records are on their way from the bucket.
+    is_downloading: bool,
+    /// The partitions for which the bucket has failed. They end no wait, or clients would spin during an outage.
+    bucket_failures: usize,
+}
+
+impl Round {
+    fn awaits_bucket(&self) -> bool {
+        self.is_downloading && self.bytes == 0
+    }
+}
+
 /// Reads the records of the partitions in one Fetch request.
 struct Reader<'a> {
     broker: &'a BrokerContext,
@@ -232,12 +252,11 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     async fn read_or_wait(&self, partitions: &[(FetchTarget, PartitionRequest)], arrived: Instant) -> Answers {
-        let deadline = arrived + self.limits.max_wait;
-        let answers = self.read(partitions).await;
-        if self.is_enough(&answers) || Instant::now() >= deadline {
-            return answers;
+        let round = self.read(partitions).await;
+        if self.is_enough(&round) || Instant::now() >= arrived + self.max_wait(&round) {
+            return round.answers;
         }
-        drop(answers);
+        drop(round);
         let lease = &self.broker.shared.lease;
         loop {
             // Each iteration registers a new waiter with all partitions. A change in any partition wakes the waiter.
@@ -250,9 +269,9 @@ impl Reader<'_> {
                     follows |= partition.leader_epoch().is_none();
                 }
             }
-            let answers = self.read(partitions).await;
-            if self.is_enough(&answers) {
-                return answers;
+            let round = self.read(partitions).await;
+            if self.is_enough(&round) {
+                return round.answers;
             }
             let woken = async {
                 tokio::select! {
@@ -262,54 +281,62 @@ impl Reader<'_> {
                     () = lease.over(), if follows => {}
                 }
             };
-            if timeout_at(deadline, woken).await.is_err() {
-                return answers;
+            if timeout_at(arrived + self.max_wait(&round), woken).await.is_err() {
+                return round.answers;
             }
+        }
+    }
+
+    fn max_wait(&self, round: &Round) -> Duration {
+        if round.awaits_bucket() {
+            self.broker.reader.fetch_wait().min(WAIT_MAX)
+        } else {
+            self.limits.max_wait
         }
     }
 
     /// Whether to respond without waiting further. As in Kafka, returns true if `min_bytes` is reached or no partition
     /// was requested. An error, a diverging epoch or a preferred read replica also ends the wait.
-    fn is_enough(&self, answers: &Answers) -> bool {
+    fn is_enough(&self, round: &Round) -> bool {
         let urgent = |answer: &FetchPartition| {
             answer.error != ErrorCode::None
                 || answer.diverging_epoch.is_some()
                 || answer.preferred_read_replica.is_some()
         };
-        let bytes: usize = answers.iter().map(|(_, answer)| answer.records_bytes()).sum();
-        answers.is_empty() || bytes >= self.limits.min_bytes || answers.iter().any(|(_, answer)| urgent(answer))
+        round.answers.is_empty()
+            || round.has_remote_records
+            || (round.bytes >= self.limits.min_bytes && !round.awaits_bucket())
+            || round.answers.iter().filter(|(_, answer)| urgent(answer)).count() > round.bucket_failures
     }
 
-    async fn read(&self, partitions: &[(FetchTarget, PartitionRequest)]) -> Answers {
-        let mut left = self.limits.max_bytes;
-        let mut min_one = true;
-        let mut answers = Vec::with_capacity(partitions.len());
+    async fn read(&self, partitions: &[(FetchTarget, PartitionRequest)]) -> Round {
+        let mut round = Round::default();
+        round.answers.reserve_exact(partitions.len());
         for (target, wanted) in partitions {
             let request = ReadRequest {
                 from: wanted.from,
-                max_bytes: wanted.max_bytes.min(left),
-                min_one,
+                max_bytes: wanted.max_bytes.min(self.limits.max_bytes.saturating_sub(round.bytes)),
+                min_one: round.bytes == 0,
                 leader_epoch: wanted.leader_epoch,
                 last_fetched_epoch: wanted.last_fetched_epoch,
                 from_follower: self.from_follower,
                 isolation: self.isolation,
             };
             let answer = match self.find(target) {
-                Ok(partition) => self.read_one(target.partition, &partition, &request).await,
+                Ok(partition) => self.read_one(&partition, &request, &mut round).await,
                 Err(error) => FetchPartition {
                     aborted_transactions: Some(Vec::new()),
                     ..FetchPartition::of_error(target.partition, error)
                 },
             };
-            let bytes = answer.records_bytes();
-            min_one &= bytes == 0;
-            left = left.saturating_sub(bytes);
-            answers.push((target.clone(), answer));
+            round.bytes += answer.records_bytes();
+            round.answers.push((target.clone(), answer));
         }
-        answers
+        round
     }
 
-    async fn read_one(&self, index: PartitionIndex, partition: &Partition, request: &ReadRequest) -> FetchPartition {
+    async fn read_one(&self, partition: &Partition, request: &ReadRequest, round: &mut Round) -> FetchPartition {
+        let index = partition.id().partition;
         let nearer = self
             .rack
             .and_then(|(rack, listener)| partition.preferred_replica(rack, listener, request));
@@ -320,10 +347,16 @@ impl Reader<'_> {
                 ..self.answer(index, read)
             };
         }
-        let pool = self.broker.replicas.reads_of(partition.directory());
-        match partition.read(request, pool).await {
-            Ok(read) => self.answer(index, read),
-            Err(error) => FetchPartition::of_error(index, error.code()),
+        match self.broker.reader.read(partition, request).await {
+            Ok(read) => {
+                round.is_downloading |= awaits_download(&read);
+                round.has_remote_records |= read.remote.is_some() && !read.records.is_empty();
+                self.answer(index, read)
+            }
+            Err(error) => {
+                round.bucket_failures += usize::from(matches!(error, LogReadError::Bucket(_)));
+                FetchPartition::of_error(index, error.code())
+            }
         }
     }
 

@@ -8,14 +8,16 @@ use access::{Operation, Resource};
 use futures::future::join_all;
 use partition::IsolationLevel;
 use replicas::{KafkaError, ListOffsetsTarget, ListedOffset};
+use tokio::time::Instant;
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs};
 use wire::messages::list_offsets_request::ListOffsetsPartition;
 use wire::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
 use crate::apis::access::RequestAccess;
-use crate::apis::exchange::{Handled, decode, respond};
+use crate::apis::exchange::{Handled, decode, respond, timeout};
 use crate::context::{ApiRequest, BrokerContext};
+use crate::tier::SearchLimit;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -28,20 +30,16 @@ const EARLIEST_PENDING_UPLOAD: i64 = -6;
 /// Maximum concurrent lookups of one request. The blocking pool runs about this many jobs at a time.
 const LOOKUPS_AT_ONCE: usize = 16;
 
-/// Which offset of a partition the client asks for, such as the earliest or the latest.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum RequestedOffset {
-    Target(ListOffsetsTarget),
-    /// The last offset in tiered storage. Klamm has no tiered storage.
-    Tiered,
-}
-
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let version = header.api_version;
     let body: ListOffsetsRequest = decode(&header, request.body)?;
     let isolation = IsolationLevel::from_wire(body.isolation_level);
+    let limit = SearchLimit {
+        since: Instant::now(),
+        timeout: (body.timeout_ms > 0).then(|| timeout(body.timeout_ms)),
+    };
     let mut seen = HashSet::new();
     let mut twice = HashSet::new();
     for topic in &body.topics {
@@ -64,7 +62,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 async move {
                     match permitted {
                         Ok(()) if is_duplicate => failed(asked, ErrorCode::InvalidRequest),
-                        Ok(()) => answer(broker, name, asked, version, isolation).await,
+                        Ok(()) => answer(broker, name, asked, version, isolation, limit).await,
                         Err(error) => failed(asked, error),
                     }
                 }
@@ -85,8 +83,9 @@ async fn answer(
     asked: &ListOffsetsPartition,
     version: i16,
     isolation: IsolationLevel,
+    limit: SearchLimit,
 ) -> ListOffsetsPartitionResponse {
-    match find(broker, topic, asked, version, isolation).await {
+    match find(broker, topic, asked, version, isolation, limit).await {
         Ok(Some((timestamp, offset, epoch))) => {
             let answer = ListOffsetsPartitionResponse::default()
                 .with_partition_index(asked.partition_index)
@@ -112,6 +111,7 @@ async fn find(
     asked: &ListOffsetsPartition,
     version: i16,
     isolation: IsolationLevel,
+    limit: SearchLimit,
 ) -> Result<ListedOffset, ErrorCode> {
     let replicas = &broker.replicas;
     let partition = replicas.partition_by_name(topic, PartitionIndex(asked.partition_index))?;
@@ -126,27 +126,20 @@ async fn find(
         return Ok(Some((TimestampMs(-1), offset, LeaderEpoch::NONE)));
     }
     let epoch = known_epoch(asked.current_leader_epoch);
-    let (target, is_tiered) = match target(asked.timestamp, version)? {
-        RequestedOffset::Target(target) => (target, false),
-        // Klamm has no tiered storage, but the lookup still runs, to check the leadership and the leader epoch.
-        RequestedOffset::Tiered => (ListOffsetsTarget::Earliest, true),
-    };
-    let pool = replicas.reads_of(partition.directory());
-    let listed = partition.list_offset(target, isolation, epoch, pool).await;
-    listed
-        .map(|listed| listed.filter(|_| !is_tiered))
-        .map_err(|error| error.code())
+    let target = target(asked.timestamp, version)?;
+    let listed = broker.reader.list_offset(&partition, target, isolation, epoch, limit);
+    listed.await.map_err(|error| error.code())
 }
 
-fn target(timestamp: i64, version: i16) -> Result<RequestedOffset, ErrorCode> {
+fn target(timestamp: i64, version: i16) -> Result<ListOffsetsTarget, ErrorCode> {
     Ok(match timestamp {
-        LATEST => RequestedOffset::Target(ListOffsetsTarget::Latest),
-        EARLIEST => RequestedOffset::Target(ListOffsetsTarget::Earliest),
-        MAX_TIMESTAMP if version >= 7 => RequestedOffset::Target(ListOffsetsTarget::MaxTimestamp),
-        EARLIEST_LOCAL if version >= 8 => RequestedOffset::Target(ListOffsetsTarget::Earliest),
-        LATEST_TIERED if version >= 9 => RequestedOffset::Tiered,
-        EARLIEST_PENDING_UPLOAD if version >= 11 => RequestedOffset::Tiered,
-        0.. => RequestedOffset::Target(ListOffsetsTarget::At(TimestampMs(timestamp))),
+        LATEST => ListOffsetsTarget::Latest,
+        EARLIEST => ListOffsetsTarget::Earliest,
+        MAX_TIMESTAMP if version >= 7 => ListOffsetsTarget::MaxTimestamp,
+        EARLIEST_LOCAL if version >= 8 => ListOffsetsTarget::EarliestLocal,
+        LATEST_TIERED if version >= 9 => ListOffsetsTarget::LatestTiered,
+        EARLIEST_PENDING_UPLOAD if version >= 11 => ListOffsetsTarget::EarliestPendingUpload,
+        0.. => ListOffsetsTarget::At(TimestampMs(timestamp)),
         _ => return Err(ErrorCode::UnsupportedVersion),
     })
 }
@@ -172,21 +165,15 @@ mod tests {
 
     #[test]
     fn special_timestamps_need_the_version_that_brought_them() {
-        assert_eq!(target(-2, 1), Ok(RequestedOffset::Target(ListOffsetsTarget::Earliest)));
+        assert_eq!(target(-2, 1), Ok(ListOffsetsTarget::Earliest));
         assert_eq!(target(-3, 6), Err(ErrorCode::UnsupportedVersion));
-        assert_eq!(
-            target(-3, 7),
-            Ok(RequestedOffset::Target(ListOffsetsTarget::MaxTimestamp))
-        );
-        assert_eq!(target(-4, 8), Ok(RequestedOffset::Target(ListOffsetsTarget::Earliest)));
+        assert_eq!(target(-3, 7), Ok(ListOffsetsTarget::MaxTimestamp));
+        assert_eq!(target(-4, 8), Ok(ListOffsetsTarget::EarliestLocal));
         assert_eq!(target(-5, 8), Err(ErrorCode::UnsupportedVersion));
-        assert_eq!(target(-5, 9), Ok(RequestedOffset::Tiered));
+        assert_eq!(target(-5, 9), Ok(ListOffsetsTarget::LatestTiered));
         assert_eq!(target(-6, 10), Err(ErrorCode::UnsupportedVersion));
-        assert_eq!(target(-6, 11), Ok(RequestedOffset::Tiered));
-        assert_eq!(
-            target(7, 1),
-            Ok(RequestedOffset::Target(ListOffsetsTarget::At(TimestampMs(7))))
-        );
+        assert_eq!(target(-6, 11), Ok(ListOffsetsTarget::EarliestPendingUpload));
+        assert_eq!(target(7, 1), Ok(ListOffsetsTarget::At(TimestampMs(7))));
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use access::{Operation, Resource};
 use replicas::KafkaError;
+use tokio::time::Instant;
 use types::{EpochEnd, ErrorCode, LeaderEpoch, PartitionIndex};
 use wire::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use wire::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
@@ -21,29 +22,40 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: OffsetForLeaderEpochRequest = decode(&header, request.body)?;
-    let topics = body.topics.into_iter().map(|topic| {
+    let arrived = Instant::now();
+    let mut topics = Vec::with_capacity(body.topics.len());
+    for topic in body.topics {
         let name = topic.topic.0.as_str();
         let permitted = access.check(Operation::Describe, Resource::topic(name));
-        let ends = topic.partitions.iter().map(|asked| {
-            let found = permitted.and_then(|()| end(&broker, name, asked));
-            to_response(asked.partition, found)
-        });
-        let ends = ends.collect();
-        OffsetForLeaderTopicResult::default()
-            .with_topic(topic.topic)
-            .with_partitions(ends)
-    });
-    let response = OffsetForLeaderEpochResponse::default().with_topics(topics.collect());
-    respond(&header, &response)
+        let mut ends = Vec::with_capacity(topic.partitions.len());
+        for asked in &topic.partitions {
+            let found = match permitted {
+                Ok(()) => end(&broker, name, asked, arrived).await,
+                Err(error) => Err(error),
+            };
+            ends.push(to_response(asked.partition, found));
+        }
+        topics.push(
+            OffsetForLeaderTopicResult::default()
+                .with_topic(topic.topic)
+                .with_partitions(ends),
+        );
+    }
+    respond(&header, &OffsetForLeaderEpochResponse::default().with_topics(topics))
 }
 
-fn end(broker: &BrokerContext, topic: &str, asked: &OffsetForLeaderPartition) -> Result<Option<EpochEnd>, ErrorCode> {
+async fn end(
+    broker: &BrokerContext,
+    topic: &str,
+    asked: &OffsetForLeaderPartition,
+    arrived: Instant,
+) -> Result<Option<EpochEnd>, ErrorCode> {
     let partition = broker
         .replicas
         .partition_by_name(topic, PartitionIndex(asked.partition))?;
-    partition
-        .epoch_end(LeaderEpoch(asked.leader_epoch), known_epoch(asked.current_leader_epoch))
-        .map_err(|error| error.code())
+    let (epoch, current) = (LeaderEpoch(asked.leader_epoch), known_epoch(asked.current_leader_epoch));
+    let found = broker.reader.epoch_end(&partition, epoch, current, arrived).await;
+    found.map_err(|error| error.code())
 }
 
 fn to_response(partition: i32, found: Result<Option<EpochEnd>, ErrorCode>) -> EpochEndOffset {
@@ -62,7 +74,6 @@ fn to_response(partition: i32, found: Result<Option<EpochEnd>, ErrorCode>) -> Ep
 mod tests {
     use std::time::Duration;
 
-    use tokio::time::Instant;
     use wire::messages::offset_for_leader_epoch_request::OffsetForLeaderTopic;
 
     use super::*;

@@ -37,7 +37,7 @@ impl Failure {
         );
         let mut failure = Self::from(error);
         if is_one_batch && matches!(failure.error, ErrorCode::InvalidRecord | ErrorCode::InvalidTimestamp) {
-            failure.log_start_offset = partition.status().log_start_offset.0;
+            failure.log_start_offset = partition.read_view().log_start_offset.0;
         }
         failure
     }

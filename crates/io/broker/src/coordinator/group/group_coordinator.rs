@@ -21,6 +21,7 @@ use super::streams_config::streams_config;
 use crate::coordinator::coordinator_kind::CoordinatorKind;
 use crate::coordinator::coordinator_runtime::CoordinatorRuntime;
 use crate::coordinator::image_view::ImageView;
+use crate::coordinator::shard_gate::ShardGate;
 use crate::coordinator::shard_handle::Write;
 use crate::coordinator::shard_log::InTransaction;
 use crate::coordinator::shard_metrics::LoadMetrics;
@@ -118,6 +119,11 @@ impl GroupCoordinator {
     /// The lock for creating `__consumer_offsets`.
     pub(crate) fn creation(&self) -> &tokio::sync::Mutex<()> {
         self.runtime.creation()
+    }
+
+    /// Pauses this coordinator's shards for a restore point.
+    pub(crate) fn gate(&self) -> &ShardGate {
+        &self.runtime.gate
     }
 
     /// The partition of `__consumer_offsets` that holds a group.

@@ -290,3 +290,23 @@ async fn a_deleted_topic_is_removed_from_the_log_before_the_next_request_is_deci
     log.commit_all();
     assert_eq!(added.await.unwrap(), total(2, 0, ErrorCode::None));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_shard_appends_nothing_and_continues_afterwards() {
+    let log = Arc::default();
+    let shard = counter(&log, 0).await;
+    for deletes_topic in [false, true] {
+        let (closed, end) = (shard.gate.close().await, log.end());
+        let _response = if deletes_topic {
+            shard.handle.on_topics_deleted(&[TopicName::new("t")]);
+            None
+        } else {
+            Some(shard.send(CounterRequest::Add(5)).await)
+        };
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        assert_eq!(log.end(), end);
+        drop(closed);
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        assert!(log.end() > end);
+    }
+}

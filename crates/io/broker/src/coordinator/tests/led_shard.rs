@@ -12,6 +12,7 @@ use crate::apis::fixture;
 use crate::coordinator::coordinator_kind::{CoordinatorKind, Request, Response};
 use crate::coordinator::image_view::ImageSource;
 use crate::coordinator::shard_clock::ShardClock;
+use crate::coordinator::shard_gate::ShardGate;
 use crate::coordinator::shard_handle::{Operation, Phase, ShardHandle, Write};
 use crate::coordinator::shard_log::ShardLog;
 use crate::coordinator::shard_task::ShardTask;
@@ -40,6 +41,7 @@ pub(in crate::coordinator) struct LedShard<Kind: CoordinatorKind> {
     pub(in crate::coordinator) log: Arc<FakeLog>,
     pub(in crate::coordinator) handle: ShardHandle<Kind>,
     pub(in crate::coordinator) task: JoinHandle<()>,
+    pub(super) gate: ShardGate,
 }
 
 impl<Kind: CoordinatorKind> LedShard<Kind> {
@@ -58,10 +60,12 @@ impl<Kind: CoordinatorKind> LedShard<Kind> {
             Arc::new(Topics(topics)),
             ShardClock::new(&FixedClock),
         );
+        let gate = ShardGate::default();
         Self {
             log: Arc::clone(log),
             handle,
-            task: tokio::spawn(task.run()),
+            task: tokio::spawn(task.behind(gate.clone()).run()),
+            gate,
         }
     }
 

@@ -103,9 +103,8 @@ impl Led {
         let Some(log) = self.partition.mirrored_log(self.epoch).map(local) else {
             return 0;
         };
-        let pool = broker.replicas.reads_of(self.partition.directory());
         let own = if asked.offset < log.end {
-            self.partition.header_at(asked.offset, pool).await
+            broker.reader.header_at(&self.partition, asked.offset).await
         } else {
             None
         };
@@ -203,15 +202,15 @@ impl Led {
     }
 
     /// The end of the mirrored records, after the stop.
-    pub(super) fn stop_offset(&self) -> Option<Offset> {
+    pub(super) fn stop_offset(&self, broker: &BrokerContext) -> Option<Offset> {
         let planned = self
             .topic
             .stop_offsets
             .get(self.name.partition.0.unsigned_abs() as usize);
-        planned
-            .copied()
-            .map(Offset)
-            .or_else(|| self.partition.mirrored_status()?.stop_offset)
+        planned.copied().map(Offset).or_else(|| {
+            let epoch = self.partition.mirrored_status()?.before_stop?;
+            Some(broker.reader.end_of_epoch(&self.partition, epoch)?.end_offset)
+        })
     }
 
     /// The fields of the status that need no lock of the partition.
@@ -256,7 +255,7 @@ impl Led {
             open_transactions: status.open_transactions.len().try_into().unwrap_or(u32::MAX),
             stop_offset: status
                 .stop_offset
-                .and_then(|_| self.stop_offset())
+                .and_then(|_| self.stop_offset(broker))
                 .map(|offset| offset.0),
             aborted: broker.mirrors.aborts.of(self.partition.id()),
             ..self.progress(broker)

@@ -65,7 +65,7 @@ pub(in crate::mirrors) async fn find_cuts(
             let Some(((partition, _), asked)) = logs.get(&name).zip(asked.get(&name)) else {
                 continue;
             };
-            match answer.map(|end| (end, partition.end_of_epoch(end.epoch.min(*asked)))) {
+            match answer.map(|end| (end, broker.reader.end_of_epoch(partition, end.epoch.min(*asked)))) {
                 // Each round asks for a lower epoch.
                 Ok((end, Some(own))) if own.epoch < end.epoch.min(*asked) => _ = epochs.insert(name, own.epoch),
                 Ok((end, Some(own))) => _ = common_ends.insert(name, own.end_offset.min(end.end_offset)),
@@ -168,8 +168,14 @@ async fn note_cut(
 async fn compacted_beyond(broker: &BrokerContext, partition: &Partition, offset: Offset) -> Option<MirrorFinding> {
     let (topic, index) = (partition.topic(), partition.id().partition);
     let pool = broker.replicas.reads_of(partition.directory());
-    partition.is_compacted_beyond(offset, pool).await.then(|| {
-        let text = "compaction may have replaced values with those that the source lacks";
+    let mark = partition.tier_status().mark;
+    let is_tiered = mark.is_some_and(|mark| mark.has_remote() && offset.0 < mark.tiered_end);
+    (is_tiered || partition.is_compacted_beyond(offset, pool).await).then(|| {
+        let text = if is_tiered {
+            "records that the source lacks are tiered, and can't be set aside"
+        } else {
+            "compaction may have replaced values with those that the source lacks"
+        };
         blocking(
             format!("partition {topic}-{index}"),
             text,

@@ -225,7 +225,7 @@ async fn count_late_records(
         let ends = source.list_offsets(&leaders, LATEST).await;
         for led in stopped {
             if let (Some(Ok(end)), Some(stop), Some(leader)) =
-                (ends.get(&led.name), led.stop_offset(), leaders.get(&led.name))
+                (ends.get(&led.name), led.stop_offset(broker), leaders.get(&led.name))
             {
                 // A source whose epoch has passed the stop epoch follows this cluster now (MIR-4).
                 let late = if leader.epoch > led.epoch { 0 } else { end.0 - stop.0 };

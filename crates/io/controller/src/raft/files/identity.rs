@@ -186,8 +186,9 @@ impl Identity {
         let ours = self.recoveries();
         (holds_data && theirs > ours).then(|| {
             format!(
-                "the metadata quorum was recovered without node {} (`klamm quorum recover`), so the metadata in {} \
-                 is obsolete: empty that directory, so that the node joins the recovered quorum as a new voter",
+                "the metadata quorum was recovered without node {} (`klamm quorum recover`, or a restore), so the \
+                 metadata in {} is obsolete: empty that directory, so that the node joins the recovered quorum as a \
+                 new voter. After a restore from the bucket, read docs/bucket.md first",
                 self.node_id,
                 self.directory.display()
             )

@@ -448,8 +448,8 @@ impl Node {
                 "no cluster yet: waiting until {member}, the voter with the lowest id, creates it"
             ));
         }
-        let cluster_id = self.wire.identity.choose_cluster_id();
-        if let Err(error) = self.wire.identity.adopt(&cluster_id, 0) {
+        let (cluster_id, recoveries) = self.first_identity().await?;
+        if let Err(error) = self.wire.identity.adopt(&cluster_id, recoveries) {
             self.report_fatal(format!("metadata log: {error}"));
             return Err(error.to_string());
         }

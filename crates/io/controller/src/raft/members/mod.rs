@@ -2,6 +2,7 @@
 
 pub(crate) mod bootstrap;
 pub(crate) mod copied;
+pub(super) mod founding;
 pub(crate) mod learner_terms;
 mod listeners;
 pub(crate) mod membership;

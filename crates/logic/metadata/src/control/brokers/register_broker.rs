@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 
+use crate::control::configs::tiered_topics;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, Decision};
 use crate::image::{BrokerRegistration, MetadataImage};
@@ -39,6 +40,12 @@ pub enum RegisterBrokerError {
     /// The broker's release doesn't support the cluster's format level, which selects the formats that all nodes write.
     #[error(transparent)]
     Level(#[from] LevelMismatch),
+    /// The broker has no bucket, and the named topic needs one.
+    #[error("topic {0} keeps records in the bucket: start this broker with the cluster's klamm.bucket.url")]
+    NoBucket(String),
+    /// The broker has no bucket, from which it could load its replicas.
+    #[error("the cluster is being restored: start this broker with the cluster's klamm.bucket.url")]
+    NoBucketToRestore,
 }
 
 /// Handles a broker's registration. If the same broker process (incarnation) repeats its request, it keeps its broker
@@ -49,7 +56,7 @@ pub enum RegisterBrokerError {
 pub fn register_broker(
     image: &MetadataImage,
     request: &RegisterBrokerRequest,
-    context: &ControlContext<'_>,
+    context: &mut ControlContext<'_>,
 ) -> Result<Decision<RegisterBrokerResponse>, RegisterBrokerError> {
     let cluster_id = image.cluster_id().ok_or(RegisterBrokerError::NotFormed)?.0.clone();
     if !request.cluster_id.is_empty() && request.cluster_id != cluster_id {
@@ -60,6 +67,12 @@ pub fn register_broker(
         });
     }
     Release::from_features(&request.features).check(image.level())?;
+    if let Some(topic) = tiered_topics::unserved_topic(image, &request.features) {
+        return Err(RegisterBrokerError::NoBucket(topic.to_string()));
+    }
+    if image.is_restore_unfinished() && !tiered_topics::has_bucket(&request.features) {
+        return Err(RegisterBrokerError::NoBucketToRestore);
+    }
     let requested = requested_registration(request)?;
     let id = requested.id;
     if let Some(present) = image.broker(id)
@@ -72,6 +85,13 @@ pub fn register_broker(
     }
 
     let mut records = leave_leaderships(image, id, &unclean_partitions(image, request)?, context);
+    // The lost metadata may have had marks. Their objects stay, because no sweeper deletes in an ancestor (promise KEEP).
+    if let Some(mut state) = image.bucket().filter(|_| request.has_seen_lost_metadata).cloned() {
+        state
+            .ancestors
+            .push(std::mem::replace(&mut state.generation, context.new_generation()));
+        records.push(state.into());
+    }
     let epoch = image
         .offset()
         .0

@@ -33,7 +33,7 @@ pub(crate) fn take_over(
 /// Unfences a broker. The broker also becomes leader of partitions that had no other eligible replica.
 ///
 /// The broker stays fenced until it has applied the record of its registration. By then it has also applied the records
-/// that removed its leaderships from before the restart.
+/// that removed its leaderships from before the restart. It also stays fenced during a restore (RESTORE-1).
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch.
@@ -49,7 +49,7 @@ pub fn unfence_broker(
     }
     // The broker epoch is the offset of the registration's record. A broker that has applied this record reports a
     // higher metadata offset.
-    if request.metadata_offset <= request.broker_epoch {
+    if request.metadata_offset <= request.broker_epoch || image.is_restore_unfinished() {
         return Ok(Decision::unchanged(UnfenceBrokerResponse { unfenced: false }));
     }
     let change = BrokerChange {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 use types::{BrokerId, TopicNameError};
 
+use crate::control::configs::tiered_topics;
 use crate::control::partitions::min_isr_change;
 use crate::control::topics::coordinator_topics::keep_state;
 use crate::control::{ConfigRules, ControlContext, Decision};
@@ -129,6 +130,7 @@ pub fn altered(
     let mut judged = after.clone();
     judged.retain(|key, value| keys.contains(key.as_str()) || rules.holds(&resource, key, value));
     rules.validate(&resource, &judged)?;
+    tiered_topics::check_change(image, &resource, &judged).map_err(AlterConfigsError::InvalidConfig)?;
     check_min_isr(&resource, before, &mut after, item.replace_all)?;
     if let ConfigResource::Topic(name) = &resource {
         keep_state(name.as_str(), before, &mut after).map_err(AlterConfigsError::InvalidConfig)?;

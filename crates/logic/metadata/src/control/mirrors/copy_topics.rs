@@ -6,6 +6,7 @@ use thiserror::Error;
 use types::{TopicId, TopicName};
 
 use super::epochs::{above, mirrored_change};
+use crate::control::configs::tiered_topics;
 use crate::control::topics::assignment::{AssignmentError, partition_records};
 use crate::control::topics::coordinator_topics::is_coordinator_topic;
 use crate::control::topics::create_topics::{EarlierTopics, check_name};
@@ -161,6 +162,7 @@ fn configs(image: &MetadataImage, copied: &CopiedTopic, context: &ControlContext
         }
     }
     context.config_rules.validate(&resource, &configs)?;
+    tiered_topics::check_change(image, &resource, &configs).map_err(AlterConfigsError::InvalidConfig)?;
     Ok(records)
 }
 

@@ -170,6 +170,8 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         | Request::MarkHistory(_)
         | Request::RescueTopic(_)
         | Request::SetTopicAside(_)
+        | Request::ChangeBucket(_)
+        | Request::Restore(_)
         | Request::Bootstrap(_) => "the metadata has changed".to_owned(),
     }
 }

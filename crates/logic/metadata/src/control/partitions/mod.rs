@@ -8,3 +8,4 @@ pub(crate) mod elect_leaders;
 pub(crate) mod min_isr_change;
 pub(crate) mod partition_change;
 pub(crate) mod rebalance_leaders;
+pub(super) mod tier_mark;

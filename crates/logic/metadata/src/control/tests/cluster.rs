@@ -136,7 +136,7 @@ impl Cluster {
             incarnation_id: Bytes::from(vec![self.incarnations; 16]),
             cluster_id: "castle".to_owned(),
             listeners: vec![listener],
-            features: vec![Release::current().to_feature()],
+            features: vec![Release::current().to_feature(), crate::control::bucket_feature()],
             ..Default::default()
         }
     }

@@ -21,5 +21,8 @@ mod random_decisions;
 mod reachability;
 mod reassignments;
 mod reports;
+mod restore;
 mod security;
+mod tier_marks;
+mod tiered_topics;
 mod topics;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use types::{BrokerId, TopicName};
 
+use crate::control::configs::tiered_topics;
 use crate::control::topics::assignment::{AssignmentError, check_replicas, partition_records};
 use crate::control::topics::coordinator_topics::keep_state;
 use crate::control::topics::placement::{PlacementError, place};
@@ -172,7 +173,7 @@ fn create(
 ) -> Result<Decision<CreateTopicResult>, CreateTopicError> {
     let name = TopicName::new(&item.name);
     check_name(image, &name, earlier)?;
-    let mut configs = topic_configs(&name, &item.configs, context)?;
+    let mut configs = topic_configs(image, &name, &item.configs, context)?;
     keep_state(&item.name, &ConfigMap::new(), &mut configs).map_err(CreateTopicError::InvalidConfig)?;
     let assignments = if item.assignments.is_empty() {
         automatic(image, item, earlier, context)?
@@ -235,6 +236,7 @@ pub(in crate::control) fn check_name(
 }
 
 pub(super) fn topic_configs(
+    image: &MetadataImage,
     name: &TopicName,
     entries: &[ConfigEntry],
     context: &ControlContext<'_>,
@@ -254,6 +256,7 @@ pub(super) fn topic_configs(
         .config_rules
         .validate(&resource, &configs)
         .map_err(|error| CreateTopicError::InvalidConfig(error.to_string()))?;
+    tiered_topics::check_new(image, name, &configs).map_err(CreateTopicError::InvalidConfig)?;
     Ok(configs)
 }
 

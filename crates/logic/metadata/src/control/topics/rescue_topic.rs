@@ -17,21 +17,36 @@ use crate::proto::{
 use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes, uuid_from};
 
 /// Removes a topic from the metadata without deleting its logs. A missing topic isn't an error.
-pub fn set_topic_aside(image: &MetadataImage, request: &SetTopicAsideRequest) -> Decision<SetTopicAsideResponse> {
+///
+/// # Errors
+/// The topic has tiered records. Without its marks, the sweeper would delete them.
+pub fn set_topic_aside(
+    image: &MetadataImage,
+    request: &SetTopicAsideRequest,
+) -> Result<Decision<SetTopicAsideResponse>, ApiError> {
     let Some(topic) = image.topic(&request.name) else {
-        return Decision::unchanged(SetTopicAsideResponse::default());
+        return Ok(Decision::unchanged(SetTopicAsideResponse::default()));
     };
+    if topic
+        .partitions
+        .iter()
+        .filter_map(|partition| partition.tier.as_ref())
+        .any(|mark| mark.has_remote())
+    {
+        let message = "only the bucket has some of the topic's records, and they can't be set aside: rescue with --as";
+        return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+    }
     let configs = image.topic_config(&topic.name).iter().map(|(key, value)| ConfigEntry {
         key: key.clone(),
         value: Some(value.clone()),
     });
     let topic_id = uuid_bytes(topic.id.0);
-    Decision {
+    Ok(Decision {
         records: vec![SetTopicAside { topic_id }.into()],
         response: SetTopicAsideResponse {
             configs: configs.collect(),
         },
-    }
+    })
 }
 
 /// Creates the rescued topic. A request without a topic id changes nothing, and gets an unused id. A repeated request
@@ -62,7 +77,7 @@ pub fn rescue_topic(
         None if request.name == CLUSTER_METADATA_TOPIC => return Err(refusal(CreateTopicError::ClusterMetadata)),
         None => check_name(image, &name, &EarlierTopics::default()).map_err(refusal)?,
     }
-    let configs = topic_configs(&name, &request.configs, context).map_err(refusal)?;
+    let configs = topic_configs(image, &name, &request.configs, context).map_err(refusal)?;
     if topic_id.is_empty() {
         let topic_id = uuid_bytes(context.new_topic_id(image).0);
         return Ok(Decision::unchanged(RescueTopicResponse { topic_id }));

@@ -13,9 +13,9 @@ use rdkafka::{Message as _, Offset, TopicPartitionList};
 
 use super::sites::Site;
 
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
-pub(super) type Place = (&'static str, i32);
-pub(super) const ORDERS: Place = ("orders", 0);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) type Place = (&'static str, i32);
+pub(crate) const ORDERS: Place = ("orders", 0);
 /// The timestamps are from the year 2020, so a retention of 7 days deletes the records.
 const LONG_AGO_MS: i64 = 1_600_000_000_000;
 
@@ -81,12 +81,12 @@ impl Site {
     }
 
     /// Writes a record for each word.
-    pub(super) fn write(&self, place: Place, words: &str) {
+    pub(crate) fn write(&self, place: Place, words: &str) {
         send_all(&self.producer(&[]), place, words);
     }
 
     /// Opens a transaction with a record for each word. The words are also its transactional id.
-    pub(super) fn begin(&self, place: Place, words: &str) -> FutureProducer {
+    pub(crate) fn begin(&self, place: Place, words: &str) -> FutureProducer {
         let producer = self.producer(&[
             ("transactional.id", words),
             ("transaction.timeout.ms", "900000"),
@@ -131,7 +131,7 @@ impl Site {
 
     /// Waits until the committed records are these, written as in `0:a 1:b`.
     #[track_caller]
-    pub(super) fn comes_to_have(&self, place: Place, expected: &str) {
+    pub(crate) fn comes_to_have(&self, place: Place, expected: &str) {
         wait_until(expected, 30, || {
             let found = Vec::from_iter(
                 self.read(place)
@@ -156,7 +156,7 @@ impl Site {
     }
 
     /// Commits an offset, with the group's name as its metadata.
-    pub(super) fn commit(&self, group: &str, place: Place, offset: i64) {
+    pub(crate) fn commit(&self, group: &str, place: Place, offset: i64) {
         let (consumer, list) = (self.consumer(group), at(place, Offset::Offset(offset)));
         list.find_partition(place.0, place.1).unwrap().set_metadata(group);
         wait_until("the commit", 30, || Ok(Some(consumer.commit(&list, CommitMode::Sync)?))).unwrap();
@@ -164,7 +164,7 @@ impl Site {
 
     /// The group's offset. It must have the metadata of [`Self::commit`].
     #[track_caller]
-    pub(super) fn committed(&self, group: &str, place: Place) -> i64 {
+    pub(crate) fn committed(&self, group: &str, place: Place) -> i64 {
         let list = self
             .consumer(group)
             .committed_offsets(at(place, Offset::Invalid), PATIENCE)
@@ -175,7 +175,7 @@ impl Site {
         found.offset().to_raw().unwrap()
     }
 
-    pub(super) fn delete_before(&self, place: Place, offset: i64) {
+    pub(crate) fn delete_before(&self, place: Place, offset: i64) {
         let admin: AdminClient<DefaultClientContext> = self.0.client().create().unwrap();
         let deleted = block_on(admin.delete_records(&at(place, Offset::Offset(offset)), &AdminOptions::new())).unwrap();
         deleted.elements()[0].error().unwrap();

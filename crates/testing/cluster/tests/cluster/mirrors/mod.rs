@@ -1,9 +1,10 @@
 //! `klamm mirror` between two clusters. The simulation has the faults and leader changes.
 
-mod clients;
+pub(crate) mod clients;
 mod copy_back;
 mod cutover;
 mod groups;
 mod logins;
-mod sites;
+pub(crate) mod sites;
 mod start;
+mod tiered;

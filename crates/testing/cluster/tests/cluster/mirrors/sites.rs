@@ -13,16 +13,16 @@ use tempfile::NamedTempFile;
 pub(super) const SECRETS: [&str; 4] = ["sesame", "store-secret", "key-secret", "PRIVATE KEY"];
 pub(super) const STOP: &str = "mirror stop old --quiet-for 100ms";
 
-pub(super) struct Site(pub(super) Cluster);
+pub(crate) struct Site(pub(crate) Cluster);
 
 /// A command that runs. It is killed when this is dropped.
-pub(super) struct Running {
+pub(crate) struct Running {
     line: String,
     process: Child,
     output: NamedTempFile,
 }
 
-pub(super) fn nodes(count: usize) -> ClusterBuilder {
+pub(crate) fn nodes(count: usize) -> ClusterBuilder {
     ClusterBuilder::new(count)
         .property("offsets.topic.num.partitions", "1")
         .property("transaction.state.log.num.partitions", "1")
@@ -32,7 +32,7 @@ pub(super) fn nodes(count: usize) -> ClusterBuilder {
 }
 
 /// Nodes with ACLs, on which a client without a login is a super user.
-pub(super) fn nodes_with_acls(count: usize) -> ClusterBuilder {
+pub(crate) fn nodes_with_acls(count: usize) -> ClusterBuilder {
     nodes(count)
         .property(
             "authorizer.class.name",
@@ -55,7 +55,7 @@ pub(super) fn create(name: &str, from: &str) -> String {
 }
 
 impl Site {
-    pub(super) fn spawn(&self, line: &str) -> Running {
+    pub(crate) fn spawn(&self, line: &str) -> Running {
         let output = NamedTempFile::new().unwrap();
         let file = File::create(&output).unwrap();
         let mut command = Command::new(klamm_binary().unwrap());
@@ -74,12 +74,12 @@ impl Site {
     }
 
     #[track_caller]
-    pub(super) fn run(&self, line: &str) -> String {
+    pub(crate) fn run(&self, line: &str) -> String {
         self.says(line, "")
     }
 
     #[track_caller]
-    pub(super) fn says(&self, line: &str, text: &str) -> String {
+    pub(crate) fn says(&self, line: &str, text: &str) -> String {
         self.spawn(line).end(0, text)
     }
 
@@ -90,7 +90,7 @@ impl Site {
 
     /// Repeats a command until its output has `text`.
     #[track_caller]
-    pub(super) fn comes_to_say(&self, line: &str, text: &str) {
+    pub(crate) fn comes_to_say(&self, line: &str, text: &str) {
         wait_until(text, 30, || {
             let (_, output) = self.spawn(line).finish();
             anyhow::ensure!(output.contains(text), output);
@@ -112,7 +112,7 @@ impl Site {
 }
 
 impl Running {
-    pub(super) fn input(mut self, text: &str) -> Self {
+    pub(crate) fn input(mut self, text: &str) -> Self {
         self.process.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
         self
     }
@@ -130,7 +130,7 @@ impl Running {
 
     /// Checks the exit code, and that the output has `text`. Returns the output.
     #[track_caller]
-    pub(super) fn end(mut self, code: i32, text: &str) -> String {
+    pub(crate) fn end(mut self, code: i32, text: &str) -> String {
         let (exited, output) = self.finish();
         eprintln!("$ klamm {}\n{output}", self.line);
         assert_eq!(exited, Some(code));

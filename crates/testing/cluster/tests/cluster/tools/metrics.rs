@@ -95,8 +95,11 @@ fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
         .filter(|line| !line.contains("_linux_") && !line.starts_with("klamm_security_"))
     {
         let name = line.split(['{', ' ']).next().unwrap();
-        if name.starts_with("klamm_mirror_") {
-            assert!(!served.contains(name), "{name} has a series without a mirror");
+        if name.starts_with("klamm_mirror_") || name.starts_with("klamm_bucket_") || name.contains("metrics_remote") {
+            assert!(
+                !served.contains(name),
+                "{name} has a series without a mirror or a bucket"
+            );
             continue;
         }
         // These metrics have series only while a transaction hangs, or while there is a share group.

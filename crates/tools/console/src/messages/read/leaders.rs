@@ -258,8 +258,11 @@ impl Leaders {
     fn answers_in(&self, response: FetchResponse, leader: i32, asks: Vec<Ask>) -> Answer<Answers> {
         let partitions = response.responses.into_iter().flat_map(|topic| topic.partitions);
         let mut partitions: BTreeMap<_, _> = partitions.map(|one| (one.partition_index, one)).collect();
-        // Until a partition has returned records, the broker ignores the limits of the request.
-        let mut is_first = true;
+        // Until a partition has returned records, the broker ignores the limits of the request. If another partition
+        // has records, it doesn't wait for those in tiered storage.
+        let is_empty = partitions
+            .values()
+            .all(|one| one.records.as_ref().is_none_or(|bytes| bytes.is_empty()));
         let mut answers = Answers::new();
         for ask in asks {
             let Some(partition) = partitions.remove(&ask.partition) else {
@@ -272,12 +275,11 @@ impl Leaders {
             let aborted = partition.aborted_transactions.into_iter().flatten();
             let aborted = aborted.map(|transaction| (transaction.first_offset, transaction.producer_id.0));
             let answer = match ErrorCode::from_code(partition.error_code) {
-                ErrorCode::None if bytes.is_empty() && is_first => Err(Miss::Passing(format!(
+                ErrorCode::None if is_empty => Err(Miss::Passing(format!(
                     "broker {leader} returns no records at offset {}",
                     ask.from
                 ))),
                 ErrorCode::None => {
-                    is_first = false;
                     let aborted = ask.is_stable.then(|| aborted.collect());
                     Ok(Fetched { bytes, aborted })
                 }

@@ -1,5 +1,6 @@
-//! The cluster's figures: rate, size, worst lag, brokers and partitions.
+//! The cluster's figures: rate, size, worst lag, brokers, partitions and the bucket.
 
+use admin::cluster::BucketHealth;
 use maud::{Markup, html};
 
 use crate::pages::groups::lag_time;
@@ -12,13 +13,30 @@ use crate::url;
 
 /// The row of figures.
 pub(super) fn figures(snapshot: &Snapshot) -> Markup {
-    ui::stats([
+    let always = [
         rate(snapshot),
         stored(snapshot),
         lag(snapshot),
         brokers_figure(snapshot),
         partitions(snapshot),
-    ])
+    ];
+    ui::stats(always.into_iter().chain(bucket(snapshot)))
+}
+
+fn bucket(snapshot: &Snapshot) -> Vec<Stat> {
+    let Some(bucket) = BucketHealth::of(&snapshot.description().nodes) else {
+        return Vec::new();
+    };
+    let lag = html! { (format::bytes(bucket.upload_lag_bytes)) " to upload" };
+    let mut figures = vec![Stat::new("Bucket", format::bytes(bucket.size_bytes)).remark(lag)];
+    if bucket.copy {
+        let age = bucket
+            .last_point_age_ms
+            .map(|ms| format::duration(i64::try_from(ms).unwrap_or(i64::MAX)));
+        let remark = if age.is_some() { "ago" } else { "none known" };
+        figures.push(Stat::new("Restore point", format::or_dash(age)).remark(remark));
+    }
+    figures
 }
 
 fn rate(snapshot: &Snapshot) -> Stat {

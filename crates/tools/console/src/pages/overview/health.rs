@@ -135,12 +135,15 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::AddressShared
         | CareKind::LogDirOffline
         | CareKind::LogDirFull
+        | CareKind::BucketObjectLost
         | CareKind::RecordsDamaged => Tone::Bad,
         CareKind::BrokerDown
         | CareKind::NodeLoginFailed
         | CareKind::LogSetAside
         | CareKind::ReplicaStuck
         | CareKind::MirrorFailed
+        | CareKind::BucketFails
+        | CareKind::RestorePointLate
         | CareKind::VoterSilent
         | CareKind::VoterBehind
         | CareKind::VotersEven

@@ -17,20 +17,21 @@ use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use history::Timeline;
 
-use super::chaos::{CommandNodes, ComposeNodes, FaultKind, FaultSupport, Injector, Nodes, OwnNodes, Schedule};
-use super::chaos_args::ChaosArgs;
-use super::mirror::{Mirror, Side};
-use super::plan::Plan;
-use super::probe::Probe;
-use super::queue::{NODE_OVERRIDES, QueueSetup};
-use super::recorder::Recorder;
-use super::report::{REPORT_FILE, write_report};
-use super::rest::Rest;
-use super::run::{EndConditions, Run, check_plan};
-use super::stored;
-use super::summary::{RunSettings, SUMMARY_FILE, Summary};
-use super::test_cluster::{OWN_NODES, TestCluster, begin_trail, lock, make_folder};
-use super::transactions::check_support;
+use crate::chaos::{CommandNodes, ComposeNodes, FaultKind, FaultSupport, Injector, Nodes, OwnNodes, Schedule};
+use crate::chaos_args::ChaosArgs;
+use crate::mirror::{Mirror, Side};
+use crate::plan::Plan;
+use crate::probe::Probe;
+use crate::queue::{NODE_OVERRIDES, QueueSetup};
+use crate::recorder::Recorder;
+use crate::report::{REPORT_FILE, write_report};
+use crate::rest::Rest;
+use crate::run::{EndConditions, Run, check_plan};
+use crate::stored;
+use crate::summary::{RunSettings, SUMMARY_FILE, Summary};
+use crate::test_cluster::{OWN_NODES, TestCluster, begin_trail, lock, make_folder};
+use crate::transactions::check_support;
+use crate::wipe_all::check_stored;
 
 /// The default duration of a run.
 const DURATION: Duration = Duration::from_secs(60);
@@ -39,6 +40,7 @@ const DURATION: Duration = Duration::from_secs(60);
 const TOPIC_FLUSH: &str = "flush.messages";
 const BROKER_FLUSH: &str = "log.flush.interval.messages=1";
 /// A run that damages files closes a segment every few seconds, so that there are old segments, indexes and snapshots.
+/// So does a run with `wipe-all`, so that the bucket gets pieces.
 const SHORT_SEGMENTS: (&str, &str) = ("segment.ms", "3000");
 
 /// `klamm verify`.
@@ -52,7 +54,7 @@ pub struct VerifyArgs {
     partitions: u32,
     /// Number of replicas of each partition [default: 3, or the number of brokers if lower]
     #[arg(short, long, value_parser = clap::value_parser!(i16).range(1..))]
-    replication_factor: Option<i16>,
+    pub(super) replication_factor: Option<i16>,
     /// Configuration of the topic; can be repeated
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_pair)]
     topic_config: Vec<(String, String)>,
@@ -70,24 +72,24 @@ pub struct VerifyArgs {
     members: u16,
     /// Make group members leave and rejoin their group at staggered multiples of this time, as in 5s
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
-    churn: Option<Duration>,
+    pub(super) churn: Option<Duration>,
     /// Don't run the transactional writers and copy jobs, which add a light load on a second topic
     #[arg(long)]
-    no_transactions: bool,
+    pub(super) no_transactions: bool,
     /// Number of members of a share group (a queue) on the topic; they accept, release and reject records, and are
     /// killed every few seconds
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=100))]
-    share_members: u16,
+    pub(super) share_members: u16,
     /// Add an administrator on a topic of its own: DeleteRecords, more partitions, reassignments, moves between log
     /// directories, changed configurations, and deleting and creating the topic
     #[arg(long)]
-    administer: bool,
+    pub(super) administer: bool,
     /// Records per second of all producers together; 0 for no limit
     #[arg(long, default_value_t = 2_000)]
     rate: u64,
     /// End the run after this number of acknowledged records
     #[arg(long)]
-    records: Option<u64>,
+    pub(super) records: Option<u64>,
     /// End the run after this time, as in 90s, 10m or 2h [default: 60s, unless --records or --faults is given]
     #[arg(long, value_parser = parse_duration)]
     duration: Option<Duration>,
@@ -105,17 +107,20 @@ pub struct VerifyArgs {
     #[arg(long)]
     list_faults: bool,
     #[command(flatten)]
-    chaos: ChaosArgs,
+    pub(super) chaos: ChaosArgs,
     #[command(flatten)]
-    connection: Connection,
+    pub(super) connection: Connection,
     #[command(flatten)]
-    output: Output,
+    pub(super) output: Output,
 }
 
 impl VerifyArgs {
     /// Runs the command. Returns an error if the cluster violated a guarantee.
     pub fn run(mut self) -> Result<()> {
         if let Some(path) = &self.check {
+            if let Some(verdict) = check_stored(path)? {
+                return verdict.publish(self.out.as_deref(), &self.output);
+            }
             let (summary, timeline) = Summary::of(stored::read(path)?, None);
             if let Some(out) = &self.out {
                 write_files(out, &summary, &timeline)?;
@@ -124,6 +129,9 @@ impl VerifyArgs {
         }
         if self.list_faults {
             return self.list();
+        }
+        if self.chaos.wipes_all() {
+            self.check_wipe_all()?;
         }
         if self.chaos.mirror {
             self.check_mirror()?;
@@ -152,6 +160,9 @@ impl VerifyArgs {
         make_folder(&out)?;
         let stop = StopSignal::listen()?;
         let mut progress = Progress::begin();
+        if self.chaos.wipes_all() {
+            return self.run_wipes(run, &out, &stop, &mut progress);
+        }
         let own = self.start_test_cluster(&out, "source", &stop, &mut progress)?;
         let second = self
             .chaos
@@ -242,40 +253,7 @@ impl VerifyArgs {
         self.print(&summary)
     }
 
-    /// Refuses the options that can't work with `--mirror`.
-    fn check_mirror(&self) -> Result<()> {
-        let refuse = |is_given: bool, text: &str| {
-            ensure!(!is_given, "--mirror can't be combined with {text}");
-            Ok(())
-        };
-        let kinds = &self.chaos.chaos;
-        refuse(
-            self.names_cluster(),
-            "a cluster that you name, also in KLAMM_BOOTSTRAP: it starts two of its own",
-        )?;
-        refuse(
-            self.share_members > 0,
-            "--share-members: a mirror doesn't copy the state of share groups",
-        )?;
-        refuse(
-            self.administer,
-            "--administer: a mirror keeps a topic that is deleted on its source",
-        )?;
-        refuse(
-            kinds.contains(&FaultKind::Swap),
-            "--chaos swap: a mirror needs a finished upgrade",
-        )?;
-        refuse(
-            kinds.contains(&FaultKind::Partition),
-            "--chaos partition: the clusters' private networks aren't connected",
-        )?;
-        refuse(
-            kinds.is_empty() && self.chaos.faults.is_some(),
-            "--faults without --chaos: the cutover would wait for a fault",
-        )
-    }
-
-    fn names_cluster(&self) -> bool {
+    pub(super) fn names_cluster(&self) -> bool {
         self.connection.is_given() || self.chaos.compose.is_some() || self.chaos.commands.any()
     }
 
@@ -333,13 +311,13 @@ impl VerifyArgs {
         Ok(())
     }
 
-    fn plan(&self, run: u64, connection: Connection) -> Plan {
+    pub(super) fn plan(&self, run: u64, connection: Connection) -> Plan {
         let mut topic_configs = self.topic_config.clone();
         if self.needs_synced_acknowledgements() {
             topic_configs.push((TOPIC_FLUSH.to_owned(), "1".to_owned()));
         }
         let (key, value) = SHORT_SEGMENTS;
-        if self.chaos.damages_files() && topic_configs.iter().all(|(name, _)| name != key) {
+        if (self.chaos.damages_files() || self.chaos.wipes_all()) && topic_configs.iter().all(|(name, _)| name != key) {
             topic_configs.push((key.to_owned(), value.to_owned()));
         }
         Plan {
@@ -384,7 +362,7 @@ impl VerifyArgs {
         }
     }
 
-    fn enough(&self) -> EndConditions {
+    pub(super) fn enough(&self) -> EndConditions {
         let says_when = self.records.is_some() || self.chaos.faults.is_some();
         EndConditions {
             duration: self.duration.or(if says_when { None } else { Some(DURATION) }),
@@ -496,30 +474,4 @@ fn write_files(out: &Path, summary: &Summary, timeline: &Timeline) -> Result<()>
     std::fs::write(out.join(SUMMARY_FILE), serde_json::to_string_pretty(summary)?)
         .with_context(|| format!("can't write to {}", out.display()))?;
     write_report(&out.join(REPORT_FILE), summary, timeline)
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::{Command, FromArgMatches as _};
-
-    use super::*;
-
-    #[test]
-    fn options_that_cannot_work_with_a_mirror_are_refused_by_name() {
-        for (options, named) in [
-            ("-b 127.0.0.1:1", "a cluster that you name"),
-            ("--compose", "a cluster that you name"),
-            ("--share-members 1", "--share-members"),
-            ("--administer", "--administer"),
-            ("--chaos kill,swap", "--chaos swap"),
-            ("--chaos partition", "--chaos partition"),
-            ("--faults 3", "--faults without --chaos"),
-        ] {
-            let words = ["verify", "--mirror"].into_iter().chain(options.split(' '));
-            let matches = VerifyArgs::augment_args(Command::new("verify")).try_get_matches_from(words);
-            let arguments = VerifyArgs::from_arg_matches(&matches.unwrap()).unwrap();
-            let refusal = arguments.check_mirror().unwrap_err().to_string();
-            assert!(refusal.contains(named), "{options}: {refusal}");
-        }
-    }
 }

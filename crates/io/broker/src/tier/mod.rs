@@ -1,0 +1,29 @@
+//! This broker's part in the bucket. The rules are in the crate `tier`. Each kind of work has one task.
+//!
+//! - `upload`, `upload_plan`, `piece`: leaders upload their records, and publish them through `marks`.
+//! - `local_retention`: every replica drops tiered records. `retention`: leaders delete them.
+//! - `read`: consumers read tiered records.
+//! - `recover`: an elected replica that lacks tiered records gets a new log. `restore`: it loads a restore point.
+//! - `point`, `sweep`: one broker makes the restore points, and deletes old objects.
+//!
+//! TIER-5: the bucket never delays a start, a clean election, an acknowledgement or a read of local records. Only these
+//! tasks and reads of tiered records wait for it, and they hold no lock meanwhile.
+
+mod local_retention;
+mod manifests;
+mod marks;
+mod piece;
+mod point;
+mod read;
+mod recover;
+mod restore;
+mod retention;
+mod rounds;
+mod sweep;
+mod tasks;
+mod upload;
+mod upload_plan;
+
+pub(crate) use point::Points;
+pub(crate) use read::{LogReadError, LogReader, SearchLimit, awaits_download};
+pub(crate) use tasks::Tier;

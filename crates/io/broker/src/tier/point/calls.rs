@@ -1,0 +1,66 @@
+//! The calling end of a stream to one broker. When it is dropped, that broker ends its pause and its upload.
+
+use std::time::Duration;
+
+use ::tier::proto::round_call::Step;
+use ::tier::proto::{RoundCall, RoundReply};
+use rpc::proto::{PeerHeader, PointCall, PointReply};
+use rpc::{Link, PeerAddress, PointService};
+use tokio::time::timeout;
+use types::{BrokerEpoch, BrokerId};
+
+use super::failure::Failure;
+use super::worker::Worker;
+
+/// Either end gives up after this time without a message.
+pub(super) const SILENCE: Duration = Duration::from_secs(4);
+
+/// A called broker, which may be this one.
+#[derive(Debug)]
+pub(in crate::tier) struct Peer {
+    pub(super) id: BrokerId,
+    header: PeerHeader,
+    link: Link<PointCall, PointReply>,
+}
+
+impl Peer {
+    pub(in crate::tier) async fn open(worker: &Worker, id: BrokerId) -> Result<Self, Failure> {
+        let points = &worker.tier.points;
+        let link = if id == worker.context.shared.local {
+            let ((near, far), worker) = (Link::pair(), worker.clone());
+            tokio::spawn(async move { worker.calls(far).await });
+            near
+        } else {
+            let image = worker.image();
+            let listener = image
+                .broker(id)
+                .and_then(|broker| broker.listener(&points.inter_broker_listener));
+            let listener = listener.ok_or_else(|| Failure::Broker(id, "it has no inter-broker listener".to_owned()))?;
+            let address = PeerAddress::new(&listener.host, listener.port);
+            let opened = points.network.points(&address, SILENCE).await;
+            opened.map_err(|error| Failure::Broker(id, format!("{error}; does it run, with klamm.bucket.url?")))?
+        };
+        let header = points.identity.header(BrokerEpoch::NONE);
+        Ok(Self { id, header, link })
+    }
+
+    /// Sends a call, and waits for as long as the broker reports that it works on it.
+    pub(in crate::tier) async fn call(&mut self, step: Step) -> Result<RoundReply, Failure> {
+        let call = PointCall {
+            header: Some(self.header.clone()),
+            payload: ::tier::encode(&RoundCall { step: Some(step) }),
+        };
+        // A broker that has closed the stream may have sent its reason before.
+        let _ = self.link.tx.send(call).await;
+        loop {
+            let reply = timeout(SILENCE, self.link.rx.recv()).await.ok().flatten();
+            match reply.and_then(|reply| ::tier::decode::<RoundReply>(reply.payload).ok()) {
+                None => return Err(Failure::Broker(self.id, "it doesn't answer".to_owned())),
+                Some(reply) if reply.is_overrun => return Err(Failure::Overrun),
+                Some(reply) if !reply.failure.is_empty() => return Err(Failure::Broker(self.id, reply.failure)),
+                Some(reply) if reply.is_writing => {}
+                Some(reply) => return Ok(reply),
+            }
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! Why a point or a sweep has failed. The texts go to the log and to `klamm cluster describe`.
+
+use bucket::BucketError;
+use bucket::catalogue::SealError;
+use rpc::PeerRefusal;
+use thiserror::Error;
+use types::BrokerId;
+
+#[derive(Debug, Error)]
+pub(in crate::tier) enum Failure {
+    #[error(transparent)]
+    Bucket(#[from] BucketError),
+    #[error(transparent)]
+    Seal(#[from] SealError),
+    #[error(transparent)]
+    Refused(PeerRefusal),
+    #[error("broker {0}: {1}")]
+    Broker(BrokerId, String),
+    #[error("the other broker doesn't answer")]
+    Silent,
+    #[error("the brokers didn't answer within the pause of the coordinators")]
+    Overrun,
+    #[error("a leader or a topic has changed meanwhile")]
+    Changed,
+    #[error("no controller confirms that the metadata is current")]
+    Unconfirmed,
+    #[error("klamm.bucket.copy is off")]
+    CopyOff,
+    #[error("the uploads took longer than a quarter of klamm.bucket.keep.ms")]
+    TooSlow,
+    #[error("about {} MiB of older records must be uploaded first", .0.div_ceil(1 << 20))]
+    Backlog(u64),
+    #[error("no leader has answered for {count} partition(s), for example {example}")]
+    Stale { count: usize, example: String },
+}

@@ -1,0 +1,94 @@
+//! One attempt at a point, as its maker leads it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ::tier::points::{asked_brokers, assemble, leaders_checksum, led_partitions, were_all_leaders_asked};
+use ::tier::proto::round_call::Step;
+use ::tier::proto::{NextStep, Point, PrepareRound, RoundReply};
+use futures::future::{try_join_all, try_join3};
+use metadata::MetadataImage;
+use tokio::time::Instant;
+use types::{BrokerId, MetadataOffset};
+
+use super::calls::Peer;
+use super::failure::Failure;
+use super::worker::Worker;
+
+/// A round whose journals and snapshot are in the bucket.
+#[derive(Debug, Default)]
+pub(super) struct Round {
+    pub(super) point: Point,
+    /// The offset of the point's snapshot, if the next point may use the same object.
+    pub(super) snapshot_offset: Option<MetadataOffset>,
+    /// No shard was paused for longer.
+    pub(super) pause: Duration,
+    /// With a backlog, some partitions end too early for a point.
+    pub(super) backlog_bytes: u64,
+}
+
+impl Round {
+    /// Runs the round after this one.
+    pub(super) async fn next(&self, worker: &Worker, pause_ms: u32) -> Result<Self, Failure> {
+        let (time, image) = (worker.now(), worker.image());
+        let mut peers = self.prepare(worker, &image).await?;
+        let began = Instant::now();
+        for step in [
+            Step::PauseMs(pause_ms),
+            Step::Cut(NextStep {}),
+            Step::Resume(NextStep {}),
+        ] {
+            call_all(&mut peers, |_| step.clone()).await?;
+        }
+        let pause = began.elapsed();
+        let journals = call_all(&mut peers, |_| Step::Write(NextStep {}));
+        let (replies, snapshot, ()) =
+            try_join3(journals, self.snapshot(worker, &image), confirm(worker, &image)).await?;
+        Ok(Self {
+            backlog_bytes: replies.iter().map(|reply| reply.backlog_bytes).sum(),
+            point: Point {
+                sequence: (self.point.sequence + 1).max(time.0.unsigned_abs()),
+                time_ms: time.0,
+                snapshot,
+                ..assemble(&image, &self.point, replies)
+            },
+            snapshot_offset: Some(image.offset()),
+            pause,
+        })
+    }
+
+    /// A broker that is dead or behind fails here, before any shard is paused.
+    async fn prepare(&self, worker: &Worker, image: &MetadataImage) -> Result<Vec<Peer>, Failure> {
+        let opening: Vec<_> = asked_brokers(image).map(|id| Peer::open(worker, id)).collect();
+        let (mut peers, leaders) = (try_join_all(opening).await?, leaders_checksum(image));
+        let prepare = |broker| {
+            Step::Prepare(PrepareRound {
+                round: self.point.round + 1,
+                metadata_offset: image.offset().0,
+                leaders,
+                partitions: led_partitions(image, broker, &self.point),
+            })
+        };
+        call_all(&mut peers, prepare).await?;
+        Ok(peers)
+    }
+
+    async fn snapshot(&self, worker: &Worker, image: &Arc<MetadataImage>) -> Result<String, Failure> {
+        if self.snapshot_offset == Some(image.offset()) {
+            return Ok(self.point.snapshot.clone());
+        }
+        worker.write_snapshot(Arc::clone(image)).await
+    }
+}
+
+async fn confirm(worker: &Worker, image: &MetadataImage) -> Result<(), Failure> {
+    let confirmed = worker.confirmed_image().await?;
+    were_all_leaders_asked(image, &confirmed)
+        .then_some(())
+        .ok_or(Failure::Changed)
+}
+
+async fn call_all(peers: &mut [Peer], step: impl Fn(BrokerId) -> Step) -> Result<Vec<RoundReply>, Failure> {
+    let calls: Vec<_> = peers.iter_mut().map(|peer| peer.call(step(peer.id))).collect();
+    try_join_all(calls).await
+}

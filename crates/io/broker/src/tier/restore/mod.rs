@@ -1,0 +1,11 @@
+//! Loads the restore point's records into the replicas that this broker is elected to lead. Followers copy them later.
+//!
+//! RESTORE-6: a replica leads only after all its records of the point are synced. If an object is lost, its partitions
+//! wait and have a finding, and the others go on. After a kill, the load begins again.
+
+mod replica;
+mod requests;
+mod task;
+mod wave;
+
+pub(super) use task::run;

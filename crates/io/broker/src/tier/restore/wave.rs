@@ -1,0 +1,134 @@
+//! Restores many replicas together, so that each block of a journal is read once for all of them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ::tier::points::PlannedBlock;
+use ::tier::proto::Point;
+use bucket::catalogue::{load_journal_block, plan_journals};
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt, stream};
+use metadata::proto::Finding;
+use tokio::time::{Instant, sleep};
+use types::TopicIdPartition;
+
+use super::replica::RestoredReplica;
+use crate::tier::Tier;
+use crate::tier::marks::PAUSE;
+use crate::tier::rounds::Stop;
+
+/// The replicas that download pieces, or the journals' blocks that are downloaded, at a time. It bounds the memory at
+/// about 128 MiB.
+const AT_ONCE: usize = 16;
+/// The marks of one request.
+const MARKS_MAX: usize = 2_000;
+
+struct Wave<'a> {
+    tier: &'a Tier,
+    /// The replicas that have lacked nothing so far.
+    intact: BTreeMap<TopicIdPartition, RestoredReplica>,
+    findings: Vec<Finding>,
+}
+
+/// Loads the replicas and lets them lead. Returns the findings of those that lack an object (RESTORE-6).
+pub(super) async fn restore(tier: &Tier, point: &Point, replicas: Vec<RestoredReplica>) -> Vec<Finding> {
+    let began = Instant::now();
+    let mut wave = Wave {
+        tier,
+        intact: replicas
+            .into_iter()
+            .map(|replica| (replica.partition.id(), replica))
+            .collect(),
+        findings: Vec::new(),
+    };
+    let blocks = wave.plan(point).await;
+    wave.for_each(|replica, tier| replica.begin(tier).boxed()).await;
+    wave.append_journals(blocks).await;
+    wave.for_each(|replica, tier| replica.end(tier).boxed()).await;
+    let loaded: Vec<_> = wave
+        .intact
+        .values()
+        .map(|replica| Arc::clone(&replica.partition))
+        .collect();
+    if !loaded.is_empty() && tier.replicas.finish_recovery(&loaded).await {
+        wave.publish().await;
+        tracing::info!(partition_count = loaded.len(), took = ?began.elapsed(), "restored partitions from the bucket");
+    }
+    wave.findings
+}
+
+impl Wave<'_> {
+    fn leave_out(&mut self, id: TopicIdPartition, stop: &Stop) {
+        if let (Some(replica), Stop::Bucket(error)) = (self.intact.remove(&id), stop) {
+            self.findings.push(replica.finding(error));
+        }
+    }
+
+    async fn plan(&mut self, point: &Point) -> Vec<PlannedBlock> {
+        let (tier, ids) = (self.tier, Vec::from_iter(self.intact.keys().copied()));
+        let planned = tier.until_answered(|| plan_journals(&*tier.bucket, point, &ids)).await;
+        let (mut blocks, gaps) =
+            planned.unwrap_or_else(|error| (Vec::new(), ids.iter().map(|id| (*id, error.clone())).collect()));
+        for (id, error) in gaps {
+            self.leave_out(id, &error.into());
+        }
+        blocks.retain(|block| block.partitions().any(|id| self.intact.contains_key(&id)));
+        blocks
+    }
+
+    async fn for_each(&mut self, work: for<'a> fn(&'a RestoredReplica, &'a Tier) -> BoxFuture<'a, Result<(), Stop>>) {
+        let mut jobs = Vec::new();
+        for (&id, replica) in &self.intact {
+            jobs.push(work(replica, self.tier).map(move |result| (id, result)).boxed());
+        }
+        let results = stream::iter(jobs).buffer_unordered(AT_ONCE).collect::<Vec<_>>().boxed();
+        for (id, result) in results.await {
+            if let Err(stop) = result {
+                self.leave_out(id, &stop);
+            }
+        }
+    }
+
+    async fn append_journals(&mut self, blocks: Vec<PlannedBlock>) {
+        let tier = self.tier;
+        let mut blocks = stream::iter(blocks)
+            .map(|block| async move {
+                (
+                    tier.until_answered(|| load_journal_block(&*tier.bucket, &block)).await,
+                    block,
+                )
+            })
+            .buffered(AT_ONCE);
+        while !self.intact.is_empty()
+            && let Some((parts, block)) = blocks.next().await
+        {
+            let parts = parts.map_err(Stop::from).unwrap_or_else(|stop| {
+                block.partitions().for_each(|id| self.leave_out(id, &stop));
+                Vec::new()
+            });
+            for (id, bytes) in parts {
+                let Some(replica) = self.intact.get(&id) else { continue };
+                if let Err(stop) = replica.append(tier, &block.journal, bytes).await {
+                    self.leave_out(id, &stop);
+                }
+            }
+        }
+    }
+
+    async fn publish(&self) {
+        loop {
+            let marks: Vec<_> = self
+                .intact
+                .values()
+                .filter_map(RestoredReplica::proposal)
+                .take(MARKS_MAX)
+                .collect();
+            if marks.is_empty() {
+                return;
+            }
+            if self.tier.propose(marks).await.contains(&false) {
+                sleep(PAUSE).await;
+            }
+        }
+    }
+}

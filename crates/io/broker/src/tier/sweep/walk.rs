@@ -1,0 +1,168 @@
+//! Follows points, snapshots and manifests to the objects that they need.
+
+use std::ops::Range;
+
+use ::tier::points::{POINTS, kind_of};
+use ::tier::proto::{Manifest, MarkedManifest, Point, Snapshot};
+use ::tier::sweep::{Listing, Needs};
+use bucket::{Bucket, BucketError, load};
+use futures::stream::BoxStream;
+use futures::{StreamExt, stream};
+use types::TimestampMs;
+
+const CONCURRENT_MANIFESTS: usize = 8;
+
+/// An object that the current marks or the latest point need, and that is missing or damaged.
+#[derive(Debug)]
+pub(super) struct Lost {
+    pub(super) name: String,
+    pub(super) error: BucketError,
+    /// For a manifest or a piece: the manifest.
+    pub(super) manifest: Option<MarkedManifest>,
+    /// For a piece: its offsets.
+    pub(super) offsets: Option<Range<i64>>,
+}
+
+/// The reads of one sweep. After an error, the sweep must delete nothing.
+pub(super) struct Walk<'a> {
+    pub(super) bucket: &'a dyn Bucket,
+    pub(super) listing: &'a Listing,
+    pub(super) needs: &'a mut Needs,
+    /// At most one object for each partition.
+    pub(super) lost: Vec<Lost>,
+}
+
+impl Walk<'_> {
+    /// Notes all needs. `marked` must come from metadata that is newer than the listing.
+    pub(super) async fn run(&mut self, marked: Vec<MarkedManifest>) -> Result<(), BucketError> {
+        let (listing, latest) = (self.listing, self.listing.latest_points());
+        let marks = self.check_marks(marked).await;
+        if let Some(name) = latest.first() {
+            self.check_point(name).await?;
+        }
+        marks?;
+        for name in &latest {
+            self.note_point(name, listing.now).await?;
+        }
+        if self.needs.has_candidates(listing) {
+            for (written, name) in listing.young_roots() {
+                match kind_of(name) {
+                    Some(POINTS) => self.note_point(name, written).await?,
+                    _ => self.note_snapshot(name, written).await?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_marks(&mut self, marked: Vec<MarkedManifest>) -> Result<(), BucketError> {
+        let (mut manifests, mut result) = (load_manifests(self.bucket, marked), Ok(()));
+        while let Some((loaded, marked)) = manifests.next().await {
+            match loaded {
+                Ok(manifest) => {
+                    self.check_pieces(&marked, &manifest).await?;
+                    self.note_manifest(marked.name, manifest, self.listing.now);
+                }
+                Err(error @ (BucketError::Missing(_) | BucketError::Damaged { .. })) => {
+                    result = Err(error.clone());
+                    self.lost.push(Lost {
+                        name: marked.name.clone(),
+                        error,
+                        manifest: Some(marked),
+                        offsets: None,
+                    });
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        result
+    }
+
+    async fn check_pieces(&mut self, marked: &MarkedManifest, manifest: &Manifest) -> Result<(), BucketError> {
+        for piece in &manifest.pieces {
+            if let Some(lost) = self.find_lost(&piece.name).await? {
+                self.lost.push(Lost {
+                    manifest: Some(marked.clone()),
+                    offsets: Some(piece.start_offset..piece.end_offset),
+                    ..lost
+                });
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_point(&mut self, name: &str) -> Result<(), BucketError> {
+        let point: Point = load(self.bucket, name).await?;
+        // The newest lost journal is enough, because all before it are replaced with it.
+        for journal in point.journals.iter().rev() {
+            if let Some(lost) = self.find_lost(&journal.name).await? {
+                self.lost.push(lost);
+                break;
+            }
+        }
+        let snapshot = load::<Snapshot>(self.bucket, &point.snapshot).await;
+        self.lost.extend(lost_if_failed(&point.snapshot, snapshot)?);
+        Ok(())
+    }
+
+    /// The listing also lacks objects that were written while it ran, so only a read proves a loss.
+    async fn find_lost(&self, name: &str) -> Result<Option<Lost>, BucketError> {
+        if self.listing.objects.contains_key(name) {
+            return Ok(None);
+        }
+        lost_if_failed(name, self.bucket.get(name, Some(0..1)).await)
+    }
+
+    async fn note_point(&mut self, name: &str, time: TimestampMs) -> Result<(), BucketError> {
+        if !self.needs.covers(name, time) {
+            let point: Point = load(self.bucket, name).await?;
+            self.note_snapshot(&point.snapshot, time).await?;
+            for journal in point.journals {
+                self.needs.note(journal.name, time);
+            }
+            self.needs.note(name.to_owned(), time);
+        }
+        Ok(())
+    }
+
+    async fn note_snapshot(&mut self, name: &str, time: TimestampMs) -> Result<(), BucketError> {
+        if !self.needs.covers(name, time) {
+            let mut marked = load::<Snapshot>(self.bucket, name).await?.manifests;
+            marked.retain(|marked| !self.needs.covers(&marked.name, time));
+            let mut manifests = load_manifests(self.bucket, marked);
+            while let Some((manifest, marked)) = manifests.next().await {
+                self.note_manifest(marked.name, manifest?, time);
+            }
+            self.needs.note(name.to_owned(), time);
+        }
+        Ok(())
+    }
+
+    fn note_manifest(&mut self, name: String, manifest: Manifest, time: TimestampMs) {
+        for piece in manifest.pieces {
+            self.needs.note(piece.name, time);
+        }
+        self.needs.note(name, time);
+    }
+}
+
+fn lost_if_failed<T>(name: &str, read: Result<T, BucketError>) -> Result<Option<Lost>, BucketError> {
+    match read {
+        Err(error @ (BucketError::Missing(_) | BucketError::Damaged { .. })) => Ok(Some(Lost {
+            name: name.to_owned(),
+            error,
+            manifest: None,
+            offsets: None,
+        })),
+        other => other.map(|_| None),
+    }
+}
+
+fn load_manifests(
+    bucket: &dyn Bucket,
+    marked: Vec<MarkedManifest>,
+) -> BoxStream<'_, (Result<Manifest, BucketError>, MarkedManifest)> {
+    let loads = stream::iter(marked).map(move |marked| async move { (load(bucket, &marked.name).await, marked) });
+    loads.buffered(CONCURRENT_MANIFESTS).boxed()
+}

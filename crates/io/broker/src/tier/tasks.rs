@@ -1,0 +1,103 @@
+//! Starts the tasks that work with the bucket, and holds what they share.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bucket::Bucket;
+use config::BucketConfig;
+use metadata::proto::{Finding, FindingKind};
+use parking_lot::Mutex;
+use replicas::{ControllerClient, MetadataPublisher, ReplicaManager};
+use types::TopicIdPartition;
+
+use super::{Points, local_retention, manifests, recover, restore, retention, upload};
+use crate::broker::BrokerEnvironment;
+use crate::context::{BrokerContext, NewUuid};
+use crate::metrics::BucketMetrics;
+use crate::repeated_warnings::RepeatedWarnings;
+
+/// What the tasks share.
+#[derive(Debug)]
+pub(crate) struct Tier {
+    pub(crate) bucket: Arc<dyn Bucket>,
+    pub(crate) config: BucketConfig,
+    pub(super) replicas: Arc<ReplicaManager>,
+    pub(super) publisher: Arc<MetadataPublisher>,
+    pub(super) controllers: Arc<ControllerClient>,
+    pub(super) metrics: Arc<BucketMetrics>,
+    pub(super) new_uuid: Arc<dyn NewUuid>,
+    pub(super) manifests: manifests::Manifests,
+    /// The partitions whose objects the next upload checks.
+    pub(super) suspects: Mutex<BTreeSet<TopicIdPartition>>,
+    /// For each partition, the last piece in which this broker has found a damaged block.
+    pub(super) damaged: Mutex<BTreeMap<TopicIdPartition, String>>,
+    pub(super) warnings: RepeatedWarnings,
+    pub(super) points: Points,
+}
+
+impl Tier {
+    /// `None` if the broker has no bucket.
+    pub(crate) fn new(
+        environment: &BrokerEnvironment,
+        publisher: &Arc<MetadataPublisher>,
+        controllers: &Arc<ControllerClient>,
+        metrics: &Arc<BucketMetrics>,
+    ) -> Option<Arc<Self>> {
+        Some(Arc::new(Self {
+            bucket: environment.bucket.clone()?,
+            config: environment.config.bucket.clone()?,
+            replicas: Arc::clone(publisher.replicas()),
+            publisher: Arc::clone(publisher),
+            controllers: Arc::clone(controllers),
+            metrics: Arc::clone(metrics),
+            new_uuid: Arc::clone(&environment.new_uuid),
+            manifests: manifests::Manifests::default(),
+            suspects: Mutex::default(),
+            damaged: Mutex::default(),
+            warnings: RepeatedWarnings::default(),
+            points: Points::new(environment),
+        }))
+    }
+
+    /// Starts the tasks. They run until the async runtime shuts down.
+    pub(crate) fn start(context: &Arc<BrokerContext>) {
+        let Some(tier) = &context.tier else { return };
+        Points::start(context);
+        tokio::spawn(upload::run(Arc::clone(tier)));
+        tokio::spawn(local_retention::run(Arc::clone(tier)));
+        tokio::spawn(retention::run(Arc::clone(tier)));
+        tokio::spawn(restore::run(Arc::clone(context), Arc::clone(tier)));
+        tokio::spawn(recover::run(Arc::clone(tier)));
+    }
+
+    /// A new object name in the folder `kind`. `None` until the cluster has a generation.
+    pub(super) fn new_name(&self, kind: &str) -> Option<String> {
+        let image = self.replicas.shared().image.load();
+        Some(format!(
+            "{}/{kind}/{}",
+            image.bucket()?.generation,
+            self.new_uuid.new_uuid().simple()
+        ))
+    }
+
+    /// Makes the leader check the partition's objects, and upload lost ones again if it still has their records.
+    pub(super) fn suspect(&self, id: TopicIdPartition) {
+        self.suspects.lock().insert(id);
+    }
+
+    /// Sets or withdraws the finding about `subject`.
+    pub(super) fn report(&self, subject: &str, finding: Option<Finding>) {
+        self.report_all(subject, finding.as_slice());
+    }
+
+    /// Replaces the findings about `subject`.
+    pub(super) fn report_all(&self, subject: &str, findings: &[Finding]) {
+        for kind in [FindingKind::BucketFails, FindingKind::BucketObjectLost] {
+            let of_kind = findings.iter().filter(|finding| finding.kind() == kind);
+            self.replicas
+                .shared()
+                .findings
+                .set(kind, subject, of_kind.cloned().collect());
+        }
+    }
+}

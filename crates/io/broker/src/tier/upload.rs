@@ -1,0 +1,200 @@
+//! Leaders upload pieces, then a manifest, and then propose the mark that names it. After a kill or a change of the
+//! leader between these steps, the sweeper deletes what no mark has got.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::proto::TierMark;
+use replicas::{Partition, TierStatus};
+use tokio::time::{Instant, sleep};
+use types::{LeaderEpoch, Offset, TimestampMs, TopicIdPartition};
+
+use super::Tier;
+use super::marks::mark_of;
+use super::piece::upload_piece;
+use super::rounds::Stop;
+use super::upload_plan::Plan;
+
+/// After this time, a partition publishes its pieces, and lets the others have their turn.
+const TURN: Duration = Duration::from_secs(10);
+/// Retention and DeleteRecords may replace the mark while it is proposed.
+const PROPOSALS_MAX: usize = 4;
+
+/// What a partition's turn has reached.
+struct Turn {
+    id: TopicIdPartition,
+    /// The manifest has no piece below this offset.
+    trimmed_at: Offset,
+    has_more: bool,
+}
+
+pub(super) async fn run(tier: Arc<Tier>) {
+    tier.await_generation().await;
+    let mut trimmed: BTreeMap<TopicIdPartition, Offset> = BTreeMap::new();
+    loop {
+        let led = tier.replicas_that(|partition| {
+            let gauges = partition.gauges();
+            gauges.is_leader
+                && (tier.config.copy
+                    || gauges.remote_bytes + gauges.upload_lag_bytes > 0
+                    || partition.settings().tier.enabled)
+        });
+        let is_led = |id: &TopicIdPartition| led.binary_search_by_key(id, |partition| partition.id()).is_ok();
+        trimmed.retain(|id, _| is_led(id));
+        tier.suspects.lock().retain(is_led);
+        let mut busy = Vec::new();
+        for partition in led {
+            // This also renews the upload lag of the partitions that a failing round doesn't reach.
+            let due = tier.with_log(&partition, Partition::due_upload).await;
+            let trimmed_at = trimmed.get(&partition.id()).copied().unwrap_or_default();
+            if due.is_ok_and(|due| due.is_some() || needs_new_mark(&tier, &partition, trimmed_at)) {
+                busy.push(partition);
+            }
+        }
+        let turns = tier
+            .round("the upload", busy, |partition| take_turn(&tier, partition))
+            .await;
+        trimmed.extend(turns.iter().map(|turn| (turn.id, turn.trimmed_at)));
+        if !turns.iter().any(|turn| turn.has_more) {
+            sleep(tier.config.task_interval).await;
+        }
+    }
+}
+
+/// Whether the mark may have to change, although no piece is due.
+fn needs_new_mark(tier: &Tier, partition: &Partition, trimmed_at: Offset) -> bool {
+    let status = partition.tier_status();
+    status
+        .mark
+        .filter(|mark| !mark.manifest.is_empty())
+        .is_some_and(|mark| {
+            !status.continues_mark
+                || status.log_start > trimmed_at
+                || (status.tiers_uploads && mark.tiered_end < mark.end_offset)
+                || !(status.has_remote || status.tiers_uploads || tier.config.copy)
+                || tier.suspects.lock().contains(&partition.id())
+        })
+}
+
+async fn take_turn(tier: &Tier, partition: Arc<Partition>) -> Result<Turn, Stop> {
+    let is_suspect = tier.suspects.lock().remove(&partition.id());
+    let turn = async { Job::new(tier, &partition)?.run(is_suspect).await }.await;
+    if turn.is_err() && is_suspect {
+        tier.suspect(partition.id());
+    }
+    if matches!(turn, Err(Stop::Bucket(_))) {
+        tier.metrics.on_copy_failed(partition.topic());
+    }
+    tier.with_log(&partition, Partition::due_upload).await?;
+    turn
+}
+
+/// One partition's turn, with its state at the start.
+struct Job<'a> {
+    tier: &'a Tier,
+    partition: &'a Arc<Partition>,
+    epoch: LeaderEpoch,
+    status: TierStatus,
+    mark: TierMark,
+    began: (Instant, TimestampMs),
+}
+
+impl<'a> Job<'a> {
+    fn new(tier: &'a Tier, partition: &'a Arc<Partition>) -> Result<Self, Stop> {
+        let status = partition.tier_status();
+        Ok(Self {
+            tier,
+            partition,
+            epoch: status.leader_epoch.ok_or(Stop::Overtaken)?,
+            mark: mark_of(partition, &status),
+            status,
+            began: (Instant::now(), tier.replicas.shared().clock.now()),
+        })
+    }
+
+    async fn run(mut self, is_suspect: bool) -> Result<Turn, Stop> {
+        let mut plan = Plan::new(self.tier, self.partition, &self.status, &self.mark, is_suspect).await?;
+        if plan.manifest.pieces.is_empty() {
+            self.mark.removal_horizon = self.status.removal_horizon.0;
+        }
+        let uploaded = self.add_pieces(&mut plan).await;
+        if uploaded.is_ok() || plan.manifest.end() > Some(Offset(self.mark.end_offset)) {
+            self.publish(plan).await?;
+        }
+        Ok(Turn {
+            id: self.partition.id(),
+            trimmed_at: self.status.log_start,
+            has_more: uploaded?,
+        })
+    }
+
+    /// Uploads the due records, in one piece for each segment. Returns whether some are left.
+    async fn add_pieces(&self, plan: &mut Plan) -> Result<bool, Stop> {
+        let due = self.tier.with_log(self.partition, Partition::due_upload).await?;
+        let target = due.unwrap_or_default().max(plan.replaces_below);
+        let mut ends = BTreeSet::from_iter(self.partition.segment_ends());
+        ends.extend([target, Offset(self.mark.tiered_end)]);
+        for end in ends.range(..=target) {
+            let from = plan.manifest.end().unwrap_or(self.status.log_start);
+            if *end <= from {
+                continue;
+            }
+            let Some(piece) = upload_piece(self.tier, self.partition, self.epoch, from..*end).await? else {
+                continue;
+            };
+            let horizon = self.partition.tier_status().removal_horizon;
+            if horizon > from.max(self.status.removal_horizon) {
+                // Compaction may have removed the tombstone of a record that is uploaded.
+                return Err(Stop::Overtaken);
+            }
+            plan.manifest.append(piece);
+            plan.is_changed = true;
+            if (plan.replaces_below..target).contains(end) && self.began.0.elapsed() >= TURN {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    async fn publish(&self, plan: Plan) -> Result<(), Stop> {
+        let (tier, manifest) = (self.tier, Arc::new(plan.manifest));
+        let mut name = self.mark.manifest.clone();
+        if plan.is_changed && !manifest.pieces.is_empty() {
+            name = tier.new_name("manifests").ok_or(Stop::Overtaken)?;
+            tier.bucket.put(&name, ::tier::encode(&*manifest)).await?;
+        }
+        for _ in 0..PROPOSALS_MAX {
+            let status = self.partition.tier_status();
+            let old = mark_of(self.partition, &status);
+            if status.leader_epoch != Some(self.epoch) || !self.may_replace(&old) {
+                break;
+            }
+            // The mark's start may be from before an unclean election. Then it must not delete this log's records.
+            let is_binding = self.status.continues_mark || old.start_offset > self.mark.start_offset;
+            let start = status
+                .log_start
+                .max(Offset(if is_binding { old.start_offset } else { 0 }));
+            let mark = TierMark {
+                removal_horizon: self.mark.removal_horizon,
+                ..manifest.mark(&name, &old, start, status.tiers_uploads)
+            };
+            if mark == old || tier.propose_one(self.epoch, mark.clone()).await {
+                tier.manifests.remember(self.partition, &mark, &manifest);
+                return Ok(());
+            }
+        }
+        Err(Stop::Overtaken)
+    }
+
+    /// The sweeper spares only the objects of marks, and those that are younger than `klamm.bucket.keep.ms` (TIER-4).
+    fn may_replace(&self, old: &TierMark) -> bool {
+        let by_wall_clock = self.tier.replicas.shared().clock.now().since(self.began.1);
+        let age = self
+            .began
+            .0
+            .elapsed()
+            .max(Duration::from_millis(by_wall_clock.unsigned_abs()));
+        (old.manifest == self.mark.manifest || old.manifest.is_empty()) && age < self.tier.config.keep / 2
+    }
+}

@@ -1,0 +1,15 @@
+//! Reads what a bucket holds, without a cluster: generations, restore points and their objects. Only the metadata
+//! records of a sealed snapshot need the seal key.
+
+mod adoption;
+mod journals;
+mod listing;
+mod seal;
+#[cfg(test)]
+mod tests;
+
+pub use self::adoption::{ADOPTION_QUIET, AdoptionError, adopt};
+pub use self::journals::{JournalBatches, load_journal_block, plan_journals};
+pub use self::listing::{Generation, NeededObject, generations, needed_objects, points};
+pub use self::seal::{SealError, encode_snapshot, open_snapshot};
+pub use tier::points::PointName;

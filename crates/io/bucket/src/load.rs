@@ -1,0 +1,52 @@
+//! Reads objects, and checks them.
+
+use bytes::Bytes;
+use prost::Message;
+use tier::proto::{Block, Piece, Trailer};
+
+use crate::{Bucket, BucketError};
+
+/// Reads an object that `tier::encode` has made.
+///
+/// # Errors
+/// The bucket fails, or the object is missing or damaged.
+pub async fn load<M: Message + Default>(bucket: &dyn Bucket, name: &str) -> Result<M, BucketError> {
+    decode(name, bucket.get(name, None).await?)
+}
+
+/// Reads the index of a piece.
+///
+/// # Errors
+/// The bucket fails, or the piece is missing, damaged or another one.
+pub async fn load_trailer(bucket: &dyn Bucket, piece: &Piece) -> Result<Trailer, BucketError> {
+    let range = piece.size_bytes..piece.size_bytes.saturating_add(piece.trailer_bytes);
+    let bytes = bucket.get(&piece.name, Some(range)).await?;
+    let trailer: Trailer = decode(&piece.name, bytes)?;
+    if trailer.name != piece.name {
+        return Err(damaged(&piece.name, format!("it has the content of {}", trailer.name)));
+    }
+    Ok(trailer)
+}
+
+/// Reads the batches of one block.
+///
+/// # Errors
+/// The bucket fails, or the piece is missing or damaged.
+pub async fn load_block(bucket: &dyn Bucket, piece: &Piece, block: &Block) -> Result<Bytes, BucketError> {
+    let range = block.position..block.position.saturating_add(block.size_bytes);
+    let bytes = bucket.get(&piece.name, Some(range)).await?;
+    if bytes.len() as u64 != block.size_bytes || types::crc32c(&bytes) != block.crc {
+        let reason = format!("the checksum of its block at byte {} is wrong", block.position);
+        return Err(damaged(&piece.name, reason));
+    }
+    Ok(bytes)
+}
+
+fn decode<M: Message + Default>(name: &str, bytes: Bytes) -> Result<M, BucketError> {
+    tier::decode(bytes).map_err(|error| damaged(name, error.to_string()))
+}
+
+fn damaged(name: &str, reason: String) -> BucketError {
+    let name = name.to_owned();
+    BucketError::Damaged { name, reason }
+}

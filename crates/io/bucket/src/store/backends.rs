@@ -1,0 +1,227 @@
+//! Builds the store that the configuration names. Only `klamm.bucket.credentials=cloud` reads the environment.
+
+use std::path::Path;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::security::Secret;
+use config::{BucketConfig, BucketUrl, StoreKind};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential};
+use object_store::azure::{AzureAccessKey, AzureCredential, MicrosoftAzureBuilder};
+use object_store::client::HttpConnector;
+use object_store::gcp::GoogleCloudStorageBuilder;
+use object_store::local::LocalFileSystem;
+use object_store::prefix::PrefixStore;
+use object_store::{ClientOptions, ObjectStore, RetryConfig, StaticCredentialProvider};
+use reqwest::Url;
+use tokio::sync::OnceCell;
+
+use super::errors::failure;
+use super::guard::{Guard, GuardedConnector};
+use crate::BucketError;
+
+/// Callers try again without end, and report the failure meanwhile. So the store gives up early.
+const RETRIES: usize = 3;
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) type Store = Arc<dyn ObjectStore>;
+
+/// A store that is built at its first use, so that it can't delay or refuse a node's start (TIER-5).
+pub(super) struct Backend {
+    config: BucketConfig,
+    variables: Vec<(String, Secret)>,
+    connector: Arc<dyn HttpConnector>,
+    store: OnceCell<Store>,
+}
+
+impl Backend {
+    pub(super) fn new(
+        config: &BucketConfig,
+        variables: Vec<(String, String)>,
+        connector: Arc<dyn HttpConnector>,
+    ) -> Self {
+        let variables = variables.into_iter().filter(|_| config.has_cloud_credentials);
+        Self {
+            config: config.clone(),
+            variables: variables.map(|(name, value)| (name, Secret::new(value))).collect(),
+            connector,
+            store: OnceCell::new(),
+        }
+    }
+
+    pub(super) async fn store(&self) -> Result<Store, BucketError> {
+        if let BucketUrl::Directory(path) = &self.config.url {
+            check_directory(path).await?;
+        }
+        self.store.get_or_try_init(|| async { self.build() }).await.cloned()
+    }
+
+    fn build(&self) -> Result<Store, BucketError> {
+        let (kind, name, prefix) = match &self.config.url {
+            BucketUrl::Store { kind, name, prefix } => (*kind, name, prefix),
+            BucketUrl::Directory(path) => {
+                let files = LocalFileSystem::new_with_prefix(path).map_err(failure)?;
+                return Ok(Arc::new(files.with_fsync(true)));
+            }
+        };
+        let endpoint = self.endpoint(kind);
+        let url = Url::parse(&endpoint).map_err(|error| BucketError::Unavailable(format!("{endpoint}: {error}")))?;
+        let guard = Guard {
+            inner: Arc::clone(&self.connector),
+            only: (!self.config.has_cloud_credentials).then_some(url),
+        };
+        let store = match kind {
+            StoreKind::S3 => self.s3(name, &endpoint, guard),
+            StoreKind::Google => self.google(name, &endpoint, guard),
+            StoreKind::Azure => self.azure(name, &endpoint, guard),
+        };
+        Ok(Arc::new(PrefixStore::new(store?, prefix.as_str())))
+    }
+
+    fn endpoint(&self, kind: StoreKind) -> String {
+        self.config.endpoint.clone().unwrap_or_else(|| match kind {
+            StoreKind::S3 => format!("https://s3.{}.amazonaws.com", self.region()),
+            StoreKind::Google => "https://storage.googleapis.com".to_owned(),
+            StoreKind::Azure => format!("https://{}.blob.core.windows.net", self.access_key()),
+        })
+    }
+
+    fn s3(&self, name: &str, endpoint: &str, guard: GuardedConnector) -> Result<Store, BucketError> {
+        let mut builder = self
+            .with_variables("AWS_", AmazonS3Builder::new(), AmazonS3Builder::with_config)
+            .with_bucket_name(name)
+            .with_region(self.region())
+            .with_config(AmazonS3ConfigKey::S3Endpoint, endpoint)
+            .with_virtual_hosted_style_request(false)
+            // TLS protects the body, so its hash would only cost time.
+            .with_unsigned_payload(!is_plain(&self.config))
+            .with_client_options(self.options())
+            .with_retry(retries())
+            .with_http_connector(guard);
+        if let Some(secret) = self.static_secret() {
+            builder = builder.with_credentials(Arc::new(StaticCredentialProvider::new(AwsCredential {
+                key_id: self.access_key().to_owned(),
+                secret_key: secret.to_owned(),
+                token: None,
+            })));
+        }
+        Ok(Arc::new(builder.build().map_err(failure)?))
+    }
+
+    fn google(&self, name: &str, endpoint: &str, guard: GuardedConnector) -> Result<Store, BucketError> {
+        let builder = self
+            .with_variables(
+                "GOOGLE_",
+                GoogleCloudStorageBuilder::new(),
+                GoogleCloudStorageBuilder::with_config,
+            )
+            .with_bucket_name(name)
+            .with_base_url(endpoint)
+            .with_client_options(self.options())
+            .with_retry(retries())
+            .with_http_connector(guard);
+        // A service account signs its own tokens, so it needs no other host.
+        let built = match self.static_secret() {
+            Some(key) => builder
+                .with_service_account_key(key)
+                .build()
+                .map_err(|error| match error {
+                    object_store::Error::Generic { store: "HTTP", .. } => failure(error),
+                    _ => unusable_key("the JSON key of a service account"),
+                }),
+            None => builder.build().map_err(failure),
+        };
+        Ok(Arc::new(built?))
+    }
+
+    fn azure(&self, name: &str, endpoint: &str, guard: GuardedConnector) -> Result<Store, BucketError> {
+        let mut builder = self
+            .with_variables(
+                "AZURE_",
+                MicrosoftAzureBuilder::new(),
+                MicrosoftAzureBuilder::with_config,
+            )
+            .with_container_name(name)
+            .with_account(self.access_key())
+            .with_endpoint(endpoint.to_owned())
+            .with_client_options(self.options())
+            .with_retry(retries())
+            .with_http_connector(guard);
+        if let Some(address) = self.variable("IDENTITY_ENDPOINT") {
+            builder = builder.with_msi_endpoint(address);
+        }
+        if let Some(secret) = self.static_secret() {
+            let key = AzureAccessKey::try_new(secret).map_err(|_| unusable_key("an account key in Base64"))?;
+            builder =
+                builder.with_credentials(Arc::new(StaticCredentialProvider::new(AzureCredential::AccessKey(key))));
+        }
+        Ok(Arc::new(builder.build().map_err(failure)?))
+    }
+
+    /// Passes the variables that begin with `prefix`, and that `object_store` knows, to a builder.
+    fn with_variables<B, K: FromStr>(&self, prefix: &str, builder: B, set: fn(B, K, String) -> B) -> B {
+        let own = self.variables.iter().filter(|(name, _)| name.starts_with(prefix));
+        own.fold(builder, |builder, (name, value)| {
+            match name.to_ascii_lowercase().parse() {
+                Ok(key) => set(builder, key, value.expose().to_owned()),
+                Err(_) => builder,
+            }
+        })
+    }
+
+    fn variable(&self, wanted: &str) -> Option<&str> {
+        let found = self.variables.iter().find(|(name, _)| name == wanted);
+        found.map(|(_, value)| value.expose())
+    }
+
+    fn region(&self) -> &str {
+        let of_cloud = || {
+            self.variable("AWS_REGION")
+                .or_else(|| self.variable("AWS_DEFAULT_REGION"))
+        };
+        self.config.region.as_deref().or_else(of_cloud).unwrap_or("us-east-1")
+    }
+
+    fn access_key(&self) -> &str {
+        self.config.access_key.as_ref().map_or("", Secret::expose)
+    }
+
+    /// `None` only with the cloud's credentials. A missing key is empty, so that no builder looks for another.
+    fn static_secret(&self) -> Option<&str> {
+        let secret = self.config.secret_key.as_ref().map_or("", Secret::expose);
+        (!self.config.has_cloud_credentials).then_some(secret)
+    }
+
+    fn options(&self) -> ClientOptions {
+        ClientOptions::new().with_allow_http(is_plain(&self.config))
+    }
+}
+
+/// Whether the store is reached without TLS.
+pub(super) fn is_plain(config: &BucketConfig) -> bool {
+    config.endpoint.as_ref().is_some_and(|url| url.starts_with("http://"))
+}
+
+fn retries() -> RetryConfig {
+    RetryConfig {
+        max_retries: RETRIES,
+        retry_timeout: RETRY_TIMEOUT,
+        ..RetryConfig::default()
+    }
+}
+
+/// A parser's own message could quote the key.
+fn unusable_key(expected: &str) -> BucketError {
+    BucketError::Denied(format!("klamm.bucket.secret.key isn't {expected}"))
+}
+
+/// An unmounted directory must neither look like an empty bucket, nor be created anew on the disk below it.
+async fn check_directory(path: &Path) -> Result<(), BucketError> {
+    let reason = match tokio::fs::metadata(path).await {
+        Ok(found) if found.is_dir() => return Ok(()),
+        Ok(_) => "not a directory".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    Err(BucketError::Unavailable(format!("{}: {reason}", path.display())))
+}

@@ -1,0 +1,16 @@
+//! The real stores, through `object_store`.
+//!
+//! A call passes `threads` → `objects` or `upload` → a store of `backends` → `guard` → `transport`.
+
+mod backends;
+mod errors;
+mod guard;
+mod objects;
+#[cfg(test)]
+pub(crate) mod tests;
+mod threads;
+mod transport;
+mod upload;
+
+pub use objects::open;
+pub use upload::PART_BYTES;

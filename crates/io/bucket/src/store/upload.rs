@@ -1,0 +1,144 @@
+//! Writes an object: with one request if it is small, otherwise in parts.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::TryFutureExt as _;
+use object_store::path::Path;
+use object_store::{MultipartUpload, ObjectStoreExt as _, PutPayload};
+use tokio::sync::Mutex;
+
+use super::errors::failure;
+use super::objects::Objects;
+use super::threads::Call;
+use crate::{BucketError, Upload};
+
+/// The most bytes of one request, so that it ends within its time-out. Some stores need parts of equal size.
+pub const PART_BYTES: usize = 8 << 20;
+/// The requests that one upload or one read has in flight.
+pub(super) const PARTS_IN_FLIGHT: usize = 4;
+
+type Multipart = Arc<Mutex<Box<dyn MultipartUpload>>>;
+
+pub(super) struct PartedUpload {
+    objects: Objects,
+    path: Path,
+    /// The content of the next part.
+    chunks: Vec<Bytes>,
+    buffered: usize,
+    /// The multipart upload, from its first part until it is complete.
+    multipart: Option<Multipart>,
+    in_flight: VecDeque<Call<()>>,
+    /// Whether a write has failed or was cancelled. The object would have a gap.
+    is_broken: bool,
+}
+
+impl PartedUpload {
+    pub(super) fn new(objects: Objects, name: &str) -> Self {
+        Self {
+            objects,
+            path: name.into(),
+            chunks: Vec::new(),
+            buffered: 0,
+            multipart: None,
+            in_flight: VecDeque::new(),
+            is_broken: false,
+        }
+    }
+
+    fn take_payload(&mut self) -> PutPayload {
+        self.buffered = 0;
+        self.chunks.drain(..).collect()
+    }
+
+    async fn multipart(&mut self) -> Result<Multipart, BucketError> {
+        if let Some(multipart) = &self.multipart {
+            return Ok(Arc::clone(multipart));
+        }
+        let path = self.path.clone();
+        let begin = self
+            .objects
+            .call(|store| async move { store.put_multipart(&path).await.map_err(failure) });
+        let multipart = Arc::new(Mutex::new(begin.await?));
+        Ok(Arc::clone(self.multipart.insert(multipart)))
+    }
+
+    async fn send_part(&mut self) -> Result<(), BucketError> {
+        let multipart = self.multipart().await?;
+        self.wait_for_parts(PARTS_IN_FLIGHT - 1).await?;
+        let part = multipart.lock().await.put_part(self.take_payload());
+        self.in_flight
+            .push_back(self.objects.threads.run(part.map_err(failure)));
+        Ok(())
+    }
+
+    async fn wait_for_parts(&mut self, remaining: usize) -> Result<(), BucketError> {
+        while self.in_flight.len() > remaining
+            && let Some(oldest) = self.in_flight.pop_front()
+        {
+            oldest.await?;
+        }
+        Ok(())
+    }
+
+    fn check_whole(&self) -> Result<(), BucketError> {
+        if self.is_broken {
+            return Err(BucketError::Unavailable(format!(
+                "a part of {} wasn't written",
+                self.path
+            )));
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Upload for PartedUpload {
+    async fn write(&mut self, mut bytes: Bytes) -> Result<(), BucketError> {
+        self.check_whole()?;
+        self.is_broken = true;
+        while !bytes.is_empty() {
+            if self.buffered == PART_BYTES {
+                self.send_part().await?;
+            }
+            let chunk = bytes.split_to(bytes.len().min(PART_BYTES - self.buffered));
+            self.buffered += chunk.len();
+            self.chunks.push(chunk);
+        }
+        self.is_broken = false;
+        Ok(())
+    }
+
+    async fn finish(mut self: Box<Self>) -> Result<(), BucketError> {
+        self.check_whole()?;
+        let Some(multipart) = self.multipart.clone() else {
+            let (path, payload) = (self.path.clone(), self.take_payload());
+            let put = self
+                .objects
+                .call(|store| async move { store.put(&path, payload).await.map_err(failure) });
+            return put.await.map(drop);
+        };
+        self.send_part().await?;
+        self.wait_for_parts(0).await?;
+        let complete = async move { multipart.lock().await.complete().await.map_err(failure) };
+        self.objects.threads.run(complete).await?;
+        self.multipart = None;
+        Ok(())
+    }
+}
+
+impl Drop for PartedUpload {
+    /// S3 and GCS bill the parts of an upload until it is aborted.
+    fn drop(&mut self) {
+        self.in_flight.clear();
+        if let Some(multipart) = self.multipart.take() {
+            self.objects.threads.detach(async move {
+                if let Err(error) = multipart.lock().await.abort().await.map_err(failure) {
+                    tracing::debug!(%error, "can't abort an upload");
+                }
+            });
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Retention of a tiered partition. Each replica applies `local.retention.*` (TIER-1). Only the leader applies
+//! `retention.*` (TIER-3). All functions block on the disk.
+
+use std::ops::Range;
+
+use metadata::proto::TierMark;
+use storage::{LogError, Retention};
+use tier::proto::Manifest;
+use tier::replica::{drop_limit, droppable_end};
+use types::Offset;
+
+use super::leader_side::bytes_from;
+use super::partition::{Partition, State};
+
+impl Partition {
+    /// The local records that this replica should drop, because they are tiered, and expired or damaged. As in Kafka, an
+    /// expired active segment is rolled, so that it can be uploaded.
+    ///
+    /// # Errors
+    /// A disk error.
+    pub fn droppable(&self) -> Result<Option<Range<Offset>>, LogError> {
+        let settings = self.settings().tier;
+        let expired = self.expired_end(Retention {
+            ms: settings.local_retention_ms.filter(|_| settings.enabled),
+            bytes: settings.local_retention_bytes.filter(|_| settings.enabled),
+        })?;
+        let _writer = self.writer_or_offline()?;
+        let mut state = self.lock();
+        let local = state.local_offsets();
+        let has_open_records = state.log.segments().last().is_some_and(|active| active.size_bytes > 0);
+        if !state.retired && state.tiers_uploads() && has_open_records && expired == local.end {
+            let rolled = state.log.roll(self.shared.clock.now());
+            rolled.inspect_err(|error| self.report_fault(error))?;
+        }
+        let Some(mark) = state.remote() else { return Ok(None) };
+        let damaged = state
+            .log
+            .damage()
+            .filter_map(|damage| state.segment_ends().find(|end| *end > damage.segment));
+        let unwanted = damaged
+            .filter(|end| end.0 <= mark.tiered_end)
+            .fold(expired, Offset::max);
+        let end = droppable_end(mark, unwanted.min(state.drop_limit(mark)), state.segment_ends());
+        Ok(end.filter(|end| *end > local.start).map(|end| local.start..end))
+    }
+
+    /// Drops the local segments below `end`. The caller has found their records in the bucket.
+    ///
+    /// # Errors
+    /// A disk error.
+    pub fn drop_local(&self, end: Offset) -> Result<(), LogError> {
+        let _writer = self.writer_or_offline()?;
+        let mut state = self.lock();
+        let mark = state.remote().filter(|_| !state.retired);
+        let end = mark.and_then(|mark| droppable_end(mark, end.min(state.drop_limit(mark)), state.segment_ends()));
+        if let Some(end) = end {
+            let retired = state.log.advance_log_start(end, self.shared.clock.now());
+            self.shared
+                .delete_later(retired.inspect_err(|error| self.report_fault(error))?.deletion);
+            self.checkpoint_log_start(&state);
+        }
+        Ok(())
+    }
+
+    /// The log start offset that retention, a mirror or an unfinished DeleteRecords asks for. `manifest` has the tiered
+    /// pieces.
+    ///
+    /// # Errors
+    /// A disk error.
+    pub fn retained_start(&self, manifest: &Manifest) -> Result<Offset, LogError> {
+        let limits = self.settings().log.retention();
+        let local = self.expired_end(limits)?;
+        let state = self.lock();
+        let wanted = state
+            .tier
+            .wanted_start
+            .filter(|(epoch, _)| *epoch == state.role.leader_epoch());
+        let retained = match state.remote() {
+            // MIR-9
+            _ if state.is_mirrored() => Offset::ZERO,
+            Some(mark) => {
+                // A segment across the tiered end isn't counted, because an estimate could be too high.
+                let mut bases = state.log.segments().map(|segment| segment.base_offset);
+                let above = bases
+                    .find(|base| base.0 >= mark.tiered_end)
+                    .map_or(0, |base| bytes_from(&state.log, base));
+                let bytes_max = limits.bytes.map(|limit| limit.saturating_sub(above));
+                manifest.retained_start(mark, limits.cutoff(self.shared.clock.now()), bytes_max)
+            }
+            None => local,
+        };
+        Ok(wanted
+            .map_or(retained, |(_, wanted)| wanted.max(retained))
+            .min(state.high_watermark()))
+    }
+
+    /// The offset after the local segments that exceed `limits`.
+    pub(super) fn expired_end(&self, limits: Retention) -> Result<Offset, LogError> {
+        let now = self.shared.clock.now();
+        let ages = self.lock().log.ages_for(limits, now);
+        if let Some(ages) = ages {
+            ages.run().inspect_err(|error| self.report_fault(error))?;
+        }
+        let state = self.lock();
+        Ok(state.log.expired_end(limits, now, state.high_watermark()))
+    }
+}
+
+impl State {
+    fn drop_limit(&self, mark: &TierMark) -> Offset {
+        drop_limit(
+            mark,
+            self.log.epoch_at(Offset(mark.tiered_end - 1)),
+            self.high_watermark(),
+        )
+    }
+}

@@ -1,0 +1,43 @@
+//! `klamm dev --bucket`: a directory as the cluster's bucket.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+
+/// Creates the directory, and returns the properties that make it the bucket. Blank nodes return to its latest point.
+pub(super) fn properties(directory: &Path, data: &Path, nodes: u16) -> Result<Vec<String>> {
+    let absolute = fs::create_dir_all(directory).and_then(|()| fs::canonicalize(directory));
+    let absolute = absolute.with_context(|| format!("can't create {}", directory.display()))?;
+    let data = fs::canonicalize(data)?;
+    ensure!(
+        !absolute.starts_with(&data) && !data.starts_with(&absolute),
+        "--bucket needs a directory of its own, beside {}",
+        data.display()
+    );
+    Ok(vec![
+        format!("klamm.bucket.url=file://{}", absolute.display()),
+        "klamm.bucket.copy=true".to_owned(),
+        "klamm.bucket.restore=latest".to_owned(),
+        format!("klamm.bucket.restore.brokers={nodes}"),
+        // Short intervals show each effect within seconds.
+        "klamm.bucket.point.interval.ms=2000".to_owned(),
+        "remote.log.manager.task.interval.ms=1000".to_owned(),
+        "log.retention.check.interval.ms=5000".to_owned(),
+    ])
+}
+
+/// The commands to try, for the startup message.
+pub(super) fn hints(directory: &Path, data: &Path, is_ephemeral: bool) -> String {
+    let absolute = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
+    let delete = if is_ephemeral {
+        String::new()
+    } else {
+        format!(" delete {},", data.display())
+    };
+    format!(
+        "  klamm bucket describe --override 'klamm.bucket.url=file://{}'\n\n\
+         Try a restore: press Ctrl-C,{delete} and repeat this command. There is a restore point every 2 s.",
+        absolute.display()
+    )
+}

@@ -1,0 +1,99 @@
+//! The rows of the metrics table about the bucket. A broker without one has no series.
+
+use super::row::Kind::*;
+use super::row::Row;
+use super::row::Source::*;
+
+pub(super) const BUCKET: &[Row] = &[
+    Row(
+        "klamm_bucket_last_point_timestamp_seconds",
+        Gauge,
+        "Time of the last restore point that this process has made, or 0. No series without klamm.bucket.copy",
+        Bucket(|bucket| {
+            bucket
+                .point_interval
+                .map(|_| bucket.last_point.map_or(0.0, |(time, _)| time.0 as f64 / 1e3))
+        }),
+    ),
+    Row(
+        "klamm_bucket_point_interval_seconds",
+        Gauge,
+        "Configured time between two restore points",
+        Bucket(|bucket| Some(bucket.point_interval?.as_secs_f64())),
+    ),
+    Row(
+        "klamm_bucket_point_pause_seconds",
+        Gauge,
+        "How long this broker's last restore point has paused the coordinators",
+        Bucket(|bucket| Some(bucket.last_point?.1.as_secs_f64())),
+    ),
+    Row(
+        "klamm_bucket_deleted_objects",
+        Counter,
+        "Objects that the sweeper has deleted",
+        Bucket(|bucket| Some(bucket.deleted_objects as f64)),
+    ),
+    Row(
+        "klamm_bucket_failing",
+        Gauge,
+        "1 while requests to the bucket fail",
+        Bucket(|bucket| Some(bucket.is_failing.into())),
+    ),
+    Row(
+        "klamm_bucket_lost_objects",
+        Gauge,
+        "Open findings about missing or damaged objects",
+        Bucket(|bucket| Some(bucket.lost_objects as f64)),
+    ),
+];
+
+pub(super) const TIERED_STORAGE: &[Row] = &[
+    Row(
+        "kafka_server_brokertopicmetrics_remotecopylagbytes",
+        Gauge,
+        "Bytes of the partitions led here that are due for an upload",
+        BucketByTopic(|topic| topic.upload_lag_bytes),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_remotelogsizebytes",
+        Gauge,
+        "Size of the pieces of the partitions led here",
+        BucketByTopic(|topic| topic.remote_bytes),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_remotecopybytes",
+        Meter,
+        "Bytes of uploaded pieces",
+        BucketByTopic(|topic| topic.traffic.copies.bytes),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_remotecopyrequests",
+        Meter,
+        "Uploads of pieces",
+        BucketByTopic(|topic| topic.traffic.copies.requests),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_remotecopyerrors",
+        Meter,
+        "Uploads that failed",
+        BucketByTopic(|topic| topic.traffic.copies.errors),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_remotefetchbytes",
+        Meter,
+        "Bytes of blocks that were downloaded for consumers",
+        BucketByTopic(|topic| topic.traffic.fetches.bytes),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_remotefetchrequests",
+        Meter,
+        "Downloads for consumers",
+        BucketByTopic(|topic| topic.traffic.fetches.requests),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_remotefetcherrors",
+        Meter,
+        "Downloads for consumers that failed",
+        BucketByTopic(|topic| topic.traffic.fetches.errors),
+    ),
+];

@@ -1,0 +1,120 @@
+//! Changes of a manifest, retention by its pieces, and the mark that publishes it.
+
+use metadata::proto::TierMark;
+use types::{LeaderEpoch, Offset, TimestampMs};
+
+use crate::proto::{Manifest, Piece};
+
+/// A compacted log is uploaded anew when it has more pieces than this, beyond one for each MiB. A restore needs two
+/// requests for each.
+const SMALL_PIECES_MAX: u64 = 48;
+
+impl Manifest {
+    /// The offset after the last piece.
+    #[must_use]
+    pub fn end(&self) -> Option<Offset> {
+        self.pieces.last().map(|last| Offset(last.end_offset))
+    }
+
+    /// The size of all batches.
+    #[must_use]
+    pub fn size_bytes(&self) -> u64 {
+        self.pieces.iter().map(|piece| piece.size_bytes).sum()
+    }
+
+    /// The leader epoch of the batch that ends at `end`.
+    #[must_use]
+    pub fn epoch_before(&self, end: Offset) -> LeaderEpoch {
+        let found = self.epochs.iter().rfind(|entry| entry.start_offset < end.0);
+        found.map_or(LeaderEpoch::NONE, |entry| LeaderEpoch(entry.epoch))
+    }
+
+    /// Adds the pieces that follow the last one.
+    pub fn append(&mut self, next: Self) {
+        self.pieces.extend(next.pieces);
+        self.epochs.extend(next.epochs);
+        self.epochs.dedup_by_key(|entry| entry.epoch);
+        self.producers = next.producers;
+    }
+
+    /// Removes the pieces that end at or below `start`.
+    pub fn remove_below(&mut self, start: Offset) {
+        self.pieces.retain(|piece| piece.end_offset > start.0);
+        let Some(first) = self.pieces.first() else {
+            *self = Self::default();
+            return;
+        };
+        let begun = self
+            .epochs
+            .partition_point(|entry| entry.start_offset <= first.start_offset);
+        self.epochs.drain(..begun.saturating_sub(1));
+    }
+
+    /// Removes the pieces that end above `end`. The producer states go with the last piece.
+    pub fn remove_above(&mut self, end: Offset) {
+        if self.end() > Some(end) {
+            self.pieces.retain(|piece| piece.end_offset <= end.0);
+            let end = self.end();
+            self.epochs.retain(|entry| Some(Offset(entry.start_offset)) < end);
+            self.producers.clear();
+        }
+    }
+
+    /// Whether a compacted log of this size is worth a new upload.
+    #[must_use]
+    pub fn is_bloated(&self, local_bytes: u64, segments: usize) -> bool {
+        let pieces_max = SMALL_PIECES_MAX + segments as u64 + (local_bytes >> 20);
+        self.size_bytes() / 2 > local_bytes || self.pieces.len() as u64 > pieces_max
+    }
+
+    /// The log start offset after retention has deleted tiered pieces (TIER-3). Pieces go if all their records are older
+    /// than `before`, or if the others have at least `bytes_max`. The caller subtracts the local bytes above the tier from
+    /// `retention.bytes`, so that nothing counts twice.
+    #[must_use]
+    pub fn retained_start(&self, mark: &TierMark, before: Option<TimestampMs>, bytes_max: Option<u64>) -> Offset {
+        let is_tiered = |piece: &&Piece| piece.end_offset > mark.start_offset && piece.end_offset <= mark.tiered_end;
+        let pieces = self.pieces.iter().filter(is_tiered);
+        let mut left: u64 = pieces.clone().map(|piece| piece.size_bytes).sum();
+        let expired = pieces.take_while(|piece| {
+            left -= piece.size_bytes;
+            let newest = if piece.max_timestamp < 0 {
+                piece.uploaded_ms
+            } else {
+                piece.max_timestamp
+            };
+            before.is_some_and(|time| newest < time.0) || bytes_max.is_some_and(|limit| left >= limit)
+        });
+        Offset(expired.last().map_or(mark.start_offset, |piece| piece.end_offset))
+    }
+
+    /// The mark that replaces `old`, after this manifest was stored as `name`. With `tiers`, replicas may drop all of its
+    /// records.
+    #[must_use]
+    pub fn mark(&self, name: &str, old: &TierMark, log_start: Offset, tiers: bool) -> TierMark {
+        let start = self
+            .pieces
+            .first()
+            .map_or(log_start, |first| log_start.max(Offset(first.start_offset)));
+        let end = self.end().unwrap_or(start);
+        let last_epoch = self.epoch_before(end).0;
+        let (tiered_end, tiered_epoch) = if tiers && start < end {
+            (end.0, last_epoch)
+        } else if old.has_remote() {
+            (old.tiered_end, old.tiered_epoch)
+        } else {
+            (0, 0)
+        };
+        let mark = TierMark {
+            manifest: name.to_owned(),
+            start_offset: start.0,
+            end_offset: end.0,
+            last_epoch,
+            tiered_end,
+            tiered_epoch,
+            size_bytes: self.size_bytes(),
+            is_restored: old.is_restored && !tiers,
+            ..old.clone()
+        };
+        crate::replica::starting_at(&mark, start)
+    }
+}

@@ -1,0 +1,25 @@
+//! The rules of restore points.
+//!
+//! ```text
+//!   start_offset         journal_offset                   end_offset
+//!        |---- the mark's pieces ----|-- round 7 --|-- round 9 --|
+//! ```
+//! - POINT-1: no coordinator decides while the offsets are taken. So each transaction that a point has as committed has
+//!   all its records in it, and no group offset is ahead of its partition.
+//! - POINT-2: a partition's pieces and journals in one point are ranges of one leader's log, without a gap.
+
+mod assembly;
+mod chain;
+mod journal;
+mod leaders;
+mod names;
+mod snapshot;
+#[cfg(test)]
+mod tests;
+
+pub use assembly::{assemble, forget_lost, led_partitions};
+pub use chain::LeaderLog;
+pub use journal::{JournalBuilder, JournalPlan, PlannedBlock};
+pub use leaders::{asked_brokers, is_restoring, leaders_checksum, point_maker, were_all_leaders_asked};
+pub use names::{JOURNALS, POINTS, PointName, SNAPSHOTS, adoption_name, generation_of, kind_of};
+pub use snapshot::{marked_manifests, snapshot_of};

@@ -1,0 +1,54 @@
+//! Mirrors of topics whose records are only in a bucket.
+
+use super::clients::ORDERS;
+use super::sites::{STOP, Site, create, nodes};
+
+/// Tiers the topic, and waits until no record is on the disk.
+fn tier_up_to(site: &Site, end: i64) {
+    site.run("config alter topic orders -c remote.storage.enable=true -c local.retention.ms=1");
+    let first_local = format!(
+        "kafka-get-offsets --bootstrap-server {} --topic orders --time -4",
+        site.0.bootstrap()
+    );
+    site.comes_to_say(&first_local, &format!("orders:0:{end}"));
+}
+
+/// Two sites with a bucket each. The new one has mirrored the tiered records `a b`, and has `c d` since the stop.
+fn after_stop(buckets: &[tempfile::TempDir; 2], stop: &str) -> [Site; 2] {
+    let [old, new] = buckets.each_ref().map(|bucket| {
+        let builder = nodes(1).property("klamm.bucket.url", &format!("file://{}", bucket.path().display()));
+        Site(
+            builder
+                .property("remote.log.manager.task.interval.ms", "50")
+                .start()
+                .unwrap(),
+        )
+    });
+    old.run("topic create orders --partitions 1 --config retention.ms=-1");
+    old.write(ORDERS, "a b");
+    tier_up_to(&old, 2);
+    new.run(&create("old", &old.0.bootstrap()));
+    new.run("mirror start old --wait");
+    new.catch_up();
+    new.run(stop);
+    new.write(ORDERS, "c d");
+    tier_up_to(&new, 4);
+    [old, new]
+}
+
+#[test]
+fn copy_back_finds_a_forced_stop_among_tiered_records() {
+    let buckets = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [old, new] = after_stop(&buckets, "mirror stop old --force --yes");
+    new.says("mirror copy-back old", "Copied 2 records");
+    old.comes_to_have(ORDERS, "0:a 1:b 2:c 3:d");
+}
+
+#[test]
+fn a_failback_compares_a_last_batch_that_is_tiered() {
+    let buckets = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [old, new] = after_stop(&buckets, STOP);
+    old.run(&create("back", &new.0.bootstrap()));
+    old.run("mirror start back --truncate --yes --wait");
+    old.comes_to_have(ORDERS, "0:a 1:b 2:c 3:d");
+}

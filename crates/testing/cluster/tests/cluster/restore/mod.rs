@@ -1,0 +1,6 @@
+//! Restores from a directory as the bucket. The simulation has the store's faults, and kills during a restore.
+
+mod backup;
+mod choices;
+mod disaster;
+mod secrets;

@@ -1,0 +1,66 @@
+//! The three ways in which tiered records are deleted.
+
+use std::fs;
+
+use anyhow::ensure;
+use cluster::wait_until;
+use serde_json::json;
+
+use super::tiered::{HOUR_MS, TOPIC, Tiered};
+
+#[test]
+fn delete_records_and_retention_raise_the_start_within_the_bucket() {
+    let mut tiered = Tiered::start(1);
+    let producer = tiered.producer(None);
+    // A piece ends at offset 60.
+    tiered.fill(&producer, 0..60);
+    tiered.fill(&producer, 60..150);
+    let file = tiered.folder.path().join("offsets.json");
+    let offsets = json!({"version": 1, "partitions": [{"topic": TOPIC, "partition": 0, "offset": 27}]});
+    fs::write(&file, offsets.to_string()).unwrap();
+    tiered.run(&format!("kafka-delete-records --offset-json-file {}", file.display()));
+    assert_eq!(["earliest", "0"].map(|time| tiered.offset(time).unwrap()), [27, 27]);
+
+    tiered.cluster.kill9(1).unwrap();
+    tiered.cluster.restart(1).unwrap();
+    tiered.await_offset("latest", 150);
+    tiered.assert_holds(27..150);
+
+    tiered.run(&format!(
+        "config alter topic old -c retention.ms={}",
+        940 * HOUR_MS + HOUR_MS / 2
+    ));
+    tiered.await_offset("earliest", 60);
+    tiered.run("config alter topic old -c retention.bytes=6000");
+    // A record has over 200 bytes, and a piece at most 5,000.
+    let start = wait_until("retention by size", 60, || {
+        let start = tiered.offset("earliest")?;
+        ensure!((95..=130).contains(&start), "the log starts at {start}");
+        Ok(Some(start))
+    });
+    tiered.assert_holds(start.unwrap()..150);
+}
+
+#[test]
+fn turning_the_tier_off_needs_consent_and_leaves_the_local_records() {
+    let tiered = Tiered::start(1);
+    let producer = tiered.producer(None);
+    tiered.fill(&producer, 0..50);
+    tiered.run("config alter topic old -c remote.log.copy.disable=true -c local.retention.ms=-2");
+    tiered.send(&producer, 50..100);
+    let off = "config alter topic old -c remote.storage.enable=false";
+    let refusal = tiered.try_run(off).unwrap_err().to_string();
+    assert!(refusal.contains("remote.log.delete.on.disable"), "{refusal}");
+    tiered.assert_holds(0..100);
+    assert_eq!(tiered.offset("latest-tiered").unwrap(), 49);
+
+    tiered.run(&format!("{off} -c remote.log.delete.on.disable=true"));
+    tiered.await_offset("earliest", 50);
+    assert_eq!(tiered.offset("latest-tiered").unwrap(), -1);
+
+    tiered.run(
+        "config alter topic old -c remote.storage.enable=true -c remote.log.copy.disable=false -c local.retention.ms=1",
+    );
+    tiered.await_offset("earliest-local", 100);
+    tiered.assert_holds(50..100);
+}

@@ -1,0 +1,206 @@
+//! The bucket in `klamm cluster describe`: its size, the upload lag, the last restore point, and its problems.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use metadata::proto::{Finding, FindingKind};
+use serde::Serialize;
+
+use super::care::{Care, CareKind};
+use super::description::NodeDescription;
+use crate::mirrors::{bytes_text, seconds_text};
+use crate::output::join_ids;
+
+/// A restore point is late after two intervals and this time. A change of leaders costs a point.
+const POINT_PATIENCE_MS: u64 = 60_000;
+/// The most lost objects that are listed.
+const LOST_MAX: usize = 20;
+
+/// The sums over the brokers that have answered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BucketHealth {
+    /// The size of the partitions' pieces.
+    pub size_bytes: u64,
+    /// The bytes that are due for an upload.
+    pub upload_lag_bytes: u64,
+    /// Whether `klamm.bucket.copy` is on.
+    pub copy: bool,
+    /// The age of the newest restore point that a running broker has made.
+    pub last_point_age_ms: Option<u64>,
+    /// Whether there should be a newer one.
+    #[serde(skip)]
+    pub is_point_late: bool,
+}
+
+impl BucketHealth {
+    /// `None` if no broker has a bucket.
+    pub fn of(nodes: &[NodeDescription]) -> Option<Self> {
+        let all = || nodes.iter().filter_map(|node| node.bucket.as_ref());
+        let youngest_ms = all().map(|it| it.uptime_ms).min()?;
+        let interval_ms = all().filter_map(|it| it.point_interval_ms).max();
+        let last_point_age_ms = all().filter_map(|it| it.point_age_ms).min();
+        // A broker that has restarted no longer knows its points, and one that is down can't tell them.
+        let at_least_ms = last_point_age_ms.map_or(youngest_ms, |age| age.min(youngest_ms));
+        Some(Self {
+            size_bytes: all().map(|it| it.remote_bytes).fold(0, u64::saturating_add),
+            upload_lag_bytes: all().map(|it| it.upload_lag_bytes).fold(0, u64::saturating_add),
+            copy: interval_ms.is_some(),
+            last_point_age_ms,
+            is_point_late: interval_ms.is_some_and(|it| at_least_ms.saturating_sub(POINT_PATIENCE_MS) / 2 > it),
+        })
+    }
+
+    /// The figures in one line.
+    pub fn summary(&self) -> String {
+        let point = match self.last_point_age_ms {
+            Some(age) => format!("last restore point {} ago", seconds_text(age as f64 / 1e3)),
+            None if self.copy => "no restore point from a running broker".to_owned(),
+            None => "copy is off".to_owned(),
+        };
+        let (size, lag) = (bytes_text(self.size_bytes), bytes_text(self.upload_lag_bytes));
+        format!("{size} in pieces, upload lag {lag}, {point}")
+    }
+}
+
+/// The problems with the bucket. What several brokers have found is one problem.
+pub(super) fn care_for_bucket(nodes: &[NodeDescription]) -> Vec<Care> {
+    let of_kind = |kind| {
+        let all = nodes
+            .iter()
+            .flat_map(|node| node.findings.iter().map(|finding| (node.id, finding)));
+        all.filter(move |(_, finding)| finding.kind() == kind)
+    };
+    let mut lost = BTreeMap::new();
+    for (_, finding) in of_kind(FindingKind::BucketObjectLost) {
+        let known = lost
+            .entry((&finding.topic, finding.partition, &finding.path))
+            .or_insert(finding);
+        if finding.end_offset > known.end_offset {
+            *known = finding;
+        }
+    }
+    let mut care: Vec<Care> = lost
+        .values()
+        .take(LOST_MAX)
+        .map(|finding| lost_object(finding))
+        .collect();
+    if let Some(last) = care.last_mut().filter(|_| lost.len() > LOST_MAX) {
+        last.problem = format!("{}; {} more objects are lost", last.problem, lost.len() - LOST_MAX);
+    }
+    if let Some((_, first)) = of_kind(FindingKind::BucketFails).next() {
+        let brokers: BTreeSet<i32> = of_kind(FindingKind::BucketFails).map(|(id, _)| id).collect();
+        care.push(Care {
+            kind: CareKind::BucketFails,
+            problem: format!("broker {} has a problem with the bucket: {}", join_ids(&Vec::from_iter(brokers)), first.reason),
+            next: "run `klamm bucket check` with that node's settings; tiered topics stay on the disks until it works again"
+                .to_owned(),
+        });
+    }
+    if let Some(health) = BucketHealth::of(nodes).filter(|health| health.is_point_late) {
+        care.push(Care {
+            kind: CareKind::RestorePointLate,
+            problem: match health.last_point_age_ms {
+                Some(age) => format!(
+                    "the last restore point of a running broker is {} old",
+                    seconds_text(age as f64 / 1e3)
+                ),
+                None => "no running broker has made a restore point".to_owned(),
+            },
+            next: "the log of the broker with the lowest id has the cause; `klamm bucket describe` lists the points"
+                .to_owned(),
+        });
+    }
+    care
+}
+
+/// Only a read tells the object's offsets.
+fn lost_object(finding: &Finding) -> Care {
+    let Finding {
+        topic,
+        partition,
+        start_offset,
+        end_offset,
+        reason,
+        ..
+    } = finding;
+    let (problem, otherwise) = if start_offset < end_offset {
+        (
+            format!(
+                "offsets {start_offset} to {} of {topic}-{partition} can't be read: {reason}",
+                end_offset - 1
+            ),
+            format!("if it is gone for good, move the consumers to offset {end_offset}"),
+        )
+    } else if topic.is_empty() {
+        (
+            format!("the latest restore point can't be restored: {reason}"),
+            "the next point does without it".to_owned(),
+        )
+    } else {
+        (
+            format!("the bucket lacks a part of {topic}-{partition}: {reason}"),
+            "a leader that still has the records uploads them again".to_owned(),
+        )
+    };
+    Care {
+        kind: CareKind::BucketObjectLost,
+        problem,
+        next: format!("put the object back from the store's versions or a backup; {otherwise}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::proto::BucketProgress;
+
+    use super::*;
+
+    fn broker(id: i32, point_age_ms: Option<u64>, uptime_ms: u64) -> NodeDescription {
+        let bucket = Some(BucketProgress {
+            remote_bytes: 100,
+            upload_lag_bytes: 7,
+            point_interval_ms: Some(10_000),
+            point_age_ms,
+            uptime_ms,
+        });
+        NodeDescription {
+            id,
+            bucket,
+            ..NodeDescription::default()
+        }
+    }
+
+    fn kinds(nodes: &[NodeDescription]) -> Vec<CareKind> {
+        care_for_bucket(nodes).iter().map(|care| care.kind).collect()
+    }
+
+    #[test]
+    fn the_newest_point_counts_and_a_restart_makes_none_late() {
+        let stale = || broker(2, Some(500_000), 900_000);
+        let nodes = [broker(1, Some(4_000), 900_000), stale()];
+        assert_eq!(
+            BucketHealth::of(&nodes).unwrap().summary(),
+            "200 B in pieces, upload lag 14 B, last restore point 4.0 s ago"
+        );
+        assert_eq!(kinds(&nodes), []);
+        assert_eq!(kinds(&[broker(1, None, 3_000), stale()]), []);
+        assert_eq!(kinds(&[stale()]), [CareKind::RestorePointLate]);
+        assert_eq!(kinds(&[broker(1, None, 90_000)]), [CareKind::RestorePointLate]);
+        assert_eq!(BucketHealth::of(&[NodeDescription::default()]), None);
+    }
+
+    #[test]
+    fn what_several_brokers_have_found_is_one_problem() {
+        let finding = |kind: FindingKind| Finding {
+            kind: kind.into(),
+            ..Finding::default()
+        };
+        let nodes = [1, 2].map(|id| NodeDescription {
+            findings: [FindingKind::BucketFails, FindingKind::BucketObjectLost]
+                .map(finding)
+                .into(),
+            ..broker(id, None, 0)
+        });
+        assert_eq!(kinds(&nodes), [CareKind::BucketObjectLost, CareKind::BucketFails]);
+    }
+}

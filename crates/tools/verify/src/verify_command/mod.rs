@@ -1,0 +1,7 @@
+//! The command line of `klamm verify`.
+
+mod command;
+mod conflicts;
+mod wipes;
+
+pub use command::VerifyArgs;

@@ -1,0 +1,34 @@
+//! Turns the options into a run of `--chaos wipe-all`.
+
+use std::path::Path;
+
+use admin::cluster_state::ClusterState;
+use admin::local_security::{ADMIN, APP};
+use admin::progress::Progress;
+use admin::relay::OnRefusal;
+use admin::stop_signal::StopSignal;
+use anyhow::Result;
+
+use super::VerifyArgs;
+use crate::wipe_all::{Nodes, Rounds};
+
+impl VerifyArgs {
+    pub(super) fn run_wipes(&self, run: u64, out: &Path, stop: &StopSignal, progress: &mut Progress) -> Result<()> {
+        let data = self.chaos.data.clone().unwrap_or_else(|| out.join("cluster"));
+        let nodes = Nodes::start(&data, run, &self.chaos, stop, progress)?;
+        let admin = nodes.own.connection(&self.connection, ADMIN)?;
+        let clients = nodes.own.connection(&self.connection, APP)?;
+        let plan = self.plan(run, clients.on_refusal(OnRefusal::Warn));
+        nodes.own.allow_clients(&admin, &plan.topic)?;
+        let rounds = Rounds {
+            plan,
+            nodes,
+            state: ClusterState::new(admin)?,
+            chaos: &self.chaos,
+            enough: self.enough(),
+            stop,
+        };
+        let verdict = rounds.run(self.replication_factor, out, progress)?;
+        verdict.publish(Some(out), &self.output)
+    }
+}
