@@ -37,7 +37,7 @@ section_build() {
   check actionlint actionlint
 }
 
-# The README's test command. Logic: unit tests, the model, 177 seeds of the simulation, deliberate bugs, some fuzzing.
+# The README's test command. Logic: unit tests, the model, 193 seeds of the simulation, deliberate bugs, some fuzzing.
 # Then the cluster tests, which include the stored data and the interface list of every release.
 section_tests() {
   install_compiler

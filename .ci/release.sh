@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues mirror bucket clients console image packages upgrade)
+sections=(build logic processes queues mirror bucket balance scale clients console image packages upgrade)
 
 use_shipped_binary() {
   install_compiler
@@ -83,6 +83,21 @@ section_bucket() {
   check 'the larger model of the tier' cargo test --locked --package model --lib tiering -- --ignored
   step wipes bash tests/bucket/run.sh copied tiered secured directory
   check 'the benchmark of the bucket runs' bash tests/bucket/run.sh bench --small
+}
+
+# The balancer in the simulation. Real clusters: one grows and shrinks under load, and one has 30 brokers.
+section_balance() {
+  use_shipped_binary
+  check '1,000 seeds with the balancer' cargo xtask sim --release --balance --seeds 1000
+  step 'from 3 brokers to 6 and back' cargo xtask test cluster scaling::grow_and_shrink:: -- --ignored --show-output
+  step '30 brokers' cargo xtask test cluster scaling::thirty_brokers:: -- --ignored --show-output
+}
+
+# Three nodes with up to 100,000 partitions, through a kill and a restart. The controller and Metadata with a million.
+section_scale() {
+  use_shipped_binary
+  check '1,000 to 100,000 partitions with records' bash tests/scale/run.sh --records
+  check 'the benchmarks with a million partitions run' cargo test --locked --package controller --package broker --lib a_million -- --ignored
 }
 
 # A running Apache Kafka and its tools beside Klamm. All clients, also old versions, Node, Rust and Kafka Connect.

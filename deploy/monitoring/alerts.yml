@@ -111,7 +111,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} {{ $labels.directory }}: less than 15 % of the disk is free"
-          action: "Enlarge the volume, shorten the retention, or run `klamm cluster reassign`."
+          action: "Enlarge the volume, shorten the retention, or run `klamm cluster balance`."
       - alert: KlammDiskFillsUp
         expr: predict_linear(klamm_log_directory_usable_bytes[6h], 24 * 3600) < 0
         for: 1h

@@ -5,9 +5,9 @@
 #                                    tiered     8 wipes of a topic whose old records are only in the bucket
 #                                    secured    4 wipes of a compacted topic, with TLS, SCRAM and ACLs
 #                                    directory  2 wipes of a single node, with a directory as its bucket
-# run.sh bench [--small] [PART..]  measures. The parts, by default all: points, produce, dead, read, replica, restore, memory.
+# run.sh bench [--small] [PART..]  measures. The parts, by default all: points, produce, dead, read, replica, restore, memory, idle.
 #                                  Needs 25 GB of disk. --small shows that it runs, and gives no valid figures
-# KLAMM_BIN names the binary. Without it, a debug binary is built. A failed run keeps its files.
+# KLAMM_BIN names the binary. Without it, a debug binary is built. A failed run keeps its files. `memory` compares with KLAMM_OLD_BIN.
 # Needs curl, Python and SeaweedFS: `micromamba create -p ~/.cache/klamm-compat/seaweedfs -c conda-forge seaweedfs=4.18`.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -18,7 +18,7 @@ root=$(cd "$here/../.." && pwd)
 . "$here/seaweedfs.sh"
 
 mode=wipes words='short|copied|tiered|secured|directory'
-if [ "${1:-}" = bench ]; then mode=$1 words='--small|points|produce|dead|read|replica|restore|memory' && shift; fi
+if [ "${1:-}" = bench ]; then mode=$1 words='--small|points|produce|dead|read|replica|restore|memory|idle' && shift; fi
 for word in "$@"; do [[ $word =~ ^($words)$ ]] || { sed -n 2,11p "$0" && exit 2; }; done
 PATH=${COMPAT_HOME:-$HOME/.cache/klamm-compat}/seaweedfs/bin:$PATH
 command -v weed >/dev/null || { sed -n 11p "$0" && exit 2; }

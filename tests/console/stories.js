@@ -2,6 +2,7 @@
 import { inspect, parseArgs } from "node:util";
 import { launch } from "./lib/browser.js";
 import { Stage } from "./lib/stage.js";
+import balance from "./stories/balance.js";
 import changes from "./stories/changes.js";
 import failures from "./stories/failures.js";
 import groups from "./stories/groups.js";
@@ -14,7 +15,7 @@ const { values, positionals: words } = parseArgs({
   allowPositionals: true,
   options: { short: { type: "boolean" }, kafka: { type: "string" } },
 });
-const stories = [...messages, ...pages, ...groups, ...changes, ...security, ...failures, ...mirrors].filter(
+const stories = [...messages, ...pages, ...groups, ...changes, ...security, ...failures, ...mirrors, ...balance].filter(
   ({ name, isShort, isReading }) =>
     (isShort || !values.short) &&
     (isReading || !values.kafka) &&

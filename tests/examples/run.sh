@@ -57,9 +57,10 @@ check 'work queue' examples/run work_queue
 check 'stream job' examples/run stream_job
 
 "$venv/bin/pip" install -q --disable-pip-version-check --no-compile --only-binary :all: -r tests/examples/requirements.txt
-check 'ruff check' "$venv/bin/ruff" check --no-cache examples tests/bucket
-check 'ruff format' "$venv/bin/ruff" format --no-cache --diff examples/*.py tests/bucket/bench
+check 'ruff check' "$venv/bin/ruff" check --no-cache examples tests/bucket tests/scale
+check 'ruff format' "$venv/bin/ruff" format --no-cache --diff examples/*.py tests/bucket/bench tests/scale/bench
 check mypy "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" examples/*.py tests/bucket/bench
+check 'mypy: scale' "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" tests/scale/bench
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

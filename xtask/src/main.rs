@@ -87,6 +87,9 @@ enum Command {
         /// Run tiered and copied topics, and restores from the bucket
         #[arg(long)]
         bucket: bool,
+        /// Run brokers that come and go, and the balancer
+        #[arg(long)]
+        balance: bool,
         /// Optimise fully. The longer build pays from about 1,000 seeds on
         #[arg(long)]
         release: bool,
@@ -175,6 +178,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             streams,
             mirror,
             bucket,
+            balance,
             release,
         } => sim::sim(
             &root,
@@ -189,6 +193,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--streams", streams),
                 ("--mirror", mirror),
                 ("--bucket", bucket),
+                ("--balance", balance),
             ],
         ),
         Command::Chaos {

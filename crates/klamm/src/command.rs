@@ -30,7 +30,7 @@ pub(crate) enum Command {
     /// Show and change configurations of a running cluster.
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// Describe the cluster, move partitions, elect leaders, drain a broker.
+    /// Describe and balance the cluster, move partitions, drain or replace a broker.
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Describe the metadata quorum, change its voters, recover it.

@@ -20,6 +20,7 @@ const SUBJECTS: &[&str] = &[
     "Listeners, connections and requests",
     "Logs",
     "Replication",
+    "Balance",
     "Groups",
     "Transactions",
     "Security",
@@ -54,6 +55,7 @@ Standby controllers report 0 for the metrics of the *active controller*. So sums
 | --- | --- |
 | `without=jmx` | leaves out the JMX exporter's names |
 | `without=kafka-exporter` | leaves out kafka_exporter's names; use it while a kafka_exporter watches the same cluster |
+| `partitions=all`, `partitions=none` | keeps or leaves out both exporters' series of each partition. By default a broker with more than 10,000 replicas leaves them out, those of groups only above 10,000 committed offsets. `kafka_log_log_size` then has one series for each topic |
 | `meters=persec_total`, `meters=persec` | the JMX exporter's counters end like `bytesinpersec_total` or `bytesinpersec`, not `bytesin_total` |
 
 This page is generated. `cargo xtask docs` writes it.

@@ -15,14 +15,15 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from nodes import Nodes, klamm, wait_until
+from nodes import KLAMM, Nodes, klamm, wait_until
 from relay import Relay
 
 WORK, STORE_PORT, PORTS, WORDS = Path(sys.argv[1]), int(sys.argv[2]), sys.argv[3].split(), sys.argv[4:]
 IS_SMALL = "--small" in WORDS
 COPY = ["klamm.bucket.copy=true", "klamm.bucket.restore=latest"]
 # With the defaults, a short run would end before its uploads begin.
-EAGER = ["klamm.bucket.point.interval.ms=1000", "remote.log.manager.task.interval.ms=500", "log.retention.check.interval.ms=500"]
+PROMPT = ["remote.log.manager.task.interval.ms=500", "log.retention.check.interval.ms=500"]
+EAGER = ["klamm.bucket.point.interval.ms=1000", *PROMPT]
 SEGMENT_RECORDS = 1024 if IS_SMALL else 32 * 1024
 SEGMENTS = f"segment.bytes={SEGMENT_RECORDS * 1024}"
 
@@ -66,14 +67,20 @@ def points() -> Iterator[str]:
 def produce() -> Iterator[str]:
     """A copy that falls behind costs less, so the time and the work to catch up are part of the result."""
     directory, without = new_folder(), None
-    for name, bucket in ("no bucket", []), ("copy to a directory", [f"klamm.bucket.url=file://{directory}"]), ("copy to S3", s3()):
-        with cluster(bucket + COPY + EAGER if bucket else []) as nodes:
+    cases: dict[str, list[str]] = {"no bucket": []}
+    for seconds in 10, 1:
+        for name, bucket in ("a directory", [f"klamm.bucket.url=file://{directory}"]), ("S3", s3()):
+            interval = f"klamm.bucket.point.interval.ms={scaled(seconds) * 1000}"
+            cases[f"copy to {name}, a point every {seconds} s"] = [*bucket, *COPY, *PROMPT, interval]
+    for name, settings in cases.items():
+        with cluster(settings) as nodes:
             nodes.run(f"topic create load -p 12 -r 3 -c {SEGMENTS}")
             rate = nodes.bench(f"produce -t load --count {scaled(2_000_000)}")["mbPerSecond"]
             without = without or rate
-            behind = f", all in a point {nodes.wait_for_point():.1f} s later" if bucket else ""
+            behind = f", all in a point {nodes.wait_for_point():.1f} s later" if settings else ""
             yield f"{name}: {rate:.0f} MB/s ({rate / without:.0%}){behind}; {nodes.cpu_seconds():.1f} CPU seconds of the nodes"
-    shutil.rmtree(directory)
+        for generation in directory.iterdir():
+            shutil.rmtree(generation)
 
 
 def dead() -> Iterator[str]:
@@ -144,8 +151,31 @@ def restore() -> Iterator[str]:
 
 
 def memory() -> Iterator[str]:
-    with cluster([]) as nodes:
-        yield f"idle nodes without a bucket: {listed(nodes.private_mb())} MB of private memory"
+    cases: list[tuple[str, str | None, list[str]]] = [
+        ("of KLAMM_OLD_BIN", os.environ.get("KLAMM_OLD_BIN"), []),
+        ("without a bucket", KLAMM, []),
+        ("with the copy", KLAMM, s3() + COPY),
+    ]
+    for name, binary, settings in cases:
+        if binary:
+            with Nodes(new_folder(), PORTS, settings, binary) as nodes:
+                time.sleep(scaled(11))  # An idle node returns its free memory within 10 s.
+                yield f"idle nodes {name}: {listed(nodes.private_mb())} MB of private memory"
+
+
+def idle() -> Iterator[str]:
+    """Points and uploads have their default intervals. Each partition has one replica, and no record."""
+    partitions, seconds = scaled(3000), scaled(30)
+    for name, settings in ("without a bucket", []), ("tiered and copied", s3() + COPY):
+        with cluster(settings) as nodes:
+            for topic in range(10):
+                nodes.run(f"topic create idle-{topic} -p {partitions} -r 1 -c remote.storage.enable={'true' if settings else 'false'}")
+            time.sleep(seconds / 2)
+            if settings:
+                nodes.wait_for_point()
+            before = nodes.cpu_seconds()
+            time.sleep(seconds)
+            yield f"{10 * partitions} partitions {name}: the nodes together use {(nodes.cpu_seconds() - before) / seconds:.1%} of a core"
 
 
 def listed(numbers: list[float]) -> str:
@@ -153,7 +183,7 @@ def listed(numbers: list[float]) -> str:
 
 
 def main() -> int:
-    parts = [points, produce, dead, read, replica, restore, memory]
+    parts = [points, produce, dead, read, replica, restore, memory, idle]
     status = 0
     for part in [part for part in parts if part.__name__ in WORDS] or parts:
         try:

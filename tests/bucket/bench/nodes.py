@@ -39,8 +39,8 @@ def wait_until(what: str, condition: Callable[[], object]) -> float:
 class Nodes:
     """A context manager. `ports` has three for clients, three for controllers and three for HTTP."""
 
-    def __init__(self, folder: Path, ports: list[str], settings: list[str]) -> None:
-        self.folder, self._ports = folder, ports
+    def __init__(self, folder: Path, ports: list[str], settings: list[str], binary: str = KLAMM) -> None:
+        self.folder, self._ports, self._binary = folder, ports, binary
         self._processes: list[subprocess.Popen[bytes]] = []
         voters = ",".join(f"{node}@127.0.0.1:{ports[node + 2]}" for node in IDS)
         for node in IDS:
@@ -69,7 +69,8 @@ class Nodes:
     def start(self) -> None:
         for node in IDS:
             with open(self.folder / f"{node}.log", "a") as log:
-                self._processes.append(subprocess.Popen([KLAMM, "server", self.folder / f"{node}.properties"], stdout=log, stderr=log))
+                command = [self._binary, "server", f"{self.folder}/{node}.properties"]
+                self._processes.append(subprocess.Popen(command, stdout=log, stderr=log))
         wait_until("all nodes are ready", lambda: [self._page(node, "readyz") for node in IDS])
 
     def wipe(self) -> None:

@@ -52,7 +52,8 @@ const DIALOGS = {
   "/group?name=nightly-export": ["reset-offsets", "delete-group"],
   "/access": ["create-user", "add-acl", "delete-acl"],
   "/access?tab=users": ["delete-user"],
-  "/nodes": ["elect-leaders"],
+  "/nodes": ["elect-leaders", "balance"],
+  "/node?id=1": ["cordon", "maintenance", "drain"],
 };
 
 /**

@@ -277,6 +277,11 @@ impl Broker {
         Mirrors::start(&self.context);
     }
 
+    /// Starts to report disks and sizes to the active controller.
+    pub fn start_load_reports(&self) {
+        tokio::spawn(crate::load_reports::report_loads(Arc::clone(&self.context)));
+    }
+
     /// Starts the work with the bucket, if there is one.
     pub fn start_tier(&self) {
         Tier::start(&self.context);
@@ -368,6 +373,8 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
         metadata::inter_broker_feature(&environment.inter_broker_listener),
     ];
     features.extend(environment.bucket.is_some().then(metadata::control::bucket_feature));
+    let config = &environment.config;
+    features.extend(metadata::balance::log_dir_features(&config.defaults, &config.log_dirs));
     RegisterBrokerRequest {
         broker_id: environment.config.node_id.0,
         incarnation_id: metadata::record::uuid_bytes(environment.new_uuid.new_uuid()),

@@ -6,6 +6,7 @@ mod clients;
 mod context;
 mod coordinator;
 mod dead_letters;
+mod load_reports;
 mod metrics;
 mod mirrors;
 mod network;

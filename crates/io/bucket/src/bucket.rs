@@ -6,7 +6,7 @@ use std::ops::Range;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::BoxStream;
-use types::TimestampMs;
+use types::{Offset, TimestampMs};
 
 /// Objects below one prefix. Names are relative to the prefix, with `/` between folders.
 ///
@@ -67,10 +67,30 @@ pub enum BucketError {
         /// The check that has failed.
         reason: String,
     },
+    /// No piece has these offsets, because the leader had lost them.
+    #[error("the offsets {} to {} never reached the bucket", .0.start, .0.end.plus(-1))]
+    Gap(Range<Offset>),
     /// The keys are wrong, or lack a permission.
     #[error("the bucket denies access: {0}")]
     Denied(String),
     /// The store doesn't answer, or answers with another error.
     #[error("the bucket is unavailable: {0}")]
     Unavailable(String),
+}
+
+impl BucketError {
+    /// Whether the bucket works, but lacks the records. Repeating the request doesn't help.
+    #[must_use]
+    pub fn is_loss(&self) -> bool {
+        matches!(self, Self::Missing(_) | Self::Damaged { .. } | Self::Gap(_))
+    }
+
+    /// The name of the object, if it is missing or damaged.
+    #[must_use]
+    pub fn lost_object(&self) -> Option<&str> {
+        match self {
+            Self::Missing(name) | Self::Damaged { name, .. } => Some(name),
+            Self::Gap(_) | Self::Denied(_) | Self::Unavailable(_) => None,
+        }
+    }
 }

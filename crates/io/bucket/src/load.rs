@@ -35,6 +35,27 @@ pub async fn load_trailer(bucket: &dyn Bucket, piece: &Piece) -> Result<Trailer,
 pub async fn load_block(bucket: &dyn Bucket, piece: &Piece, block: &Block) -> Result<Bytes, BucketError> {
     let range = block.position..block.position.saturating_add(block.size_bytes);
     let bytes = bucket.get(&piece.name, Some(range)).await?;
+    checked(piece, block, bytes)
+}
+
+/// Reads adjacent blocks with one call. The results share their memory.
+///
+/// # Errors
+/// The bucket fails, the piece is missing, or one of the blocks is damaged.
+pub async fn load_blocks(bucket: &dyn Bucket, piece: &Piece, blocks: &[Block]) -> Result<Vec<Bytes>, BucketError> {
+    let Some((first, last)) = blocks.first().zip(blocks.last()) else {
+        return Ok(Vec::new());
+    };
+    let range = first.position..last.position.saturating_add(last.size_bytes);
+    let mut rest = bucket.get(&piece.name, Some(range)).await?;
+    let next = |block: &Block| {
+        let size = usize::try_from(block.size_bytes).unwrap_or(usize::MAX).min(rest.len());
+        checked(piece, block, rest.split_to(size))
+    };
+    blocks.iter().map(next).collect()
+}
+
+fn checked(piece: &Piece, block: &Block, bytes: Bytes) -> Result<Bytes, BucketError> {
     if bytes.len() as u64 != block.size_bytes || types::crc32c(&bytes) != block.crc {
         let reason = format!("the checksum of its block at byte {} is wrong", block.position);
         return Err(damaged(&piece.name, reason));

@@ -9,8 +9,8 @@ use std::time::Duration;
 use config::QuotaConfig;
 use metadata::control::{ConfigRules, ControlDefaults};
 use metadata::proto::control_request::Request;
-use metadata::proto::{BootstrapRequest, FeatureLevel, RebalanceLeadersRequest};
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use metadata::proto::{BootstrapRequest, FeatureLevel};
+use tokio::time::Instant;
 use types::{BrokerId, Clock};
 
 use crate::first_users::FirstUsers;
@@ -54,9 +54,6 @@ impl fmt::Debug for ControllerConfig {
     }
 }
 
-/// Maximum number of leaderships that one preferred leader election moves. It limits how many clients must reconnect at
-/// once.
-const REBALANCE_MOVES: u32 = 500;
 /// Pause before a failed write of a new cluster's first records is retried.
 const BOOTSTRAP_RETRY: Duration = Duration::from_millis(50);
 
@@ -76,6 +73,7 @@ impl Controller {
                 if let Some((_, task)) = acting.take() {
                     task.abort();
                     self.sessions.end_all();
+                    self.balancer.clear();
                 }
                 if let Some(term) = term {
                     tracing::info!(term, "this node is the active controller");
@@ -105,31 +103,7 @@ impl Controller {
             self.spawn_watch(broker.id, broker.epoch, term);
         }
         self.config.first_users.report_missing(&image);
-        tokio::join!(biased; self.rebalance_leaders(), self.remove_expired_tokens());
-    }
-
-    async fn rebalance_leaders(&self) {
-        let Some(every) = self.config.rebalance_interval else {
-            return;
-        };
-        let mut ticks = interval(every);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        ticks.tick().await;
-        loop {
-            ticks.tick().await;
-            let image = self.image();
-            let misplaced = image.topics().any(|topic| {
-                topic
-                    .partitions()
-                    .any(|(_, partition)| !partition.has_preferred_leader() && partition.leader.is_some())
-            });
-            if misplaced {
-                let request = Request::RebalanceLeaders(RebalanceLeadersRequest {
-                    max_moves: REBALANCE_MOVES,
-                });
-                let _ = self.submit(request).await;
-            }
-        }
+        tokio::join!(biased; self.rebalance_leaders(), self.remove_expired_tokens(), self.balance());
     }
 
     /// Writes the first records of a new cluster. No broker can register without them, so a failed write is repeated.

@@ -5,12 +5,15 @@
 //! controller writes records, but every controller replays them.
 
 mod active;
+mod balancer;
 mod expired_tokens;
 mod feed;
 mod first_users;
+mod heartbeat;
 mod log_ends;
 mod lost_metadata;
 mod mutation_quotas;
+mod preferred_leaders;
 pub mod raft;
 mod reachability;
 mod releases;
@@ -18,12 +21,15 @@ mod restore;
 mod service;
 mod session;
 mod sessions;
+#[cfg(test)]
+mod tests;
 mod transport;
 mod voters;
 mod write_totals;
 mod writer;
 
 pub use active::ControllerConfig;
+pub use balancer::BalancerTotals;
 pub use first_users::FirstUsers;
 pub use restore::{RestorePoint, RestoreSource};
 pub use service::Controller;

@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep_until};
 use types::{BrokerId, ErrorCode, MetadataOffset};
 
 use crate::active::ControllerConfig;
+use crate::balancer::BalancerMemory;
 use crate::log_ends::LogEnds;
 use crate::raft::MetadataQuorum;
 use crate::reachability::RefusedAddresses;
@@ -42,6 +43,7 @@ pub struct Controller {
     write_totals: Arc<Mutex<WriteTotals>>,
     pub(crate) sessions: Sessions,
     pub(crate) log_ends: LogEnds,
+    pub(crate) balancer: BalancerMemory,
     pub(crate) refused_addresses: RefusedAddresses,
     pub(crate) image_check: ImageCheck,
 }
@@ -57,7 +59,8 @@ impl Controller {
     ) -> Arc<Self> {
         let config = Arc::new(config);
         let (writer, requests) = WriterHandle::channel();
-        let task = Writer::new(quorum.clone(), Arc::clone(&config));
+        let balancer = BalancerMemory::default();
+        let task = Writer::new(quorum.clone(), Arc::clone(&config), balancer.loads.subscribe());
         let write_totals = Arc::clone(&task.totals);
         tokio::spawn(task.run(requests));
         let controller = Arc::new(Self {
@@ -69,6 +72,7 @@ impl Controller {
             write_totals,
             sessions: Sessions::default(),
             log_ends: LogEnds::default(),
+            balancer,
             refused_addresses: RefusedAddresses::default(),
             image_check: ImageCheck::default(),
         });
@@ -189,12 +193,23 @@ impl ControllerService for Controller {
                 outcome: Some(Outcome::NotActive(self.not_active())),
             });
         }
+        let balance = match kind {
+            Request::ReportLoad(report) => {
+                let outcome = Some(Outcome::Response(self.take_load_report(report)));
+                return Ok(ControlReply { outcome });
+            }
+            Request::Balance(call) => Some(*call),
+            _ => None,
+        };
         if let Some(Request::UpdateFeatures(update)) = &mut request.request {
             update.controllers = self.member_releases().await;
         }
         let outcome = match self.submit(request).await {
             Ok(mut response) => {
-                if sender == Sender::Client {
+                if let Some(call) = &balance {
+                    self.add_balance_status(call, &mut response).await;
+                }
+                if sender == Sender::Client && !balance.is_some_and(|call| call.is_read_only()) {
                     let left = self.applied_everywhere(MetadataOffset(response.metadata_offset)).await;
                     response.apply_wait_left_ms = u32::try_from(left.as_millis()).unwrap_or(0);
                 }

@@ -5,26 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::MetadataImage;
-use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
-use metadata::proto::{
-    ControlResponse, ControlledShutdownRequest, DirectoriesOfflineRequest, FenceBrokerRequest, Listener, PartitionId,
-    RegisterBrokerRequest, ReplicasDamagedRequest, ReplicasFullRequest, UnfenceBrokerRequest,
-};
-use metadata::record::uuid_bytes;
+use metadata::proto::{ControlResponse, FenceBrokerRequest, Listener, RegisterBrokerRequest};
 use rpc::proto::broker_to_controller::Message as FromBroker;
 use rpc::proto::controller_to_broker::Message as ToBroker;
-use rpc::proto::{
-    BrokerToController, ControllerToBroker, Heartbeat, HeartbeatReply, PeerHeader, SessionAccepted, SessionHello,
-    SessionRefused,
-};
+use rpc::proto::{BrokerToController, ControllerToBroker, PeerHeader, SessionAccepted, SessionHello, SessionRefused};
 use rpc::{DialOutcome, Link, LinkReceiver, PeerAddress, PeerRefusal};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use types::{BrokerEpoch, BrokerId, ErrorCode, MetadataOffset, TopicIdPartition};
+use types::{BrokerEpoch, BrokerId, ErrorCode, MetadataOffset};
 
-use crate::feed::chunks_after;
+use crate::feed::Feed;
+use crate::heartbeat::{Ended, Heartbeats};
 use crate::service::Controller;
 
 /// The broker must send its first message within this time.
@@ -258,8 +251,7 @@ impl Controller {
         tx: mpsc::Sender<ControllerToBroker>,
         mut rx: LinkReceiver<BrokerToController>,
     ) {
-        // The term can end while the registration is committed. The receiver reports only later changes, so check once
-        // after subscribing. Otherwise the broker would stay with a standby controller, which can't unfence it.
+        // The term can end while the registration is committed. A standby controller must not accept the session.
         let mut leadership = self.quorum.leadership();
         if self.active_term() != Some(term) {
             let _ = send(&tx, ToBroker::NotActive(self.not_active())).await;
@@ -272,174 +264,40 @@ impl Controller {
             session_timeout_ms: millis(self.config.session_timeout),
             cluster_id: self.identity.cluster_id().map(|id| id.0).unwrap_or_default(),
         };
-        let mut images = self.quorum.images();
-        let mut sent = applied;
-        let mut last_heard = Instant::now();
-        let mut going = send(&tx, ToBroker::Accepted(accepted)).await;
-        images.mark_changed();
-        let mut addresses = std::pin::pin!(self.watch_addresses(broker, epoch));
-        while going {
+        let mut heartbeats = Heartbeats::new(self, broker, epoch, &tx);
+        let ended = if send(&tx, ToBroker::Accepted(accepted)).await {
+            let term_ended = async {
+                let _ = leadership.wait_for(|now| !now.active || now.term != term).await;
+            };
             tokio::select! {
                 biased;
-                message = rx.recv() => {
-                    let Some(message) = message else { break };
-                    last_heard = Instant::now();
-                    if let Some(FromBroker::Heartbeat(heartbeat)) = message.message {
-                        if !self.sessions.heard(broker, stream, MetadataOffset(heartbeat.applied_offset)) {
-                            return;
-                        }
-                        going = match self.on_heartbeat(broker, epoch, &heartbeat).await {
-                            Some(reply) => send(&tx, ToBroker::Heartbeat(reply)).await,
-                            None => false,
-                        };
-                    }
-                }
-                changed = images.changed() => {
-                    if changed.is_err() {
-                        break;
-                    }
-                    images.borrow_and_update();
-                    let (chunks, end) = chunks_after(&self.quorum, sent);
-                    sent = end;
-                    for chunk in chunks {
-                        going = going && send(&tx, ToBroker::Metadata(chunk)).await;
-                    }
-                }
-                changed = leadership.changed() => {
-                    leadership.borrow_and_update();
-                    if changed.is_err() || self.active_term() != Some(term) {
-                        let _ = send(&tx, ToBroker::NotActive(self.not_active())).await;
-                        return;
-                    }
-                }
-                () = &mut addresses => {}
-                () = sleep_until(last_heard + self.config.session_timeout) => {
-                    if !self.sessions.closed(broker, stream) {
-                        // A newer stream of the same broker has replaced this one.
-                        return;
-                    }
-                    tracing::info!(%broker, "fencing the broker: its session timed out");
-                    self.fence(broker, epoch, term).await;
+                () = term_ended => {
+                    let _ = send(&tx, ToBroker::NotActive(self.not_active())).await;
                     return;
                 }
+                ended = heartbeats.serve(&mut rx, stream) => ended,
+                _ = Feed::new(&tx, applied).run(&self.quorum) => Ended::Closed,
+                () = self.watch_addresses(broker, epoch) => Ended::Closed,
             }
-        }
-        if self.active_term() == Some(term) && self.sessions.closed(broker, stream) {
-            self.watch(broker, epoch, term).await;
-        }
-    }
-
-    async fn on_heartbeat(
-        &self,
-        broker: BrokerId,
-        epoch: BrokerEpoch,
-        heartbeat: &Heartbeat,
-    ) -> Option<HeartbeatReply> {
-        let image = self.image();
-        let registration = image
-            .broker(broker)
-            .filter(|registration| registration.epoch == epoch)?;
-        if !heartbeat.log_ends.is_empty() {
-            let reports = self.log_ends.gather(&image, broker, epoch, &heartbeat.log_ends);
-            if !reports.partitions.is_empty() {
-                let _ = self.submit(Request::ElectLastKnown(reports)).await;
-            }
-        }
-        let lost_directory = registration
-            .directories
-            .iter()
-            .any(|directory| heartbeat.offline_directory_ids.contains(&uuid_bytes(directory.0)));
-        if lost_directory || !heartbeat.offline_replicas.is_empty() {
-            tracing::warn!(%broker, offline_replica_count = heartbeat.offline_replicas.len(),
-                offline_directory_count = heartbeat.offline_directory_ids.len(),
-                "a broker reported offline replicas or log directories");
-            let request = DirectoriesOfflineRequest {
-                broker_id: broker.0,
-                broker_epoch: epoch.0,
-                directory_ids: heartbeat.offline_directory_ids.clone(),
-                replicas: heartbeat.offline_replicas.clone(),
-            };
-            let _ = self.submit(Request::DirectoriesOffline(request)).await;
-        }
-        if !heartbeat.damaged_replicas.is_empty() || !heartbeat.lost_replicas.is_empty() {
-            let request = ReplicasDamagedRequest {
-                broker_id: broker.0,
-                broker_epoch: epoch.0,
-                damaged: heartbeat.damaged_replicas.clone(),
-                lost: heartbeat.lost_replicas.clone(),
-            };
-            let _ = self.submit(Request::ReplicasDamaged(request)).await;
-        }
-        let is_known =
-            |id: &PartitionId| TopicIdPartition::try_from(id).is_ok_and(|id| registration.full_replicas.contains(&id));
-        let is_news = !heartbeat.full_replicas.iter().all(is_known) || heartbeat.not_full_replicas.iter().any(is_known);
-        if is_news && image.level() >= Level::BROKER_MARKS {
-            if let replica_count @ 1.. = heartbeat.full_replicas.len() {
-                tracing::info!(%broker, replica_count, "a broker reported replicas on a full disk");
-            }
-            if let replica_count @ 1.. = heartbeat.not_full_replicas.len() {
-                tracing::info!(%broker, replica_count, "a broker's replicas have disk space again");
-            }
-            let request = ReplicasFullRequest {
-                broker_id: broker.0,
-                broker_epoch: epoch.0,
-                full: heartbeat.full_replicas.clone(),
-                not_full: heartbeat.not_full_replicas.clone(),
-            };
-            let _ = self.submit(Request::ReplicasFull(request)).await;
-        }
-        let mut reply = HeartbeatReply {
-            fenced: registration.fenced,
-            may_stop: false,
-            remaining_leaderships: 0,
-            metadata_offset: image.offset().0,
-            lease_ms: 0,
-            refused_addresses: self.refused_addresses.of(broker, epoch),
+        } else {
+            Ended::Closed
         };
-        if heartbeat.want_shutdown {
-            let request = ControlledShutdownRequest {
-                broker_id: broker.0,
-                broker_epoch: epoch.0,
-            };
-            if let Ok(ControlResponse {
-                response: Some(Response::ControlledShutdown(response)),
-                ..
-            }) = self.submit(Request::ControlledShutdown(request)).await
-            {
-                reply.may_stop = response.ready_to_stop;
-                reply.remaining_leaderships = response.remaining_leaderships;
-            }
-        } else if registration.fenced && heartbeat.offline_replicas.is_empty() && heartbeat.lost_replicas.is_empty() {
-            if heartbeat.applied_offset > epoch.0 {
-                self.try_inter_broker_address(registration).await;
-            }
-            // A broker is unfenced only after the metadata shows all its offline and lost replicas. Otherwise unfencing
-            // could elect one of them as leader.
-            let request = UnfenceBrokerRequest {
-                broker_id: broker.0,
-                broker_epoch: epoch.0,
-                metadata_offset: heartbeat.applied_offset,
-            };
-            if let Ok(ControlResponse {
-                response: Some(Response::UnfenceBroker(response)),
-                ..
-            }) = self.submit(Request::UnfenceBroker(request)).await
-            {
-                reply.fenced = !response.unfenced;
+        heartbeats.finish().await;
+        // A newer stream of the same broker may have replaced this one.
+        if self.active_term() != Some(term) || !self.sessions.closed(broker, stream) {
+            return;
+        }
+        match ended {
+            Ended::Closed => self.watch(broker, epoch, term).await,
+            Ended::TimedOut => {
+                tracing::info!(%broker, "fencing the broker: its session timed out");
+                self.fence(broker, epoch, term).await;
             }
         }
-        reply.lease_ms = self.lease_ms();
-        Some(reply)
-    }
-
-    /// How long the broker may treat a heartbeat response as proof that it isn't fenced (LEASE-1). The limit is needed
-    /// because a deposed controller keeps answering for a while, although its successor may have fenced the broker.
-    fn lease_ms(&self) -> u32 {
-        millis(self.quorum.undisputed_for().min(self.config.session_timeout))
     }
 }
 
-fn millis(duration: Duration) -> u32 {
+pub(crate) fn millis(duration: Duration) -> u32 {
     u32::try_from(duration.as_millis()).unwrap_or(u32::MAX)
 }
 
@@ -454,7 +312,7 @@ fn refused(code: ErrorCode, message: &str) -> ToBroker {
 /// session timeout keeps running during the wait.
 const SEND_TIMEOUT: Duration = Duration::from_secs(2);
 
-async fn send(tx: &mpsc::Sender<ControllerToBroker>, message: ToBroker) -> bool {
+pub(crate) async fn send(tx: &mpsc::Sender<ControllerToBroker>, message: ToBroker) -> bool {
     let sent = timeout(SEND_TIMEOUT, tx.send(ControllerToBroker { message: Some(message) })).await;
     matches!(sent, Ok(Ok(())))
 }

@@ -16,7 +16,8 @@
 use std::sync::Arc;
 
 use metadata::control::{
-    AuditedChange, BatchDecision, ChangeKind, ChangeReport, ControlContext, Denial, MutationAccount, decide_batch,
+    AuditedChange, BatchDecision, ChangeKind, ChangeReport, ControlContext, Denial, Loads, MutationAccount,
+    decide_batch,
 };
 use metadata::levels::Level;
 use metadata::proto::control_request::Request;
@@ -25,13 +26,13 @@ use parking_lot::Mutex;
 use quota::Windows;
 use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 use types::MetadataOffset;
 
 use crate::active::ControllerConfig;
 use crate::mutation_quotas::MutationQuotas;
-use crate::raft::{MetadataQuorum, ReadError, WriteError, WriteOutcome, run_blocking};
+use crate::raft::{MetadataQuorum, ReadError, WriteError, WriteOutcome, run_blocking, run_for_records};
 use crate::write_totals::WriteTotals;
 
 /// Maximum number of requests whose metadata records are combined into one Raft entry. Their records stay far below the
@@ -125,13 +126,14 @@ pub(crate) struct Writer {
     config: Arc<ControllerConfig>,
     random: StdRng,
     mutations: MutationQuotas,
+    loads: watch::Receiver<Loads>,
     /// The last term in which this writer has committed its mark (WRITE-5).
     marked_term: Option<u64>,
     pub(crate) totals: Arc<Mutex<WriteTotals>>,
 }
 
 impl Writer {
-    pub(crate) fn new(quorum: MetadataQuorum, config: Arc<ControllerConfig>) -> Self {
+    pub(crate) fn new(quorum: MetadataQuorum, config: Arc<ControllerConfig>, loads: watch::Receiver<Loads>) -> Self {
         let random = StdRng::seed_from_u64(config.seed);
         let windows = config.mutation_windows;
         let mutations = MutationQuotas::new(Windows::new(windows.windows, windows.window));
@@ -140,6 +142,7 @@ impl Writer {
             config,
             random,
             mutations,
+            loads,
             marked_term: None,
             totals: Arc::default(),
         }
@@ -195,7 +198,8 @@ impl Writer {
                 let quorum = self.quorum.clone();
                 tokio::spawn(waiting.answer_by_outcome(quorum, leadership.term, applied.offset));
             } else {
-                waiting.answer(outcome);
+                // This also frees the records, and the image that they were tried on.
+                run_for_records(waiting.decision.records.len(), || waiting.answer(outcome));
             }
             requests.drain(..decided);
             if marks && decided == 1 && outcome.is_err() {
@@ -217,7 +221,7 @@ impl Writer {
         decision: &BatchDecision,
     ) -> Result<(), WriteFailure> {
         let mut offset = decided_on;
-        for entry in decision.entries() {
+        for entry in run_for_records(decision.records.len(), || decision.entries()) {
             let began = Instant::now();
             offset = self.quorum.write(term, offset, entry).await.map_err(|error| {
                 let failure = failure(&error);
@@ -235,8 +239,10 @@ impl Writer {
     }
 
     fn decide(&mut self, image: &metadata::MetadataImage, requests: &[ControlRequest]) -> BatchDecision {
+        let disks = self.loads.borrow().disks();
         let mut context = ControlContext {
             now: self.config.clock.now(),
+            disks: &disks,
             defaults: &self.config.defaults,
             random: &mut || self.random.next_u64(),
             config_rules: self.config.config_rules.as_ref(),
@@ -301,4 +307,4 @@ fn failure(error: &WriteError) -> WriteFailure {
 
 #[cfg(test)]
 #[path = "writer_tests.rs"]
-mod tests;
+pub(crate) mod tests;

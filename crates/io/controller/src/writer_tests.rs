@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use bytes::Bytes;
 use metadata::MetadataImage;
+use metadata::balance::settings::BalanceSettings;
 use metadata::control::{AnyConfig, ControlDefaults};
 use metadata::proto::control_request::Request;
 use metadata::proto::{
@@ -42,7 +43,7 @@ impl RaftTransport for Alone {
     }
 }
 
-async fn quorum(disk: &MemoryFileSystem) -> MetadataQuorum {
+pub(crate) async fn quorum(disk: &MemoryFileSystem) -> MetadataQuorum {
     let mut config = QuorumConfig::new(BrokerId(1), "test", 9001, PathBuf::from("/metadata"));
     config.log_io = LogIo::Inline;
     config.threads = RaftThreads::Current;
@@ -62,8 +63,8 @@ async fn quorum(disk: &MemoryFileSystem) -> MetadataQuorum {
     quorum
 }
 
-fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
-    let config = ControllerConfig {
+pub(crate) fn controller_config() -> ControllerConfig {
+    ControllerConfig {
         first_users: crate::FirstUsers::new(&[], types::Uuid::nil),
         first_features: Vec::new(),
         token_check_interval: None,
@@ -71,7 +72,10 @@ fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
         heartbeat_interval: Duration::from_millis(250),
         inter_broker_listener: "PLAINTEXT".to_owned(),
         defaults: ControlDefaults {
-            max_replicas_per_broker: 1_000_000,
+            balance: BalanceSettings {
+                replicas_max: 1_000_000,
+                ..BalanceSettings::default()
+            },
             min_insync_replicas: 2,
             ..ControlDefaults::default()
         },
@@ -83,9 +87,13 @@ fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
         },
         clock: Arc::new(NoClock),
         seed: 1,
-    };
+    }
+}
+
+fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
+    let config = controller_config();
     let (writer, requests) = WriterHandle::channel();
-    tokio::spawn(Writer::new(quorum.clone(), Arc::new(config)).run(requests));
+    tokio::spawn(Writer::new(quorum.clone(), Arc::new(config), watch::channel(Loads::default()).1).run(requests));
     writer
 }
 

@@ -75,6 +75,7 @@ impl<P: Ports> BrokerRole<P> {
         let serving = ports.serve_broker(bound, broker.context(), services);
         broker.start_mirrors();
         broker.start_tier();
+        broker.start_load_reports();
         let state = session.state();
         session_runtime.spawn(session.run());
         Ok(Self {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use config::ServerConfig;
 use controller::raft::{MetadataQuorum, QuorumConfig};
 use controller::{Controller, ControllerConfig, FirstUsers, RpcRaftTransport};
+use metadata::balance::settings::BalanceSettings;
 use metadata::control::{ControlDefaults, KafkaConfigRules};
 use metadata::features::first_levels;
 use rpc::{PeerIdentity, Services};
@@ -100,7 +101,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
             min_insync_replicas: min_insync_replicas.and_then(|value| value.parse().ok()).unwrap_or(1),
             unclean_leader_election_enable: config.defaults.get("unclean.leader.election.enable") == Some("true"),
             authorizer: environment.security.authorizer().cloned(),
-            ..ControlDefaults::default()
+            balance: BalanceSettings::of_node(&config.defaults),
         },
         config_rules: Arc::new(KafkaConfigRules::new(config.defaults.clone())),
         rebalance_interval: config

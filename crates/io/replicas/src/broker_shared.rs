@@ -16,6 +16,7 @@ use crate::healing::DamageReports;
 use crate::logging;
 use crate::metadata::{MetadataConfirmation, Peers, SessionLease};
 use crate::metrics::ReplicaMetrics;
+use crate::partition::Activity;
 
 /// Capacity of the queue of partitions with an ISR change to send to the controller. If it overflows, the ISR reporter
 /// scans all partitions instead.
@@ -48,6 +49,8 @@ pub struct BrokerShared {
     pub lag_time_max_ms: i64,
     /// `klamm.bucket.copy`: the bucket gets the records of all topics.
     pub copies: bool,
+    /// Whether an elected replica has ever waited for the bucket. Until then, no task searches all replicas for one.
+    pub any_recovery: AtomicBool,
     /// Partitions whose ISR proposal waits to be sent.
     pub proposals: mpsc::Sender<TopicIdPartition>,
     /// Set when an ISR proposal didn't fit into `proposals`. The ISR reporter then scans all partitions.
@@ -78,6 +81,10 @@ pub struct BrokerShared {
     pub findings: Findings,
     /// The replicas with suspect, damaged or missing logs.
     pub(crate) damage: DamageReports,
+    /// Limits the warnings about stuck followers while there are many.
+    pub(crate) stuck_followers: logging::Reminder,
+    /// The busy replicas and the outdated checkpoints.
+    pub(crate) activity: Activity,
 }
 
 /// The receivers of the queues in [`BrokerShared`], for the background tasks.
@@ -124,6 +131,7 @@ impl BrokerShared {
             peers: Peers::default(),
             lag_time_max_ms: i64::try_from(config.replication.replica_lag_time_max.as_millis()).unwrap_or(i64::MAX),
             copies: config.bucket.as_ref().is_some_and(|bucket| bucket.copy),
+            any_recovery: AtomicBool::new(false),
             proposals,
             proposals_overflowed: AtomicBool::new(false),
             flushes,
@@ -138,6 +146,8 @@ impl BrokerShared {
             any_full: AtomicBool::new(false),
             metrics: Arc::default(),
             findings: Findings::default(),
+            stuck_followers: logging::Reminder::default(),
+            activity: Activity::new(config.log_dirs.len()),
             damage: DamageReports::default(),
         });
         let queues = Queues {

@@ -112,6 +112,7 @@ impl KafkaError for LogError {
 impl KafkaError for ReadError {
     fn code(&self) -> ErrorCode {
         match self {
+            Self::Gap(_) => ErrorCode::KafkaStorageError,
             Self::Refused(refusal) => refusal.code(),
             Self::Log(error) => error.code(),
         }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use metadata::proto::{Finding, FindingKind};
 use parking_lot::Mutex;
 
+const MANY: usize = 20;
+
 /// The current findings, by kind and subject. The subject is the name of a replica or the path of a directory.
 #[derive(Debug, Default)]
 pub struct Findings(Mutex<BTreeMap<(FindingKind, String), Vec<Finding>>>);
@@ -27,6 +29,11 @@ impl Findings {
         let all = self.0.lock();
         let of_kind = all.iter().filter(|((other, _), _)| *other == kind);
         of_kind.map(|(_, findings)| findings.len()).sum()
+    }
+
+    /// Whether there are so many findings that a log line for each would flood the log.
+    pub(crate) fn are_many(&self) -> bool {
+        self.0.lock().len() >= MANY
     }
 
     /// All findings, ordered by kind and subject.

@@ -9,20 +9,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use metadata::MetadataImage;
-use prost::Message;
 use tokio::sync::Mutex;
 use types::MetadataOffset;
+
+use crate::image_digest::ImageDigest;
 
 /// The pause between two comparisons of this node's metadata image with the active controller's. After a match, the
 /// next comparison waits until the image changes.
 const INTERVAL: Duration = Duration::from_secs(10);
-/// Computing a digest yields to other tasks after this many records, so that a large image doesn't delay heartbeats.
-const RECORDS_A_TURN: usize = 256;
 
 /// Periodically compares this node's metadata image with that of the active controller.
 #[derive(Debug, Default)]
 pub struct ImageCheck {
-    last_digest: Mutex<Option<(MetadataOffset, u32)>>,
+    digest: Mutex<ImageDigest>,
     differs: AtomicBool,
 }
 
@@ -34,20 +33,7 @@ impl ImageCheck {
 
     /// The CRC-32C of the image's snapshot records. Every release must compute the same digest for the same image.
     pub async fn digest(&self, image: &MetadataImage) -> u32 {
-        let mut last = self.last_digest.lock().await;
-        if let Some((_, digest)) = last.filter(|(offset, _)| *offset == image.offset()) {
-            return digest;
-        }
-        let mut digest = 0;
-        let records: Box<dyn Iterator<Item = _> + Send> = Box::new(image.to_records());
-        for (count, record) in (1..).zip(records) {
-            digest = types::crc32c_append(digest, &record.encode_length_delimited_to_vec());
-            if count % RECORDS_A_TURN == 0 {
-                tokio::task::yield_now().await;
-            }
-        }
-        *last = Some((image.offset(), digest));
-        digest
+        self.digest.lock().await.of(image).await
     }
 
     /// Compares the metadata images periodically, for as long as the node runs. `ask` fetches the active controller's

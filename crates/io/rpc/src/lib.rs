@@ -13,6 +13,7 @@ mod controller_listeners;
 mod grpc;
 mod host_addresses;
 mod image_check;
+mod image_digest;
 mod link;
 mod network;
 mod peer;

@@ -1,5 +1,6 @@
 //! Kafka's names for the files of a partition: the base offset with 20 digits, and a suffix.
 
+use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use types::Offset;
@@ -42,7 +43,13 @@ pub(crate) const LEFT: &str = "klamm.left";
 
 /// `<directory>/<20 digits>.<suffix>`.
 pub(crate) fn segment_file(directory: &Path, base_offset: Offset, suffix: &str) -> PathBuf {
-    directory.join(format!("{:020}.{suffix}", base_offset.0))
+    let mut name = String::with_capacity(21 + suffix.len());
+    let _ = write!(name, "{:020}.{suffix}", base_offset.0);
+    // `Path::join` would allocate twice, and too much. Each log keeps four of these paths.
+    let mut path = PathBuf::with_capacity(directory.as_os_str().len() + 1 + name.len());
+    path.push(directory);
+    path.push(name);
+    path
 }
 
 /// Parses the base offset from a segment file's name. Returns `None` if the name doesn't have this suffix.

@@ -26,6 +26,10 @@ impl SuspectSegments {
         }
     }
 
+    pub(crate) fn any(&self) -> bool {
+        !self.0.lock().waiting.is_empty()
+    }
+
     pub(crate) fn take(&self) -> Vec<Offset> {
         std::mem::take(&mut self.0.lock().waiting).into_iter().collect()
     }

@@ -10,7 +10,7 @@
 //! | ListOffsets | 11 | another special timestamp | none needed |
 //! | OffsetCommit, OffsetFetch (requests) | 10 | topic ids | encoded as topic names, see [`topic_reference`] |
 //! | ApiVersions | 5 | the cluster and node that the client expects (KIP-1242) | removed, see [`expected_node`] |
-//! | DescribeLogDirs | 5 | whether a directory is cordoned | always false |
+//! | DescribeLogDirs | 5 | whether a directory is cordoned | a tagged field, see [`mark_cordoned`] |
 //! | DeleteGroups | 3 | an error message for each group | always null |
 //! | AddRaftVoter | 1 | `ack_when_committed` | removed, because Klamm always responds after the commit |
 //! | WriteTxnMarkers | 2 | transaction versions (KIP-1228) | tagged fields, see [`marker_transaction_version`] |
@@ -18,6 +18,7 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::TopicName;
+use kafka_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use types::{TopicId, Uuid};
 
@@ -34,6 +35,9 @@ const ID_MARK: char = '\0';
 
 /// The codec has no field for a WriteTxnMarkers marker's transaction version, so this tagged field carries it.
 const TRANSACTION_VERSION_TAG: u16 = 10_000;
+
+/// The codec has no field for whether a log directory is cordoned, so this tagged field carries it.
+const CORDONED_TAG: u16 = 10_000;
 
 /// A topic, by name or by id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +63,15 @@ pub fn marker_transaction_version(marker: &WritableTxnMarker) -> i8 {
     field
         .and_then(|field| field.first())
         .map_or(0, |version| version.cast_signed())
+}
+
+/// Marks a directory of a DescribeLogDirs response as cordoned, if the response's `version` can say so.
+pub fn mark_cordoned(directory: &mut DescribeLogDirsResult, version: i16) {
+    if version >= 5 {
+        directory
+            .unknown_tagged_fields
+            .insert(CORDONED_TAG.into(), Bytes::new());
+    }
 }
 
 fn name_of(id: Uuid) -> String {
@@ -201,9 +214,7 @@ pub(crate) fn response_from_codec(api_key: i16, version: i16, body: Bytes) -> Op
                     topic.tags()
                 })?;
                 directory.copy(8 + 8)?;
-                // Adds the field that says whether the directory is cordoned. It is always false.
-                directory.written.put_u8(0);
-                directory.tags()
+                directory.tag_to_flag(CORDONED_TAG)
             })?;
             body.rest()
         }),
@@ -340,6 +351,18 @@ impl Rewrite {
         let end = self.written.len();
         self.tags()?;
         self.written.truncate(end);
+        Some(())
+    }
+
+    /// Replaces a structure's tagged fields by a last field that says whether `tag` was among them.
+    fn tag_to_flag(&mut self, tag: u16) -> Option<()> {
+        let mut is_set = false;
+        for _ in 0..varint::get(&mut self.left)? {
+            is_set |= varint::get(&mut self.left)? == u32::from(tag);
+            let length = varint::get(&mut self.left)?;
+            self.skip(length as usize)?;
+        }
+        self.written.put_slice(&[is_set.into(), 0]);
         Some(())
     }
 
@@ -517,12 +540,18 @@ mod tests {
             .with_topics(vec![topic])
             .with_total_bytes(9)
             .with_usable_bytes(8);
-        let response = DescribeLogDirsResponse::default().with_results(vec![directory]);
+        let mut response = DescribeLogDirsResponse::default().with_results(vec![directory]);
         let mut body = BytesMut::new();
         response.encode(&mut body, 4).unwrap();
         let old = body.freeze();
         let rewritten = response_from_codec(35, 5, old.clone()).unwrap();
         assert_eq!(rewritten.len(), old.len() + 1);
         assert!(rewritten.ends_with(b"\0\0\0\0\0\0\0\x08\0\0\0"));
+
+        mark_cordoned(&mut response.results[0], 5);
+        let mut body = BytesMut::new();
+        response.encode(&mut body, 4).unwrap();
+        let cordoned = response_from_codec(35, 5, body.freeze()).unwrap();
+        assert!(cordoned.ends_with(b"\0\0\0\0\0\0\0\x08\x01\0\0"));
     }
 }

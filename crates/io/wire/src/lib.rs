@@ -26,6 +26,7 @@ mod dialer;
 mod fetch_response;
 mod frame;
 pub mod messages;
+mod metadata_response;
 mod own_tags;
 mod request;
 mod response;
@@ -38,7 +39,7 @@ pub use api_versions::api_versions_fallback;
 pub use apis::{
     ApiKey, ServedApi, advertised_min_version, request_header_version, response_header_version, served_api, served_apis,
 };
-pub use beyond_codec::{TopicReference, expected_node, marker_transaction_version, topic_reference};
+pub use beyond_codec::{TopicReference, expected_node, mark_cordoned, marker_transaction_version, topic_reference};
 pub use client::{ApiRange, Client};
 pub use client_error::ClientError;
 pub use connector::{ConnectError, Connector, Opened};
@@ -49,9 +50,10 @@ pub use fetch_response::{
 };
 pub use frame::{FrameError, FrameReader, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 pub use kafka_protocol::protocol;
+pub use metadata_response::{encode_metadata_response, encode_metadata_topic};
 pub use own_tags::{
-    FAILED_LOGINS_TAG, FINDINGS_TAG, MIRROR_TAG, NODE_LOGIN_TAG, SET_ASIDE_TAG, SHARE_WINDOW_TAG, SKIP_DAMAGE_TAG,
-    UNREACHABLE_BROKER_TAG, VERSIONS_TAG,
+    BALANCE_TAG, FAILED_LOGINS_TAG, FINDINGS_TAG, MIRROR_TAG, NODE_LOGIN_TAG, SET_ASIDE_TAG, SHARE_WINDOW_TAG,
+    SKIP_DAMAGE_TAG, UNREACHABLE_BROKER_TAG, VERSIONS_TAG,
 };
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};
 pub use response::{EncodeError, ResponseFrame, encode_response};

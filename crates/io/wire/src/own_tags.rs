@@ -34,3 +34,7 @@ pub const SHARE_WINDOW_TAG: i32 = 10_030;
 /// In a DescribeCluster request, this tag has a `MirrorCall` of `proto/mirror_calls.proto`. In the response, its value is
 /// the `MirrorReply`.
 pub const MIRROR_TAG: i32 = 10_040;
+
+/// In a DescribeCluster request, this tag has a `BalanceCall` of `proto/balance.proto`. In the response, its value is
+/// the `BalanceReply`.
+pub const BALANCE_TAG: i32 = 10_050;

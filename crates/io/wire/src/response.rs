@@ -1,8 +1,8 @@
 //! Encodes responses as frames.
 //!
 //! A frame is a chain of slices, so that a Fetch response doesn't copy its records (WIRE-3). [`crate::FetchResponse`]
-//! and [`crate::messages::ShareFetchResponse`] have their own encoders. All other responses are small, and each is
-//! encoded as one slice.
+//! and [`crate::messages::ShareFetchResponse`] have their own encoders, and so has Metadata for all topics. Each
+//! other response is encoded as one slice.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::{Encodable, Message};

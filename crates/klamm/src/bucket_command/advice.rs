@@ -39,7 +39,7 @@ const ADVICE: &[(&[&str], &str)] = &[
 /// `None` for an error that isn't about reaching the bucket.
 pub(super) fn advice(config: &BucketConfig, error: &anyhow::Error) -> Option<&'static str> {
     let (text, usual) = match (error.downcast_ref::<BucketError>()?, &config.url) {
-        (BucketError::Missing(_) | BucketError::Damaged { .. }, _) => return None,
+        (BucketError::Missing(_) | BucketError::Damaged { .. } | BucketError::Gap(_), _) => return None,
         (_, BucketUrl::Directory(_)) => {
             return Some("create or mount the directory, and let the node's user write in it");
         }

@@ -99,7 +99,7 @@ fn entry(origin: Origin, row: &Row) -> MetricEntry {
         Source::Bucket(_) | Source::BucketByTopic(_) => "broker with a bucket",
         Source::Controller(_) | Source::RaftState => "controller",
         Source::ActiveController(_) => "active controller",
-        Source::Replica(_) => "replica",
+        Source::Replica(_) | Source::ReplicaBytes => "replica",
         Source::Leader(_) | Source::ShareInFlight | Source::MirrorTopic(_) | Source::MirrorStates => "leader",
         Source::Partition(_) => "leader, else first broker",
         Source::GroupPartition(_) | Source::GroupTopic(_) | Source::GroupMembers | Source::ShareLag => "coordinator",

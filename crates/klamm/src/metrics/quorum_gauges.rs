@@ -8,7 +8,7 @@ use super::scrape::ControllerSnapshot;
 /// A gauge: name, help text and value.
 type QuorumGauge = (&'static str, &'static str, fn(&ControllerSnapshot) -> i64);
 
-pub(super) const GAUGES: [QuorumGauge; 9] = [
+pub(super) const GAUGES: [QuorumGauge; 13] = [
     ("klamm_raft_current_epoch", "Term of the metadata quorum", |own| {
         number(own.status.term)
     }),
@@ -45,6 +45,26 @@ pub(super) const GAUGES: [QuorumGauge; 9] = [
     ("klamm_controller_active", "1 on the active controller", |own| {
         own.active.into()
     }),
+    (
+        "klamm_balancer_bytes_left",
+        "Bytes that the balancer's running and planned moves still copy",
+        |own| number(own.balancer.bytes_left),
+    ),
+    (
+        "klamm_balancer_planned_moves",
+        "Moves that the balancer has planned, and not started yet",
+        |own| number(own.balancer.planned),
+    ),
+    (
+        "klamm_balancer_running_moves",
+        "Moves that run while the balancer has work",
+        |own| number(own.balancer.running),
+    ),
+    (
+        "klamm_balancer_stuck_replicas",
+        "Replicas that must leave their broker, and have no place to go",
+        |own| number(own.balancer.stuck),
+    ),
 ];
 
 pub(super) fn register(controller: &ControllerSnapshot, registry: &mut Registry) {

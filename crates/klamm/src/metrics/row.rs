@@ -67,6 +67,8 @@ pub(super) enum Source {
     Volume(fn(&VolumeSnapshot) -> u64),
     Topic(fn(&TopicTraffic) -> &AtomicU64),
     Replica(fn(&ReplicaGauges) -> f64),
+    /// The size of each replica. A scrape without partitions has the sum of each topic, which alerts and dashboards use.
+    ReplicaBytes,
     Leader(fn(&ReplicaSnapshot) -> Option<f64>),
     /// Reported by the partition's leader. The unfenced broker with the lowest id reports partitions without a leader.
     Partition(fn(&PartitionRegistration) -> f64),
@@ -120,7 +122,12 @@ impl Row {
 impl Collector for Scrape {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let wanted = TABLE.iter().filter(|(origin, _)| self.options.wants(*origin));
-        for row @ Row(_, _, help, source) in wanted.flat_map(|(_, rows)| *rows) {
+        // Klamm's own metrics have series only for the few partitions with a problem, or for those of a share group.
+        let rows = wanted.flat_map(|(origin, rows)| {
+            rows.iter()
+                .filter(move |row| *origin == Origin::Klamm || row.3.is_wanted(self))
+        });
+        for row @ Row(_, _, help, source) in rows {
             let (name, kind) = row.family(self.options.meters);
             let mut series = SeriesWriter {
                 is_counter: matches!(kind, MetricType::Counter),
@@ -145,7 +152,7 @@ impl Source {
             | Self::BrokerCount => &[],
             Self::Volume(_) => &["directory"],
             Self::Topic(_) | Self::BucketByTopic(_) | Self::PartitionCounts => &["topic"],
-            Self::Replica(_) | Self::Leader(_) | Self::Partition(_) => &["topic", "partition"],
+            Self::Replica(_) | Self::ReplicaBytes | Self::Leader(_) | Self::Partition(_) => &["topic", "partition"],
             Self::GroupPartition(_) => &["consumergroup", "topic", "partition"],
             Self::GroupTopic(_) => &["consumergroup", "topic"],
             Self::GroupMembers => &["consumergroup"],
@@ -159,6 +166,21 @@ impl Source {
             Self::RequestCounts => &["request"],
             Self::RequestQuantiles => &["request", "quantile"],
             Self::RaftState => &["current_state"],
+        }
+    }
+
+    /// False for the series of each partition on a broker with many replicas. Groups keep theirs while they are few.
+    fn is_wanted(self, scrape: &Scrape) -> bool {
+        let Some(broker) = &scrape.broker else { return true };
+        let replicas = broker.replicas.len();
+        match self {
+            Self::Replica(_) | Self::Leader(_) | Self::Partition(_) => scrape.options.wants_partitions(replicas),
+            Self::GroupPartition(_) => {
+                let topics = broker.groups.iter().flat_map(|group| &group.topics);
+                let offsets: usize = topics.map(|(_, partitions)| partitions.len()).sum();
+                scrape.options.wants_partitions(replicas.min(offsets))
+            }
+            _ => true,
         }
     }
 
@@ -206,6 +228,7 @@ impl Source {
                     out.put(&[Text(topic.as_str())], counter(traffic).load(Ordering::Relaxed) as f64)
                 }),
             Self::Replica(value) => replicas().try_for_each(|replica| out.put(&place(replica), value(&replica.gauges))),
+            Self::ReplicaBytes => broker.map_or(Ok(()), |broker| replica_bytes(scrape, &broker.replicas, out)),
             Self::Leader(value) => leaders().try_for_each(|replica| out.put(&place(replica), value(replica))),
             Self::Partition(value) => {
                 // Decide by the metadata image whether this broker leads the partition, because the leaderless
@@ -282,6 +305,20 @@ impl Source {
 
 fn place(replica: &ReplicaSnapshot) -> [Label<'_>; 2] {
     [Label::Text(replica.topic.as_str()), Label::Number(replica.index.0)]
+}
+
+fn replica_bytes(scrape: &Scrape, replicas: &[ReplicaSnapshot], out: &mut SeriesWriter<'_>) -> fmt::Result {
+    let bytes = |replica: &ReplicaSnapshot| replica.gauges.size_bytes as f64;
+    if scrape.options.wants_partitions(replicas.len()) {
+        return replicas
+            .iter()
+            .try_for_each(|replica| out.put(&place(replica), bytes(replica)));
+    }
+    for of_topic in replicas.chunk_by(|one, next| one.topic == next.topic) {
+        let sum: f64 = of_topic.iter().map(bytes).sum();
+        out.put(&[Label::Text(of_topic[0].topic.as_str())], sum)?;
+    }
+    Ok(())
 }
 
 fn share_partitions(values: &[SharePartitionValue], out: &mut SeriesWriter<'_>) -> fmt::Result {

@@ -18,6 +18,7 @@ pub(super) struct ControllerSnapshot {
     local: BrokerId,
     pub(super) active: bool,
     pub(super) status: QuorumStatus,
+    pub(super) balancer: controller::BalancerTotals,
     pub(super) image: Arc<MetadataImage>,
 }
 
@@ -30,6 +31,7 @@ impl ControllerSnapshot {
             local: quorum.node_id(),
             active,
             status: quorum.status(),
+            balancer: controller.balancer_totals(),
             image,
         }
     }

@@ -253,7 +253,7 @@ const JMX: &[Row] = &[
         "kafka_log_log_size",
         Gauge,
         "Bytes of the replica's segments",
-        Replica(|replica| replica.size_bytes as f64),
+        ReplicaBytes,
     ),
     Row(
         "kafka_log_log_logstartoffset",

@@ -110,6 +110,12 @@ pub enum Bug {
     TierForgetsAborted,
     /// Coordinators go on deciding while a restore point takes its offsets.
     PointWithoutPause,
+    /// A move of the balancer removes the old replica before the new one is in sync.
+    BalanceDropsReplicaEarly,
+    /// A new active controller doesn't continue a drain.
+    BalanceForgetsDrain,
+    /// A stopped broker is unregistered before its drain has ended.
+    BalanceRemovesBrokerEarly,
 }
 
 impl Bug {

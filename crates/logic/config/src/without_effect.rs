@@ -41,10 +41,6 @@ const INSTEAD: &[(&[&str], &str)] = &[
         "files grow as they are written: nothing needs to be set",
     ),
     (
-        &["cordoned.log.dirs"],
-        "new partitions go to every directory: move them with kafka-reassign-partitions.sh",
-    ),
-    (
         &["log.dir.failure.timeout.ms"],
         "the next heartbeat reports a failed directory to the controller: nothing needs to be set",
     ),

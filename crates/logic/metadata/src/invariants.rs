@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use types::{BrokerId, TopicIdPartition};
 
+use crate::balance::Spread;
 use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration};
 
 /// A broken invariant.
@@ -204,6 +205,7 @@ fn check_change(
 
 /// Checks that the image's lookup indexes, such as the partitions of each broker, agree with its topics (META-7).
 fn check_indexes(image: &MetadataImage) -> Result<(), Violation> {
+    let mut spread = Spread::default();
     let mut replicas_of: BTreeMap<BrokerId, BTreeSet<TopicIdPartition>> = BTreeMap::new();
     let mut leaderless = BTreeSet::new();
     let mut partitions = 0;
@@ -216,6 +218,7 @@ fn check_indexes(image: &MetadataImage) -> Result<(), Violation> {
         }
         for (id, registration) in topic.partitions_with_ids() {
             partitions += 1;
+            spread.add(&registration.replicas);
             if registration.leader.is_none() {
                 leaderless.insert(id);
             }
@@ -241,9 +244,9 @@ fn check_indexes(image: &MetadataImage) -> Result<(), Violation> {
     }
     let indexed = image.replica_count();
     let counted: usize = replicas_of.values().map(BTreeSet::len).sum();
-    let wrong = replicas_of
-        .iter()
-        .find(|(broker, ids)| !image.partitions_of(**broker).eq(ids.iter().copied()));
+    let wrong = replicas_of.iter().find(|(broker, ids)| {
+        !image.partitions_of(**broker).eq(ids.iter().copied()) || image.count_on(**broker) != spread.on(**broker)
+    });
     match wrong {
         Some((broker, _)) => Err(overall("META-7", format!("the index of broker {broker} is wrong"))),
         None if indexed != counted => Err(overall(

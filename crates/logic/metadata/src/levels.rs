@@ -28,7 +28,7 @@ const LEVELS: &[(&str, &str)] = &[
     ),
     (
         "0.3",
-        "a list of deleted topics, the check for lost metadata, the rescue of logs that were set aside, share groups, streams groups, mirrors and the bucket",
+        "a list of deleted topics, the check for lost metadata, the rescue of logs that were set aside, share groups, streams groups, mirrors, the bucket and the balancer",
     ),
 ];
 
@@ -53,6 +53,8 @@ impl Level {
     pub const MIRRORS: Self = Self(3);
     /// From this level on, the cluster may keep records in a bucket.
     pub const BUCKET: Self = Self(3);
+    /// From this level on, brokers have modes, and the controller moves replicas.
+    pub const BALANCE: Self = Self(3);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

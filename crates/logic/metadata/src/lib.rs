@@ -8,6 +8,7 @@
 //! This crate does no I/O. The caller passes in the time, random numbers and configuration defaults.
 
 mod advertised;
+pub mod balance;
 pub mod control;
 mod delta;
 pub mod features;
@@ -23,9 +24,9 @@ mod safe_to_stop;
 pub use advertised::{AdvertisedAddress, SharedAddress, addresses_to_try, shared_addresses};
 pub use delta::ImageDelta;
 pub use image::{
-    BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, EntityName, IP, LeaderRecovery,
-    MetadataImage, Mirroring, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage, USER,
-    security_protocol_code,
+    BalancerMove, BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, EntityName, IP,
+    LeaderRecovery, MetadataImage, Mirroring, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage,
+    USER, security_protocol_code,
 };
 pub use inter_broker::inter_broker_feature;
 pub use log_fate::{LEADER_LACKED, LogFate, StoredLog, TOPIC_REPLACED, fate_of};

@@ -115,11 +115,14 @@ pub struct LeaderState {
     epoch_start: Offset,
     partition_epoch: PartitionEpoch,
     isr: Isr,
-    remotes: BTreeMap<BrokerId, ReplicaProgress>,
+    /// Boxed, because the map reserves room for eleven values.
+    remotes: BTreeMap<BrokerId, Box<ReplicaProgress>>,
     log_end: Offset,
     acknowledgeable_end: Offset,
     high_watermark: Offset,
     min_insync_replicas: usize,
+    /// The replicas that a reassignment is adding. They don't raise the effective min ISR.
+    adding: usize,
     lag_time_max_ms: i64,
     led_since: TimestampMs,
 }
@@ -140,6 +143,7 @@ impl LeaderState {
             acknowledgeable_end: start.acknowledgeable_end,
             high_watermark: start.high_watermark.min(start.log_end_offset),
             min_insync_replicas: start.min_insync_replicas,
+            adding: 0,
             lag_time_max_ms: start.lag_time_max_ms,
             led_since: now,
         };
@@ -152,14 +156,14 @@ impl LeaderState {
         let local = self.local;
         self.remotes.retain(|id, _| replicas.contains(id));
         for &id in replicas.iter().filter(|&&id| id != local) {
-            self.remotes.entry(id).or_insert(ReplicaProgress {
+            self.remotes.entry(id).or_insert(Box::new(ReplicaProgress {
                 broker_epoch: BrokerEpoch::NONE,
                 follow: None,
                 newest_follow: None,
                 end: None,
                 caught_up_at: now,
                 mark: (Offset(i64::MAX), now),
-            });
+            }));
         }
     }
 
@@ -190,13 +194,14 @@ impl LeaderState {
     }
     /// The broker id and replication progress of each follower.
     pub fn remotes(&self) -> impl Iterator<Item = (BrokerId, &ReplicaProgress)> {
-        self.remotes.iter().map(|(id, progress)| (*id, progress))
+        self.remotes.iter().map(|(id, progress)| (*id, &**progress))
     }
 
     /// The ISR size that a write needs: `min.insync.replicas`, but at most the replication factor, as in Kafka.
     #[must_use]
     pub fn effective_min_isr(&self) -> usize {
-        self.min_insync_replicas.min(self.remotes.len() + 1)
+        self.min_insync_replicas
+            .min(self.remotes.len().saturating_sub(self.adding) + 1)
     }
 
     /// Whether the committed ISR is smaller than min ISR.
@@ -230,6 +235,13 @@ impl LeaderState {
     pub fn on_config_change(&mut self, min_insync_replicas: usize, lag_time_max_ms: i64) -> LeaderEffects {
         self.min_insync_replicas = min_insync_replicas;
         self.lag_time_max_ms = lag_time_max_ms;
+        self.advance()
+    }
+
+    /// Notes that a reassignment adds `count` of the replicas, until the next change of the partition. Otherwise a
+    /// partition with fewer replicas than `min.insync.replicas` would refuse writes for as long as it moves.
+    pub fn on_adding(&mut self, count: usize) -> LeaderEffects {
+        self.adding = count;
         self.advance()
     }
 
@@ -327,6 +339,7 @@ impl LeaderState {
             return LeaderEffects::default();
         }
         self.partition_epoch = partition_epoch;
+        self.adding = 0;
         for member in isr.iter().filter(|member| !self.isr.counts(**member)) {
             // A new ISR member that this leader didn't propose counts as caught up now, so that its lag starts at 0.
             if let Some(remote) = self.remotes.get_mut(member) {
@@ -478,6 +491,9 @@ impl ReplicaProgress {
 
 #[path = "leader_full_members.rs"]
 mod full_members;
+
+#[path = "leader_idle.rs"]
+mod idle;
 
 #[cfg(test)]
 #[path = "leader_tests.rs"]

@@ -381,3 +381,25 @@ fn a_full_member_leaves_as_soon_as_it_lacks_a_record() {
     let proposed: Vec<i32> = proposal.new_isr.iter().map(|member| member.0.0).collect();
     assert_eq!(proposed, [1, 2]);
 }
+
+#[test]
+fn a_leader_is_idle_only_while_no_tick_could_change_the_isr() {
+    let mut state = leader(&[1, 2], 1);
+    assert!(!state.is_idle(), "a member that never follows must leave");
+    let _ = state.on_follow(&follow(2, 1, 10, 2), &log(10), &everyone, TimestampMs(1));
+    assert!(state.is_idle());
+    assert_eq!(state.on_tick(&everyone, TimestampMs(9_000)), LeaderEffects::default());
+    let _ = state.on_follow(&follow(3, 1, 10, 2), &log(10), &nobody, TimestampMs(9_000));
+    assert!(!state.is_idle(), "replica 3 joins when its broker is unfenced");
+}
+
+#[test]
+fn lag_counts_from_the_end_of_the_idle_time() {
+    let mut state = leader(&[1, 2], 1);
+    let _ = state.on_follow(&follow(2, 1, 10, 2), &log(10), &everyone, TimestampMs(1));
+    let _ = state.on_local_append(Offset(11), Offset(11));
+    assert!(!state.is_idle());
+    state.on_idle_until(TimestampMs(60_000));
+    assert!(state.on_tick(&everyone, TimestampMs(61_000)).isr_proposal.is_none());
+    assert!(state.on_tick(&everyone, TimestampMs(61_001)).isr_proposal.is_some());
+}

@@ -15,5 +15,5 @@ pub mod sweep;
 #[cfg(test)]
 mod tests;
 
-pub use object::{ObjectError, decode, encode};
+pub use object::{ObjectError, decode, encode, encode_compressed};
 pub use piece::{BLOCK_BYTES, PieceWriter};

@@ -15,6 +15,16 @@ pub fn pieces_from(pieces: &[Piece], from: Offset) -> &[Piece] {
     pieces.get(first..).unwrap_or_default()
 }
 
+/// The parts of `offsets` that no piece has, although a later piece exists. The leader had lost them before their upload.
+pub fn gaps(pieces: &[Piece], offsets: Range<Offset>) -> impl Iterator<Item = Range<Offset>> {
+    let pieces = pieces_from(pieces, offsets.start);
+    let starts = std::iter::once(offsets.start).chain(pieces.iter().map(|piece| Offset(piece.end_offset)));
+    let between = starts
+        .zip(pieces)
+        .map(move |(start, next)| start..Offset(next.start_offset).min(offsets.end));
+    between.filter(|gap| !gap.is_empty())
+}
+
 /// The blocks that end above `from`. Each comes with the offsets in which the partition has no other batches.
 pub fn blocks_from<'a>(piece: &Piece, trailer: &'a Trailer, from: Offset) -> Vec<(Range<Offset>, &'a Block)> {
     let ends = trailer.blocks.iter().map(|block| block.end_offset);

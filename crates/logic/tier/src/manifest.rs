@@ -91,9 +91,11 @@ impl Manifest {
     /// records.
     #[must_use]
     pub fn mark(&self, name: &str, old: &TierMark, log_start: Offset, tiers: bool) -> TierMark {
+        // An upload deletes no tiered offset, not even those of a gap: a follower may still have their records.
         let start = self
             .pieces
             .first()
+            .filter(|_| !old.has_remote())
             .map_or(log_start, |first| log_start.max(Offset(first.start_offset)));
         let end = self.end().unwrap_or(start);
         let last_epoch = self.epoch_before(end).0;
@@ -113,6 +115,9 @@ impl Manifest {
             tiered_epoch,
             size_bytes: self.size_bytes(),
             is_restored: old.is_restored && !tiers,
+            gap_end: crate::lookup::gaps(&self.pieces, start..end)
+                .last()
+                .map_or(0, |gap| gap.end.0),
             ..old.clone()
         };
         crate::replica::starting_at(&mark, start)

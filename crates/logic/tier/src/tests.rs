@@ -6,7 +6,7 @@ use types::{LeaderEpoch, Offset, TimestampMs};
 
 use crate::proto::{EpochStart, Manifest, Piece};
 use crate::replica::{divergence, droppable_end, may_lead, must_restart, starting_at};
-use crate::{ObjectError, decode, encode};
+use crate::{ObjectError, decode, encode, encode_compressed};
 
 /// Four pieces of ten offsets and 100 bytes, with the epochs 1, 1, 3 and 3.
 fn manifest() -> Manifest {
@@ -30,6 +30,18 @@ fn manifest() -> Manifest {
 
 fn tiered() -> TierMark {
     manifest().mark("m", &TierMark::default(), Offset(0), true)
+}
+
+#[test]
+fn only_a_large_message_is_compressed() {
+    assert_eq!(encode_compressed(&manifest(), 1_000), encode(&manifest()));
+    let large = Manifest {
+        producers: vec![7; 5_000].into(),
+        ..manifest()
+    };
+    let bytes = encode_compressed(&large, 1_000);
+    assert!(bytes.len() < 1_000);
+    assert_eq!(decode(bytes), Ok(large));
 }
 
 #[test]

@@ -27,6 +27,7 @@ pub struct ClusterBuilder {
     brokers: usize,
     /// The number of nodes with the controller role only. With 0, brokers are also controllers.
     controllers: usize,
+    combined_voters: usize,
     by_bootstrap_servers: bool,
     properties: Vec<(String, String)>,
     disks: Vec<DiskSpec>,
@@ -56,12 +57,20 @@ impl ClusterBuilder {
         Self {
             brokers,
             controllers: 0,
+            combined_voters: COMBINED_VOTERS,
             by_bootstrap_servers: false,
             properties: Vec::new(),
             disks: Vec::new(),
             binary: None,
             open_files: None,
         }
+    }
+
+    /// Makes only the first `count` brokers controllers.
+    #[must_use]
+    pub fn voters(mut self, count: usize) -> Self {
+        self.combined_voters = count;
+        self
     }
 
     /// Sets the hard limit of open files for each node.
@@ -180,7 +189,7 @@ impl ClusterBuilder {
             http: ports[2],
         });
         let brokers = (1..).take(self.brokers).enumerate().map(|(at, id)| {
-            let is_controller = self.controllers == 0 && at < COMBINED_VOTERS;
+            let is_controller = self.controllers == 0 && at < self.combined_voters;
             (id, true, is_controller)
         });
         let controllers = (FIRST_CONTROLLER..).take(self.controllers).map(|id| (id, false, true));

@@ -100,6 +100,7 @@ pub(crate) fn decide(view: &View, request: Request, min_isr: usize) -> Result<De
     };
     let mut context = ControlContext {
         now: TimestampMs(0),
+        disks: &std::collections::BTreeMap::new(),
         defaults: &defaults,
         random: &mut random,
         config_rules: &AnyConfig,

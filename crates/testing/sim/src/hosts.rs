@@ -12,7 +12,7 @@ use crate::faults::Crash;
 use crate::invariants::Violation;
 use crate::node::{Boot, Node, STOPPED};
 use crate::world::{Workload, World, fault};
-use crate::{mirror, queues, streams, transactions};
+use crate::{balance, mirror, queues, streams, transactions};
 
 /// A process that exited because of a disk fault restarts after this time.
 const AGAIN_MS: u64 = 300;
@@ -127,7 +127,10 @@ impl World {
             .event(self.now_ms, format_args!("node {node} starts, life {}", host.lives));
         let boot = Boot {
             node,
-            nodes: self.scenario.nodes,
+            voters: match self.scenario.workload {
+                Workload::Balance => balance::VOTERS,
+                _ => self.scenario.nodes,
+            },
             location: self.location.clone(),
             seed,
             boot_id: host.boot_id,
@@ -140,6 +143,7 @@ impl World {
                 Workload::Streams => streams::SETTINGS.to_owned(),
                 Workload::Mirror => mirror::SETTINGS.to_owned(),
                 Workload::Bucket => self.tiering.settings(),
+                Workload::Balance => self.balancing.settings(node),
             },
             bucket: (self.scenario.workload == Workload::Bucket).then(|| self.tiering.bucket(node)),
             release: host.release.clone(),

@@ -19,8 +19,9 @@
 //! code, dispatch table and handlers (`entrance`). Consumer groups are included. The transactional clients are a
 //! separate workload, in `transactions`. A third workload, in `keeping`, has damaged files and an administrator.
 //! `queues` has a share group, and `streams` a streams group. `mirror` has several clusters, of which one follows another.
-//! `tiering` has a bucket.
+//! `tiering` has a bucket. In `balance`, brokers come and go.
 
+mod balance;
 mod campaign;
 mod clients;
 mod clock;

@@ -18,7 +18,7 @@ const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
 const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--streams] [--mirror] \
-    [--bucket] [--seeds N] [--first F] [--jobs J]";
+    [--bucket] [--balance] [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
 #[derive(Clone, Copy)]
@@ -30,7 +30,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 7] = [
+const WORKLOADS: [Workload; 8] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -65,6 +65,11 @@ const WORKLOADS: [Workload; 7] = [
         flag: "--bucket",
         scenario: Scenario::with_bucket,
         test: "one_bucket_seed",
+    },
+    Workload {
+        flag: "--balance",
+        scenario: Scenario::with_balance,
+        test: "one_balance_seed",
     },
 ];
 

@@ -31,7 +31,8 @@ const SNAPSHOT_ENTRIES: u64 = 60;
 #[derive(Debug, Clone)]
 pub(crate) struct Boot {
     pub(crate) node: NodeId,
-    pub(crate) nodes: NodeId,
+    /// The nodes up to this id are controllers.
+    pub(crate) voters: NodeId,
     pub(crate) location: Location,
     pub(crate) seed: u64,
     pub(crate) boot_id: u64,
@@ -206,7 +207,7 @@ impl Ports for SimPorts {
 }
 
 fn server_config(boot: &Boot) -> Result<ServerConfig, String> {
-    let voters: Vec<String> = (1..=boot.nodes)
+    let voters: Vec<String> = (1..=boot.voters)
         .map(|node| format!("{node}@{}:{CONTROLLER_PORT}", boot.location.host_name(node)))
         .collect();
     let host = boot.location.host_name(boot.node);
@@ -215,7 +216,9 @@ fn server_config(boot: &Boot) -> Result<ServerConfig, String> {
     } else {
         ""
     };
-    let roles = if boot.has_broker {
+    let roles = if boot.node > boot.voters {
+        format!("process.roles=broker\nlisteners=PLAINTEXT://{host}:{BROKER_PORT}")
+    } else if boot.has_broker {
         format!(
             "process.roles=broker,controller\n\
              listeners=PLAINTEXT://{host}:{BROKER_PORT},CONTROLLER://{host}:{CONTROLLER_PORT}\n\

@@ -12,6 +12,7 @@ use storage::testing::MemoryFileSystem;
 use tokio::sync::watch;
 use types::TopicIdPartition;
 
+use crate::balance::Balancing;
 use crate::clients::Clients;
 use crate::dialer::Location;
 use crate::fabric::{Fabric, NodeId, Process, SLICE_MS, Weather};
@@ -50,6 +51,8 @@ pub enum Workload {
     Mirror,
     /// Tiered and copied topics, and restores from the bucket.
     Bucket,
+    /// Brokers that come and go, and the moves of the balancer.
+    Balance,
 }
 
 /// The settings of a run.
@@ -57,7 +60,7 @@ pub enum Workload {
 pub struct Scenario {
     /// Source of all randomness.
     pub seed: u64,
-    /// The number of nodes. Each is both broker and controller.
+    /// The number of nodes. Each is both broker and controller, but [`Workload::Balance`] has three controllers.
     pub nodes: i32,
     /// Partitions of the producers' topic.
     pub partitions: i32,
@@ -103,6 +106,7 @@ pub(crate) struct World {
     pub(crate) keeping: Keeping,
     pub(crate) queue: SharedQueue,
     pub(crate) tiering: Tiering,
+    pub(crate) balancing: Balancing,
     /// The replicas at the last check.
     pub(crate) replicas: Vec<ReplicaView>,
     pub(crate) counts: Counts,
@@ -186,6 +190,7 @@ impl World {
             keeping: Keeping::default(),
             queue: SharedQueue::default(),
             tiering: Tiering::new(scenario.seed),
+            balancing: Balancing::new(scenario.seed),
             replicas: Vec::new(),
             counts: Counts::default(),
             next_look: 0,
@@ -295,6 +300,11 @@ impl World {
         } else if self.scenario.workload == Workload::Bucket {
             let checked = self.invariants.check(&views, &running, &self.history, &ailing);
             checked.and_then(|()| self.watch_bucket(&views))
+        } else if self.scenario.workload == Workload::Balance {
+            // These clusters have many replicas, and `watch_moves` sees every change of metadata at any interval.
+            self.next_look += 3 * LOOK_EVERY_MS;
+            let checked = self.invariants.check(&views, &running, &self.history, &ailing);
+            checked.and_then(|()| self.watch_moves())
         } else {
             self.invariants.check(&views, &running, &self.history, &ailing)
         };
@@ -422,7 +432,6 @@ impl World {
     }
 
     /// The node whose controller is active.
-    #[cfg(test)]
     pub(crate) fn active_controller(&self) -> Option<NodeId> {
         let views = self.views();
         let active = views.iter().find(|view| {

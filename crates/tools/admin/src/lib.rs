@@ -2,7 +2,7 @@
 //!
 //! * `connection`, `brokers`, `error_advice`: connect through bootstrap servers, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`, `quotas`,
-//!   `transactions`, `mirrors`: requests by subject.
+//!   `transactions`, `mirrors`, `balance`: requests by subject.
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
 //! * `one_record`: writes one record without librdkafka.
 //! * `connection_options`, `profiles`: which cluster a command means.
@@ -16,6 +16,7 @@
 //! This crate talks to nodes only through Kafka's protocol.
 
 pub mod acls;
+pub mod balance;
 mod bootstrap_servers;
 pub mod brokers;
 pub mod client_properties;

@@ -2,6 +2,9 @@
 
 use super::duration::parse_duration;
 
+/// The endings of the keys whose values are bytes, or bytes a second.
+const SIZE_ENDINGS: [&str; 4] = ["bytes", "_byte_rate", ".throttled.rate", ".bytes.per.second"];
+
 /// Reads bytes: `512`, `64KB`, `50MB`, `1GB`, `2TB`. Units are multiples of 1024, as in Kafka's own defaults.
 pub fn parse_bytes(text: &str) -> Result<u64, String> {
     let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
@@ -52,7 +55,7 @@ pub fn plain_value(key: &str, value: &str) -> Result<String, String> {
     }
     let plain = if key.ends_with(".ms") {
         parse_duration(value).map(|time| time.as_millis().to_string())
-    } else if key.ends_with("bytes") || key.ends_with("_byte_rate") || key.ends_with(".throttled.rate") {
+    } else if SIZE_ENDINGS.iter().any(|ending| key.ends_with(ending)) {
         parse_bytes(value).map(|bytes| bytes.to_string())
     } else {
         return Ok(value.to_owned());

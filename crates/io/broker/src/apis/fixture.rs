@@ -54,7 +54,16 @@ impl LoneBroker {
         file_system: Arc<dyn FileSystem>,
         pool: BlockingPool,
     ) -> Self {
-        let environment = BrokerEnvironment {
+        Self::in_environment(topics, Self::environment(paths, file_system, pool)).await
+    }
+
+    /// An environment without a bucket and without other nodes.
+    pub(crate) fn environment(
+        paths: &[&str],
+        file_system: Arc<dyn FileSystem>,
+        pool: BlockingPool,
+    ) -> BrokerEnvironment {
+        BrokerEnvironment {
             bucket: None,
             dialer: Arc::new(wire::TcpDialer),
             config: Arc::new(lone_config(paths)),
@@ -69,7 +78,11 @@ impl LoneBroker {
             controllers: Vec::new(),
             advertised: Vec::new(),
             inter_broker_listener: "PLAINTEXT".to_owned(),
-        };
+        }
+    }
+
+    /// As [`Self::with_topics`], in the caller's environment.
+    pub(crate) async fn in_environment(topics: &[&str], environment: BrokerEnvironment) -> Self {
         let (broker, _session) = Broker::open(environment).await.unwrap();
         let lone = Self {
             broker,

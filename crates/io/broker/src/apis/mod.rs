@@ -33,7 +33,7 @@ pub(crate) mod fixture;
 #[cfg(test)]
 mod permission_tests;
 #[cfg(test)]
-mod secured_fixture;
+pub(crate) mod secured_fixture;
 
 pub(crate) use exchange::{ApiFault, Handled, Handling};
 pub(crate) use groups::find_coordinator::ensure_offsets_topic;

@@ -85,7 +85,7 @@ impl LoneBroker {
         self.replay(AccessControlEntry::from(&acl).into()).await;
     }
 
-    pub(super) async fn replay(&self, record: MetadataRecord) {
+    pub(crate) async fn replay(&self, record: MetadataRecord) {
         let publisher = &self.context().publisher;
         publisher.publish(publisher.applied(), &[record]).await.unwrap();
     }
@@ -96,13 +96,14 @@ fn authorizer() -> StandardAuthorizer {
 }
 
 /// Handles a request as the controller would, with the clock at 0.
-async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlReply {
+pub(crate) async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlReply {
     let image = publisher.shared().image.load_full();
     let mut batch = decide_batch(
         &image,
         call.request.as_slice(),
         &mut ControlContext {
             now: TimestampMs(0),
+            disks: &std::collections::BTreeMap::new(),
             defaults: &ControlDefaults {
                 authorizer: Some(authorizer()),
                 ..ControlDefaults::default()

@@ -6,6 +6,7 @@ use crate::apis::audit_log::AuditLog;
 use crate::apis::records::check_threads::CheckThreads;
 use crate::apis::records::fetch_session_cache::FetchSessionCache;
 use crate::apis::records::producer_ids::ProducerIdAllocator;
+use crate::apis::topics::metadata_cache::MetadataCache;
 use crate::repeated_warnings::RepeatedWarnings;
 
 /// The state that the API handlers of one broker keep between requests.
@@ -16,6 +17,7 @@ pub struct ApiState {
     pub(super) check_threads: CheckThreads,
     pub(super) creation_warnings: RepeatedWarnings,
     pub(super) audit_log: AuditLog,
+    pub(super) metadata: MetadataCache,
 }
 
 impl ApiState {
@@ -28,6 +30,7 @@ impl ApiState {
             check_threads: CheckThreads::default(),
             creation_warnings: RepeatedWarnings::default(),
             audit_log: AuditLog::default(),
+            metadata: MetadataCache::default(),
         }
     }
 }

@@ -5,40 +5,41 @@
 
 use std::sync::Arc;
 
-use ::tier::proto::{Block, Manifest, Piece};
+use ::tier::proto::{Manifest, Piece};
 use bucket::BucketError;
 use futures::future::try_join_all;
 use replicas::Partition;
 use tokio::time::sleep;
 use types::Offset;
 
-use super::Tier;
 use super::rounds::Stop;
+use super::{Tier, gaps};
 
 /// The blocks of a piece that are downloaded at a time.
 const BLOCKS_AT_ONCE: usize = 8;
+const BLOCKS_IN_REQUEST: usize = bucket::PART_BYTES / ::tier::BLOCK_BYTES;
 
 pub(super) async fn run(tier: Arc<Tier>) {
     loop {
         sleep(tier.config.task_interval).await;
-        tier.round("local retention", tier.tiered_replicas(), |partition| {
-            drop_expired(&tier, partition)
-        })
-        .await;
+        let has_expired = |_: &Tier, partition: &Partition| matches!(partition.droppable(), Ok(Some(_)));
+        let due = tier.select(&tier.tiered_replicas(), has_expired).await;
+        tier.round("local retention", due, |partition| drop_expired(&tier, partition))
+            .await;
     }
 }
 
-async fn drop_expired(tier: &Tier, partition: Arc<Partition>) -> Result<(), Stop> {
+pub(super) async fn drop_expired(tier: &Tier, partition: Arc<Partition>) -> Result<(), Stop> {
     let Some(offsets) = tier.with_log(&partition, Partition::droppable).await? else {
         return Ok(());
     };
     let mark = partition.tier_status().mark.filter(|mark| mark.has_remote());
     let mark = mark.ok_or(Stop::Overtaken)?;
     let manifest: Manifest = bucket::load(&*tier.bucket, &mark.manifest).await?;
+    gaps::check(&manifest, offsets.start.max(Offset(mark.start_offset))..offsets.end)?;
     for piece in &manifest.pieces {
         if piece.end_offset > offsets.start.0.max(mark.start_offset) && piece.start_offset < offsets.end.0 {
-            let trailer = bucket::load_trailer(&*tier.bucket, piece).await?;
-            check_blocks(tier, &partition, piece, &trailer.blocks).await?;
+            check_piece(tier, &partition, piece).await?;
             // A long check frees space as it goes, and isn't repeated after a failure.
             let end = offsets.end.min(Offset(piece.end_offset));
             tier.with_log(&partition, move |partition| partition.drop_local(end))
@@ -49,11 +50,13 @@ async fn drop_expired(tier: &Tier, partition: Arc<Partition>) -> Result<(), Stop
         .await
 }
 
-async fn check_blocks(tier: &Tier, partition: &Partition, piece: &Piece, blocks: &[Block]) -> Result<(), BucketError> {
-    for blocks in blocks.chunks(BLOCKS_AT_ONCE) {
+/// Downloads and checks every byte of a piece.
+pub(super) async fn check_piece(tier: &Tier, partition: &Partition, piece: &Piece) -> Result<(), BucketError> {
+    let trailer = bucket::load_trailer(&*tier.bucket, piece).await?;
+    for blocks in trailer.blocks.chunks(BLOCKS_AT_ONCE) {
         let loads: Vec<_> = blocks
-            .iter()
-            .map(|block| bucket::load_block(&*tier.bucket, piece, block))
+            .chunks(BLOCKS_IN_REQUEST)
+            .map(|blocks| bucket::load_blocks(&*tier.bucket, piece, blocks))
             .collect();
         let loaded = try_join_all(loads).await;
         if let Err(BucketError::Damaged { name, .. }) = &loaded {

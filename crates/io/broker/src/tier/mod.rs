@@ -2,13 +2,14 @@
 //!
 //! - `upload`, `upload_plan`, `piece`: leaders upload their records, and publish them through `marks`.
 //! - `local_retention`: every replica drops tiered records. `retention`: leaders delete them.
-//! - `read`: consumers read tiered records.
+//! - `read`: consumers read tiered records. `gaps`: offsets that were lost before their upload.
 //! - `recover`: an elected replica that lacks tiered records gets a new log. `restore`: it loads a restore point.
 //! - `point`, `sweep`: one broker makes the restore points, and deletes old objects.
 //!
 //! TIER-5: the bucket never delays a start, a clean election, an acknowledgement or a read of local records. Only these
 //! tasks and reads of tiered records wait for it, and they hold no lock meanwhile.
 
+mod gaps;
 mod local_retention;
 mod manifests;
 mod marks;
@@ -21,6 +22,8 @@ mod retention;
 mod rounds;
 mod sweep;
 mod tasks;
+#[cfg(test)]
+mod tests;
 mod upload;
 mod upload_plan;
 

@@ -21,12 +21,8 @@ pub(super) async fn upload_piece(
     // The first records may be deleted. The piece still starts where the previous one ends.
     let mut from = offsets.start.max(status.local_start);
     if from > offsets.start.max(status.log_start) {
-        if status.mark.is_some_and(|mark| offsets.start.0 < mark.tiered_end) {
-            // They were only dropped here, since this repair was planned.
-            return Err(Stop::Overtaken);
-        }
-        tracing::warn!(topic = %partition.topic(), partition = %partition.id().partition, first_offset = %offsets.start,
-            end_offset = %from, effect = "consumers skip these offsets", "neither the bucket nor the leader has these records");
+        // Local retention has dropped them since this repair was planned.
+        return Err(Stop::Overtaken);
     }
     let name = tier.new_name("pieces").ok_or(Stop::Overtaken)?;
     // Compaction and retention forget aborted transactions, so they are taken before the batches.

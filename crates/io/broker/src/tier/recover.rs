@@ -2,6 +2,7 @@
 //! unclean election, or after a power cut of all replicas.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ::tier::proto::Manifest;
@@ -11,14 +12,17 @@ use replicas::Partition;
 use tokio::time::sleep;
 use types::Offset;
 
-use super::Tier;
-use super::rounds::{Stop, lost_object};
+use super::local_retention::check_piece;
+use super::rounds::Stop;
+use super::{Tier, gaps};
 
 /// The shortest time between two looks at all replicas.
 const PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) async fn run(tier: Arc<Tier>) {
     let mut changes = tier.publisher.subscribe();
+    let any_recovery = &tier.replicas.shared().any_recovery;
+    let _ = changes.wait_for(|_| any_recovery.load(Ordering::Acquire)).await;
     loop {
         let image = tier.replicas.shared().image.load_full();
         let waiting = tier.replicas_that(|partition| {
@@ -42,7 +46,7 @@ pub(super) async fn run(tier: Arc<Tier>) {
     }
 }
 
-async fn restart(tier: &Tier, partition: Arc<Partition>) -> Result<Arc<Partition>, Stop> {
+pub(super) async fn restart(tier: &Tier, partition: Arc<Partition>) -> Result<Arc<Partition>, Stop> {
     let (epoch, mark) = partition.awaited_recovery().ok_or(Stop::Overtaken)?;
     #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::TierElectionNeedsBucket) {
@@ -52,7 +56,7 @@ async fn restart(tier: &Tier, partition: Arc<Partition>) -> Result<Arc<Partition
         return Ok(partition);
     }
     let manifest = match covering_manifest(tier, &partition, &mark).await {
-        Err(error) if lost_object(&error).is_some() => Arc::default(),
+        Err(error) if error.is_loss() => Arc::default(),
         loaded => loaded?,
     };
     if !tier.replicas.may_discard(&partition, &manifest) {
@@ -67,12 +71,16 @@ async fn restart(tier: &Tier, partition: Arc<Partition>) -> Result<Arc<Partition
     Ok(partition)
 }
 
-/// The manifest, after the pieces with the replica's committed offsets were found.
+/// The manifest, after the pieces with the replica's committed offsets were checked. It may have the last good copy.
 async fn covering_manifest(tier: &Tier, partition: &Partition, mark: &TierMark) -> Result<Arc<Manifest>, BucketError> {
     let (manifest, status) = (tier.manifest_of(partition, mark).await?, partition.tier_status());
+    gaps::check(
+        &manifest,
+        status.local_start.max(status.log_start)..status.high_watermark,
+    )?;
     for piece in &manifest.pieces {
         if piece.end_offset > status.local_start.0 && piece.start_offset < status.high_watermark.0 {
-            bucket::load_trailer(&*tier.bucket, piece).await?;
+            check_piece(tier, partition, piece).await?;
         }
     }
     Ok(manifest)

@@ -9,9 +9,9 @@ use replicas::{DeleteRecordsError, Partition, PartitionSettings};
 use tokio::time::{Instant, sleep, timeout_at};
 use types::{LeaderEpoch, Offset};
 
-use super::Tier;
 use super::marks::{PAUSE, mark_of};
 use super::rounds::Stop;
+use super::{Tier, gaps};
 
 /// The marks in one request to the controller.
 const MARKS_MAX: usize = 1_000;
@@ -33,7 +33,11 @@ pub(super) async fn run(tier: Arc<Tier>) {
         led.retain(|partition| partition.gauges().is_leader);
         tier.manifests
             .retain(|id| led.binary_search_by_key(id, |partition| partition.id()).is_ok());
-        let due = tier.round("retention", led, |partition| decide(&tier, partition)).await;
+        let selected = tier.select(&led, may_expire).await;
+        let due = tier
+            .round("retention", selected, |partition| decide(&tier, partition))
+            .await;
+        gaps::report(&tier, &tier.select(&led, gaps::has_any).await);
         let due: Vec<Expiry> = due.into_iter().flatten().collect();
         for expiries in due.chunks(MARKS_MAX) {
             if tier.replicas.confirm_metadata().await {
@@ -41,6 +45,21 @@ pub(super) async fn run(tier: Arc<Tier>) {
             }
         }
     }
+}
+
+/// False if [`decide`] would neither load nor delete anything. Blocks on the disk.
+fn may_expire(tier: &Tier, partition: &Partition) -> bool {
+    let (settings, status) = (partition.settings().tier, partition.tier_status());
+    let manifest = match status.mark.as_ref().filter(|_| status.has_remote) {
+        Some(_) if !settings.enabled && settings.deletes_on_disable => return true,
+        Some(mark) => tier.manifests.get(partition.id(), mark),
+        None => Some(Arc::default()),
+    };
+    manifest.is_none_or(|known| {
+        partition
+            .retained_start(&known)
+            .is_ok_and(|start| start > status.log_start)
+    })
 }
 
 async fn decide(tier: &Tier, partition: Arc<Partition>) -> Result<Option<Expiry>, Stop> {

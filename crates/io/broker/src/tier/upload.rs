@@ -20,18 +20,32 @@ use super::upload_plan::Plan;
 const TURN: Duration = Duration::from_secs(10);
 /// Retention and DeleteRecords may replace the mark while it is proposed.
 const PROPOSALS_MAX: usize = 4;
+/// With the copy, a partition that had this many bytes to upload is checked every [`PROMPT`], for two intervals. Records
+/// that are in a piece before the next point need no journal, and so go up only once.
+const HEAVY_BYTES: u64 = 8 << 20;
+const PROMPT: Duration = Duration::from_millis(500);
+const PROMPT_TASK: &str = "an early upload";
 
 /// What a partition's turn has reached.
-struct Turn {
+pub(super) struct Turn {
     id: TopicIdPartition,
     /// The manifest has no piece below this offset.
     trimmed_at: Offset,
     has_more: bool,
 }
 
+/// What the task keeps between its rounds.
+#[derive(Default)]
+struct Uploader {
+    /// See [`Turn::trimmed_at`].
+    trimmed: Arc<BTreeMap<TopicIdPartition, Offset>>,
+    /// When a partition last had [`HEAVY_BYTES`] to upload.
+    heavy: BTreeMap<TopicIdPartition, Instant>,
+}
+
 pub(super) async fn run(tier: Arc<Tier>) {
     tier.await_generation().await;
-    let mut trimmed: BTreeMap<TopicIdPartition, Offset> = BTreeMap::new();
+    let (mut uploader, interval) = (Uploader::default(), tier.config.task_interval);
     loop {
         let led = tier.replicas_that(|partition| {
             let gauges = partition.gauges();
@@ -41,24 +55,55 @@ pub(super) async fn run(tier: Arc<Tier>) {
                     || partition.settings().tier.enabled)
         });
         let is_led = |id: &TopicIdPartition| led.binary_search_by_key(id, |partition| partition.id()).is_ok();
-        trimmed.retain(|id, _| is_led(id));
+        Arc::make_mut(&mut uploader.trimmed).retain(|id, _| is_led(id));
+        uploader.heavy.retain(|_, since| since.elapsed() / 2 < interval);
         tier.suspects.lock().retain(is_led);
-        let mut busy = Vec::new();
-        for partition in led {
-            // This also renews the upload lag of the partitions that a failing round doesn't reach.
-            let due = tier.with_log(&partition, Partition::due_upload).await;
+        let mut has_more = uploader.upload(&tier, "the upload", led).await;
+        // The round of all partitions has repeated what has failed in between.
+        tier.report(PROMPT_TASK, None);
+        let ended = Instant::now();
+        while !has_more && !uploader.heavy.is_empty() && ended.elapsed() + PROMPT < interval {
+            sleep(PROMPT).await;
+            let heavy = uploader.heavy.keys().filter_map(|id| tier.replicas.partition(*id));
+            let led = heavy.filter(|partition| partition.gauges().is_leader).collect();
+            has_more = uploader.upload(&tier, PROMPT_TASK, led).await;
+        }
+        if !has_more {
+            sleep(interval.saturating_sub(ended.elapsed())).await;
+        }
+    }
+}
+
+impl Uploader {
+    /// Gives a turn to each of these partitions that needs one. Returns whether records are left.
+    async fn upload(&mut self, tier: &Arc<Tier>, task: &'static str, led: Vec<Arc<Partition>>) -> bool {
+        let trimmed = Arc::clone(&self.trimmed);
+        let is_busy = move |tier: &Tier, partition: &Partition| {
             let trimmed_at = trimmed.get(&partition.id()).copied().unwrap_or_default();
-            if due.is_ok_and(|due| due.is_some() || needs_new_mark(&tier, &partition, trimmed_at)) {
-                busy.push(partition);
-            }
+            // This also renews the upload lag of the partitions that a failing round doesn't reach.
+            let due = partition.due_upload();
+            due.is_ok_and(|due| due.is_some() || needs_new_mark(tier, partition, trimmed_at))
+        };
+        let busy = tier.select(&led, is_busy).await;
+        drop(led);
+        let mut heavy = BTreeMap::new();
+        for partition in &busy {
+            // After a failure, it waits for the next round of all partitions.
+            let before = self.heavy.remove(&partition.id());
+            let is_heavy = tier.config.copy && partition.gauges().upload_lag_bytes >= HEAVY_BYTES;
+            heavy.extend(
+                is_heavy
+                    .then(Instant::now)
+                    .or(before)
+                    .map(|since| (partition.id(), since)),
+            );
         }
-        let turns = tier
-            .round("the upload", busy, |partition| take_turn(&tier, partition))
-            .await;
-        trimmed.extend(turns.iter().map(|turn| (turn.id, turn.trimmed_at)));
-        if !turns.iter().any(|turn| turn.has_more) {
-            sleep(tier.config.task_interval).await;
+        let turns = tier.round(task, busy, |partition| take_turn(tier, partition)).await;
+        for turn in &turns {
+            Arc::make_mut(&mut self.trimmed).insert(turn.id, turn.trimmed_at);
+            self.heavy.extend(heavy.remove_entry(&turn.id));
         }
+        turns.iter().any(|turn| turn.has_more)
     }
 }
 
@@ -77,7 +122,7 @@ fn needs_new_mark(tier: &Tier, partition: &Partition, trimmed_at: Offset) -> boo
         })
 }
 
-async fn take_turn(tier: &Tier, partition: Arc<Partition>) -> Result<Turn, Stop> {
+pub(super) async fn take_turn(tier: &Tier, partition: Arc<Partition>) -> Result<Turn, Stop> {
     let is_suspect = tier.suspects.lock().remove(&partition.id());
     let turn = async { Job::new(tier, &partition)?.run(is_suspect).await }.await;
     if turn.is_err() && is_suspect {
@@ -136,7 +181,7 @@ impl<'a> Job<'a> {
         let mut ends = BTreeSet::from_iter(self.partition.segment_ends());
         ends.extend([target, Offset(self.mark.tiered_end)]);
         for end in ends.range(..=target) {
-            let from = plan.manifest.end().unwrap_or(self.status.log_start);
+            let from = plan.next_start(&self.status);
             if *end <= from {
                 continue;
             }

@@ -8,7 +8,7 @@ use replicas::{Partition, TierStatus};
 use types::Offset;
 
 use super::Tier;
-use super::rounds::{Stop, lost_object};
+use super::rounds::Stop;
 
 /// The start of an upload.
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ impl Plan {
             Ok(Arc::default())
         };
         match loaded {
-            Err(error) if lost_object(&error).is_some() && status.local_start <= status.log_start => {
+            Err(error) if error.is_loss() && status.local_start <= status.log_start => {
                 plan.replace_from(Offset::ZERO, status, mark);
             }
             loaded => plan.manifest = Arc::unwrap_or_clone(loaded?),
@@ -56,12 +56,25 @@ impl Plan {
         {
             plan.replace_from(Offset::ZERO, status, mark);
         }
+        if let Some(start) = super::gaps::first_fillable(&plan.manifest, status) {
+            plan.replace_from(start, status, mark);
+        }
         if is_suspect && !plan.manifest.pieces.is_empty() {
             let damaged = tier.damaged.lock().remove(&partition.id());
             plan.replace_lost(tier, status, mark, damaged).await?;
         }
         plan.is_changed |= plan.manifest.pieces.len() != count || count == 0;
         Ok(plan)
+    }
+
+    /// The offset at which the next piece starts. It covers deleted offsets, but no lost ones: readers would skip them.
+    pub(super) fn next_start(&self, status: &TierStatus) -> Offset {
+        let end = self.manifest.end().unwrap_or(status.log_start);
+        if status.local_start > status.log_start {
+            end.max(status.local_start)
+        } else {
+            end
+        }
     }
 
     /// Removes the copied pieces that this log doesn't continue: after an unclean election or a mirror's truncation, or
@@ -90,7 +103,7 @@ impl Plan {
         damaged: Option<String>,
     ) -> Result<(), Stop> {
         match bucket::load::<Manifest>(&*tier.bucket, &mark.manifest).await {
-            Err(error) if lost_object(&error).is_some() => self.is_changed = true,
+            Err(error) if error.is_loss() => self.is_changed = true,
             loaded => drop(loaded?),
         }
         for piece in &self.manifest.pieces {
@@ -99,7 +112,7 @@ impl Plan {
                 continue;
             }
             let is_lost = match bucket::load_trailer(&*tier.bucket, piece).await {
-                Err(error) if lost_object(&error).is_some() => true,
+                Err(error) if error.is_loss() => true,
                 loaded => Some(loaded?.name) == damaged,
             };
             if is_lost {

@@ -33,7 +33,7 @@ pub async fn plan_journals(
         match trailer {
             Ok(trailer) => blocks.extend(plan.on_trailer(&journal, &trailer)),
             // The journal may have only records of other partitions.
-            Err(error @ (BucketError::Missing(_) | BucketError::Damaged { .. })) => lost = Some(error),
+            Err(error) if error.is_loss() => lost = Some(error),
             Err(error) => return Err(error),
         }
     }

@@ -1,6 +1,6 @@
 //! Builds the store that the configuration names. Only `klamm.bucket.credentials=cloud` reads the environment.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,6 +55,14 @@ impl Backend {
             check_directory(path).await?;
         }
         self.store.get_or_try_init(|| async { self.build() }).await.cloned()
+    }
+
+    /// The object's file, if the store is a directory.
+    pub(super) fn file_of(&self, name: &str) -> Option<PathBuf> {
+        match &self.config.url {
+            BucketUrl::Directory(path) => Some(path.join(name)),
+            BucketUrl::Store { .. } => None,
+        }
     }
 
     fn build(&self) -> Result<Store, BucketError> {

@@ -6,6 +6,7 @@ mod backends;
 mod errors;
 mod guard;
 mod objects;
+mod page_cache;
 #[cfg(test)]
 pub(crate) mod tests;
 mod threads;

@@ -37,7 +37,7 @@ pub fn open(config: &BucketConfig, variables: Vec<(String, String)>) -> io::Resu
 
 #[derive(Clone)]
 pub(super) struct Objects {
-    backend: Arc<Backend>,
+    pub(super) backend: Arc<Backend>,
     pub(super) threads: Arc<Threads>,
 }
 

@@ -9,9 +9,11 @@ use futures::TryFutureExt as _;
 use object_store::path::Path;
 use object_store::{MultipartUpload, ObjectStoreExt as _, PutPayload};
 use tokio::sync::Mutex;
+use tokio::task::spawn_blocking;
 
 use super::errors::failure;
 use super::objects::Objects;
+use super::page_cache;
 use super::threads::Call;
 use crate::{BucketError, Upload};
 
@@ -125,6 +127,12 @@ impl Upload for PartedUpload {
         let complete = async move { multipart.lock().await.complete().await.map_err(failure) };
         self.objects.threads.run(complete).await?;
         self.multipart = None;
+        if let Some(file) = self.objects.backend.file_of(self.path.as_ref()) {
+            let release = move || page_cache::release(&file);
+            self.objects
+                .threads
+                .detach(async move { drop(spawn_blocking(release)) });
+        }
         Ok(())
     }
 }

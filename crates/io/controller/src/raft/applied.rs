@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use metadata::MetadataImage;
 use metadata::proto::MetadataRecord;
+use metadata::{MetadataImage, ReplayError};
 use parking_lot::Mutex;
 use prost::Message;
 use types::MetadataOffset;
@@ -48,6 +48,16 @@ impl AppliedBatch {
     pub fn decode(&self) -> Result<Vec<MetadataRecord>, prost::DecodeError> {
         decode_records(&self.records)
     }
+
+    /// The encoded records, each without its length. `None` if the bytes aren't valid records.
+    pub(crate) fn split(&self) -> Option<Vec<Bytes>> {
+        let (mut rest, mut records) = (self.records.clone(), Vec::new());
+        while !rest.is_empty() {
+            let length = prost::decode_length_delimiter(&mut rest).ok()?;
+            records.push((length <= rest.len()).then(|| rest.split_to(length))?);
+        }
+        Some(records)
+    }
 }
 
 /// Encodes records as a Raft entry stores them.
@@ -63,12 +73,20 @@ pub(super) fn encode_records(records: &[MetadataRecord]) -> Bytes {
 /// Decodes the format of [`encode_records`]. Each record occupies at least one byte, so the input's length limits how
 /// much memory is allocated.
 pub(super) fn decode_records(bytes: &Bytes) -> Result<Vec<MetadataRecord>, prost::DecodeError> {
-    let mut rest = bytes.clone();
-    let mut records = Vec::new();
-    while !rest.is_empty() {
-        records.push(MetadataRecord::decode_length_delimited(&mut rest)?);
-    }
-    Ok(records)
+    each_record(bytes.clone()).collect()
+}
+
+/// Decodes the records one by one. The caller must stop at the first error.
+pub(super) fn each_record(mut rest: Bytes) -> impl Iterator<Item = Result<MetadataRecord, prost::DecodeError>> {
+    std::iter::from_fn(move || (!rest.is_empty()).then(|| MetadataRecord::decode_length_delimited(&mut rest)))
+}
+
+/// Builds the image at `offset` from the records of a snapshot, in the format of [`encode_records`].
+pub(super) fn decode_image(offset: MetadataOffset, records: Bytes) -> Result<MetadataImage, ReplayError> {
+    MetadataImage::from_decoded_snapshot(
+        offset,
+        each_record(records).map(|record| record.map_err(ReplayError::from)),
+    )
 }
 
 /// The most recently applied batches. They are consecutive, and their total size is limited.
@@ -171,6 +189,16 @@ mod tests {
     #[test]
     fn records_survive_their_encoding() {
         assert_eq!(decode_records(&encode_records(&records())), Ok(records()));
+    }
+
+    #[test]
+    fn a_batch_splits_into_its_encoded_records() {
+        let mut batch = Arc::unwrap_or_clone(batch(0, 2));
+        batch.records = encode_records(&records());
+        let expected = Vec::from_iter(records().iter().map(Message::encode_to_vec));
+        assert_eq!(batch.split().unwrap(), expected);
+        batch.records.truncate(5);
+        assert_eq!(batch.split(), None);
     }
 
     #[test]

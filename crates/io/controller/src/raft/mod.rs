@@ -61,7 +61,7 @@ pub use errors::{FatalError, MembershipError, QuorumError, ReadError, WriteError
 pub use leadership::Leadership;
 pub use members::recover::Survivor;
 pub use quorum::{MetadataQuorum, WriteOutcome};
-pub(crate) use runtime::run_blocking;
 pub use runtime::seed_randomness;
+pub(crate) use runtime::{run_blocking, run_for_records};
 pub use status::{QuorumStatus, ReplicaStatus};
 pub use transport::{RaftTransport, TransportError};

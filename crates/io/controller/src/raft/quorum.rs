@@ -21,6 +21,7 @@ use types::{BrokerId, ClusterId, DirectoryId, MetadataOffset};
 use super::applied::{AppliedBatch, AppliedImage, encode_records};
 use super::errors::{FatalError, MembershipError, QuorumError, ReadError, WriteError};
 use super::node::Node;
+use super::runtime::run_for_records;
 use super::status::QuorumStatus;
 use super::type_config::{Outcome, Proposal};
 use super::{Leadership, QuorumConfig, RaftThreads, RaftTransport, VoterAddress, start};
@@ -171,7 +172,9 @@ impl MetadataQuorum {
         records: &[MetadataRecord],
     ) -> Result<MetadataOffset, WriteError> {
         let node = &self.inner.node;
-        let encoded = encode_records(records);
+        let (encoded, tried) = run_for_records(records.len(), || {
+            (encode_records(records), try_on_image(node, decided_on, records))
+        });
         let limit = node.config.max_entry_bytes;
         if encoded.len() > limit {
             return Err(WriteError::TooLarge {
@@ -179,7 +182,7 @@ impl MetadataQuorum {
                 limit,
             });
         }
-        try_on_image(node, decided_on, records)?;
+        tried?;
         let proposal = Proposal {
             decided_on,
             records: encoded,

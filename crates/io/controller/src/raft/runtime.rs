@@ -72,6 +72,18 @@ pub(crate) fn run_blocking<T>(work: impl FnOnce() -> T) -> T {
     }
 }
 
+/// Work on this many metadata records takes about a millisecond. Less isn't worth a change of threads.
+const MANY_RECORDS: usize = 1_000;
+
+/// Runs work whose time grows with `records`. Long work runs as in [`run_blocking`].
+pub(crate) fn run_for_records<T>(records: usize, work: impl FnOnce() -> T) -> T {
+    if records < MANY_RECORDS {
+        work()
+    } else {
+        run_blocking(work)
+    }
+}
+
 /// openraft's tokio runtime, but with random numbers from [`RaftRandom`].
 #[derive(Debug)]
 pub(super) struct RaftRuntime(TokioRuntime);

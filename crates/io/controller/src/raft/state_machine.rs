@@ -15,7 +15,7 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tokio::sync::watch;
 
-use super::applied::{AppliedBatch, AppliedImage, RecentBatches, decode_records};
+use super::applied::{AppliedBatch, AppliedImage, RecentBatches, each_record};
 use super::files::reading::invalid_data;
 use super::files::snapshots::{SnapshotFile, Snapshots};
 use super::runtime::run_blocking;
@@ -121,10 +121,10 @@ impl StateMachine {
                  was restored from a copy, see 'Lost metadata' in docs/operations.md"
             ))
         };
-        let records = decode_records(&proposal.records).map_err(|error| broken(&error))?;
         let image = Arc::make_mut(&mut self.image);
-        for record in &records {
-            image.replay(record).map_err(|error| broken(&error))?;
+        for record in each_record(proposal.records.clone()) {
+            let record = record.map_err(|error| broken(&error))?;
+            image.replay(&record).map_err(|error| broken(&error))?;
         }
         let end_offset = image.offset();
         self.applied
@@ -154,11 +154,18 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
+        let mut bytes_this_turn = 0;
         while let Some(next) = entries.next().await {
             let (entry, responder) = next?;
+            // A node that catches up applies thousands of small entries in one call.
+            if bytes_this_turn >= LARGE_PROPOSAL {
+                bytes_this_turn = 0;
+                tokio::task::yield_now().await;
+            }
             let outcome = match entry.payload {
                 EntryPayload::Blank => Outcome::Applied(self.image.offset()),
                 EntryPayload::Normal(proposal) if proposal.records.len() < LARGE_PROPOSAL => {
+                    bytes_this_turn += proposal.records.len();
                     self.replay(&entry.log_id, &proposal)?
                 }
                 EntryPayload::Normal(proposal) => run_blocking(|| self.replay(&entry.log_id, &proposal))?,

@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 use types::{BrokerId, Offset, TopicIdPartition};
 
 /// Maximum length of each of a heartbeat's lists.
-const REPORTS_MAX: usize = 1_000;
+const REPORTS_MAX: usize = metadata::record::REPORTED_REPLICAS_MAX;
 
 /// Shared by all partitions of a broker. No method takes a partition's lock.
 #[derive(Debug, Default)]

@@ -23,12 +23,15 @@ pub(super) async fn run(replicas: Arc<ReplicaManager>, directory: usize, interva
     }
     let throttle = Throttle::new(RATE);
     throttle.configure(replicas.defaults());
-    loop {
+    for pass in 0..usize::MAX {
         sleep(interval).await;
-        let partitions = replicas.partitions_in(directory);
-        for empty in partitions.iter().filter(|partition| partition.status().size_bytes == 0) {
-            replicas.on_disk_of(empty, Partition::restore_if_empty).await;
+        // Empty logs take turns, because the rate doesn't limit their checks.
+        for partition in replicas.partitions_in_turn(directory, pass) {
+            if partition.gauges().size_bytes == 0 {
+                replicas.on_disk_of(&partition, Partition::restore_if_empty).await;
+            }
         }
+        let partitions = replicas.partitions_in(directory);
         let segments_of = |partition: Arc<Partition>| {
             let segments = partition.filled_segments().into_iter();
             segments.map(move |segment| (partition.id(), segment))

@@ -13,6 +13,7 @@ use types::{
     BootId, BrokerEpoch, BrokerId, DirectoryId, Offset, TimestampMs, TopicId, TopicIdPartition, TopicPartition, Uuid,
 };
 
+use super::listing::Listing;
 use super::unopened::UnopenedLog;
 use super::{FoundLog, LogManagerError, on_threads};
 use crate::logging;
@@ -151,8 +152,9 @@ struct Checkpoints {
 ///
 /// # Errors
 /// A disk error.
-pub(crate) fn load(
+pub(super) fn load(
     directory: &LogDirectory,
+    listing: &Listing,
     boot: &BootId,
     now: TimestampMs,
     threads: usize,
@@ -190,14 +192,27 @@ pub(crate) fn load(
         log_starts: by_partition(directory.read_checkpoint(Checkpoint::LogStartOffset)?),
         cleaned: by_partition(directory.read_checkpoint(Checkpoint::Cleaner)?),
     };
-    let mut places = directory.partitions()?;
+    let irregular = listing.irregular(directory)?;
+    let mut places: Vec<_> = listing.regular.iter().collect();
+    for place in &irregular {
+        if directory.is_left(&place.partition)? {
+            // The log was moving to another data directory, which may hold the newer copy (MOVE-3 of `storage`).
+            logging::warn!(path = %place.path.display(), "ignoring a log that has moved to another log directory");
+        } else {
+            places.push(place);
+        }
+    }
     places.retain(|place| place.partition.topic.as_str() != METADATA_TOPIC);
     let logs = on_threads(threads, &places, |place| {
         open_place(directory, place, &checkpoints, last_end, now)
     })?;
     // A partition directory without a topic id is treated as missing, because its files may have been deleted.
-    let with_id = places.iter().filter(|place| place.topic_id.is_some());
-    let present: HashSet<_> = with_id.map(|place| place.partition.clone()).collect();
+    let with_id = listing
+        .regular
+        .iter()
+        .chain(&irregular)
+        .filter(|place| place.topic_id.is_some());
+    let present: HashSet<_> = with_id.map(|place| &place.partition).collect();
     let mut recovered = Vec::new();
     for (place, found) in places.into_iter().zip(logs) {
         let Some(OpenedPlace { id, remembered, log }) = found else {
@@ -220,7 +235,7 @@ pub(crate) fn load(
         }
         let found = FoundLog {
             log,
-            topic: place.partition.topic,
+            topic: place.partition.topic.clone(),
             high_watermark,
             directory: 0,
         };
@@ -269,10 +284,10 @@ struct OpenedPlace {
     id: TopicIdPartition,
     remembered: UnopenedLog,
     /// `None` if the disk was too full to open the log.
-    log: Option<Log>,
+    log: Option<Box<Log>>,
 }
 
-/// Opens one partition's log. Returns `None` if the log has no topic id, or has moved to another data directory.
+/// Opens one partition's log. Returns `None` if the log has no topic id.
 fn open_place(
     directory: &LogDirectory,
     place: &PartitionDirectory,
@@ -280,11 +295,6 @@ fn open_place(
     last_end: LastEnd,
     now: TimestampMs,
 ) -> Result<Option<OpenedPlace>, LogManagerError> {
-    if directory.is_left(&place.partition)? {
-        // The log was moving to another data directory, which may hold the newer copy (MOVE-3 of `storage`).
-        logging::warn!(path = %place.path.display(), "ignoring a log that has moved to another log directory");
-        return Ok(None);
-    }
     let Some(topic_id) = place.topic_id else {
         logging::warn!(path = %place.path.display(), "ignoring a partition directory without a topic id");
         return Ok(None);
@@ -300,7 +310,7 @@ fn open_place(
             );
             None
         }
-        log => Some(log?),
+        log => Some(Box::new(log?)),
     };
     let id = TopicIdPartition {
         topic_id,
@@ -321,7 +331,7 @@ fn open_log(
         ..LogConfig::default()
     };
     let files = directory.shared_file_system();
-    let mut log = Log::open(files, &place.path, topic_id, keep, remembered.input)?;
+    let mut log = Log::open_existing(files, &place.path, topic_id, keep, remembered.input)?;
     if let Some(cleaned) = remembered.cleaned {
         log.set_first_dirty_offset(cleaned);
     }
@@ -346,7 +356,7 @@ impl Checkpoints {
 
     /// The logs that have committed records according to the high watermark checkpoint, but aren't in `present`
     /// (UNCLEAN-3).
-    fn missing_since_kill(&self, present: &HashSet<TopicPartition>) -> Vec<&TopicPartition> {
+    fn missing_since_kill(&self, present: &HashSet<&TopicPartition>) -> Vec<&TopicPartition> {
         let listed = self.high_watermarks.iter();
         let missing = listed.filter(|(partition, offset)| **offset > Offset::ZERO && !present.contains(partition));
         missing.map(|(partition, _)| partition).collect()

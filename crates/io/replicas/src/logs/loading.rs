@@ -4,6 +4,7 @@ use std::convert::Infallible;
 
 use types::{BootId, ProducerId, TimestampMs};
 
+use super::listing::Listing;
 use super::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads, data_directory, on_threads};
 
 impl FoundLogs {
@@ -34,12 +35,20 @@ impl LogManager {
         threads: RecoveryThreads,
     ) -> Result<FoundLogs, LogManagerError> {
         self.find_set_aside()?;
-        self.settle_moves()?;
-        self.set_unclaimed_aside()?;
+        let mut listings: Vec<Listing> = self.directories.iter().map(|_| Listing::default()).collect();
+        self.in_each(|at, directory, _| {
+            listings[at] = Listing::read(directory, threads.logs())?;
+            Ok(())
+        })?;
+        self.settle_moves(&listings)?;
+        self.set_unclaimed_aside(&listings)?;
+        let listed: Vec<_> = self.directories.iter().zip(listings).collect();
         let at_a_time = threads.directories(self.directories.len());
-        let Ok(mut directories) = on_threads(at_a_time, &self.directories, |data| {
+        let Ok(mut directories) = on_threads(at_a_time, &listed, |(data, listing)| {
             let open = data.online();
-            Ok::<_, Infallible>(open.map(|open| data_directory::load(&open.directory, boot, now, threads.logs())))
+            Ok::<_, Infallible>(
+                open.map(|open| data_directory::load(&open.directory, listing, boot, now, threads.logs())),
+            )
         });
         let mut found = FoundLogs::default();
         let mut epochs = Vec::new();
@@ -58,6 +67,7 @@ impl LogManager {
             if let Some(count) = self.partitions.lock().get_mut(at) {
                 *count += loaded.logs.len();
             }
+            found.logs.reserve(loaded.logs.len());
             for (id, log) in loaded.logs {
                 let log = FoundLog { directory: at, ..log };
                 let kept = match found.logs.remove(&id) {

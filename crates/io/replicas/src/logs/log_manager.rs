@@ -45,7 +45,7 @@ const STALLED: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct FoundLog {
     /// The open log.
-    pub log: Log,
+    pub log: Box<Log>,
     /// The topic's name.
     pub topic: TopicName,
     /// Checkpointed high watermark.
@@ -257,9 +257,10 @@ impl LogManager {
     }
 
     /// Chooses the online directory with the fewest partitions for a new partition, and increments that directory's
-    /// count. A full directory is chosen only if all online directories are full.
+    /// count. A full directory is chosen only if all online directories are full. A `cordoned` one is chosen only if
+    /// no other has room, because the replica is already assigned to this broker.
     #[must_use]
-    pub fn choose(&self) -> usize {
+    pub fn choose(&self, cordoned: &[usize]) -> usize {
         let mut counts = self.partitions.lock();
         let online = counts
             .iter()
@@ -267,7 +268,7 @@ impl LogManager {
             .enumerate()
             .filter(|(_, (_, data))| !data.health.is_offline());
         let at = online
-            .min_by_key(|(_, (count, data))| (data.health.is_full(), **count))
+            .min_by_key(|(at, (count, data))| (data.health.is_full(), cordoned.contains(at), **count))
             .map(|(at, _)| at);
         if let Some(count) = at.and_then(|at| counts.get_mut(at)) {
             *count += 1;
@@ -379,6 +380,11 @@ impl LogManager {
     ) -> Result<(), LogManagerError> {
         let entries = self.with_unopened(at, checkpoint, entries);
         Ok(self.open_directory(at)?.write_checkpoint(checkpoint, &entries)?)
+    }
+
+    /// Checks that a directory's disk still takes writes. See [`LogDirectory::probe`].
+    pub(crate) fn probe(&self, at: usize) -> Result<(), LogManagerError> {
+        Ok(self.open_directory(at)?.probe()?)
     }
 
     /// The number of directories.

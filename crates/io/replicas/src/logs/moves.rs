@@ -6,6 +6,7 @@ use std::sync::Arc;
 use storage::{DirectoryError, FileSystem, LogDirectory, PartitionDirectory};
 use types::{TopicPartition, Uuid};
 
+use super::listing::Listing;
 use super::{LogManager, LogManagerError};
 
 impl LogManager {
@@ -91,9 +92,9 @@ impl LogManager {
     /// A move marks the old log as moved away. If another directory holds the new copy, the old log is deleted. If no
     /// directory holds it, the old log is unmarked and used again. An offline directory might hold the copy, so in that
     /// case the old log stays marked and isn't loaded.
-    pub(super) fn settle_moves(&self) -> Result<(), LogManagerError> {
+    pub(super) fn settle_moves(&self, listings: &[Listing]) -> Result<(), LogManagerError> {
         self.in_each(|at, directory, _| {
-            for place in directory.partitions()? {
+            for place in listings[at].irregular(directory)? {
                 if directory.is_left(&place.partition)? {
                     self.settle_move(at, directory, &place)?;
                 }

@@ -3,14 +3,15 @@
 use storage::{Checkpoint, CheckpointedOffsets, DirectoryError, LogDirectory, PartitionDirectory, SetAsideNote};
 use types::{Offset, TopicId, TopicPartition};
 
+use super::listing::Listing;
 use super::{LogManager, LogManagerError};
 
 impl LogManager {
     /// At startup, sets aside the logs without a topic id, and the unfinished copies whose original is missing.
-    pub(super) fn set_unclaimed_aside(&self) -> Result<(), LogManagerError> {
+    pub(super) fn set_unclaimed_aside(&self, listings: &[Listing]) -> Result<(), LogManagerError> {
         self.in_each(|at, directory, _| {
             let mut unclaimed = Vec::new();
-            for place in directory.partitions()? {
+            for place in listings[at].irregular(directory)? {
                 if place.topic_id.is_none() && is_log_with_records(directory, &place)? {
                     let reason = "its partition.metadata is missing or invalid";
                     let mut note = SetAsideNote::new(place.partition, None, reason);

@@ -7,6 +7,7 @@
 //!   Opening its logs then writes their unsynced records again (REC-4 of `storage`). The incarnation file is created
 //!   only after these logs are open. So if this process stops before that, the next process still rewrites the records.
 
+use std::borrow::Cow;
 use std::collections::HashSet;
 
 use storage::{Checkpoint, CheckpointEntry, CheckpointedOffsets, OpenInput};
@@ -133,13 +134,13 @@ impl LogManager {
     }
 
     /// Adds the unopened logs to a checkpoint's entries.
-    pub(super) fn with_unopened(
+    pub(super) fn with_unopened<'a>(
         &self,
         at: usize,
         checkpoint: Checkpoint,
-        entries: &[CheckpointEntry],
-    ) -> Vec<CheckpointEntry> {
-        let mut all = entries.to_vec();
+        entries: &'a [CheckpointEntry],
+    ) -> Cow<'a, [CheckpointEntry]> {
+        let mut all = Cow::Borrowed(entries);
         let mut unopened = self.unopened.lock();
         if unopened.is_empty() {
             return all;
@@ -152,7 +153,7 @@ impl LogManager {
         }
         let here = unopened.iter().filter(|((_, place), _)| *place == at);
         let untold = here.filter(|(_, log)| !named.contains(&log.partition));
-        all.extend(untold.filter_map(|(_, log)| log.entry(checkpoint)));
+        all.to_mut().extend(untold.filter_map(|(_, log)| log.entry(checkpoint)));
         all
     }
 }

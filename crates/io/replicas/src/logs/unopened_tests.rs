@@ -94,7 +94,7 @@ fn a_log_without_room_to_open_it_keeps_its_start_and_its_place() {
         let log = if killed_before_there_is_room {
             drop(logs);
             disk.kill();
-            life(&disk).1.logs.remove(&id).unwrap().log
+            *life(&disk).1.logs.remove(&id).unwrap().log
         } else {
             disk.heal();
             let log = logs.create(1, &name, id, LogConfig::default(), NOW).unwrap();

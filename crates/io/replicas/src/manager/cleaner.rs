@@ -16,7 +16,7 @@ use storage::{Cleaning, CleaningStep, LogError};
 use tokio::time::{Instant, sleep};
 use types::Offset;
 
-use super::ReplicaManager;
+use super::{OFFSETS_TOPIC, ReplicaManager};
 use crate::logging::{self, Reminder};
 use crate::partition::Partition;
 use crate::replication::Throttle;
@@ -107,11 +107,15 @@ enum Passed {
 impl ReplicaManager {
     /// Compacts the directory's logs that are due. Unless `all` is set, it checks only the offsets topic.
     async fn clean(self: &Arc<Self>, directory: usize, all: bool) {
-        let candidates: Vec<Arc<Partition>> = self
-            .partitions_in(directory)
-            .into_iter()
-            .filter(|partition| (all || partition.is_kept_small()) && self.may_clean(partition))
-            .collect();
+        let mut candidates = if all {
+            self.partitions_that(Partition::is_cleanable)
+        } else {
+            let offsets = self.shared.image.load().topic(OFFSETS_TOPIC).map(|topic| topic.id);
+            offsets.map(|topic| self.partitions_of_topic(topic)).unwrap_or_default()
+        };
+        candidates.retain(|partition| {
+            partition.directory() == directory && (all || partition.is_kept_small()) && self.may_clean(partition)
+        });
         if candidates.is_empty() || self.logs().health(directory).is_full() {
             return;
         }

@@ -24,8 +24,8 @@ const MADE_AT_ONCE: usize = 64;
 /// entry if its directory went offline meanwhile.
 type MadeLogs = HashMap<TopicIdPartition, (usize, Result<Log, Arc<LogManagerError>>)>;
 
-/// A cache of topic settings, so that they are resolved once per topic and not for each partition.
-pub(super) type Settings = HashMap<TopicId, PartitionSettings>;
+/// A cache of topic settings, so that they are resolved and stored once per topic, and not for each partition.
+pub(super) type Settings = HashMap<TopicId, Arc<PartitionSettings>>;
 
 struct WantedLog {
     id: TopicIdPartition,
@@ -61,6 +61,10 @@ impl ReplicaManager {
                 }
             }
             self.remove(leaving).await;
+            if ids.len() == MADE_AT_ONCE {
+                // A failed broker changes every partition. Heartbeats and requests must not wait for all of them.
+                tokio::task::yield_now().await;
+            }
         }
         news.log();
     }
@@ -166,9 +170,9 @@ impl ReplicaManager {
         id: TopicIdPartition,
         topic: &TopicName,
         known: &mut Settings,
-    ) -> PartitionSettings {
+    ) -> Arc<PartitionSettings> {
         let settings = known.entry(id.topic_id);
-        settings.or_insert_with(|| self.settings(image, topic)).clone()
+        Arc::clone(settings.or_insert_with(|| Arc::new(self.settings(image, topic))))
     }
 
     fn wanted_logs(
@@ -191,6 +195,7 @@ impl ReplicaManager {
                 }
             }
         }
+        let cordoned = std::cell::LazyCell::new(|| self.cordoned_directories(image));
         let found = self.found.lock();
         for (id, registration, topic) in missing {
             // The replica's log may be in an offline directory. Then no log is created, because an empty log would
@@ -200,8 +205,10 @@ impl ReplicaManager {
                 continue;
             }
             let name = name_of(id, topic.clone());
-            let config = self.settings_of(image, id, topic, settings).log;
-            let directory = self.preferred_directory(id).unwrap_or_else(|| self.logs.choose());
+            let config = self.settings_of(image, id, topic, settings).log.clone();
+            let directory = self
+                .preferred_directory(id, &cordoned)
+                .unwrap_or_else(|| self.logs.choose(&cordoned));
             wanted
                 .entry(directory)
                 .or_default()
@@ -215,7 +222,7 @@ impl ReplicaManager {
         self: &Arc<Self>,
         id: TopicIdPartition,
         topic: &TopicName,
-        settings: PartitionSettings,
+        settings: Arc<PartitionSettings>,
         made: &mut MadeLogs,
     ) -> Option<Arc<Partition>> {
         let _handover = self.handover.lock();
@@ -225,7 +232,7 @@ impl ReplicaManager {
                 found.log.set_config(settings.log.clone());
                 (found.log, found.directory, found.high_watermark)
             }
-            (None, Some((directory, Ok(log)))) => (log, directory, Offset::ZERO),
+            (None, Some((directory, Ok(log)))) => (Box::new(log), directory, Offset::ZERO),
             (None, Some((_, Err(error)))) if error.is_passing() && !error.is_full() => {
                 self.shared.warn_of_limit(&*error);
                 self.missing.lock().insert(id);
@@ -265,6 +272,7 @@ impl ReplicaManager {
         );
         self.missing.lock().remove(&id);
         self.hosted.write().insert(id, Arc::clone(&partition));
+        self.shared.activity.outdate(directory, &storage::Checkpoint::ALL);
         if partition.needs_healing() {
             self.shared.damage.suspect(id, None);
         }

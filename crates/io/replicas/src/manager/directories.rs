@@ -1,21 +1,18 @@
-//! Work on a whole data directory: its checkpoints, a full or failed disk, and the clean shutdown.
+//! Work on a whole data directory: a full or failed disk, and the clean shutdown.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use metadata::proto::PartitionId;
-use parking_lot::Mutex;
-use storage::{Checkpoint, CheckpointEntry, DirectoryStatus};
+use storage::DirectoryStatus;
 use tokio::sync::watch;
 use tokio::time::sleep;
-use types::{ErrorCode, Offset, TopicIdPartition, TopicName};
+use types::{ErrorCode, TopicIdPartition};
 
 use super::ReplicaManager;
-use super::removal::name_of;
 use crate::logging;
 use crate::logs::{FoundLog, LogManagerError, RecoveryThreads, on_threads};
 use crate::partition::Partition;
@@ -24,138 +21,9 @@ use crate::partition::Partition;
 const OFFLINE_CHECK: Duration = Duration::from_millis(250);
 /// Maximum length of each of a heartbeat's lists of replicas whose directory is offline or full. The limit is needed
 /// because a disk may hold thousands of replicas.
-const REPORTS_MAX: usize = 1_000;
-
-/// Tracks whether a directory's checkpoint files still list removed replicas. If so, they must be rewritten before a
-/// log is created. Otherwise a new log of the same name would get the old offsets.
-#[derive(Debug, Default)]
-pub(super) struct Removals {
-    /// The number of removals from this directory since startup.
-    count: AtomicU64,
-    /// The checkpoint files are up to date while `count` is below this value. Both start at 0, so the files start as
-    /// outdated, because the previous process may have removed replicas too.
-    checkpointed: AtomicU64,
-}
-
-fn checkpoint_entry(id: TopicIdPartition, topic: &TopicName, offset: Offset) -> CheckpointEntry {
-    let partition = name_of(id, topic.clone());
-    CheckpointEntry { partition, offset }
-}
+const REPORTS_MAX: usize = metadata::record::REPORTED_REPLICAS_MAX;
 
 impl ReplicaManager {
-    /// Writes all checkpoints of a directory. Blocks on the disk.
-    ///
-    /// # Errors
-    /// A checkpoint file can't be written.
-    pub fn write_checkpoints(&self, directory: usize) -> Result<(), LogManagerError> {
-        self.write_checkpoints_with(directory, None, &Checkpoint::ALL)
-    }
-
-    /// Rewrites a directory's checkpoint files if they may still list replicas that this broker has removed. Blocks on
-    /// the disk.
-    ///
-    /// # Errors
-    /// A checkpoint file can't be written. The next call tries again.
-    pub(super) fn forget_removed(&self, directory: usize) -> Result<(), LogManagerError> {
-        let Some(removals) = self.removals.get(directory) else {
-            return Ok(());
-        };
-        let count = removals.count.load(Ordering::Acquire);
-        if removals.checkpointed.load(Ordering::Acquire) <= count {
-            // Force a write of the cleaner checkpoint. The remembered entries don't include those of unopened logs.
-            if let Some(last_cleaned) = self.checkpoints.get(directory) {
-                *last_cleaned.lock() = None;
-            }
-            self.write_checkpoints(directory)?;
-            removals.checkpointed.fetch_max(count + 1, Ordering::AcqRel);
-        }
-        Ok(())
-    }
-
-    /// Notes that the directory's checkpoints list a replica that the broker no longer has.
-    pub(super) fn note_removal(&self, directory: usize) {
-        if let Some(removals) = self.removals.get(directory) {
-            removals.count.fetch_add(1, Ordering::AcqRel);
-        }
-    }
-
-    /// Writes the checkpoint files in `which`. They also get entries for `coming`, a future replica (KIP-113) that is
-    /// synced to disk and about to replace the current log.
-    ///
-    /// # Errors
-    /// A checkpoint file can't be written.
-    pub(super) fn write_checkpoints_with(
-        &self,
-        directory: usize,
-        coming: Option<&Partition>,
-        which: &[Checkpoint],
-    ) -> Result<(), LogManagerError> {
-        let mut last_cleaned = self.checkpoints.get(directory).map(Mutex::lock);
-        let (mut recovery, mut high, mut start) = (Vec::new(), Vec::new(), Vec::new());
-        let mut cleaned = Vec::new();
-        let handover = self.handover.lock();
-        // Keep the checkpoint entries of logs that were found on disk at startup, but aren't used by a replica yet.
-        for (id, found) in self
-            .found
-            .lock()
-            .iter()
-            .filter(|(_, found)| found.directory == directory)
-        {
-            let entry = |offset| checkpoint_entry(*id, &found.topic, offset);
-            recovery.push(entry(found.log.recovery_point()));
-            high.push(entry(found.high_watermark));
-            if found.log.log_start_offset() > Offset::ZERO {
-                start.push(entry(found.log.log_start_offset()));
-            }
-            cleaned.extend(found.log.cleaned_up_to().map(entry));
-        }
-        let partitions = self.partitions_in(directory);
-        drop(handover);
-        let mut log_starts = Vec::new();
-        for partition in partitions {
-            let status = partition.status();
-            if which.contains(&Checkpoint::LogStartOffset) {
-                log_starts.push((Arc::clone(&partition), status.log_start_offset));
-            }
-            let entry = |offset| checkpoint_entry(partition.id(), partition.topic(), offset);
-            recovery.push(entry(partition.recovery_point()));
-            high.push(entry(status.high_watermark));
-            if status.log_start_offset > Offset::ZERO {
-                start.push(entry(status.log_start_offset));
-            }
-            cleaned.extend(partition.cleaned_up_to().map(entry));
-        }
-        if let Some(partition) = coming {
-            let status = partition.status();
-            let entry = |offset| checkpoint_entry(partition.id(), partition.topic(), offset);
-            recovery.push(entry(status.log_end_offset));
-            high.push(entry(status.high_watermark));
-            start.push(entry(status.log_start_offset));
-            cleaned.extend(partition.cleaned_up_to().map(entry));
-        }
-        for (checkpoint, entries) in [
-            (Checkpoint::RecoveryPoint, &recovery),
-            (Checkpoint::HighWatermark, &high),
-            (Checkpoint::LogStartOffset, &start),
-        ] {
-            if which.contains(&checkpoint) {
-                self.logs.write_checkpoint(directory, checkpoint, entries)?;
-            }
-        }
-        for (partition, log_start) in log_starts {
-            partition.on_log_start_checkpointed(log_start);
-        }
-        // The cleaner checkpoint rarely changes, so it is written only after a change.
-        if let Some(last) = &mut last_cleaned
-            && last.as_ref() != Some(&cleaned)
-            && which.contains(&Checkpoint::Cleaner)
-        {
-            self.logs.write_checkpoint(directory, Checkpoint::Cleaner, &cleaned)?;
-            **last = Some(cleaned);
-        }
-        Ok(())
-    }
-
     /// Drops the replicas of a failed directory and reports them to the controller. They are offline until the broker
     /// restarts. Never waits for a lock that a hanging write may hold.
     pub fn take_offline(&self, directory: usize) {
@@ -206,22 +74,24 @@ impl ReplicaManager {
         self.offline_changed.subscribe()
     }
 
-    /// Offline replicas that the metadata doesn't show as offline yet, up to 1,000.
+    /// Offline replicas that the metadata doesn't show as offline yet, up to 10,000.
     #[must_use]
     pub fn offline_to_report(&self) -> Vec<PartitionId> {
         let image = self.shared.image.load();
         let offline = self.offline.lock();
         let local = self.shared.local;
-        let untold = offline.iter().filter(|id| {
-            let assigned = image
+        // Each heartbeat calls this. Once a disk is reported, the difference needs no lookup in the image.
+        let none = BTreeSet::new();
+        let told = image.broker(local).map_or(&none, |broker| &broker.offline_replicas);
+        let untold = offline.difference(told).filter(|id| {
+            image
                 .partition(**id)
-                .is_some_and(|known| known.replicas.contains(&local));
-            assigned && !image.is_replica_offline(**id, local)
+                .is_some_and(|known| known.replicas.contains(&local))
         });
         untold.take(REPORTS_MAX).map(|id| (*id).into()).collect()
     }
 
-    /// Returns two lists for the controller, with up to 1,000 replicas each. The first has the replicas whose directory
+    /// Returns two lists for the controller, with up to 10,000 replicas each. The first has those whose directory
     /// is full, although the metadata doesn't say so yet. The second has the replicas whose directory has free space,
     /// although the metadata says it is full.
     #[must_use]

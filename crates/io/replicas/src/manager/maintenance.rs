@@ -1,6 +1,8 @@
 //! Periodic background work: syncs, checkpoints, retention, expiry of producers, and the check for lagging replicas.
 //!
 //! In one log directory, two runs of the same kind of work never overlap. No request waits for this work.
+//!
+//! The frequent tasks visit only the busy replicas (IDLE-1), and write only the outdated checkpoints (IDLE-2).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,6 +30,8 @@ const LAG_CHECK_MAX: Duration = Duration::from_secs(3);
 const SYNC_ROUND: Duration = Duration::from_secs(5);
 /// Minimum interval between two checkpoint writes. It prevents a busy loop if the configured interval is 0.
 const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
+/// Checkpoints that haven't changed are written at this interval, which replaces a damaged or deleted file.
+const CHECKPOINTS_RENEWAL: Duration = Duration::from_secs(60 * 60);
 /// Maximum number of partitions in one directory's queue of requested fsyncs.
 const FLUSHES_DEPTH: usize = 16_384;
 
@@ -51,25 +55,20 @@ pub(crate) fn start(
         let delay = defaults.log.file_delete_delay;
         let leftovers = replicas.logs().take_leftovers(at).into_iter();
         replicas.remove_later(at, leftovers.map(|removal| (delay, removal)).collect());
-        blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
-            for partition in replicas.partitions_in(at) {
-                if partition.has_unsynced() {
-                    // Errors need no handling here, because a failed sync takes the directory offline. If the disk is
-                    // full, the next periodic sync retries.
-                    let _ = partition.flush();
-                }
-                partition.release_old();
-                partition.renew_retention_point();
-            }
+        blocking_every(at, SYNC_ROUND, replicas, move |replicas, round| {
+            sync_round(replicas, at, round)
         });
-        blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
+        blocking_every(at, SYNC_ROUND, replicas, move |replicas, _| {
             replicas.logs().forget_vanished(at)
         });
         // A rebuild may take long, so it doesn't share a task with the syncs.
-        blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
-            for partition in replicas.partitions_in(at) {
+        blocking_every(at, SYNC_ROUND, replicas, move |replicas, _| {
+            for partition in replicas.busy_partitions().filter(|busy| busy.directory() == at) {
                 partition.check_suspect_indexes();
             }
+        });
+        blocking_every(at, CHECKPOINTS_RENEWAL, replicas, move |replicas, _| {
+            replicas.shared().activity.outdate(at, &Checkpoint::ALL);
         });
         tokio::spawn(write_seen_metadata(Arc::clone(replicas), at));
         let checkpoints = [
@@ -83,7 +82,7 @@ pub(crate) fn start(
             at,
             log.producer_id_expiration_check_interval,
             replicas,
-            move |replicas| {
+            move |replicas, _| {
                 let expiration_ms = replicas.producer_id_expiration_ms();
                 for partition in replicas.partitions_in(at) {
                     partition.expire_producers(expiration_ms);
@@ -92,6 +91,23 @@ pub(crate) fn start(
         );
         tokio::spawn(check_retention(Arc::clone(replicas), at, log.retention_check_interval));
         tokio::spawn(checkpoint_log_starts(Arc::clone(replicas), at));
+    }
+}
+
+/// Syncs the busy logs of a directory, and frees what they no longer need.
+fn sync_round(replicas: &ReplicaManager, directory: usize, round: usize) {
+    // Idle replicas take turns. This change of their state also makes them busy if a read has left work behind.
+    for partition in replicas.partitions_in_turn(directory, round) {
+        partition.renew_retention_point();
+    }
+    for partition in replicas.busy_partitions().filter(|busy| busy.directory() == directory) {
+        if partition.has_unsynced() {
+            // Errors need no handling here, because a failed sync takes the directory offline. If the disk is full, the
+            // next periodic sync retries.
+            let _ = partition.flush();
+        }
+        partition.release_old();
+        partition.renew_retention_point();
     }
 }
 
@@ -117,25 +133,23 @@ async fn check_lag(replicas: Arc<ReplicaManager>, period: Duration) {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        for partition in replicas.partitions() {
-            partition.tick();
-            partition.check_progress();
-        }
+        replicas.check_lag().await;
     }
 }
 
+/// Runs `work` on the directory's thread pool after each `period`, with the number of the round.
 fn blocking_every(
     directory: usize,
     period: Duration,
     replicas: &Arc<ReplicaManager>,
-    work: impl Fn(&ReplicaManager) + Clone + Send + 'static,
+    work: impl Fn(&ReplicaManager, usize) + Clone + Send + 'static,
 ) {
     let replicas = Arc::clone(replicas);
     tokio::spawn(async move {
-        loop {
+        for round in 0..usize::MAX {
             sleep(period).await;
             let (job, work) = (Arc::clone(&replicas), work.clone());
-            replicas.pool_of(directory).run(move || work(&job)).await;
+            replicas.pool_of(directory).run(move || work(&job, round)).await;
         }
     });
 }
@@ -159,7 +173,7 @@ async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kind
         let job = Arc::clone(&replicas);
         // Errors need no handling here, because a failed write takes the directory offline. If the disk is full, the
         // write is retried after the next interval.
-        let written = move || drop(job.write_checkpoints_with(directory, None, &which));
+        let written = move || drop(job.write_outdated(directory, which));
         replicas.pool_of(directory).run(written).await;
     }
 }

@@ -3,6 +3,7 @@
 //! Start with `replica_manager`, the counterpart of Kafka's `ReplicaManager`. `maintenance`, `cleaner` and
 //! `directory_watch` are its background tasks.
 
+mod checkpoints;
 mod cleaner;
 mod creation;
 mod directories;
@@ -17,6 +18,7 @@ mod replica_manager;
 mod rescue;
 mod retention;
 mod role_news;
+mod selection;
 mod set_aside;
 mod tasks;
 mod tiered_recovery;

@@ -11,6 +11,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use metadata::MetadataImage;
+use metadata::balance::cordons;
 use parking_lot::Mutex;
 use storage::{Checkpoint, FlushesEnd, LogCopy};
 use tokio::time::sleep;
@@ -77,6 +79,7 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// - KAFKA_STORAGE_ERROR: the source or the target directory is offline.
+    /// - INVALID_REPLICA_ASSIGNMENT: the target directory is cordoned.
     /// - REPLICA_NOT_AVAILABLE: this broker has no replica of the partition. If one is assigned to it later, that
     ///   replica is created in `to`.
     /// - UNKNOWN_TOPIC_OR_PARTITION: there is no such partition.
@@ -89,7 +92,13 @@ impl ReplicaManager {
         if self.logs.health(to).is_offline() {
             return Err(ErrorCode::KafkaStorageError);
         }
-        let partition = match self.partition_by_name(topic, partition) {
+        let found = self.partition_by_name(topic, partition);
+        // A request for a replica's own directory cancels its move, so it is accepted in spite of a cordon.
+        let stays = found.as_ref().is_ok_and(|found| found.directory() == to);
+        if !stays && self.cordoned_directories(&self.shared.image.load()).contains(&to) {
+            return Err(ErrorCode::InvalidReplicaAssignment);
+        }
+        let partition = match found {
             Ok(partition) => partition,
             Err(ErrorCode::NotLeaderOrFollower) => {
                 self.prefer(topic, partition, to);
@@ -124,6 +133,14 @@ impl ReplicaManager {
         Ok(())
     }
 
+    /// The directories that get no new replicas (KIP-1066).
+    pub fn cordoned_directories(&self, image: &MetadataImage) -> Vec<usize> {
+        let configs = self.configs(image);
+        (0..self.logs.directory_count())
+            .filter(|at| cordons(&configs, self.logs.path(*at)))
+            .collect()
+    }
+
     /// Whether the replica is moving to another directory.
     pub(crate) fn is_moving(&self, id: TopicIdPartition) -> bool {
         self.moves.asked.lock().moves.contains_key(&id)
@@ -155,13 +172,13 @@ impl ReplicaManager {
     /// The directory in which a new replica must be created, if any. If the replica has a log on disk that isn't open
     /// yet, this is that log's directory (UNOPENED-1). Otherwise it is the one requested with AlterReplicaLogDirs. Also
     /// increments that directory's partition count.
-    pub(super) fn preferred_directory(&self, id: TopicIdPartition) -> Option<usize> {
+    pub(super) fn preferred_directory(&self, id: TopicIdPartition, cordoned: &[usize]) -> Option<usize> {
         if let Some(at) = self.logs.directory_of_unopened(id) {
             self.logs.take_place(at);
             return Some(at);
         }
         let to = self.moves.preferred.lock().remove(&id)?;
-        if self.logs.health(to).is_offline() {
+        if self.logs.health(to).is_offline() || cordoned.contains(&to) {
             return None;
         }
         self.logs.take_place(to);

@@ -113,6 +113,7 @@ impl ReplicaManager {
         let fate = |log: StoredLog<'_>| fate_of(image, self.shared.local, log);
         let delay = |topic: &TopicName| self.settings(image, topic).log.file_delete_delay;
         self.remove_stored(fate, delay).await;
+        self.found.lock().shrink_to_fit();
     }
 
     /// Sets all logs aside that were found at startup, because the controllers have lost metadata. Returns false if a

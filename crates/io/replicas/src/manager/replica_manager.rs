@@ -14,9 +14,9 @@ use storage::{CheckpointEntry, SeenMetadata};
 use tokio::sync::watch;
 use types::{ErrorCode, PartitionIndex, ProducerId, TopicIdPartition, TopicName};
 
+use super::checkpoints::Removals;
 use super::cleaner::CleanerSettings;
 use super::creation::Settings;
-use super::directories::Removals;
 use super::moves::Moves;
 use crate::blocking::BlockingPool;
 use crate::broker_shared::BrokerShared;
@@ -198,20 +198,13 @@ impl ReplicaManager {
     /// The replicas in one data directory.
     #[must_use]
     pub fn partitions_in(&self, directory: usize) -> Vec<Arc<Partition>> {
-        let hosted = self.hosted.read();
-        hosted
-            .values()
-            .filter(|partition| partition.directory() == directory)
-            .cloned()
-            .collect()
+        self.partitions_that(|partition| partition.directory() == directory)
     }
 
     /// The partitions with a proposed ISR change that the controller hasn't committed or refused yet.
     #[must_use]
     pub fn partitions_with_proposals(&self) -> Vec<TopicIdPartition> {
-        let partitions = self.partitions();
-        partitions
-            .iter()
+        self.busy_partitions()
             .filter(|partition| partition.pending_proposal().is_some())
             .map(|p| p.id())
             .collect()
@@ -264,6 +257,7 @@ impl ReplicaManager {
         warn_of_ignored(self.shared.local, self.defaults(), image, delta);
         let configs = self.configs(image);
         self.throttles.configure(&configs);
+        self.throttles.follow_moves(image, self.shared.local);
         self.cleaner.configure(&configs);
         if !delta.topics_deleted.is_empty() {
             self.offline
@@ -271,20 +265,7 @@ impl ReplicaManager {
                 .retain(|id| !delta.topics_deleted.contains_key(&id.topic_id));
             self.remove_topics(image, delta).await;
         }
-        let broker_defaults = delta.configs_changed.iter().any(|resource| match resource {
-            ConfigResource::DefaultBroker => true,
-            ConfigResource::Broker(id) => *id == self.shared.local,
-            ConfigResource::Topic(_) | ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => false,
-        });
-        if !delta.configs_changed.is_empty() {
-            let mut settings = Settings::new();
-            for partition in self.partitions() {
-                let resource = ConfigResource::Topic(partition.topic().clone());
-                if broker_defaults || delta.configs_changed.contains(&resource) {
-                    partition.apply_settings(self.settings_of(image, partition.id(), partition.topic(), &mut settings));
-                }
-            }
-        }
+        self.apply_configs(image, delta);
         self.warn_of_missing_logs(image);
         self.note_lost_logs(image);
         let changed = self.without_lost_logs(image, &delta.partitions_changed);
@@ -293,11 +274,50 @@ impl ReplicaManager {
         self.apply_partitions(image, &changed).await;
         if !delta.brokers_changed.is_empty() {
             // A broker may just have been unfenced, so each leader checks whether more replicas can join the ISR.
-            for partition in self.partitions() {
-                partition.tick();
-            }
+            self.check_lag().await;
+            self.hosted
+                .read()
+                .values()
+                .for_each(|partition| partition.on_brokers_changed());
         }
         self.remove_strays(image).await;
+    }
+
+    /// Gives the replicas their new settings.
+    fn apply_configs(&self, image: &MetadataImage, delta: &ImageDelta) {
+        let mut topics = BTreeSet::new();
+        let mut concerns_all = false;
+        for resource in &delta.configs_changed {
+            match resource {
+                ConfigResource::DefaultBroker => concerns_all = true,
+                ConfigResource::Broker(id) => concerns_all |= *id == self.shared.local,
+                ConfigResource::Topic(name) => topics.extend(image.topic(name.as_str()).map(|topic| topic.id)),
+                ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => {}
+            }
+        }
+        let partitions = if concerns_all {
+            self.partitions()
+        } else {
+            topics
+                .into_iter()
+                .flat_map(|topic| self.partitions_of_topic(topic))
+                .collect()
+        };
+        let mut settings = Settings::new();
+        for partition in partitions {
+            partition.apply_settings(self.settings_of(image, partition.id(), partition.topic(), &mut settings));
+        }
+    }
+
+    /// Lets the leaders check their ISR, and the followers their progress.
+    pub(super) async fn check_lag(&self) {
+        for id in self.shared.activity.busy() {
+            if let Some(partition) = self.partition(id) {
+                partition.tick();
+                partition.check_progress();
+            }
+            tokio::task::coop::consume_budget().await;
+        }
     }
 
     /// Updates the gauges that are computed from all replicas. It takes no partition's lock.

@@ -1,18 +1,23 @@
 //! Applies metadata records in a task of its own, so that the session's heartbeats never wait for a disk.
 
+use std::io;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use metadata::MetadataImage;
-use metadata::proto::{MetadataChunk, MetadataRecord};
+use metadata::proto::MetadataChunk;
+use metadata::record::decode_record;
 use tokio::sync::{mpsc, watch};
 use types::MetadataOffset;
 
-use super::publisher::MetadataPublisher;
+use super::publisher::{MetadataPublisher, PublishError};
 use crate::logging;
 
 /// Maximum number of metadata chunks that wait to be applied. While the queue is full, the controller session stops
 /// reading from the controller.
 const QUEUE_DEPTH: usize = 256;
+/// From this number of records on, a snapshot is replayed on a blocking thread. A million records take about a second.
+const LARGE_SNAPSHOT: usize = 10_000;
 
 /// Connects the broker's controller session to the task that applies metadata records.
 #[derive(Debug)]
@@ -39,14 +44,12 @@ async fn apply(
     mut chunks: mpsc::Receiver<MetadataChunk>,
     misfits: watch::Sender<u64>,
 ) {
-    let mut snapshot: Option<Vec<MetadataRecord>> = None;
+    let mut snapshot: Option<Vec<Bytes>> = None;
     while let Some(chunk) = chunks.recv().await {
+        let offset = MetadataOffset(chunk.base_offset);
         if !chunk.snapshot {
             snapshot = None;
-            if let Err(error) = publisher
-                .publish(MetadataOffset(chunk.base_offset), &chunk.records)
-                .await
-            {
+            if let Err(error) = publish_batch(&publisher, offset, chunk.records).await {
                 logging::info!(%error, "a metadata batch could not be applied, requesting it again");
                 misfits.send_modify(|count| *count += 1);
             }
@@ -58,8 +61,7 @@ async fn apply(
         let Some(gathered) = &mut snapshot else { continue };
         gathered.extend(chunk.records);
         if chunk.snapshot_end {
-            let records = snapshot.take().unwrap_or_default();
-            match MetadataImage::from_snapshot(MetadataOffset(chunk.base_offset), records) {
+            match replay_snapshot(offset, snapshot.take().unwrap_or_default()).await {
                 Ok(image) => publisher.publish_snapshot(image).await,
                 Err(error) => {
                     logging::info!(%error, "a metadata snapshot could not be applied, requesting it again");
@@ -68,4 +70,24 @@ async fn apply(
             }
         }
     }
+}
+
+async fn publish_batch(
+    publisher: &MetadataPublisher,
+    base: MetadataOffset,
+    encoded: Vec<Bytes>,
+) -> Result<(), PublishError> {
+    let records: Vec<_> = encoded.into_iter().map(decode_record).collect::<Result<_, _>>()?;
+    publisher.publish(base, &records).await
+}
+
+async fn replay_snapshot(offset: MetadataOffset, encoded: Vec<Bytes>) -> io::Result<MetadataImage> {
+    let is_large = encoded.len() >= LARGE_SNAPSHOT;
+    let replay = move || MetadataImage::from_decoded_snapshot(offset, encoded.into_iter().map(decode_record));
+    let replayed = if is_large {
+        tokio::task::spawn_blocking(replay).await?
+    } else {
+        replay()
+    };
+    replayed.map_err(io::Error::other)
 }

@@ -86,6 +86,16 @@ impl TrafficByTopic {
         self.0.read().get(&topic)?.upgrade()
     }
 
+    /// The bytes that producers have appended to the topics that still have a replica here.
+    pub fn bytes_in(&self) -> u64 {
+        let topics = self.0.read();
+        topics
+            .values()
+            .filter_map(Weak::upgrade)
+            .map(|traffic| traffic.bytes_in.load(Relaxed))
+            .sum()
+    }
+
     pub(crate) fn get_or_create(&self, topic: TopicId) -> Arc<TopicTraffic> {
         let mut topics = self.0.write();
         if let Some(traffic) = topics.get(&topic).and_then(Weak::upgrade) {

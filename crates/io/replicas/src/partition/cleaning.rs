@@ -169,9 +169,4 @@ impl Partition {
         let state = self.lock();
         !state.retired && state.log.is_cleaned_by(cleaning)
     }
-
-    /// The cleaner checkpoint: the log is compacted below it. `None` if it never was.
-    pub(crate) fn cleaned_up_to(&self) -> Option<Offset> {
-        self.lock().log.cleaned_up_to()
-    }
 }

@@ -94,8 +94,9 @@ impl Partition {
             if before > high_watermark || before.0 < 0 {
                 return Err(DeleteRecordsError::OutOfRange(before));
             }
-            if state.remote().is_some_and(|mark| mark.start_offset < before.0) {
-                // The mark's start rises first (TIER-3).
+            let marked_start = state.tier.mark.as_ref().map_or(0, |mark| mark.start_offset);
+            if state.is_tiered() && marked_start < before.0 && self.shared.image.load().bucket().is_some() {
+                // The mark's start rises first (TIER-3). Otherwise a first upload that ends now would leave a gap.
                 state.tier.wanted_start = Some((leader.leader_epoch(), before));
             } else if before > state.log.log_start_offset() {
                 let now = self.shared.clock.now();
@@ -133,6 +134,11 @@ impl Partition {
                 return Err(DeleteRecordsError::Pending(low_watermark));
             }
         }
+    }
+
+    /// Wakes DeleteRecords, which doesn't wait for the replica of a fenced broker.
+    pub(crate) fn on_brokers_changed(&self) {
+        self.log_starts.notify_waiters();
     }
 
     /// The lowest log start offset of all replicas on unfenced brokers. Returns -1 if any replica's offset is unknown.
@@ -174,9 +180,10 @@ impl Partition {
     /// Notes that `log_start` is in the checkpoint file, and reports it to the leader or to DeleteRecords (DEL-2).
     pub(crate) fn on_log_start_checkpointed(&self, log_start: Offset) {
         let mut state = self.lock();
-        if std::mem::replace(&mut state.checkpointed_log_start, log_start) == log_start {
+        if state.checkpointed_log_start == log_start {
             return;
         }
+        state.checkpointed_log_start = log_start;
         if let Role::Follower(follower) = &state.role
             && let (Some(acks), Some(follow_id)) = (&state.acks, follower.follow)
         {

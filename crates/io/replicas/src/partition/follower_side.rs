@@ -394,6 +394,39 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn after_an_unclean_election_a_follower_keeps_its_records_below_the_tiered_end() {
+        let ((_lone, partition), follow_id) = (follower().await, FollowId(10));
+        let acks = Arc::new(AckQueue::default());
+        partition
+            .begin_follow(&turn_of(&partition, 1), follow_id, &acks)
+            .unwrap();
+        let push = Push {
+            high_watermark: 3,
+            ..push_at(&[0, 1, 2])
+        };
+        partition.on_push(follow_id, &push).unwrap();
+        let mark = metadata::proto::TierMark {
+            start_offset: 1,
+            tiered_end: 9,
+            ..Default::default()
+        };
+        partition.lock().apply_mark(Some(&Arc::new(mark)));
+        let restart = |unclean_election| {
+            partition.on_restart(&rpc::proto::FollowRestart {
+                follow_id: follow_id.0,
+                log_start_offset: 9,
+                unclean_election,
+                ..Default::default()
+            })
+        };
+        assert!(matches!(restart(true), Err(PushError::LeaderLacks(lost)) if lost == (Offset(1)..Offset(3))));
+        assert_eq!(partition.log_end().1, Offset(3));
+        // Otherwise the bucket has the same records.
+        restart(false).unwrap();
+        assert_eq!(partition.log_end().1, Offset(9));
+    }
+
+    #[tokio::test]
     async fn a_lane_with_an_older_turn_does_not_take_the_follow_from_the_newest() {
         let (_lone, partition) = follower().await;
         let acks = Arc::new(AckQueue::default());

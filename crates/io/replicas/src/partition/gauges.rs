@@ -11,7 +11,7 @@ use std::time::Duration;
 use parking_lot::MutexGuard;
 use types::{Offset, TimestampMs};
 
-use super::partition::{Role, State};
+use super::partition::{Partition, Role, State};
 
 /// A replica's offsets and role, for metrics. The values are read one by one, so an append may happen between two of
 /// them.
@@ -145,15 +145,15 @@ impl SharedGauges {
 /// Holds a partition's lock. Before it unlocks, it updates the copies of the offsets that metrics read (GAUGE-1).
 pub(super) struct StateGuard<'a> {
     state: MutexGuard<'a, State>,
-    gauges: &'a SharedGauges,
+    partition: &'a Partition,
     changed: bool,
 }
 
 impl<'a> StateGuard<'a> {
-    pub(super) fn new(state: MutexGuard<'a, State>, gauges: &'a SharedGauges) -> Self {
+    pub(super) fn new(state: MutexGuard<'a, State>, partition: &'a Partition) -> Self {
         Self {
             state,
-            gauges,
+            partition,
             changed: false,
         }
     }
@@ -166,7 +166,8 @@ impl<'a> StateGuard<'a> {
 
     fn publish(&mut self) {
         if std::mem::take(&mut self.changed) {
-            self.gauges.store(&self.state);
+            self.partition.gauges.store(&self.state);
+            self.partition.note_activity(&mut self.state);
         }
     }
 }

@@ -120,7 +120,8 @@ impl Partition {
         let (mut reply, wakes) = {
             let mut state = self.lock();
             let state = &mut *state;
-            let unclean_election = state.follows_unclean_election(request.last_epoch);
+            // A leader with a gap also lacks committed records, so its followers must set theirs aside (KEPT-1).
+            let unclean_election = state.follows_unclean_election(request.last_epoch) || state.has_any_gap();
             // A follower below the log start offset is told to restart there.
             let offset = if self.may_have_skipped_ahead(state, request) || state.restarts_follower(request) {
                 Offset(-1)
@@ -175,6 +176,8 @@ impl Partition {
                     }
                 }
                 FollowAnswer::Append(offset) => {
+                    // A vector would grow to four slots at once.
+                    state.slots.reserve_exact(1);
                     state.slots.push(FollowSlot {
                         replica: request.replica,
                         follow_id: request.follow_id,

@@ -7,6 +7,7 @@
 //! `leader_side` serves followers, `follower_side` writes what the leader sends. `append` and `read` serve clients.
 
 mod ack_queue;
+mod activity;
 mod append;
 mod cleaning;
 mod damage;
@@ -43,6 +44,7 @@ mod wakes;
 mod writer;
 
 pub(crate) use ack_queue::AckQueue;
+pub(crate) use activity::{Activity, LogOffsets};
 pub use append::{AppendError, Appended};
 pub use deletion::DeleteRecordsError;
 pub(crate) use follower_side::FollowTurn;

@@ -20,6 +20,7 @@ use tokio::sync::Notify;
 use types::{BrokerId, EpochEnd, LeaderEpoch, Offset, PartitionEpoch, TimestampMs, TopicIdPartition, TopicName};
 
 use super::ack_queue::AckQueue;
+use super::activity::LogOffsets;
 use super::deletion::RetentionPoints;
 use super::gauges::{ReplicaGauges, SharedGauges, StateGuard};
 use super::leader_side::FollowSlot;
@@ -51,7 +52,7 @@ impl Role {
 #[derive(Debug)]
 pub struct ReplicaDisk {
     /// The open log.
-    pub log: Log,
+    pub log: Box<Log>,
     /// Index of the data directory in `log.dirs`.
     pub directory: usize,
     /// Whether the data directory is healthy, full or offline.
@@ -99,13 +100,13 @@ pub struct Partition {
     /// Held during a compaction pass or a repair, because both write new segments under the same names.
     pub(crate) rewriting: tokio::sync::Mutex<()>,
     traffic: Arc<TopicTraffic>,
-    gauges: SharedGauges,
+    pub(super) gauges: SharedGauges,
     state: Mutex<State>,
 }
 
 pub(super) struct State {
     pub(super) role: Role,
-    pub(super) log: Log,
+    pub(super) log: Box<Log>,
     /// Health of the log's directory.
     pub(super) health: Arc<DirectoryHealth>,
     pub(super) settings: Arc<PartitionSettings>,
@@ -127,6 +128,10 @@ pub(super) struct State {
     pub(super) refused_at: Option<TimestampMs>,
     /// The log end offset at the previous call of `release_old`, which runs after each periodic sync.
     pub(super) end_at_round: Offset,
+    /// Whether the periodic tasks visit this replica (IDLE-1).
+    pub(super) is_busy: bool,
+    /// The offsets for the checkpoints, as of the last change (IDLE-2).
+    pub(super) offsets: LogOffsets,
     pub(super) retention: RetentionPoints,
     /// The log start offset in the checkpoint file.
     pub(super) checkpointed_log_start: Offset,
@@ -199,7 +204,7 @@ impl Partition {
         topic: TopicName,
         shared: Arc<BrokerShared>,
         disk: ReplicaDisk,
-        settings: PartitionSettings,
+        settings: Arc<PartitionSettings>,
         high_watermark: Offset,
     ) -> Arc<Self> {
         let ReplicaDisk {
@@ -213,7 +218,6 @@ impl Partition {
         // needn't start at sequence 0.
         log.may_have_forgotten_producers_below(shared.image.load().next_producer_id());
         let high_watermark = high_watermark.max(log.log_start_offset()).min(log.log_end_offset());
-        let settings = Arc::new(settings);
         let state = State {
             role: Role::Follower(FollowerState::new(LeaderEpoch::NONE, None, high_watermark)),
             retention: RetentionPoints::default(),
@@ -224,6 +228,9 @@ impl Partition {
             mirroring: Mirroring::Never,
             resigned_in: None,
             tier: TierState::default(),
+            end_at_round: log.log_end_offset(),
+            is_busy: false,
+            offsets: LogOffsets::of(&log, high_watermark),
             log,
             health: Arc::clone(&health),
             settings: Arc::clone(&settings),
@@ -236,7 +243,6 @@ impl Partition {
             acks: None,
             proposal: None,
             refused_at: None,
-            end_at_round: Offset::ZERO,
             retired: false,
         };
         Arc::new(Self {
@@ -281,11 +287,11 @@ impl Partition {
     }
 
     pub(super) fn lock(&self) -> StateGuard<'_> {
-        StateGuard::new(self.state.lock(), &self.gauges)
+        StateGuard::new(self.state.lock(), self)
     }
 
     pub(super) fn try_lock_for(&self, wait: Duration) -> Option<StateGuard<'_>> {
-        Some(StateGuard::new(self.state.try_lock_for(wait)?, &self.gauges))
+        Some(StateGuard::new(self.state.try_lock_for(wait)?, self))
     }
 
     /// Offsets and role.
@@ -335,19 +341,6 @@ impl Partition {
         self.log_starts.notify_waiters();
         self.run(wakes);
         self.leave_full_behind();
-    }
-
-    /// Frees the cached batches that were appended before the previous call. Consumers that keep up have read them by
-    /// now. An idle log frees all of its buffers.
-    pub fn release_old(&self) {
-        let mut state = self.lock();
-        let end = state.log.log_end_offset();
-        let before = std::mem::replace(&mut state.end_at_round, end);
-        if before == end {
-            state.log.release_idle();
-        } else {
-            state.log.release_tail_below(before);
-        }
     }
 
     /// The ISR change that this leader has proposed, if the controller hasn't committed or refused it yet.

@@ -93,6 +93,11 @@ impl FollowProgress {
         self.truncations <= QUICK_TRUNCATIONS
     }
 
+    /// Whether replication has failed, or the leader has more records.
+    pub(super) fn is_waiting(&self, log_end: Offset) -> bool {
+        self.setback.is_some() || log_end < self.leader_log_end
+    }
+
     fn pause(&self) -> Duration {
         let doublings = self.failures.saturating_sub(QUICK_FAILURES);
         PAUSE_MIN.saturating_mul(2_u32.saturating_pow(doublings)).min(PAUSE_MAX)
@@ -123,7 +128,7 @@ impl Partition {
         let log_end = state.log.log_end_offset();
         let Role::Follower(follower) = &state.role else { return };
         let Some(leader) = follower.leader else { return };
-        if state.progress.setback.is_none() && log_end >= state.progress.leader_log_end {
+        if !state.progress.is_waiting(log_end) {
             return;
         }
         let state = &mut *state;
@@ -136,6 +141,10 @@ impl Partition {
                 throttled if throttled.by_leader || throttled.by_follower => {
                     ("a replication throttle lets no records pass", SILENT)
                 }
+                _ if self.shared.image.load().running_move(self.id).is_some() => (
+                    "the leader sends no records, or klamm.balance.bytes.per.second is too low",
+                    SILENT,
+                ),
                 _ => ("the leader sends no records", SILENT),
             },
         };
@@ -143,7 +152,10 @@ impl Partition {
             return;
         }
         let name = self.name();
-        if !matches!(progress.setback, Some(Setback::Shared(_))) && self.failures.is_due() {
+        if !matches!(progress.setback, Some(Setback::Shared(_)))
+            && self.failures.is_due()
+            && (!self.shared.findings.are_many() || self.shared.stuck_followers.is_due())
+        {
             logging::warn!(partition = name, %leader, log_end_offset = %log_end, reason, "replication makes no progress");
         }
         let finding = Finding {

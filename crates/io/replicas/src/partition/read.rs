@@ -65,6 +65,9 @@ pub enum ReadError {
     /// The disk failed, or the log is damaged at the requested offset.
     #[error(transparent)]
     Log(#[from] LogError),
+    /// The offset is between the tiered records and the leader's log.
+    #[error("neither the tier nor the leader has offset {0}")]
+    Gap(Offset),
 }
 
 /// Wakes a Fetch request that waits for new records in one or several partitions.
@@ -127,7 +130,11 @@ impl Partition {
                 PreparedRead::Ready(outcome) => outcome,
                 PreparedRead::File(file) => match self.noting_damage(file.run_cached())? {
                     Some(outcome) => outcome,
-                    None => self.noting_damage(pool.run(move || file.run()).await.ok_or(ReadRefusal::NotLeader)?)?,
+                    None => {
+                        let read = pool.run(move || file.run()).await.ok_or(ReadRefusal::NotLeader)?;
+                        self.note_file_read();
+                        self.noting_damage(read)?
+                    }
                 },
             };
             read = match wanted.continuation(&outcome) {
@@ -227,11 +234,12 @@ impl Partition {
                 result.remote = Some(RemoteRead { mark, offsets });
                 return Ok((result, None));
             }
-            // A follower's mark may be old. The leader has deleted the records between the tier and its local log.
+            // A follower's mark may be old.
             view.check_leader(None)?;
+            return Err(ReadError::Gap(readable.start));
         }
         let wanted = storage::ReadRequest {
-            from: readable.start.max(local_start),
+            from: readable.start,
             max_bytes: request.max_bytes,
             up_to: readable.end,
             min_one_batch: request.min_one,

@@ -125,6 +125,7 @@ impl Partition {
             state.health = Arc::clone(&place.health);
             self.health.store(place.health);
             self.directory.store(place.directory, Ordering::Release);
+            self.shared.activity.outdate(place.directory, &storage::Checkpoint::ALL);
             self.checkpoint_log_start(&state);
             flushes
         };

@@ -7,6 +7,7 @@ use std::time::Duration;
 use partition::{FollowerState, IsrChange, LeaderState, LeadershipStart};
 use types::{BrokerId, LeaderEpoch, Offset};
 
+use metadata::levels::Level;
 use metadata::{LeaderRecovery, PartitionRegistration};
 
 use super::PartitionSettings;
@@ -67,13 +68,16 @@ impl Partition {
             let is_elected = registration.leader == Some(local);
             state.tier.awaited = (is_elected && !state.may_lead(registration)).then_some(registration.leader_epoch);
             let (wakes, change) = if state.tier.awaited.is_some() {
+                self.shared.any_recovery.store(true, Ordering::Release);
                 state.follow(&PartitionRegistration {
                     leader: None,
                     ..registration.clone()
                 })
             } else if is_elected {
                 self.count_isr_change(&state.role, &registration.isr);
-                self.lead(&mut state, registration, now)
+                let (mut wakes, change) = self.lead(&mut state, registration, now);
+                wakes.merge(self.note_adding(&mut state, registration));
+                (wakes, change)
             } else {
                 state.follow(registration)
             };
@@ -165,6 +169,21 @@ impl Partition {
         (wakes, RoleChange::Leads { newly: true })
     }
 
+    /// Keeps the replicas that are being added out of the effective min ISR. A controller of 0.2 counts them, and may have
+    /// left an ELR, whose members must not miss a committed record (HW).
+    fn note_adding(&self, state: &mut State, registration: &PartitionRegistration) -> Wakes {
+        let applies = !registration.adding.is_empty()
+            && registration.elr.is_empty()
+            && self.shared.image.load().level() >= Level::BALANCE;
+        match &mut state.role {
+            Role::Leader(leader) if applies => {
+                let effects = leader.on_adding(registration.adding.len());
+                state.settle(effects)
+            }
+            _ => Wakes::default(),
+        }
+    }
+
     /// Proposes to remove a follower from the ISR if that follower has fallen behind and its log directory is full
     /// (rule ISR-5).
     pub(super) fn leave_full_behind(&self) {
@@ -204,8 +223,8 @@ impl Partition {
     }
 
     /// Applies a changed topic configuration.
-    pub fn apply_settings(&self, settings: PartitionSettings) {
-        let settings = Arc::new(settings);
+    pub fn apply_settings(&self, settings: impl Into<Arc<PartitionSettings>>) {
+        let settings: Arc<PartitionSettings> = settings.into();
         self.uncleanable.store(false, Ordering::Release);
         let wakes = {
             let mut state = self.lock();

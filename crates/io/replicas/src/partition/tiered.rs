@@ -69,6 +69,8 @@ pub struct TierStatus {
     pub log_start: Offset,
     /// The first offset of the local log.
     pub local_start: Offset,
+    /// The offsets between the tiered end and the local log, if there are any.
+    pub gap: Option<Range<Offset>>,
     /// Last stable offset.
     pub last_stable_offset: Offset,
     /// High watermark.
@@ -96,6 +98,7 @@ impl Partition {
             continues_mark: state.uploaded_end().is_some(),
             log_start: view.log_start_offset,
             local_start: state.log.log_start_offset(),
+            gap: state.gap(),
             last_stable_offset: view.last_stable_offset,
             high_watermark: view.high_watermark,
             removal_horizon: state.log.removal_horizon(),
@@ -155,7 +158,9 @@ impl Partition {
         if self.shared.copies && from < stable {
             let since = *state.tier.waiting_since.get_or_insert(now);
             let open = end.map_or(from, |end| end.max(from))..stable;
-            if now.since(since) >= PIECE_AGE_MS || state.bytes_in(open) >= PIECE_BYTES {
+            // No journal can pass a gap, so the points may be incomplete until a piece has.
+            let is_at_gap = state.gap().is_some_and(|gap| gap.contains(&from));
+            if is_at_gap || now.since(since) >= PIECE_AGE_MS || state.bytes_in(open) >= PIECE_BYTES {
                 end = Some(stable);
             }
         }
@@ -179,7 +184,10 @@ impl Partition {
             first_offset: aborted.first_offset.0,
             last_offset: aborted.last_offset.0,
         });
-        is_known.then(|| (aborted.collect(), producers_before(&state.log, offsets.end)))
+        let producers = is_known.then(|| state.log.producers().clone())?;
+        let aborted = aborted.collect();
+        drop(state);
+        Some((aborted, encode_snapshot(&producers.before(offsets.end)).into()))
     }
 
     /// Compaction stays below this offset, so that the copy misses no tombstone. It waits altogether while there are
@@ -203,6 +211,16 @@ impl State {
     /// The mark, if replicas may lack records that the bucket has.
     pub(super) fn remote(&self) -> Option<&Arc<TierMark>> {
         self.tier.mark.as_ref().filter(|mark| mark.has_remote())
+    }
+
+    /// The offsets between the tiered end and the local log. A leader has lost them. A follower may only have an old mark.
+    pub(super) fn gap(&self) -> Option<Range<Offset>> {
+        Some(Offset(self.remote()?.tiered_end)..self.log.log_start_offset()).filter(|gap| !gap.is_empty())
+    }
+
+    /// Whether records are missing below the local log, or among the tiered pieces.
+    pub(super) fn has_any_gap(&self) -> bool {
+        self.gap().is_some() || self.remote().is_some_and(|mark| mark.gap_end > mark.start_offset)
     }
 
     /// The first offset anywhere (TIER-3).
@@ -314,3 +332,7 @@ impl State {
 pub(super) fn producers_before(log: &Log, offset: Offset) -> Bytes {
     encode_snapshot(&log.producers().before(offset)).into()
 }
+
+#[cfg(test)]
+#[path = "tiered_tests.rs"]
+mod tests;

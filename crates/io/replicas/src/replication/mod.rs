@@ -14,6 +14,7 @@
 
 mod follower_side;
 mod leader_side;
+mod move_throttle;
 mod throttle;
 
 pub use follower_side::ReplicaFetchers;

@@ -7,18 +7,22 @@
 //!   The leader sends a replica with this throttle one message at a time, so that the follower discards few bytes when
 //!   it pauses.
 //!
+//! A replica that the balancer adds has the throttle of `move_throttle` instead.
+//!
 //! THR-1: a throttle never delays a replica in the maximal ISR, because the high watermark waits for that replica.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use config::BrokerDefaults;
+use metadata::MetadataImage;
 use parking_lot::Mutex;
 use quota::{TokenBucket, Windows};
 use rpc::proto::Push;
 use tokio::time::Instant;
 use types::{BrokerId, Offset, TimestampMs};
 
+use super::move_throttle::MoveThrottle;
 use crate::manager::ReplicaManager;
 use crate::partition::Partition;
 
@@ -67,7 +71,11 @@ impl Throttle {
                 .or_else(|| Some(text.trim().parse::<f64>().ok()? as u64))
         };
         let rate = configs.get(self.rate_key).and_then(rate);
-        self.rate.store(rate.unwrap_or(UNLIMITED), Ordering::Relaxed);
+        self.set_rate(rate.unwrap_or(UNLIMITED));
+    }
+
+    pub(super) fn set_rate(&self, bytes_per_second: u64) {
+        self.rate.store(bytes_per_second, Ordering::Relaxed);
     }
 
     #[expect(clippy::cast_precision_loss, reason = "very large rates needn't be exact")]
@@ -111,6 +119,8 @@ impl Throttle {
 pub(crate) struct Throttles {
     sending: Throttle,
     taking: Throttle,
+    moves_out: MoveThrottle,
+    moves_in: MoveThrottle,
     mirroring: Throttle,
     uploading: Throttle,
     downloading: Throttle,
@@ -123,6 +133,8 @@ impl Default for Throttles {
         Self {
             sending: Throttle::new("leader.replication.throttled.rate"),
             taking: Throttle::new("follower.replication.throttled.rate"),
+            moves_out: MoveThrottle::default(),
+            moves_in: MoveThrottle::default(),
             mirroring: Throttle::new("mirror.replication.throttled.rate"),
             uploading: Throttle::new("remote.log.manager.copy.max.bytes.per.second"),
             downloading: Throttle::new("remote.log.manager.fetch.max.bytes.per.second"),
@@ -132,6 +144,12 @@ impl Default for Throttles {
 }
 
 impl Throttles {
+    /// Reads the balancer's moves from and to the broker `local`.
+    pub(crate) fn follow_moves(&self, image: &MetadataImage, local: BrokerId) {
+        self.moves_out.follow(image, |leader, _| leader == Some(local));
+        self.moves_in.follow(image, |_, replica| replica == local);
+    }
+
     /// Reads the rates from the broker's configuration.
     pub(crate) fn configure(&self, configs: &BrokerDefaults) {
         for throttle in [
@@ -154,6 +172,8 @@ pub(crate) enum Sending {
     Free,
     /// The leader may send, and the bytes count towards the throttle.
     Counted,
+    /// The leader may send, and the push belongs to a move of the balancer.
+    Moved,
     /// The leader must wait this long, or until the follower sends an acknowledgement.
     Held(Duration),
 }
@@ -161,12 +181,15 @@ pub(crate) enum Sending {
 impl ReplicaManager {
     /// Whether the leader may send more records of `partition` to the broker `replica`. `in_flight` returns the bytes
     /// that this follower hasn't acknowledged yet.
-    pub(crate) fn sending(
-        &self,
-        partition: &Partition,
-        replica: BrokerId,
-        in_flight: impl FnOnce() -> usize,
-    ) -> Sending {
+    pub(crate) fn sending(&self, partition: &Partition, replica: BrokerId, in_flight: impl Fn() -> usize) -> Sending {
+        let moves = &self.throttles.moves_out;
+        match moves.applies_to((partition.id(), replica)) {
+            None => {}
+            Some(_) if partition.counts(replica) => return Sending::Free,
+            Some(false) => return Sending::Moved,
+            Some(true) if in_flight() > 0 => return Sending::Held(SLICE),
+            Some(true) => return moves.wait().map_or(Sending::Moved, Sending::Held),
+        }
         let throttled = partition.throttled(self.shared().local, replica);
         if !(throttled.by_leader || throttled.by_follower) || partition.counts(replica) {
             return Sending::Free;
@@ -195,22 +218,29 @@ impl ReplicaManager {
         self.throttles.downloading.pass(bytes).await;
     }
 
-    /// Counts bytes that were sent to a throttled replica.
-    pub(crate) fn sent(&self, bytes: usize) {
-        self.throttles.sending.take(bytes);
+    /// Counts a push towards the throttle that has let it pass.
+    pub(crate) fn sent(&self, sending: Sending, partition: &Partition, replica: BrokerId, push: &Push) {
+        match sending {
+            Sending::Counted => self.throttles.sending.take(push.records.len()),
+            Sending::Moved => self.throttles.moves_out.count((partition.id(), replica), push),
+            Sending::Free | Sending::Held(_) => {}
+        }
     }
 
     /// Counts batches from the leader towards the follower throttle. Returns how long to pause, see
     /// [`Self::must_wait`].
     pub(crate) fn taken(&self, partition: &Partition, push: &Push, log_end: Offset) -> Option<Duration> {
         let local = self.shared().local;
-        if !partition.throttled(local, local).by_follower {
+        let is_moved = self.throttles.moves_in.applies_to((partition.id(), local)).is_some();
+        if !is_moved && !partition.throttled(local, local).by_follower {
             return None;
         }
         // A replica that has reached the high watermark may be in the ISR, even if this broker's metadata doesn't show
         // that yet. So it isn't throttled (THR-1).
         partition.set_behind(log_end.0 < push.high_watermark);
-        if push.base_offset < push.high_watermark {
+        if is_moved {
+            self.throttles.moves_in.count((partition.id(), local), push);
+        } else if push.base_offset < push.high_watermark {
             self.throttles.taking.take(push.records.len());
         }
         self.must_wait(partition)
@@ -223,6 +253,11 @@ impl ReplicaManager {
             return Some(Duration::from_secs(1));
         }
         let local = self.shared().local;
+        if let Some(applies) = self.throttles.moves_in.applies_to((partition.id(), local)) {
+            // A small replica arrives in one push, so it must wait before its first request.
+            let is_behind = partition.is_behind() || partition.gauges().size_bytes == 0;
+            return self.throttles.moves_in.wait().filter(|_| applies && is_behind);
+        }
         if !partition.throttled(local, local).by_follower || !partition.is_behind() {
             return None;
         }

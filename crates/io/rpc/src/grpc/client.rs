@@ -36,6 +36,9 @@ use crate::proto::{
 enum Purpose {
     Raft,
     Control,
+    /// A broker's heartbeats and metadata. A connection runs on the runtime that opens it, so one that is shared with
+    /// other calls could make heartbeats wait for the threads that serve clients.
+    Session,
     Tail,
     CatchUp,
     /// The calls of transactions and of share groups.
@@ -83,7 +86,7 @@ impl GrpcNetwork {
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
             .keep_alive_while_idle(true);
         let login = match purpose {
-            Purpose::Raft | Purpose::Control => self.to_controllers.clone(),
+            Purpose::Raft | Purpose::Control | Purpose::Session => self.to_controllers.clone(),
             Purpose::Tail | Purpose::CatchUp | Purpose::Calls => self.to_brokers.clone(),
         };
         let channel = endpoint.connect_with_connector_lazy(Dialer {
@@ -204,10 +207,10 @@ impl Network for GrpcNetwork {
         to: &PeerAddress,
         deadline: Duration,
     ) -> Result<Link<BrokerToController, ControllerToBroker>, NetworkError> {
-        let mut client = sized!(ControllerClient::new(self.channel(to, Purpose::Control)?));
+        let mut client = sized!(ControllerClient::new(self.channel(to, Purpose::Session)?));
         let (tx, rx) = mpsc::channel(Link::<BrokerToController, ()>::DEPTH);
         let call = client.session(ReceiverStream::new(rx));
-        let stream = self.within(to, Purpose::Control, deadline, call).await?.into_inner();
+        let stream = self.within(to, Purpose::Session, deadline, call).await?.into_inner();
         let rx = LinkReceiver::of_stream(stream);
         Ok(Link { tx, rx })
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use types::{TopicPartition, Uuid};
 
-use crate::atomic_file::{create_dir_durably, ignore_not_found};
+use crate::atomic_file::{create_dir_durably, ignore_not_found, write_beside};
 use crate::descriptors::waiting_for_descriptors;
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, PartitionDirectory, partition_directory};
@@ -18,6 +18,7 @@ use crate::guarded_file_system::GuardedFileSystem;
 use crate::log::read_topic_id;
 
 const LOCK_FILE_NAME: &str = ".lock";
+const PROBE_FILE_NAME: &str = "klamm.probe";
 
 /// A log directory. It stays locked against other processes until this value is dropped.
 #[derive(Debug)]
@@ -173,23 +174,51 @@ impl LogDirectory {
     /// # Errors
     /// `Storage` if the directory can't be listed, or a partition's `partition.metadata` can't be read.
     pub fn partitions(&self) -> Result<Vec<PartitionDirectory>, DirectoryError> {
-        let mut found = Vec::new();
-        for name in self.file_system.read_dir(&self.path).during("list", &self.path)? {
-            let Some(partition) = partition_directory::parse(&name) else {
-                continue;
-            };
-            let path = self.path.join(&name);
-            if !self.file_system.is_dir(&path).during("stat", &path)? {
-                continue;
-            }
-            let topic_id = read_topic_id(&*self.file_system, &path).during("read", &path.join(PARTITION_METADATA))?;
-            found.push(PartitionDirectory {
-                partition,
-                topic_id,
-                path,
-            });
-        }
-        Ok(found)
+        let names = self.names()?;
+        names
+            .iter()
+            .filter_map(|name| self.partition_named(name).transpose())
+            .collect()
+    }
+
+    /// The names of everything in this directory, sorted.
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be listed.
+    pub fn names(&self) -> Result<Vec<String>, DirectoryError> {
+        self.file_system.read_dir(&self.path).during("list", &self.path)
+    }
+
+    /// The partition whose directory has this name. `None` if there is no such directory, or it isn't a partition's.
+    ///
+    /// # Errors
+    /// `Storage` if its `partition.metadata` can't be read.
+    pub fn partition_named(&self, name: &str) -> Result<Option<PartitionDirectory>, DirectoryError> {
+        let Some(partition) = partition_directory::parse(name) else {
+            return Ok(None);
+        };
+        let path = self.path.join(name);
+        let topic_id = match read_topic_id(&*self.file_system, &path) {
+            Ok(Some(topic_id)) => Some(topic_id),
+            _ if !self.file_system.is_dir(&path).during("stat", &path)? => return Ok(None),
+            other => other.during("read", &path.join(PARTITION_METADATA))?,
+        };
+        Ok(Some(PartitionDirectory {
+            partition,
+            topic_id,
+            path,
+        }))
+    }
+
+    /// Writes, syncs and removes a small file, so that [`LogDirectory::health`] learns of a failed or full disk.
+    ///
+    /// # Errors
+    /// `Storage` if one of these steps fails.
+    pub fn probe(&self) -> Result<(), DirectoryError> {
+        let path = self.path.join(PROBE_FILE_NAME);
+        let written = write_beside(self.file_system(), &path, b"probe\n").during("write", &path)?;
+        self.file_system.remove_file(&written).during("remove", &written)?;
+        self.sync_names()
     }
 
     /// Renames the directories of deleted or stray partitions, durably, so that new partitions can use the names. The

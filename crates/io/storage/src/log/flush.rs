@@ -274,8 +274,11 @@ impl Log {
     /// # Errors
     /// `Storage` if a file can't be written or synced. `Poisoned` if an earlier write or sync failed.
     pub fn close_clean(&mut self) -> Result<Offset, LogError> {
-        self.write_derived()?;
-        self.durability.on_names_changed();
+        // A log that never had a record needs no derived files. Once its directory is durable, closing it costs nothing.
+        if self.log_end_offset > Offset::ZERO || self.durability.truncations() > 0 {
+            self.write_derived()?;
+            self.durability.on_names_changed();
+        }
         self.flush_now()?;
         Ok(self.recovery_point())
     }

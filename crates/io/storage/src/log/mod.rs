@@ -12,6 +12,7 @@ mod durability;
 mod epoch_cache;
 mod flush;
 mod lazy_file;
+mod listed_directory;
 mod missing_segments;
 mod open;
 mod open_files;

@@ -18,6 +18,7 @@ use crate::log::compaction::cleaner_progress::CleanerProgress;
 use crate::log::damage::KnownDamage;
 use crate::log::derived::Proofs;
 use crate::log::durability::Durability;
+use crate::log::listed_directory::ListedDirectory;
 use crate::log::producers::LogProducers;
 use crate::log::read_cache::ReadCache;
 use crate::log::segments::Segments;
@@ -70,14 +71,47 @@ impl Log {
         config: LogConfig,
         input: OpenInput,
     ) -> Result<Self, LogError> {
-        let files = LogFiles::new(file_system, directory);
-        let fs = files.fs();
-        let found = fs.exists(directory).during("stat", directory)?;
-        if !found {
-            fs.create_dir_all(directory).during("create", directory)?;
+        if file_system.exists(directory).during("stat", directory)? {
+            check_topic_id(&*file_system, directory, topic_id)?;
+            return Self::open_existing(file_system, directory, topic_id, config, input);
         }
+        file_system.create_dir_all(directory).during("create", directory)?;
+        Self::load(LogFiles::new(file_system, directory), false, topic_id, config, input)
+    }
+
+    /// As [`Log::open`], for a caller that has just read `topic_id` from this directory.
+    ///
+    /// # Errors
+    /// `Storage` if a file can't be read, created or repaired.
+    pub fn open_existing(
+        file_system: Arc<dyn FileSystem>,
+        directory: &Path,
+        topic_id: TopicId,
+        config: LogConfig,
+        input: OpenInput,
+    ) -> Result<Self, LogError> {
+        let listed = ListedDirectory::read(Arc::clone(&file_system), directory).during("list", directory)?;
+        let mut log = Self::load(
+            LogFiles::new(Arc::new(listed), directory),
+            true,
+            topic_id,
+            config,
+            input,
+        )?;
+        log.files = log.files.on(file_system);
+        Ok(log)
+    }
+
+    /// Builds the log from its directory. Unless it was `found`, the directory is new and empty.
+    fn load(
+        files: LogFiles,
+        found: bool,
+        topic_id: TopicId,
+        config: LogConfig,
+        input: OpenInput,
+    ) -> Result<Self, LogError> {
+        let (fs, directory) = (files.fs(), files.directory());
         let (bases, epochs, proofs) = if found {
-            check_topic_id(fs, directory, topic_id)?;
             if input.distrusts_cache {
                 partition_metadata::write_again(fs, directory, topic_id)?;
             }
@@ -118,6 +152,17 @@ impl Log {
             config,
             files,
         };
+        if !found
+            && input
+                == (OpenInput {
+                    now: input.now,
+                    ..OpenInput::default()
+                })
+        {
+            // A new log without checkpointed offsets has nothing to restore.
+            log.close_synced_file();
+            return Ok(log);
+        }
         let interrupted = found && log.truncation_is_pending()?;
         if found && !interrupted {
             log.check_last_segment(bases.last().copied())?;

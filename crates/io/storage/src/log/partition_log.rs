@@ -204,6 +204,12 @@ impl Log {
         self.close_synced_file();
     }
 
+    /// Whether [`Self::release_idle`] has a file to close, or a segment awaits the check of its indexes.
+    #[must_use]
+    pub fn has_upkeep(&self) -> bool {
+        self.segments.active().opened_file().is_some() || self.reads.has_file() || self.files.suspects().any()
+    }
+
     /// Whether an earlier write or sync failed.
     #[must_use]
     pub fn is_poisoned(&self) -> bool {

@@ -28,7 +28,10 @@ fn parse(text: &str) -> Option<TopicId> {
 pub(crate) fn write(file_system: &dyn FileSystem, directory: &Path, topic_id: TopicId) -> Result<(), LogError> {
     let path = directory.join(PARTITION_METADATA);
     let file = file_system.open(&path, OpenMode::CREATE).during("create", &path)?;
-    file.set_len(0).during("truncate", &path)?;
+    // ext4 writes a truncated file to the disk as soon as it is closed, which slows the creation of many partitions.
+    if !file.is_empty().during("stat", &path)? {
+        file.set_len(0).during("truncate", &path)?;
+    }
     file.write_all_at(text(topic_id).as_bytes(), 0).during("write", &path)
 }
 

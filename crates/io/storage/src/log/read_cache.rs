@@ -54,6 +54,10 @@ impl ReadCache {
         self.0.lock().is_outdated
     }
 
+    pub(crate) fn has_file(&self) -> bool {
+        self.0.lock().file.is_some()
+    }
+
     pub(crate) fn file(&self, segment: Offset) -> Option<Arc<dyn File>> {
         let content = self.0.lock();
         let (_, file) = content

@@ -1,6 +1,6 @@
 //! Looks up the definition of a broker configuration key by its name.
 
-use super::{groups, log, network, nodes, replication, security, tiered, transactions};
+use super::{balance, groups, log, network, nodes, replication, security, tiered, transactions};
 use crate::key::ConfigKey;
 use crate::nearest::nearest;
 use crate::table::find;
@@ -12,6 +12,7 @@ pub const BROKER_TABLES: &[&[ConfigKey]] = &[
     network::KEYS,
     log::KEYS,
     replication::KEYS,
+    balance::KEYS,
     groups::KEYS,
     transactions::KEYS,
     security::KEYS,

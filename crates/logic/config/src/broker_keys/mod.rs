@@ -4,6 +4,7 @@
 //! `differences::DEFAULTS`. A key marked `Accepts` is validated, stored and returned by DescribeConfigs, but has no
 //! effect. The module `without_effect` says what to use instead.
 
+mod balance;
 mod groups;
 mod log;
 mod lookup;

@@ -49,7 +49,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The first controllers of a new cluster, as id@host:port, separated by commas.";
     "controller.socket.timeout.ms": Int = "30000", Any; ReadOnly Accepts;
         "The socket timeout of connections from brokers to controllers.";
-    "cordoned.log.dirs": List = "", List; PerBroker Accepts;
+    "cordoned.log.dirs": List = "", List; PerBroker Acts;
         "Log directories that get no new partitions; * means all of them.";
     "initial.broker.registration.timeout.ms": Int = "2147483647", Any; ReadOnly Acts;
         "How long a starting broker tries to register before it stops.";

@@ -156,6 +156,12 @@ impl ServerConfig {
                 format!("{value} can't be loaded, so consumers fetch from leaders; use {RACK_AWARE_SELECTOR}");
             reader.doubtful("replica.selector.class", message);
         }
+        for key in ["klamm.broker.mode", "klamm.broker.remove", "klamm.broker.replacement"] {
+            if reader.given(key).is_some() {
+                let message = "it has no effect in a file: run `klamm cluster maintenance`, `drain` or `replace`";
+                reader.doubtful(key, message);
+            }
+        }
         let (advertised, voters) = (&self.listeners.advertised, &self.quorum.voters);
         if let Some(listener) = advertised.first()
             && advertised.iter().all(|listener| listener.endpoint.is_loopback())

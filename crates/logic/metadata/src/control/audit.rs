@@ -8,7 +8,9 @@ use sasl::scram::ScramMechanism;
 
 use crate::proto::control_request::Request;
 use crate::proto::metadata_record::Record;
-use crate::proto::{AccessControlEntry, ClientQuota, Config, ConfigResourceType, ControlRequest, MetadataRecord};
+use crate::proto::{
+    AccessControlEntry, BalanceAction, ClientQuota, Config, ConfigResourceType, ControlRequest, MetadataRecord,
+};
 
 /// A committed change, with the client that asked for it. Its texts come from clients, so a log must escape them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,16 +38,32 @@ pub(super) fn audited_changes(request: &ControlRequest, records: &[MetadataRecor
     let principal = |user: &str| format!("User:{user:.NAME_BYTES_MAX$}");
     let sender = match &request.request {
         Some(Request::ChangeMirror(change)) => format!("mirror {}", change.name),
+        Some(Request::BalancerStep(_)) => "the balancer".to_owned(),
         _ => "unknown".to_owned(),
     };
     let described = records.iter().filter_map(|record| describe(record.record.as_ref()?));
-    let changes = described.map(|(event, subject)| AuditedChange {
-        event,
-        subject,
-        principal: origin.map_or_else(|| sender.clone(), |origin| principal(&origin.user)),
-        host: origin.map(|origin| origin.host.clone()),
-    });
+    let changes = described
+        .chain(balance_call(request))
+        .map(|(event, subject)| AuditedChange {
+            event,
+            subject,
+            principal: origin.map_or_else(|| sender.clone(), |origin| principal(&origin.user)),
+            host: origin.map(|origin| origin.host.clone()),
+        });
     changes.collect()
+}
+
+/// The other actions of the balancer are changes of a broker's configuration.
+fn balance_call(request: &ControlRequest) -> Option<(&'static str, String)> {
+    let Some(Request::Balance(call)) = &request.request else {
+        return None;
+    };
+    let event = match call.action() {
+        BalanceAction::Balance => "requested a balance",
+        BalanceAction::Cancel => "cancelled a balance",
+        _ => return None,
+    };
+    (!call.dry_run).then(|| (event, "the cluster".to_owned()))
 }
 
 fn describe(record: &Record) -> Option<(&'static str, String)> {

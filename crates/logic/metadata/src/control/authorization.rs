@@ -128,6 +128,7 @@ impl<'a> Permissions<'a> {
             Request::AlterConfigs(request) => {
                 return Ok(retain(&mut request.resources, |item| self.check_config(item)));
             }
+            Request::Balance(call) if call.is_read_only() => self.check(Operation::Describe, Resource::CLUSTER),
             Request::AlterClientQuotas(_) => self.check(Operation::AlterConfigs, Resource::CLUSTER),
             Request::CreateToken(token) if token.owner != self.principal.name => {
                 let (resource_type, name) = (ResourceType::User, &format!("User:{}", token.owner));

@@ -66,6 +66,7 @@ fn is_whole_or_nothing(request: &ControlRequest) -> bool {
                 | Request::CreatePartitions(_)
                 | Request::RescueTopic(_)
                 | Request::ChangeMirror(_)
+                | Request::BalancerStep(_)
                 | Request::CreateAcls(_)
                 | Request::DeleteAcls(_)
                 | Request::AlterScramCredentials(_)

@@ -3,6 +3,7 @@
 
 use types::ErrorCode;
 
+use super::balance::founding_record;
 use super::{ApiError, ControlContext, Decision};
 use crate::image::{ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, config_record};
 use crate::levels::{LEVEL_FEATURE, Level};
@@ -53,6 +54,7 @@ pub fn bootstrap(
     if Level(request.level) >= Level::SECURITY {
         records.extend(request.first_users.iter().cloned().map(Into::into));
     }
+    records.extend((Level(request.level) >= Level::BALANCE).then(founding_record));
     records.extend(request.first_features.iter().cloned().map(Into::into));
     Ok(Decision {
         records,

@@ -1,6 +1,7 @@
 //! `Decision`, the result of handling a controller request, and `ControlContext`, the inputs besides the request and
 //! the current `MetadataImage`.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use access::StandardAuthorizer;
@@ -8,6 +9,8 @@ use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, ErrorCode, TimestampMs, TopicId, random_uuid};
 
 use super::ConfigRules;
+use crate::balance::Disk;
+use crate::balance::settings::BalanceSettings;
 use crate::control::topics::mutation_quota::{MutationAccount, MutationMeter, QuotaUsedUp};
 use crate::image::MetadataImage;
 use crate::proto::MetadataRecord;
@@ -74,21 +77,21 @@ pub struct ControlDefaults {
     pub min_insync_replicas: usize,
     /// `unclean.leader.election.enable`.
     pub unclean_leader_election_enable: bool,
-    /// The limit for the average number of replicas per broker. Requests that would exceed it are refused.
-    pub max_replicas_per_broker: usize,
+    /// The keys of the balancer, and the limit of replicas on a broker.
+    pub balance: BalanceSettings,
     /// Decides the requests that brokers forward for their clients. `None`: all of them are allowed.
     pub authorizer: Option<StandardAuthorizer>,
 }
 
 impl Default for ControlDefaults {
-    /// Kafka's defaults, and a limit of 20,000 replicas for each broker.
+    /// Kafka's defaults, and Klamm's for its own keys.
     fn default() -> Self {
         Self {
             num_partitions: 1,
             default_replication_factor: 1,
             min_insync_replicas: 1,
             unclean_leader_election_enable: false,
-            max_replicas_per_broker: 20_000,
+            balance: BalanceSettings::default(),
             authorizer: None,
         }
     }
@@ -100,6 +103,8 @@ pub struct ControlContext<'a> {
     pub now: TimestampMs,
     /// The controller's static defaults, from its properties file or built in.
     pub defaults: &'a ControlDefaults,
+    /// The disks that brokers have reported to this controller.
+    pub disks: &'a BTreeMap<BrokerId, Disk>,
     /// Random numbers, for ids and placement.
     pub random: &'a mut dyn FnMut() -> u64,
     /// Validates configuration changes.

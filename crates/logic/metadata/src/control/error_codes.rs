@@ -53,6 +53,7 @@ impl ReassignmentError {
             Self::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
             Self::NotInProgress => ErrorCode::NoReassignmentInProgress,
             Self::Assignment(_) | Self::NoneInSync => ErrorCode::InvalidReplicaAssignment,
+            Self::Budget(_) => ErrorCode::PolicyViolation,
             Self::OtherReplicationFactor { .. } => ErrorCode::InvalidReplicationFactor,
             Self::Duplicate => ErrorCode::InvalidRequest,
         }

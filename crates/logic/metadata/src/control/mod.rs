@@ -8,6 +8,7 @@
 mod allocate_producer_ids;
 mod audit;
 mod authorization;
+mod balance;
 mod batch;
 mod bootstrap;
 mod brokers;
@@ -30,6 +31,9 @@ mod update_features;
 pub use allocate_producer_ids::{PRODUCER_ID_BLOCK_SIZE, allocate_producer_ids};
 pub use audit::AuditedChange;
 pub use authorization::{Denial, authorize_voter_change};
+pub use balance::{
+    BalancerRound, LARGE_MOVES_MAX, Loads, SMALL_MOVE_BYTES, SMALL_MOVES_MAX, Situation, preview_balance, report_load,
+};
 pub use batch::{BatchDecision, decide_batch};
 pub use bootstrap::bootstrap;
 pub use brokers::broker_reachability::broker_reachability;
@@ -63,6 +67,6 @@ pub use topics::create_partitions::{CreatePartitionsError, create_partitions};
 pub use topics::create_topics::{CreateTopicError, create_topics};
 pub use topics::delete_topics::{DeleteTopicError, delete_topics};
 pub use topics::mutation_quota::{MutationAccount, MutationMeter, QuotaUsedUp, Unmetered};
-pub use topics::placement::{PlacementError, place};
+pub use topics::placement::PlacementError;
 pub use topics::rescue_topic::{rescue_topic, set_topic_aside};
 pub use update_features::update_features;

@@ -2,6 +2,7 @@
 
 use types::ErrorCode;
 
+use super::balance::{balance, balancer_step, report_load};
 use super::mirrors::{change_mirror, renew_mirror_epochs};
 use super::restore::restore;
 use super::security::{
@@ -74,6 +75,8 @@ requests! {
     RescueTopic from Client: rescue_topic(image, request, context)?,
     SetTopicAside from Client: set_topic_aside(image, request)?,
     ChangeMirror from Client: change_mirror(image, request, context)?,
+    Balance from Client: balance(image, request, context.defaults)?,
+    ReportLoad from Broker: report_load(image, request)?,
     AlterPartition from Broker: alter_partition(image, request, context)?,
     AllocateProducerIds from Broker: allocate_producer_ids(image, request)?,
     RenewMirrorEpochs from Broker: renew_mirror_epochs(image, request)?,
@@ -91,6 +94,7 @@ requests! {
     BrokerReachability from Controller: broker_reachability(image, request, context)?,
     ElectLastKnown from Controller: elect_last_known(image, request, context),
     RebalanceLeaders from Controller: rebalance_leaders(image, request, context),
+    BalancerStep from Controller: balancer_step(image, request, context),
     RemoveExpiredTokens from Controller: remove_expired_tokens(image, request, context.now),
 }
 

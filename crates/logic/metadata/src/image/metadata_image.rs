@@ -7,6 +7,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use types::{BrokerEpoch, BrokerId, ClusterId, MetadataOffset, ProducerId, TopicId, TopicIdPartition, TopicName};
 
+use super::balancer::BalancerImage;
 use super::history::History;
 use super::mirrors::MirrorsImage;
 use super::security::SecurityImage;
@@ -28,6 +29,8 @@ pub struct MetadataImage {
     /// detect a new topic whose metric names would collide with those of an existing topic.
     pub(super) collision_names: OrdMap<TopicName, TopicId>,
     pub(super) replicas_of: OrdMap<BrokerId, OrdSet<TopicIdPartition>>,
+    /// The number of partitions whose first replica is on the broker. No entry is 0.
+    pub(super) preferred_of: OrdMap<BrokerId, usize>,
     pub(super) leaderless: OrdSet<TopicIdPartition>,
     pub(super) partition_count: usize,
     pub(super) configs: OrdMap<ConfigResource, Arc<ConfigMap>>,
@@ -37,6 +40,7 @@ pub struct MetadataImage {
     pub(super) security: SecurityImage,
     pub(super) history: History,
     pub(super) mirrors: MirrorsImage,
+    pub(super) balancer: BalancerImage,
     pub(super) bucket: Option<Arc<crate::proto::BucketState>>,
 }
 
@@ -207,6 +211,18 @@ impl MetadataImage {
     #[must_use]
     pub fn replica_count(&self) -> usize {
         self.replicas_of.values().map(OrdSet::len).sum()
+    }
+
+    /// The number of replicas on the broker.
+    #[must_use]
+    pub fn replicas_on(&self, broker: BrokerId) -> usize {
+        self.replicas_of.get(&broker).map_or(0, OrdSet::len)
+    }
+
+    /// The number of partitions that have the broker as their preferred leader.
+    #[must_use]
+    pub fn preferred_on(&self, broker: BrokerId) -> usize {
+        self.preferred_of.get(&broker).copied().unwrap_or(0)
     }
 
     /// An existing topic whose name differs from `name` only by having `.` in place of `_`, or the reverse.

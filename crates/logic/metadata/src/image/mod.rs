@@ -6,6 +6,7 @@
 //!
 //! META-7: the lookup indexes (partitions by broker, leaderless partitions, topic ids by name) always match the topics.
 
+mod balancer;
 mod broker;
 mod bucket;
 mod configs;
@@ -23,6 +24,7 @@ mod snapshot;
 mod tests;
 mod topic;
 
+pub use balancer::BalancerMove;
 pub(crate) use broker::replica_records;
 pub use broker::{BrokerListener, BrokerRegistration, security_protocol_code};
 pub use configs::{ConfigMap, ConfigResource};

@@ -77,6 +77,15 @@ impl MetadataImage {
             Record::RemoveMirror(record) => self.mirrors.remove(&record.name),
             Record::MirrorTopic(record) => self.apply_mirror_topic(record),
             Record::MirrorAcl(record) => self.mirrors.add_acl(record),
+            Record::MoveNote(record) => self.apply_move_note(record),
+            Record::ForgetMoves(record) => {
+                self.balancer.forget_moves(types::TimestampMs(record.started_ms));
+                Ok(())
+            }
+            Record::BalancerState(record) => {
+                self.balancer.state.clone_from(record);
+                Ok(())
+            }
             Record::TierMark(record) => self.apply_tier_mark(record),
             Record::BucketState(record) => {
                 self.bucket = Some(Arc::new(record.clone()));
@@ -121,6 +130,7 @@ impl MetadataImage {
         let id = BrokerId(record.broker_id);
         self.check_broker(id, BrokerEpoch(record.broker_epoch))?;
         self.brokers.remove(&id);
+        self.balancer.forget_broker(id);
         Ok(())
     }
 
@@ -182,6 +192,7 @@ impl MetadataImage {
             return Err(ReplayError::PartitionOutOfOrder(id));
         }
         let leaderless = registration.leader.is_none();
+        count_preferred(&mut self.preferred_of, &registration.replicas, 1);
         for replica in &registration.replicas {
             self.replicas_of.entry(*replica).or_default().insert(id);
         }
@@ -210,7 +221,10 @@ impl MetadataImage {
             .clone();
         let before = record.replicas.is_some().then(|| changed.replicas.clone());
         changed.apply(record)?;
+        self.balancer.on_partition_change(record);
         if let Some(before) = before {
+            count_preferred(&mut self.preferred_of, &before, -1);
+            count_preferred(&mut self.preferred_of, &changed.replicas, 1);
             for replica in before.iter().filter(|replica| !changed.replicas.contains(replica)) {
                 unindex(&mut self.replicas_of, *replica, id);
             }
@@ -245,6 +259,7 @@ impl MetadataImage {
         self.names.remove(&topic.name);
         self.history.rescued.remove(&topic_id);
         self.mirrors.forget_topic(topic_id);
+        self.balancer.forget_topic(topic_id);
         if let Some(collision) = collision_name(&topic.name)
             && self.collision_names.get(&collision) == Some(&topic_id)
         {
@@ -252,6 +267,7 @@ impl MetadataImage {
         }
         self.configs.remove(&ConfigResource::Topic(topic.name.clone()));
         for (id, registration) in topic.partitions_with_ids() {
+            count_preferred(&mut self.preferred_of, &registration.replicas, -1);
             for replica in &registration.replicas {
                 unindex(&mut self.replicas_of, *replica, id);
             }
@@ -299,6 +315,15 @@ impl MetadataImage {
         // Store level 0, too. It disables the feature, whereas a feature without a stored level uses its default.
         self.features.insert(record.name.clone(), level);
         Ok(())
+    }
+}
+
+fn count_preferred(preferred_of: &mut imbl::OrdMap<BrokerId, usize>, replicas: &[BrokerId], change: isize) {
+    let Some(preferred) = replicas.first() else { return };
+    let count = preferred_of.entry(*preferred).or_default();
+    *count = count.saturating_add_signed(change);
+    if *count == 0 {
+        preferred_of.remove(preferred);
     }
 }
 

@@ -28,6 +28,7 @@ fn since(record: &Record) -> Level {
         Record::Partition(partition) if partition.mirrored || partition.stop_epoch != 0 => Level::MIRRORS,
         Record::PartitionChange(change) if change.mirrored.is_some() => Level::MIRRORS,
         Record::TierMark(_) | Record::BucketState(_) => Level::BUCKET,
+        Record::BalancerState(_) | Record::MoveNote(_) | Record::ForgetMoves(_) => Level::BALANCE,
         Record::AccessControlEntry(_)
         | Record::RemoveAccessControlEntry(_)
         | Record::UserScramCredential(_)

@@ -2,8 +2,10 @@
 //!
 //! Batches are split at [`MAX_BATCH_BYTES`], so that a Raft entry stays small.
 
+use bytes::Bytes;
 use prost::Message;
 
+use super::ReplayError;
 use crate::proto::MetadataRecord;
 
 /// The size at which batches are split: 1 MiB of encoded records.
@@ -12,6 +14,18 @@ pub const MAX_BATCH_BYTES: usize = 1 << 20;
 /// The hard limit for a Raft entry. It is above [`MAX_BATCH_BYTES`], because a single record can't be split and may
 /// exceed that size.
 pub const MAX_ENTRY_BYTES: usize = 4 * MAX_BATCH_BYTES;
+
+/// The most replicas in one list of a heartbeat, such as those of a failed disk. Their records fit into one batch. The
+/// broker reports the next ones as soon as it has applied this batch.
+pub const REPORTED_REPLICAS_MAX: usize = 10_000;
+
+/// Decodes one record of a `MetadataChunk`.
+///
+/// # Errors
+/// The bytes aren't a record.
+pub fn decode_record(bytes: Bytes) -> Result<MetadataRecord, ReplayError> {
+    Ok(MetadataRecord::decode(bytes)?)
+}
 
 /// The size of one record in an encoded batch.
 #[must_use]

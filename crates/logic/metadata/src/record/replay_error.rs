@@ -11,6 +11,9 @@ pub enum ReplayError {
     /// that this release can't decode.
     #[error("a metadata record of an unknown kind")]
     UnknownRecord,
+    /// Bytes that aren't a record.
+    #[error(transparent)]
+    Undecodable(#[from] prost::DecodeError),
     /// An id that isn't a UUID.
     #[error("a UUID has {0} bytes instead of 16")]
     InvalidUuid(usize),

@@ -9,7 +9,7 @@ use protox::prost_reflect::{
 };
 
 use crate::levels::Level;
-use crate::proto::MetadataRecord;
+use crate::proto::{MetadataChunk, MetadataRecord};
 
 /// One line for each message, enum and service of the last release.
 const RELEASED: &str = include_str!("../../../../../proto/released.txt");
@@ -135,6 +135,23 @@ fn each_record_and_field_is_allowed_from_its_level_on() {
         let is_exact = record.allowed_at(level) && !record.allowed_at(Level(level.0 - 1));
         assert!(is_exact, "allowed_at must allow {record:?} from level {level} on");
     }
+}
+
+#[test]
+fn a_chunk_of_encoded_records_has_the_bytes_that_its_schema_describes() {
+    let message = schema().get_message_by_name("klamm.metadata.MetadataChunk").unwrap();
+    let field = message.get_field_by_name("records").unwrap();
+    let mut described = DynamicMessage::new(message);
+    let records: Vec<_> = values(&field).into_iter().map(|(record, _)| record).collect();
+    let encoded = records
+        .iter()
+        .map(|record| record.as_message().unwrap().encode_to_vec().into());
+    let chunk = MetadataChunk {
+        records: encoded.collect(),
+        ..MetadataChunk::default()
+    };
+    described.set_field(&field, Value::List(records));
+    assert_eq!(chunk.encode_to_vec(), described.encode_to_vec());
 }
 
 /// Builds sample messages that each set exactly one field, which may be nested. Returns each sample with the format

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::proto::{Config, ConfigAlteration, ConfigResourceType, MirrorSetting, UserScramCredential};
+use crate::proto::{Config, ConfigAlteration, ConfigResourceType, MetadataChunk, MirrorSetting, UserScramCredential};
 
 impl fmt::Debug for UserScramCredential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -44,6 +44,16 @@ impl fmt::Debug for MirrorSetting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("MirrorSetting")
             .field("key", &self.key)
+            .finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for MetadataChunk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MetadataChunk")
+            .field("base_offset", &self.base_offset)
+            .field("records", &self.records.len())
+            .field("snapshot", &self.snapshot)
             .finish_non_exhaustive()
     }
 }

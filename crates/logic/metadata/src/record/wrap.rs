@@ -43,4 +43,7 @@ record_of!(
     MirrorAcl,
     TierMark,
     BucketState,
+    BalancerState,
+    MoveNote,
+    ForgetMoves,
 );

@@ -13,6 +13,7 @@ mod mirrors;
 mod records;
 mod releases;
 mod restore;
+mod scaling;
 mod security;
 mod tiering;
 mod tools;

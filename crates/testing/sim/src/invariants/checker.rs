@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ::metadata::{MetadataImage, PartitionRegistration};
-use types::{BrokerId, LeaderEpoch, Offset, TopicIdPartition};
+use types::{BrokerId, LeaderEpoch, MetadataOffset, Offset, TopicIdPartition};
 
 use super::{
     CommittedLog, answers, claims, committed_offsets, high_watermark, leader, levels, metadata, oracle, ownership,
@@ -20,7 +20,7 @@ use crate::view::NodeView;
 pub struct Violation {
     /// The guarantee's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7,
     /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, KEEP, HEAL, VALID, REST, SHR-1 to SHR-6, STR-1 to STR-3,
-    /// MIR-1 to MIR-11, TIER-1 to TIER-5, POINT-1, LIVE, FAULT.
+    /// MIR-1 to MIR-11, TIER-1 to TIER-5, POINT-1, BAL-1 to BAL-5, LIVE, FAULT.
     pub id: &'static str,
     /// A description of what the check found.
     pub why: String,
@@ -83,6 +83,11 @@ impl Invariants {
     /// The newest metadata that any controller has applied, even if all controllers are down now.
     pub(crate) fn newest(&self) -> Option<&Arc<MetadataImage>> {
         self.metadata.newest()
+    }
+
+    /// The metadata after each batch that ends above `offset`.
+    pub(crate) fn images_after(&self, offset: MetadataOffset) -> impl Iterator<Item = &Arc<MetadataImage>> {
+        self.metadata.images_after(offset)
     }
 
     /// IDEM: the leader knows the sequence numbers of all acknowledged batches. Only a deposed leader that hasn't

@@ -47,6 +47,12 @@ impl Metadata {
         self.newest.as_ref()
     }
 
+    pub(super) fn images_after(&self, offset: MetadataOffset) -> impl Iterator<Item = &Arc<MetadataImage>> {
+        self.images
+            .range(MetadataOffset(offset.0 + 1)..)
+            .map(|(_, image)| image)
+    }
+
     pub(super) fn check(&mut self, views: &[NodeView]) -> Result<(), Violation> {
         for view in views {
             if let (Some(quorum), Some(applied)) = (&view.quorum, &view.applied) {

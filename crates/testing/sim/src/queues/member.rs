@@ -69,7 +69,13 @@ pub(super) async fn run(clients: Clients, queue: SharedQueue, seed: u64) {
             never = heartbeats(&mut router, number, &assignment) => match never {},
         };
         // The last heartbeat may still be under way, so the member leaves on a new connection.
-        let router = Router::new(clients.clone(), dice.random()).expecting(FENCED);
+        // If no member has joined yet, the group doesn't exist, as in Kafka.
+        let expected = &[
+            ErrorCode::UnknownMemberId,
+            ErrorCode::FencedMemberEpoch,
+            ErrorCode::GroupIdNotFound,
+        ];
+        let router = Router::new(clients.clone(), dice.random()).expecting(expected);
         tokio::spawn(member.end(end, router));
     }
 }

@@ -15,3 +15,5 @@ mod topology;
 mod verdict;
 
 pub(crate) use course::{SETTINGS, chaos, live};
+#[cfg(test)]
+pub(crate) use topology::topology;

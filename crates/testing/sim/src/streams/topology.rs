@@ -25,7 +25,7 @@ pub(super) enum Role {
 /// The tasks of a member.
 pub(super) type Tasks = BTreeSet<(Task, Role)>;
 
-pub(super) fn topology() -> Topology {
+pub(crate) fn topology() -> Topology {
     let info = |name: &'static str| vec![TopicInfo::default().with_name(TopicName(name.into()))];
     let [first, second] = [0, 1].map(|at| {
         Subtopology::default()

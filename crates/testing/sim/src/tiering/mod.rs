@@ -17,6 +17,8 @@ mod points;
 mod probes;
 mod store;
 #[cfg(test)]
+mod streams_tests;
+#[cfg(test)]
 mod tests;
 mod watch;
 

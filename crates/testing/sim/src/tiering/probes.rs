@@ -96,11 +96,7 @@ impl World {
                 Answer::EndOfEpoch(end) => {
                     let next = kept.find(|header| header.leader_epoch > probe.batch.leader_epoch);
                     let next = next.filter(|next| next.leader_epoch <= probe.epoch);
-                    // A stated limit: without the manifest, the leader answers with its local start.
-                    let is_bound = self.tiering.store.lock().may_have_failed();
-                    next.map_or(end >= probe.batch.next_offset(), |next| {
-                        end == next.base_offset || (is_bound && end > next.base_offset)
-                    })
+                    next.map_or(end >= probe.batch.next_offset(), |next| end == next.base_offset)
                 }
             };
             ensure(is_right, "TIER-3", || {

@@ -73,8 +73,6 @@ pub(super) struct Store {
     /// The changes that are on their way, with their arrival times. They outlive their senders.
     pub(super) in_flight: Vec<(u64, Change)>,
     now_ms: u64,
-    /// When any node last had a trouble.
-    troubled_ms: Option<u64>,
     dice: StdRng,
 }
 
@@ -86,7 +84,6 @@ impl Store {
             troubles: BTreeMap::new(),
             in_flight: Vec::new(),
             now_ms: 0,
-            troubled_ms: None,
             dice: StdRng::seed_from_u64(seed),
         }
     }
@@ -94,9 +91,6 @@ impl Store {
     /// Sets the store's clocks, and applies the changes that have arrived.
     pub(super) fn advance(&mut self, now_ms: u64, wall: TimestampMs) {
         self.now_ms = now_ms;
-        if !self.troubles.is_empty() {
-            self.troubled_ms = Some(now_ms);
-        }
         self.troubles.retain(|_, (_, until)| *until > now_ms);
         for (_, change) in self.in_flight.extract_if(.., |(at, _)| *at <= now_ms) {
             match &change {
@@ -105,11 +99,6 @@ impl Store {
             };
             self.changes.push(change);
         }
-    }
-
-    /// Whether a node may just have seen a request fail.
-    pub(super) fn may_have_failed(&self) -> bool {
-        self.troubled_ms.is_some_and(|at| self.now_ms <= at + 2 * TIMEOUT_MS)
     }
 
     pub(super) fn content(&self, name: &str) -> Option<Bytes> {

@@ -15,7 +15,7 @@ use crate::world::{Scenario, World};
 type Script = fn(&mut World) -> Outcome;
 
 /// Begins a run that tiers, copies and keeps everything.
-fn begin(world: &mut World, has_transactions: bool) -> Outcome<&mut World> {
+pub(super) fn begin(world: &mut World, has_transactions: bool) -> Outcome<&mut World> {
     world.tiering.plan = Plan {
         copies: true,
         is_tiered: true,

@@ -72,8 +72,9 @@ pub(super) fn care_for_bucket(nodes: &[NodeDescription]) -> Vec<Care> {
     };
     let mut lost = BTreeMap::new();
     for (_, finding) in of_kind(FindingKind::BucketObjectLost) {
+        let gap = is_gap(finding).then_some((finding.start_offset, &finding.reason));
         let known = lost
-            .entry((&finding.topic, finding.partition, &finding.path))
+            .entry((&finding.topic, finding.partition, &finding.path, gap))
             .or_insert(finding);
         if finding.end_offset > known.end_offset {
             *known = finding;
@@ -113,6 +114,11 @@ pub(super) fn care_for_bucket(nodes: &[NodeDescription]) -> Vec<Care> {
     care
 }
 
+/// Whether the finding is about offsets that never reached the bucket.
+fn is_gap(finding: &Finding) -> bool {
+    finding.path.is_empty() && finding.start_offset < finding.end_offset
+}
+
 /// Only a read tells the object's offsets.
 fn lost_object(finding: &Finding) -> Care {
     let Finding {
@@ -123,6 +129,19 @@ fn lost_object(finding: &Finding) -> Care {
         reason,
         ..
     } = finding;
+    if is_gap(finding) {
+        return Care {
+            kind: CareKind::BucketObjectLost,
+            problem: format!(
+                "{topic}-{partition} has a gap at offsets {start_offset} to {}: {reason}",
+                end_offset - 1
+            ),
+            next: format!(
+                "make a replica that has these records the leader; if none has, move the consumers to offset {end_offset}, \
+                 or delete all records below it with `klamm kafka-delete-records`"
+            ),
+        };
+    }
     let (problem, otherwise) = if start_offset < end_offset {
         (
             format!(

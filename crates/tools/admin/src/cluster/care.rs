@@ -9,6 +9,7 @@ use super::damaged_records::damaged_records;
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
 use super::set_aside::care_for_set_aside;
 use super::stuck_replicas::stuck_replicas;
+use crate::balance::BrokerBalance;
 use crate::output::join_ids;
 use crate::quorum::{QuorumReplica, QuorumRole};
 
@@ -55,6 +56,8 @@ pub enum CareKind {
     RecordsDamaged,
     /// A follower makes no progress.
     ReplicaStuck,
+    /// A replica must leave its broker, and has no place to go.
+    DrainStuck,
     /// Partitions of a mirror no longer follow their source.
     MirrorFailed,
     /// An object in the bucket is missing or damaged.
@@ -102,6 +105,7 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
         care.extend(advisor.even_voters(voters, observers));
     }
     care.extend(advisor.under_replicated());
+    care.extend(advisor.stuck_drain());
     care
 }
 
@@ -159,6 +163,20 @@ impl Advisor<'_> {
             kind: CareKind::PartitionsUnderReplicated,
             problem: format!("{} with replicas out of sync", named(&names)),
             next: self.next_for_lagging_replicas(),
+        })
+    }
+
+    fn stuck_drain(&self) -> Option<Care> {
+        let status = self.cluster.balance.as_ref()?;
+        let is_draining = |id| status.broker(id).is_some_and(BrokerBalance::is_draining);
+        let stuck = status.stuck.iter().find(|stuck| is_draining(stuck.broker))?;
+        Some(Care {
+            kind: CareKind::DrainStuck,
+            problem: format!("a drain can't move {stuck}"),
+            next: format!(
+                "remove the cause, and the drain goes on by itself; or end it with {}",
+                self.command(&format!("cluster resume {}", stuck.broker))
+            ),
         })
     }
 
@@ -238,9 +256,12 @@ impl Advisor<'_> {
         if needed.is_some_and(|needed| *needed > alive.count()) {
             return replacement(id);
         }
+        if self.cluster.balance.is_some() {
+            return self.command(&format!("cluster drain {id} --remove"));
+        }
         format!(
             "{}, then {}",
-            self.command(&format!("cluster drain --broker {id}")),
+            self.command(&format!("cluster drain {id}")),
             self.command(&format!("kafka-cluster unregister --id {id}"))
         )
     }

@@ -93,7 +93,7 @@ fn a_drain_is_advised_only_if_the_other_brokers_can_take_the_replicas() {
     let mut cluster = whole();
     cluster.nodes[2].fenced = Some(true);
     cluster.partitions.highest_factors.insert(3, 2);
-    assert!(only(&cluster).next.contains("cluster drain --broker 3"));
+    assert!(only(&cluster).next.contains("cluster drain 3"));
     cluster.partitions.highest_factors.insert(3, 3);
     assert_eq!(
         only(&cluster).next,

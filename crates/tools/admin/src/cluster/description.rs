@@ -17,6 +17,7 @@ use super::bucket::BucketHealth;
 use super::care::{Care, needs_care};
 use super::failed_mirrors::failed_mirrors;
 use super::findings::{failed_logins_in, report_in};
+use crate::balance::{BalanceStatus, NoBalancer, describe_request, status_in};
 use crate::brokers::describe_cluster;
 use crate::connection::{CLIENT_ID, Cluster, Connection, host_port};
 use crate::error_advice::is_refused_with;
@@ -47,6 +48,9 @@ pub struct ClusterDescription {
     /// The state of the bucket, if the cluster has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bucket: Option<BucketHealth>,
+    /// The modes of the brokers and the moves, if the cluster has a balancer and an active controller.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub balance: Option<BalanceStatus>,
     /// The problems that an operator must solve, the most urgent first.
     pub needs_care: Vec<Care>,
     /// The state of the metadata quorum.
@@ -201,6 +205,7 @@ impl ClusterDescription {
             description.note("the state of the partitions is unknown", &error);
         }
         description.add_log_dirs(connection).await;
+        description.add_balance(connection).await;
         description.bucket = BucketHealth::of(&description.nodes);
         description.needs_care = needs_care(&description, &connection.bootstrap());
         let mirrors = failed_mirrors(&mut cluster, &connection.bootstrap()).await;
@@ -224,6 +229,19 @@ impl ClusterDescription {
         });
         self.partitions = PartitionHealth::of(&topics, &min_isr, &moving);
         Ok(())
+    }
+
+    async fn add_balance(&mut self, connection: &Connection) {
+        // The same ACL and the same controller are behind DescribeQuorum, so a second wait would be in vain.
+        if !matches!(self.quorum, QuorumState::Led { .. }) {
+            return;
+        }
+        let response = connection.call(&describe_request()).await;
+        match response.and_then(|response| status_in(&response)) {
+            Ok(status) => self.balance = Some(status),
+            Err(error) if error.is::<NoBalancer>() => {}
+            Err(error) => self.note("the state of the balancer is unknown", &error),
+        }
     }
 
     /// Adds the controllers to the nodes, and each node's place in the quorum.
@@ -369,8 +387,10 @@ impl PartitionHealth {
                 let place = (!moving.is_empty()).then(|| (topic.topic.clone(), partition.partition));
                 let moving = place.and_then(|place| moving.get(&place));
                 let is_under_replicated = partition.is_under_replicated(moving);
-                // Brokers cap `min.insync.replicas` at the partition's number of replicas.
-                let is_under_min_isr = partition.isr.len() < min_isr.min(partition.replicas.len());
+                // Brokers cap `min.insync.replicas` at the partition's number of replicas, without those being added.
+                let adding = moving.map_or(0, |moving| moving.adding.len());
+                let is_under_min_isr =
+                    partition.isr.len() < min_isr.min(partition.replicas.len().saturating_sub(adding));
                 for id in &partition.replicas {
                     let highest = health.highest_factors.entry(*id).or_default();
                     *highest = partition.replication_factor(moving).max(*highest);

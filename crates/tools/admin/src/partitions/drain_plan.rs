@@ -4,12 +4,14 @@
 //! The new replica takes the old one's position in the replica list. So if the drained broker is the preferred leader,
 //! the broker with the new replica becomes the preferred leader.
 //!
-//! For each new replica, the plan prefers a broker whose rack has no other replica of the partition. Ties go to the
-//! broker with the fewest replicas, then the most free space, then the lowest id. When a preferred leader is replaced,
-//! the number of preferred leaderships is compared before the number of replicas.
+//! The controller's planner chooses the brokers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use metadata::balance::{BrokerSlot, Disk, Goals, Layout, Leaving, MoveReason, PartitionSlot, StuckCause, plan};
+use types::BrokerId;
+
+use super::placement::{broker_ids, numbers};
 use crate::groups::TopicPartition;
 
 /// A broker to which replicas can be moved.
@@ -58,75 +60,62 @@ pub struct DrainPlan {
     pub stuck: BTreeMap<TopicPartition, Stuck>,
 }
 
-#[derive(Debug, Default)]
-struct Load {
-    replicas: usize,
-    leaders: usize,
-    taken: u64,
-}
-
 /// Plans to move all replicas off `broker`. `others` are the other live brokers, `partitions` all partitions of the
 /// cluster.
 pub fn plan_drain(broker: i32, others: &BTreeMap<i32, Candidate>, partitions: &[PlacedPartition]) -> DrainPlan {
-    let mut loads: BTreeMap<i32, Load> = BTreeMap::new();
-    for partition in partitions {
-        for (at, replica) in partition.replicas.iter().enumerate() {
-            let load = loads.entry(*replica).or_default();
-            load.replicas += 1;
-            load.leaders += usize::from(at == 0);
-        }
-    }
-    let mut plan = DrainPlan::default();
-    let mut leaving: Vec<&PlacedPartition> = partitions
+    let layout = Layout {
+        brokers: broker_slots(broker, others),
+        partitions: partition_slots(partitions),
+    };
+    let planned = plan(&layout, Goals::Drains);
+    let targets = planned
+        .moves
         .iter()
-        .filter(|partition| partition.replicas.contains(&broker))
-        .collect();
-    // Place the largest replicas first, because small ones still fit when little space is left.
-    leaving.sort_by(|one, other| other.bytes.cmp(&one.bytes).then_with(|| one.place.cmp(&other.place)));
-    for partition in leaving {
-        let leads = partition.replicas.first() == Some(&broker);
-        let racks: BTreeSet<&str> = partition
-            .replicas
-            .iter()
-            .filter_map(|replica| others.get(replica)?.rack.as_deref())
-            .collect();
-        let free = others.iter().filter(|(id, _)| !partition.replicas.contains(*id));
-        let mut free: Vec<(&i32, &Candidate)> = free.collect();
-        if free.is_empty() {
-            let stuck = Stuck::TooFewBrokers {
+        .map(|one| (partitions[one.partition].place.clone(), numbers(&one.replicas)));
+    let stuck = planned.stuck.iter().map(|one| {
+        let partition = &partitions[one.partition];
+        let stuck = if one.cause == StuckCause::NoRoom {
+            Stuck::NoRoom { bytes: partition.bytes }
+        } else {
+            Stuck::TooFewBrokers {
                 replicas: partition.replicas.len(),
                 left: others.len(),
-            };
-            plan.stuck.insert(partition.place.clone(), stuck);
-            continue;
-        }
-        let room = |id: &i32, candidate: &Candidate| {
-            let taken = loads.get(id).map_or(0, |load| load.taken);
-            candidate.room.map(|room| room.saturating_sub(taken))
+            }
         };
-        free.retain(|(id, candidate)| room(id, candidate).is_none_or(|room| room >= partition.bytes));
-        let best = free.into_iter().min_by_key(|(id, candidate)| {
-            let same_rack = candidate.rack.as_deref().is_some_and(|rack| racks.contains(rack));
-            let load = loads.get(*id);
-            let (replicas, leaders) = load.map_or((0, 0), |load| (load.replicas, load.leaders));
-            let busy = if leads { (leaders, replicas) } else { (replicas, 0) };
-            let room = room(id, candidate).unwrap_or(u64::MAX);
-            (same_rack, busy, u64::MAX - room, **id)
-        });
-        let Some((best, _)) = best else {
-            let bytes = partition.bytes;
-            plan.stuck.insert(partition.place.clone(), Stuck::NoRoom { bytes });
-            continue;
-        };
-        let load = loads.entry(*best).or_default();
-        load.replicas += 1;
-        load.leaders += usize::from(leads);
-        load.taken = load.taken.saturating_add(partition.bytes);
-        let replicas = partition.replicas.iter();
-        let replicas = replicas.map(|replica| if *replica == broker { *best } else { *replica });
-        plan.targets.insert(partition.place.clone(), replicas.collect());
+        (partition.place.clone(), stuck)
+    });
+    DrainPlan {
+        targets: targets.collect(),
+        stuck: stuck.collect(),
     }
-    plan
+}
+
+fn broker_slots(broker: i32, others: &BTreeMap<i32, Candidate>) -> BTreeMap<BrokerId, BrokerSlot> {
+    let slot = |candidate: &Candidate| BrokerSlot {
+        rack: candidate.rack.clone(),
+        disk: candidate.room.map(|free| Disk { total: free, free }),
+        ..BrokerSlot::default()
+    };
+    let drained = BrokerSlot {
+        leaving: Some(Leaving {
+            reason: MoveReason::Drain,
+            replacement: None,
+        }),
+        ..BrokerSlot::default()
+    };
+    let others = others.iter().map(|(id, candidate)| (BrokerId(*id), slot(candidate)));
+    others.chain([(BrokerId(broker), drained)]).collect()
+}
+
+fn partition_slots(partitions: &[PlacedPartition]) -> Vec<PartitionSlot> {
+    let mut topics: BTreeMap<&str, u32> = BTreeMap::new();
+    let slots = (0..).zip(partitions).map(|(number, partition)| PartitionSlot {
+        topic: *topics.entry(&partition.place.0).or_insert(number),
+        replicas: broker_ids(&partition.replicas),
+        bytes: partition.bytes,
+        ..PartitionSlot::default()
+    });
+    slots.collect()
 }
 
 #[cfg(test)]

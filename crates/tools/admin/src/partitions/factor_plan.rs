@@ -1,12 +1,14 @@
 //! Plans a topic's new replication factor. This module does no I/O.
 //!
-//! Replicas stay where they are, and keep their order. A new replica goes to a rack without one, then to the broker
-//! with the fewest replicas. Replicas that are out of sync are removed first, and the leader's never.
+//! Replicas stay where they are, and keep their order. The controller's ranking chooses the brokers.
+//! Replicas that are out of sync are removed first, and the leader's never.
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, bail};
+use metadata::balance::Spread;
 
+use super::placement::{broker_ids, numbers, placer};
 use crate::groups::TopicPartition;
 use crate::topics::TopicDescription;
 
@@ -18,51 +20,30 @@ pub fn plan_replication_factor(
     racks: &BTreeMap<i32, Option<String>>,
     placed: &BTreeMap<TopicPartition, Vec<i32>>,
 ) -> Result<BTreeMap<TopicPartition, Vec<i32>>> {
-    let mut loads: BTreeMap<i32, usize> = BTreeMap::new();
-    for broker in placed.values().flatten() {
-        *loads.entry(*broker).or_default() += 1;
-    }
-    let rack = |broker: i32| racks.get(&broker).and_then(Option::as_deref);
-    let shares_rack = |broker: i32, replicas: &[i32]| {
-        let mut others = replicas.iter().filter(|other| **other != broker);
-        rack(broker).is_some() && others.any(|other| rack(*other) == rack(broker))
-    };
+    let mut placer = placer(racks, &Spread::of(placed.values().map(|replicas| broker_ids(replicas))));
+    let mut spread = Spread::of(topic.partitions.iter().map(|one| broker_ids(&one.replicas)));
     let mut targets = BTreeMap::new();
     for partition in topic.partitions.iter().filter(|one| one.replicas.len() != factor) {
         let name = format!("{}-{}", topic.topic, partition.partition);
         let Some(leader) = partition.leader else {
             bail!("{name} has no leader: start its replicas, then change the replication factor");
         };
-        let mut replicas = partition.replicas.clone();
-        while replicas.len() < factor {
-            let free = racks.keys().copied().filter(|broker| !replicas.contains(broker));
-            let best = free.min_by_key(|broker| (shares_rack(*broker, &replicas), loads.get(broker).copied()));
-            let best = best.with_context(|| {
-                format!(
-                    "replication factor {factor} needs {factor} brokers, and {} are alive",
-                    racks.len()
-                )
+        let mut replicas = broker_ids(&partition.replicas);
+        for position in replicas.len()..factor {
+            let alive = racks.len();
+            let added = placer.add_replica(&mut spread, &mut replicas, position);
+            added.with_context(|| {
+                format!("replication factor {factor} needs {factor} brokers, and {alive} are alive")
             })?;
-            *loads.entry(best).or_default() += 1;
-            replicas.push(best);
         }
         while replicas.len() > factor {
-            let followers = replicas.iter().copied().filter(|broker| *broker != leader);
-            let worst = followers.max_by_key(|broker| {
-                let is_preferred = replicas.first() == Some(broker);
-                let load = loads.get(broker).copied();
-                (
-                    !partition.isr.contains(broker),
-                    !is_preferred,
-                    shares_rack(*broker, &replicas),
-                    load,
-                )
-            });
-            let worst = worst.with_context(|| format!("{name} needs at least one replica"))?;
-            loads.entry(worst).and_modify(|load| *load = load.saturating_sub(1));
-            replicas.retain(|broker| *broker != worst);
+            let followers = replicas.iter().copied().filter(|id| id.0 != leader);
+            let (in_sync, lagging): (Vec<_>, Vec<_>) = followers.partition(|id| partition.isr.contains(&id.0));
+            let candidates = if lagging.is_empty() { in_sync } else { lagging };
+            let removed = placer.remove_replica(&mut spread, &mut replicas, &candidates);
+            removed.with_context(|| format!("{name} needs at least one replica"))?;
         }
-        targets.insert((topic.topic.clone(), partition.partition), replicas);
+        targets.insert((topic.topic.clone(), partition.partition), numbers(&replicas));
     }
     Ok(targets)
 }

@@ -1,12 +1,13 @@
 //! The list of `klamm cluster`'s commands.
 
+use admin::balance::Job;
 use anyhow::Result;
 use clap::Subcommand;
 use tokio::runtime::Runtime;
 
 use super::describe::DescribeArgs;
-use super::drain::DrainArgs;
 use super::elect::ElectArgs;
+use super::jobs::{BalanceArgs, BrokerArgs, DrainArgs, MaintenanceArgs, ReplaceArgs};
 use super::reassign::ReassignArgs;
 use super::safe_to_stop::SafeToStopArgs;
 use super::upgrade::UpgradeCommand;
@@ -24,8 +25,18 @@ pub enum ClusterCommand {
     Reassign(ReassignArgs),
     /// Run a preferred or an unclean leader election. An unclean election may lose records.
     Elect(ElectArgs),
+    /// Give a broker no new replicas.
+    Cordon(BrokerArgs),
+    /// Move all leaders off a broker, and wait until it is safe to stop. It keeps its replicas.
+    Maintenance(MaintenanceArgs),
     /// Move all replicas off a broker, so that it can be removed.
     Drain(DrainArgs),
+    /// Move all replicas of a broker to another one.
+    Replace(ReplaceArgs),
+    /// End a broker's cordon, maintenance or drain.
+    Resume(BrokerArgs),
+    /// Level replicas, leaders and bytes across the brokers.
+    Balance(BalanceArgs),
     /// Show the release of each node, the cluster's upgrade level, and what an upgrade still waits for.
     Versions(VersionsArgs),
     /// Finish an upgrade.
@@ -41,7 +52,12 @@ impl ClusterCommand {
             Self::SafeToStop(args) => runtime.block_on(args.run()),
             Self::Reassign(args) => runtime.block_on(args.run()),
             Self::Elect(args) => runtime.block_on(args.run()),
+            Self::Cordon(args) => runtime.block_on(args.run(Job::Cordon)),
+            Self::Maintenance(args) => runtime.block_on(args.run()),
             Self::Drain(args) => runtime.block_on(args.run()),
+            Self::Replace(args) => runtime.block_on(args.run()),
+            Self::Resume(args) => runtime.block_on(args.run(Job::Resume)),
+            Self::Balance(args) => runtime.block_on(args.run()),
             Self::Versions(args) => runtime.block_on(args.run()),
             Self::Upgrade(UpgradeCommand::Finish(args)) => runtime.block_on(args.run()),
         }

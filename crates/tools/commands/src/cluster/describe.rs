@@ -7,6 +7,8 @@ use admin::output::{Output, note, or_dash, table};
 use anyhow::{Result, bail};
 use clap::Args;
 
+use super::jobs::status_lines;
+
 /// `klamm cluster describe`.
 #[derive(Debug, Args)]
 pub struct DescribeArgs {
@@ -105,6 +107,7 @@ fn render(cluster: &ClusterDescription) -> String {
             .bucket
             .map(|bucket| format!("Bucket:      {}", bucket.summary())),
     );
+    lines.extend(cluster.balance.iter().flat_map(status_lines));
     lines.push(String::new());
     if cluster.needs_care.is_empty() {
         lines.push("Needs care:  nothing".to_owned());

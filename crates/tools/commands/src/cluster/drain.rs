@@ -1,21 +1,22 @@
-//! `klamm cluster drain`: moves all replicas off a live or dead broker and waits until the new replicas are in sync.
+//! `klamm cluster drain` without a balancer: the command plans the moves, starts them, and waits for them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::duration::{deadline_in, parse_duration};
+use admin::duration::deadline_in;
 use admin::groups::TopicPartition;
 use admin::output::{Output, join_ids, note, table};
 use admin::partitions::{
     Candidate, DrainPlan, Moves, PlacedPartition, Reassignment, Stuck, carry_out, describe_log_dirs,
     list_reassignments, plan_drain, replicas_of,
 };
-use anyhow::{Result, anyhow, bail};
-use clap::Args;
+use anyhow::{Result, bail, ensure};
 use serde::Serialize;
 use wire::messages::MetadataResponse;
+
+use crate::question::confirm;
 
 /// The maximum number of partitions to list in a message. The JSON output has all of them.
 const NAMED: usize = 20;
@@ -23,25 +24,16 @@ const NAMED: usize = 20;
 /// place new replicas on the broker.
 const ROUNDS_MAX: usize = 5;
 
-/// `klamm cluster drain`.
-#[derive(Debug, Args)]
-pub struct DrainArgs {
-    /// The broker to drain
-    #[arg(short = 'n', long, value_name = "ID", value_parser = clap::value_parser!(i32).range(0..))]
-    broker: i32,
-    /// Maximum number of partitions that move at the same time
-    #[arg(long, value_name = "PARTITIONS", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
-    at_once: u32,
-    /// How long to wait, as in 90s, 10m, 2h [default: until all moves are done]
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
-    within: Option<Duration>,
-    /// Show the moves without starting them
-    #[arg(long)]
-    dry_run: bool,
-    #[command(flatten)]
-    connection: Connection,
-    #[command(flatten)]
-    output: Output,
+/// A drain that ends with its command.
+#[derive(Debug)]
+pub(super) struct CommandDrain {
+    pub(super) broker: i32,
+    pub(super) at_once: u32,
+    pub(super) within: Option<Duration>,
+    pub(super) dry_run: bool,
+    pub(super) yes: bool,
+    pub(super) connection: Connection,
+    pub(super) output: Output,
 }
 
 #[derive(Debug, Serialize)]
@@ -49,6 +41,7 @@ pub struct DrainArgs {
 struct Drained {
     broker: i32,
     dry_run: bool,
+    done: bool,
     moved: Vec<DrainedPartition>,
     /// Partitions that still have a replica on the broker.
     remaining: Vec<String>,
@@ -56,19 +49,43 @@ struct Drained {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct DrainedPartition {
-    topic: String,
-    partition: i32,
-    from: Vec<i32>,
-    to: Vec<i32>,
+pub(super) struct DrainedPartition {
+    pub(super) topic: String,
+    pub(super) partition: i32,
+    pub(super) from: Vec<i32>,
+    pub(super) to: Vec<i32>,
 }
 
-impl DrainArgs {
-    pub(crate) async fn run(self) -> Result<()> {
+impl CommandDrain {
+    pub(super) async fn run(self) -> Result<()> {
+        if !self.yes && !self.dry_run {
+            let (plan, _) = self.drain(true).await?;
+            if !plan.moved.is_empty() {
+                note(&moves_table(&plan.moved));
+                confirm(&format!("Drain broker {}?", self.broker))?;
+            }
+        }
+        let (drained, mut failures) = self.drain(self.dry_run).await?;
+        self.output.write(&drained, render)?;
+        if !drained.remaining.is_empty() && !self.dry_run {
+            failures.push(format!(
+                "broker {} still has {} replicas: {}; started moves continue, run this command again for the others",
+                self.broker,
+                drained.remaining.len(),
+                shortened(&drained.remaining)
+            ));
+        }
+        ensure!(failures.is_empty(), failures.join("\n"));
+        Ok(())
+    }
+
+    /// Returns the result, and the errors of the moves that have failed.
+    async fn drain(&self, dry_run: bool) -> Result<(Drained, Vec<String>)> {
         let deadline = self.within.and_then(deadline_in);
         let mut drained = Drained {
             broker: self.broker,
-            dry_run: self.dry_run,
+            dry_run,
+            done: false,
             moved: Vec::new(),
             remaining: Vec::new(),
         };
@@ -79,11 +96,12 @@ impl DrainArgs {
             // if a reassignment ends between the two requests.
             let moving = list_reassignments(&mut Brokers::reach(&self.connection).await?, None).await?;
             let (mut brokers, metadata) = Brokers::of(&self.connection).await?;
-            let partitions = placed(&mut brokers, &metadata, &moving, self.broker).await;
+            let mut partitions = placed(&mut brokers, &metadata, &moving, self.broker).await;
+            apply_finished(&mut partitions, &drained.moved);
             let leaving = leaving(&moving, self.broker);
-            let plan = self
-                .plan(&mut brokers, &metadata, &partitions, !leaving.is_empty())
-                .await?;
+            // Metadata no longer names a dead broker once the first round has emptied it.
+            let is_being_left = round > 0 || !leaving.is_empty();
+            let plan = self.plan(&mut brokers, &metadata, &partitions, is_being_left).await?;
             refuse_stuck_partitions(self.broker, &plan, drained.moved.len())?;
             let begun: BTreeSet<TopicPartition> = leaving.keys().cloned().collect();
             let mut targets = plan.targets;
@@ -98,7 +116,7 @@ impl DrainArgs {
                 partition: place.1,
                 to: to.to_vec(),
             };
-            if self.dry_run {
+            if dry_run {
                 drained.moved = targets.iter().map(|(place, to)| moves(place, to)).collect();
                 break;
             }
@@ -123,20 +141,8 @@ impl DrainArgs {
                 break;
             }
         }
-        self.output.write(&drained, render)?;
-        if (drained.remaining.is_empty() && failures.is_empty()) || self.dry_run {
-            return Ok(());
-        }
-        let mut lines: Vec<String> = failures.into_values().collect();
-        if !drained.remaining.is_empty() {
-            lines.push(format!(
-                "broker {} still has {} replicas: {}; started moves continue, run this command again for the others",
-                self.broker,
-                drained.remaining.len(),
-                shortened(&drained.remaining)
-            ));
-        }
-        Err(anyhow!(lines.join("\n")))
+        drained.done = !dry_run && drained.remaining.is_empty();
+        Ok((drained, failures.into_values().collect()))
     }
 
     async fn plan(
@@ -258,7 +264,7 @@ fn refuse_stuck_partitions(broker: i32, plan: &DrainPlan, moved: usize) -> Resul
     )
 }
 
-fn name(place: &TopicPartition) -> String {
+pub(super) fn name(place: &TopicPartition) -> String {
     format!("{}-{}", place.0, place.1)
 }
 
@@ -270,8 +276,8 @@ fn shortened(names: &[String]) -> String {
     }
 }
 
-fn render(drained: &Drained) -> String {
-    let rows = drained.moved.iter().map(|one| {
+fn moves_table(moved: &[DrainedPartition]) -> String {
+    let rows = moved.iter().map(|one| {
         [
             one.topic.clone(),
             one.partition.to_string(),
@@ -279,9 +285,13 @@ fn render(drained: &Drained) -> String {
             join_ids(&one.to),
         ]
     });
+    table(&["topic", "partition", "from", "to"], rows)
+}
+
+fn render(drained: &Drained) -> String {
     let mut text = String::new();
     if !drained.moved.is_empty() {
-        text = format!("{}\n", table(&["topic", "partition", "from", "to"], rows));
+        text = format!("{}\n", moves_table(&drained.moved));
     }
     let broker = drained.broker;
     text.push_str(&match (drained.dry_run, drained.remaining.len()) {
@@ -294,6 +304,21 @@ fn render(drained: &Drained) -> String {
         (false, left) => format!("broker {broker} still has {left} replicas"),
     });
     text
+}
+
+/// A broker whose metadata lags still lists the old replicas of a finished move beside the new ones.
+fn apply_finished(partitions: &mut [PlacedPartition], moved: &[DrainedPartition]) {
+    let finished: BTreeMap<_, _> = moved
+        .iter()
+        .map(|it| ((it.topic.clone(), it.partition), &it.to))
+        .collect();
+    for partition in partitions {
+        if let Some(&to) = finished.get(&partition.place)
+            && to.iter().all(|id| partition.replicas.contains(id))
+        {
+            partition.replicas.clone_from(to);
+        }
+    }
 }
 
 #[cfg(test)]

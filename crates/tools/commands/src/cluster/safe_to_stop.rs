@@ -65,7 +65,7 @@ impl SafeToStopArgs {
     }
 }
 
-fn render(verdict: &Verdict) -> String {
+pub(super) fn render(verdict: &Verdict) -> String {
     if verdict.safe {
         return format!("node {} is safe to stop", verdict.node);
     }

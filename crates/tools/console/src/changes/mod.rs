@@ -8,6 +8,7 @@
 //! CHANGE-2: a change that loses something is applied only after its own preview, not after that of earlier values.
 
 mod acls;
+mod balance;
 mod config;
 mod draft;
 mod effect;

@@ -1,8 +1,10 @@
 //! The table of changes, by their names in the URL.
 
+use admin::balance::Job;
+
 use super::draft::Draft;
 use super::form::Form;
-use super::{acls, config, groups, leaders, produce, topics, users};
+use super::{acls, balance, config, groups, leaders, produce, topics, users};
 use crate::url::DIALOG;
 use crate::visit::Visit;
 
@@ -21,6 +23,12 @@ pub(super) async fn draft(visit: &Visit, form: &Form<'_>) -> Option<Draft> {
         "add-acl" => Box::pin(acls::add(visit, form)).await,
         "delete-acl" => Box::pin(acls::delete(visit, form)).await,
         "elect-leaders" => Box::pin(leaders::elect(visit, form)).await,
+        "cordon" => Box::pin(balance::of_broker(visit, form, Job::Cordon)).await?,
+        "maintenance" => Box::pin(balance::of_broker(visit, form, Job::Maintenance)).await?,
+        "resume" => Box::pin(balance::of_broker(visit, form, Job::Resume)).await?,
+        "drain" => Box::pin(balance::drain(visit, form)).await?,
+        "balance" => Box::pin(balance::of_cluster(visit, form, Job::Balance)).await,
+        "cancel-balance" => Box::pin(balance::of_cluster(visit, form, Job::Cancel)).await,
         _ => return None,
     })
 }

@@ -35,6 +35,8 @@ pub(crate) enum Icon {
     Reset,
     Live,
     Crown,
+    Balance,
+    Maintenance,
 }
 
 impl Render for Icon {
@@ -70,6 +72,8 @@ impl Render for Icon {
             Self::Reset => icondata_lu::LuRotateCcw,
             Self::Live => icondata_lu::LuRadio,
             Self::Crown => icondata_lu::LuCrown,
+            Self::Balance => icondata_lu::LuScale,
+            Self::Maintenance => icondata_lu::LuWrench,
         };
         html! { svg.icon viewBox="0 0 24 24" aria-hidden="true" { (PreEscaped(icon.data)) } }
     }

@@ -8,8 +8,9 @@ use std::path::Path;
 
 use admin::groups::TopicPartition;
 use admin::output::write_line;
+use admin::partitions::place_topics;
 use admin::text_files::read_json;
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, anyhow, bail};
 use serde::Deserialize;
 
 use super::{ClusterState, Directories, plan_json};
@@ -110,39 +111,13 @@ fn propose(
     current: &BTreeMap<TopicPartition, Vec<i32>>,
     racks: &BTreeMap<i32, Option<String>>,
 ) -> Result<BTreeMap<TopicPartition, Vec<i32>>> {
-    let mut factors: BTreeMap<&str, usize> = BTreeMap::new();
-    let mut held: BTreeMap<i32, (usize, usize)> = BTreeMap::new();
-    let mut proposed = BTreeMap::new();
-    for (place, replicas) in current {
-        let factor = *factors.entry(&place.0).or_insert(replicas.len());
-        if factor > racks.len() {
-            let said = format!(
-                "The target replication factor of {factor} cannot be reached because only {} broker(s) are registered.",
-                racks.len()
-            );
-            bail!("org.apache.kafka.common.errors.InvalidReplicationFactorException: {said}");
-        }
-        let mut chosen: Vec<i32> = Vec::new();
-        while chosen.len() < factor {
-            let used = |rack: &Option<String>| {
-                let of_chosen = chosen.iter().filter_map(|id| racks.get(id));
-                of_chosen.filter(|other| rack.is_some() && *other == rack).count()
-            };
-            let free = racks.iter().filter(|(id, _)| !chosen.contains(id));
-            let best = free.min_by_key(|(id, rack)| {
-                let (leads, holds) = held.get(id).copied().unwrap_or_default();
-                let leads = if chosen.is_empty() { leads } else { 0 };
-                (used(rack), leads, holds, **id)
-            });
-            let Some((best, _)) = best else { break };
-            let load = held.entry(*best).or_default();
-            load.0 += usize::from(chosen.is_empty());
-            load.1 += 1;
-            chosen.push(*best);
-        }
-        proposed.insert(place.clone(), chosen);
-    }
-    Ok(proposed)
+    place_topics(current, racks).map_err(|factor| {
+        let said = format!(
+            "The target replication factor of {factor} cannot be reached because only {} broker(s) are registered.",
+            racks.len()
+        );
+        anyhow!("org.apache.kafka.common.errors.InvalidReplicationFactorException: {said}")
+    })
 }
 
 #[cfg(test)]

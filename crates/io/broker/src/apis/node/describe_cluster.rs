@@ -1,6 +1,6 @@
 //! DescribeCluster (60): the cluster id, the controller, and the brokers with their addresses on the client's listener.
 //!
-//! It needs no permission. The calls about mirrors, which travel in a tagged field of this request, do.
+//! It needs no permission. The calls about mirrors and the balancer, which travel in tagged fields of this request, do.
 
 use std::sync::Arc;
 
@@ -8,9 +8,9 @@ use bytes::Bytes;
 use types::ErrorCode;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
-use wire::{MIRROR_TAG, UNREACHABLE_BROKER_TAG};
+use wire::{BALANCE_TAG, MIRROR_TAG, UNREACHABLE_BROKER_TAG};
 
-use super::mirror_call;
+use super::{balance_call, mirror_call};
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
@@ -29,6 +29,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             &header,
             &mirror_call::handle(&broker, &request.client, access, call.clone()).await,
         );
+    }
+    if let Some(call) = body.unknown_tagged_fields.get(&BALANCE_TAG) {
+        let response = balance_call::handle(&broker, &request.client, access, call.clone()).await;
+        return respond(&header, &response);
     }
     if body.endpoint_type != BROKERS {
         let (code, message) = if body.endpoint_type == CONTROLLERS {

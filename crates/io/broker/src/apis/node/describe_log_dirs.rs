@@ -11,7 +11,7 @@ use wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
-use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG};
+use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG, mark_cordoned};
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
@@ -24,6 +24,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let wanted = RequestedPartitions::new(body.topics);
     let results = (0..broker.replicas.logs().directory_count()).map(|at| directory(&broker, at, &wanted));
     let mut response = DescribeLogDirsResponse::default().with_results(results.collect());
+    for at in broker.replicas.cordoned_directories(&broker.shared.image.load()) {
+        mark_cordoned(&mut response.results[at], header.api_version);
+    }
     if body.unknown_tagged_fields.contains_key(&FINDINGS_TAG) {
         let findings = broker.replicas.shared().findings.all();
         let bucket = bucket_progress(&broker);

@@ -5,7 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::metadata::proto::{BrokerChange, MetadataRecord, Partition, PartitionId, RemoveTopic, ReplicaOf, Topic};
+use ::metadata::proto::{
+    BrokerChange, Config, ConfigResourceType, MetadataRecord, Partition, PartitionId, RemoveTopic, ReplicaOf, Topic,
+};
 use bytes::Bytes;
 use records::{BatchBuilder, NewRecord};
 use storage::testing::{MemoryFileSystem, Operation};
@@ -17,6 +19,7 @@ use wire::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, Produce
 
 use crate::apis::exchange::text;
 use crate::apis::fixture::{LoneBroker, topic_id_of};
+use crate::apis::table::dispatch;
 use crate::{BlockingPool, SystemClock};
 
 fn produce() -> ProduceRequest {
@@ -187,6 +190,43 @@ async fn moved(broker: &LoneBroker, path: &str, topic: &str, partition: i32) -> 
     let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![directory]);
     let answer = broker.ask(2, &request).await;
     ErrorCode::from_code(answer.results[0].partitions[0].error_code)
+}
+
+#[tokio::test]
+async fn a_cordoned_directory_is_shown_as_such_and_gets_no_replicas() {
+    let broker = LoneBroker::with_directories(&[], 2).await;
+    let context = broker.context();
+    let path = context.replicas.logs().path(1).display().to_string();
+    let cordon = Config {
+        resource_type: ConfigResourceType::Broker.into(),
+        resource_name: "1".to_owned(),
+        key: "cordoned.log.dirs".to_owned(),
+        value: Some(path.clone()),
+    };
+    let topic_id = Bytes::from_static(&[9; 16]);
+    let topic = Topic {
+        topic_id: topic_id.clone(),
+        name: "a".to_owned(),
+    };
+    let partition = |index| Partition {
+        topic_id: topic_id.clone(),
+        index,
+        replicas: vec![1],
+        isr: vec![1],
+        leader: 1,
+        ..Partition::default()
+    };
+    let records = [cordon.into(), topic.into(), partition(0).into(), partition(1).into()];
+    let base = context.shared.image.load().offset();
+    context.publisher.publish(base, &records).await.unwrap();
+    assert_eq!([0, 1].map(|at| context.replicas.partitions_in(at).len()), [2, 0]);
+    assert_eq!(moved(&broker, &path, "a", 0).await, ErrorCode::InvalidReplicaAssignment);
+
+    // The codec lacks version 5. Its response ends with the last directory's flag and two empty lists of tags.
+    let mut request = broker.incoming(4, &DescribeLogDirsRequest::default());
+    request.header.api_version = 5;
+    let response = dispatch(context, request).await.unwrap().unwrap().to_bytes();
+    assert!(response.ends_with(&[1, 0, 0]), "{response:?}");
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 pub(super) mod add_raft_voter;
 pub(super) mod alter_replica_log_dirs;
 pub(super) mod api_versions;
+mod balance_call;
 mod change_voters;
 pub(super) mod describe_cluster;
 pub(super) mod describe_log_dirs;

@@ -354,7 +354,10 @@ impl Reader<'_> {
                 self.answer(index, read)
             }
             Err(error) => {
-                round.bucket_failures += usize::from(matches!(error, LogReadError::Bucket(_)));
+                round.bucket_failures += usize::from(matches!(
+                    error,
+                    LogReadError::Bucket(_) | LogReadError::Local(replicas::ReadError::Gap(_))
+                ));
                 FetchPartition::of_error(index, error.code())
             }
         }

@@ -2,21 +2,24 @@
 //!
 //! If the request auto-creates a topic, the response already includes the leaders of its partitions.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use ::metadata::proto::{MutationClient, Origin};
 use ::metadata::{MetadataImage, PartitionRegistration, TopicImage};
 use access::{Operation, Resource};
+use bytes::Bytes;
 use replicas::{Asker, Peers};
 use tokio::time::Instant;
 use types::{BrokerId, ErrorCode, PartitionIndex, TopicId, TopicIdPartition, TopicName};
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
 use wire::messages::{MetadataRequest, MetadataResponse};
+use wire::{EncodeError, encode_metadata_response, encode_metadata_topic};
 
 use super::auto_create::create_topics;
+use super::metadata_cache::{BrokerStates, Format, MetadataCache};
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::controller_call::account_of;
 use crate::apis::exchange::{Handled, decode, respond, text, topic_id, topic_name, wire_topic};
@@ -34,6 +37,8 @@ const CREATED_TOPICS_MAX: usize = 1_000;
 /// established client usually requests it because a broker has died. The two wait differently for the probes that check
 /// whether the leaders are alive (PEER-3).
 const SETTLED: Duration = Duration::from_secs(1);
+/// A request for all topics yields to other tasks after this many topics and newly encoded partitions.
+const STEPS_A_TURN: usize = 5_000;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
@@ -55,8 +60,14 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let concerns = |id| leads_what_is_asked(&broker.shared.image.load(), wanted.as_deref(), id);
     broker.shared.peers.all_heard(asker, Instant::now(), concerns).await;
     broker.shared.peers.all_replaced(concerns).await;
-    let image = broker.shared.image.load();
+    let image = broker.shared.image.load_full();
+    let lost = image
+        .brokers()
+        .map(|known| known.id)
+        .filter(|id| broker.shared.peers.is_lost(*id))
+        .collect();
     let view = View {
+        lost,
         image: &image,
         peers: &broker.shared.peers,
         listener: &request.client.listener,
@@ -64,22 +75,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         access,
         with_operations: version >= OPERATIONS_SINCE && body.include_topic_authorized_operations,
     };
-    let topics = match &wanted {
-        None => {
-            let visible = image
-                .topics()
-                .filter(|topic| access.may_see(Operation::Describe, Resource::topic(topic.name.as_str())));
-            visible.map(|topic| view.topic(topic)).collect()
-        }
-        Some(wanted) => wanted.iter().map(|asked| view.to_response(asked, &refused)).collect(),
-    };
     let brokers = view.brokers();
     let controller = view.controller(&brokers, broker.shared.local);
     let response = MetadataResponse::default()
         .with_brokers(brokers)
         .with_cluster_id(image.cluster_id().map(|id| text(&id.0)))
-        .with_controller_id(controller.0.into())
-        .with_topics(topics);
+        .with_controller_id(controller.0.into());
     let response = if (OPERATIONS_SINCE..=CLUSTER_OPERATIONS_UNTIL).contains(&version)
         && body.include_cluster_authorized_operations
     {
@@ -87,7 +88,17 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     } else {
         response
     };
-    respond(&header, &response)
+    let Some(wanted) = &wanted else {
+        let topics = view.all_topics(&broker.apis.metadata).await?;
+        return Ok(Some(encode_metadata_response(
+            version,
+            header.correlation_id,
+            response,
+            &topics,
+        )?));
+    };
+    let topics = wanted.iter().map(|asked| view.to_response(asked, &refused));
+    respond(&header, &response.with_topics(topics.collect()))
 }
 
 fn without_doubles(mut topics: Vec<MetadataRequestTopic>) -> Vec<MetadataRequestTopic> {
@@ -144,7 +155,7 @@ fn leads_what_is_asked(image: &MetadataImage, wanted: Option<&[MetadataRequestTo
     }
     let leads = |topic: &TopicImage| topic.partitions().any(|(_, partition)| partition.leader == Some(id));
     let Some(wanted) = wanted else {
-        return image.topics().any(|topic| leads(topic));
+        return image.partitions_led_by(id).next().is_some();
     };
     wanted.iter().any(|asked| {
         let by_name = asked.name.as_ref().and_then(|name| image.topic(name.0.as_str()));
@@ -157,6 +168,8 @@ fn leads_what_is_asked(image: &MetadataImage, wanted: Option<&[MetadataRequestTo
 struct View<'a> {
     image: &'a MetadataImage,
     peers: &'a Peers,
+    /// The brokers that aren't named as leaders, because this broker has lost its connection to them.
+    lost: BTreeSet<BrokerId>,
     listener: &'a str,
     version: i16,
     access: RequestAccess<'a>,
@@ -204,6 +217,45 @@ impl View<'_> {
         let own = brokers.iter().find(|broker| broker.node_id.0 == local.0);
         own.or(brokers.first())
             .map_or(BrokerId(-1), |broker| BrokerId(broker.node_id.0))
+    }
+
+    /// The encoded topics that the client may see.
+    async fn all_topics(&self, cache: &MetadataCache) -> Result<Vec<Bytes>, EncodeError> {
+        let format = Format {
+            listener: self.listener.to_owned(),
+            version: self.version,
+            with_operations: self.with_operations,
+        };
+        let brokers = BrokerStates {
+            registered: self.image.brokers().cloned().collect(),
+            lost: self.lost.clone(),
+        };
+        let cached = cache.topics(format, brokers);
+        let topics: Vec<_> = self.image.topics().collect();
+        let (mut visible, mut steps) = (Vec::new(), 0);
+        for topic in topics {
+            steps += 1;
+            if steps > STEPS_A_TURN {
+                steps = 0;
+                tokio::task::yield_now().await;
+            }
+            if !self
+                .access
+                .may_see(Operation::Describe, Resource::topic(topic.name.as_str()))
+            {
+                continue;
+            }
+            if let Some(bytes) = cached.get(topic, self.operations(topic.name.as_str())) {
+                visible.push(bytes);
+                continue;
+            }
+            let answer = self.topic(topic);
+            let bytes = encode_metadata_topic(self.version, &answer)?;
+            cached.insert(topic, answer.topic_authorized_operations, bytes.clone());
+            visible.push(bytes);
+            steps += topic.partitions.len();
+        }
+        Ok(visible)
     }
 
     fn to_response(
@@ -297,7 +349,7 @@ impl View<'_> {
                 .is_some_and(|broker| !broker.fenced && broker.listener(self.listener).is_some())
         };
         let leader = registration.leader.filter(|leader| {
-            !self.peers.is_lost(*leader)
+            !self.lost.contains(leader)
                 && self
                     .image
                     .broker(*leader)
@@ -310,7 +362,7 @@ impl View<'_> {
             .filter(|id| !reachable(id) || self.image.is_replica_offline(partition_id, *id))
             .collect();
         let error = match (leader, registration.leader) {
-            (None, Some(led_by)) if self.peers.is_lost(led_by) => ErrorCode::LeaderNotAvailable,
+            (None, Some(led_by)) if self.lost.contains(&led_by) => ErrorCode::LeaderNotAvailable,
             (Some(_), _) if self.version == 0 && !offline.is_empty() => ErrorCode::ReplicaNotAvailable,
             (Some(_), _) => ErrorCode::None,
             (None, Some(led_by)) if self.version >= 6 && self.image.broker(led_by).is_some() => {

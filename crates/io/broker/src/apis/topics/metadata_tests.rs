@@ -1,4 +1,5 @@
-use ::metadata::proto::BrokerChange;
+use ::metadata::proto::{BrokerChange, Listener, MetadataRecord, Partition, RegisterBroker, RemoveTopic, Topic};
+use ::metadata::record::uuid_bytes;
 
 use super::*;
 use crate::apis::fixture::{LoneBroker, image, topic_id_of};
@@ -53,7 +54,7 @@ async fn every_version_answers_brokers_and_topics() {
 #[tokio::test(start_paused = true)]
 async fn while_all_brokers_are_fenced_clients_still_hear_of_them() {
     let lone = LoneBroker::with_topics(&["a"]).await;
-    let fenced = |broker_id: i32, fenced| -> ::metadata::proto::MetadataRecord {
+    let fenced = |broker_id: i32, fenced| -> MetadataRecord {
         BrokerChange {
             broker_id,
             broker_epoch: i64::from(broker_id),
@@ -130,4 +131,130 @@ async fn a_leader_that_is_lost_is_not_named_until_it_is_reached() {
     assert_eq!(response.brokers.len(), 2);
     peers.on_reached(BrokerId(2));
     assert_eq!(codes(&lone.ask(12, &request(None)).await.topics[0])[1], 0);
+}
+
+fn partition(topic_id: Bytes, index: i32, replicas: Vec<i32>) -> MetadataRecord {
+    let partition = Partition {
+        topic_id,
+        index,
+        leader: replicas[0],
+        isr: replicas.clone(),
+        replicas,
+        ..Partition::default()
+    };
+    partition.into()
+}
+
+/// A request for topics by name uses no cache.
+async fn assert_all_topics_are(lone: &LoneBroker, names: &[&str]) {
+    let by_name = request(Some(names.iter().map(|name| named(name)).collect()));
+    let expected = lone
+        .ask(12, &by_name.with_include_topic_authorized_operations(true))
+        .await;
+    let all = request(None).with_include_topic_authorized_operations(true);
+    assert_eq!(lone.ask(12, &all).await, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_topics_follow_each_change_of_a_topic_a_broker_or_the_listener() {
+    let mut lone = LoneBroker::with_topics(&["a", "b"]).await;
+    let topic_id = uuid_bytes(topic_id_of("a").0);
+    let fenced = BrokerChange {
+        broker_id: 2,
+        broker_epoch: 2,
+        fenced: Some(true),
+        ..BrokerChange::default()
+    };
+    for change in [
+        partition(topic_id.clone(), 3, vec![2]),
+        fenced.into(),
+        RemoveTopic { topic_id }.into(),
+    ] {
+        for listener in ["PLAINTEXT", "OTHER"] {
+            lone.through(listener);
+            assert_all_topics_are(&lone, &["a", "b"]).await;
+        }
+        lone.replay(change).await;
+    }
+    assert_all_topics_are(&lone, &["b"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_topics_are_those_of_this_client_whoever_asked_before() {
+    let mut lone = LoneBroker::secured(&["a", "b"]).await;
+    lone.log_in("root");
+    assert_all_topics_are(&lone, &["a", "b"]).await;
+    lone.log_in("ann");
+    assert_all_topics_are(&lone, &[]).await;
+    for operation in [Operation::Describe, Operation::Write] {
+        lone.allow(operation, Resource::topic("b")).await;
+        assert_all_topics_are(&lone, &["b"]).await;
+    }
+}
+
+/// Topics of 1,000 partitions with three replicas, on 30 other brokers.
+async fn with_large_topics(topics: u128) -> LoneBroker {
+    let (lone, mut image) = (LoneBroker::with_topics(&[]).await, image(&[]));
+    for broker_id in 10..40 {
+        let broker = RegisterBroker {
+            broker_id,
+            incarnation_id: vec![1; 16].into(),
+            listeners: vec![Listener {
+                name: "PLAINTEXT".to_owned(),
+                port: 9092,
+                ..Listener::default()
+            }],
+            ..RegisterBroker::default()
+        };
+        image.replay(&broker.into()).unwrap();
+    }
+    for number in 1..=topics {
+        let (topic_id, name) = (large_topic_id(number), format!("topic-{number}"));
+        image.replay(&Topic { topic_id, name }.into()).unwrap();
+        for index in 0..1_000 {
+            let replicas = (0..3).map(|at| 10 + (index + at) % 30).collect();
+            image
+                .replay(&partition(large_topic_id(number), index, replicas))
+                .unwrap();
+        }
+    }
+    lone.context().publisher.publish_snapshot(image).await;
+    lone
+}
+
+fn large_topic_id(number: u128) -> Bytes {
+    Bytes::copy_from_slice(&number.to_be_bytes())
+}
+
+async fn frame_of_all(lone: &LoneBroker) -> wire::ResponseFrame {
+    lone.send(12, &request(None)).await.unwrap().unwrap()
+}
+
+#[tokio::test]
+async fn responses_share_the_bytes_of_unchanged_topics() {
+    let lone = with_large_topics(7).await;
+    let before = frame_of_all(&lone).await;
+    lone.replay(partition(large_topic_id(1), 1_000, vec![10])).await;
+    let after = frame_of_all(&lone).await;
+    let pairs = before.chunks.iter().zip(&after.chunks);
+    assert_eq!(pairs.filter(|(one, other)| one.as_ptr() == other.as_ptr()).count(), 6);
+}
+
+#[tokio::test]
+#[ignore = "a benchmark"]
+async fn a_million_partitions() {
+    let lone = with_large_topics(1_000).await;
+    let measure = async |what: &str| {
+        let began = Instant::now();
+        let bytes = frame_of_all(&lone).await.len();
+        println!(
+            "Metadata for all topics, {what}: {bytes} bytes in {:.1?}",
+            began.elapsed()
+        );
+        assert!(bytes > 40_000_000);
+    };
+    measure("first").await;
+    measure("repeated").await;
+    lone.replay(partition(large_topic_id(1), 1_000, vec![10])).await;
+    measure("after a change of one topic").await;
 }

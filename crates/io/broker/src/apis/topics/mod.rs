@@ -11,3 +11,4 @@ pub(super) mod describe_topic_partitions;
 pub(super) mod elect_leaders;
 pub(super) mod list_partition_reassignments;
 pub(super) mod metadata;
+pub(super) mod metadata_cache;

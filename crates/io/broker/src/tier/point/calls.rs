@@ -14,6 +14,8 @@ use super::worker::Worker;
 
 /// Either end gives up after this time without a message.
 pub(super) const SILENCE: Duration = Duration::from_secs(4);
+/// A request may have 16 MiB. Uncompressed, the marks of 100,000 partitions could exceed that.
+const COMPRESSED_BYTES: usize = 12 << 20;
 
 /// A called broker, which may be this one.
 #[derive(Debug)]
@@ -48,7 +50,7 @@ impl Peer {
     pub(in crate::tier) async fn call(&mut self, step: Step) -> Result<RoundReply, Failure> {
         let call = PointCall {
             header: Some(self.header.clone()),
-            payload: ::tier::encode(&RoundCall { step: Some(step) }),
+            payload: ::tier::encode_compressed(&RoundCall { step: Some(step) }, COMPRESSED_BYTES),
         };
         // A broker that has closed the stream may have sent its reason before.
         let _ = self.link.tx.send(call).await;

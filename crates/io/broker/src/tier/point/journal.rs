@@ -123,6 +123,8 @@ pub(super) async fn write_journal(worker: &Worker, round: u64, led: Vec<Led>) ->
     };
     let mut reply = RoundReply::default();
     for mut led in led {
+        // Idle partitions never wait, and clients share this thread.
+        tokio::task::coop::consume_budget().await;
         // A shard's records that still aren't committed have had no effect on any cut.
         led.cut.end = led.cut.end.min(led.partition.gauges().high_watermark);
         let pool = worker.context.replicas.reads_of(led.partition.directory());

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use types::TimestampMs;
 
 use super::failure::Failure;
+use super::pace::Pace;
 use super::round::Round;
 use super::worker::Worker;
 
@@ -24,6 +25,8 @@ const PATIENCE: u32 = 3;
 const WARN_EVERY: u32 = 30;
 /// The wait after the first failure. It doubles up to the interval. A broker checks as often whether it is in charge.
 const RETRY: Duration = Duration::from_millis(250);
+/// A point is compressed from this size on. It lists every partition, and is kept for a day.
+const COMPRESSED_BYTES: usize = 4 << 10;
 
 pub(super) async fn run(worker: Worker) {
     loop {
@@ -44,6 +47,7 @@ struct Maker {
     /// The failed rounds since the last complete point, and the overruns among them.
     failures: u32,
     overruns: u32,
+    pace: Pace,
 }
 
 impl Maker {
@@ -58,7 +62,9 @@ impl Maker {
                     }
                     (self.failures, self.overruns) = (0, 0);
                     worker.report(TASK, None);
-                    interval
+                    let took = began.elapsed();
+                    sleep_until(began + interval / 2).await;
+                    self.pace.period(interval, took, worker.received_bytes())
                 }
                 Err(failure) => self.on_failure(worker, &failure).min(interval),
             };
@@ -139,7 +145,11 @@ impl Maker {
     async fn publish(&mut self, worker: &Worker) -> Result<(), Failure> {
         let (point, now) = (&self.last.point, worker.now());
         let name = PointName::format(point, &worker.new_name(POINTS)?);
-        worker.tier.bucket.put(&name, ::tier::encode(point)).await?;
+        worker
+            .tier
+            .bucket
+            .put(&name, ::tier::encode_compressed(point, COMPRESSED_BYTES))
+            .await?;
         let (journals, pause_us) = (point.journals.len(), self.last.pause.as_micros());
         tracing::debug!(name, journals, pause_us, "wrote a restore point");
         self.published_at = Some(now);

@@ -15,6 +15,7 @@ mod calls;
 mod failure;
 mod journal;
 mod maker;
+mod pace;
 mod round;
 mod service;
 mod worker;

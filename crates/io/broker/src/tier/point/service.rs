@@ -64,8 +64,11 @@ impl Served<'_> {
         {
             return Err(Failure::Unconfirmed);
         }
-        let asked = prepare.partitions.into_iter();
-        let mut led: Vec<Led> = asked.filter_map(|asked| Led::find(&context.replicas, asked)).collect();
+        let mut led = Vec::with_capacity(prepare.partitions.len());
+        for asked in prepare.partitions {
+            led.extend(Led::find(&context.replicas, asked));
+            tokio::task::coop::consume_budget().await;
+        }
         let Step::PauseMs(limit) = self.next_step().await? else {
             return Err(Failure::Silent);
         };

@@ -108,6 +108,12 @@ impl Worker {
         is_confirmed.then(|| self.image()).ok_or(Failure::Unconfirmed)
     }
 
+    /// The bytes of records that this broker has got, as leader or follower.
+    pub(super) fn received_bytes(&self) -> u64 {
+        let metrics = &self.context.shared.metrics;
+        metrics.topics.bytes_in() + metrics.replicated_bytes.get()
+    }
+
     pub(super) fn new_name(&self, kind: &str) -> Result<String, Failure> {
         self.tier.new_name(kind).ok_or(Failure::Unconfirmed)
     }

@@ -1,4 +1,4 @@
-//! Brings manifests, trailers and blocks from the bucket into the cache, and reads ahead of consumers.
+//! Brings manifests, trailers and blocks from the bucket into the cache.
 
 use std::fmt::Debug;
 use std::ops::Range;
@@ -23,10 +23,6 @@ use super::index_cache::{IndexCache, Load};
 pub(super) const ROOM_BYTES: u32 = 128 << 20;
 /// A smaller block takes this much room, which bounds the number of blocks.
 const BLOCK_ROOM_MIN: u64 = 64 << 10;
-/// The read-ahead doubles from the first size to the second. That one lasts 0.2 s at 120 MB/s.
-const AHEAD_BYTES: (u64, u64) = (4 << 20, 24 << 20);
-/// A smaller piece counts with this size, which bounds the requests of a read-ahead.
-const PIECE_AHEAD_MIN: u64 = 1 << 20;
 /// The most requests at a time.
 const REQUESTS_MAX: usize = 64;
 /// How often a cache that isn't empty looks for expired entries.
@@ -72,10 +68,10 @@ pub(super) struct Catalog {
 /// A block in the bucket.
 #[derive(Debug)]
 pub(super) struct Located {
-    offsets: Range<Offset>,
+    pub(super) offsets: Range<Offset>,
     piece: Piece,
     /// Empty for offsets after the piece's last batch.
-    block: Block,
+    pub(super) block: Block,
     aborted: Vec<Aborted>,
 }
 
@@ -91,11 +87,11 @@ pub(super) struct Cache {
 /// A broker's downloads for consumers.
 #[derive(Debug)]
 pub(super) struct Downloads {
-    bucket: Arc<dyn Bucket>,
+    pub(super) bucket: Arc<dyn Bucket>,
     pub(super) host: Arc<dyn Host>,
     cache: Mutex<Cache>,
-    room: Arc<Semaphore>,
-    requests: Semaphore,
+    pub(super) room: Arc<Semaphore>,
+    pub(super) requests: Semaphore,
 }
 
 impl Downloads {
@@ -152,58 +148,8 @@ impl Downloads {
         });
     }
 
-    /// Starts to download the blocks after `read`, as far as there is room.
-    pub(super) fn read_ahead(self: &Arc<Self>, source: &Source, read: &CachedBlock) {
-        let (from, bytes) = (read.place.offsets().end, read.ahead_bytes * 2);
-        if from < source.end && self.has_spare_room() {
-            let bytes = bytes.clamp(AHEAD_BYTES.0, AHEAD_BYTES.1);
-            tokio::spawn(Arc::clone(self).load_ahead(source.clone(), from, bytes));
-        }
-    }
-
-    async fn load_ahead(self: Arc<Self>, source: Source, from: Offset, ahead_bytes: u64) -> Option<()> {
-        let catalog = self.catalog(&source).await.ok()?;
-        let later = pieces_from(&catalog.pieces, from);
-        let later = later.get(..later.partition_point(|piece| piece.start_offset < source.end.0))?;
-        let (mut pieces, mut sizes) = (0, 0);
-        for piece in later {
-            // The trailers arrive side by side.
-            drop(self.trailer(&source, piece));
-            pieces += 1;
-            if piece.start_offset >= from.0 {
-                sizes += piece.size_bytes.max(PIECE_AHEAD_MIN);
-            }
-            if sizes >= ahead_bytes {
-                break;
-            }
-        }
-        let mut left = ahead_bytes;
-        for piece in later.get(..pieces)? {
-            let trailer = self.trailer(&source, piece).await.ok()?;
-            for (offsets, block) in blocks_from(piece, &trailer, from) {
-                if left == 0 || offsets.start >= source.end || !self.has_spare_room() {
-                    return None;
-                }
-                left = left.saturating_sub(block.size_bytes);
-                let room = Arc::clone(&self.room).try_acquire_many_owned(room_of(block)).ok()?;
-                if self.cache().blocks.begin(Place::new(source.key(), offsets.clone())) {
-                    let (located, epochs) = (
-                        Located::new(piece, &trailer, offsets, block),
-                        Arc::clone(&catalog.epochs),
-                    );
-                    tokio::spawn(Arc::clone(&self).load(source.clone(), epochs, located, Some((ahead_bytes, room))));
-                }
-            }
-        }
-        Some(())
-    }
-
-    fn has_spare_room(&self) -> bool {
-        self.room.available_permits() > ROOM_BYTES as usize / 2
-    }
-
     /// Downloads a block into its entry. A read-ahead brings its size, and the block's room.
-    async fn load(
+    pub(super) async fn load(
         self: Arc<Self>,
         source: Source,
         epochs: Arc<[EpochStart]>,
@@ -220,13 +166,7 @@ impl Downloads {
             None => self.cache().blocks.remove(place),
             Some(room) => match self.download(&source, &located).await {
                 Ok(batches) => {
-                    let block = CachedBlock {
-                        place,
-                        batches,
-                        aborted: located.aborted,
-                        epochs,
-                        ahead_bytes,
-                    };
+                    let block = located.with_batches(&source, batches, epochs, ahead_bytes);
                     self.cache().blocks.on_loaded(block, room);
                 }
                 Err(error) => self.cache().blocks.on_failure(place, error),
@@ -252,13 +192,7 @@ impl Downloads {
         let room = self.room_for(&located.block).await;
         let batches = self.download(source, &located).await?;
         if let Some(room) = room {
-            let block = CachedBlock {
-                place,
-                batches: batches.clone(),
-                aborted: located.aborted,
-                epochs: Arc::clone(&catalog.epochs),
-                ahead_bytes: 0,
-            };
+            let block = located.with_batches(source, batches.clone(), Arc::clone(&catalog.epochs), 0);
             let blocks = &mut self.cache().blocks;
             blocks.on_loaded(block, room);
             blocks.on_read(place, true);
@@ -293,7 +227,11 @@ impl Downloads {
     ) -> Result<(Catalog, Located), BucketError> {
         let catalog = self.catalog(source).await?;
         let piece = pieces_from(&catalog.pieces, offset).first();
-        let Some(piece) = piece.filter(|piece| piece.start_offset <= offset.0) else {
+        if let Some(next) = piece.filter(|piece| piece.start_offset > offset.0) {
+            // The leader reports its gaps, with or without readers.
+            return Err(BucketError::Gap(offset..Offset(next.start_offset)));
+        }
+        let Some(piece) = piece else {
             let error = BucketError::Damaged {
                 name: source.mark.manifest.clone(),
                 reason: format!("it lists no piece with offset {offset}"),
@@ -355,6 +293,22 @@ impl Located {
             block: *block,
         }
     }
+
+    pub(super) fn with_batches(
+        self,
+        source: &Source,
+        batches: Bytes,
+        epochs: Arc<[EpochStart]>,
+        ahead_bytes: u64,
+    ) -> CachedBlock {
+        CachedBlock {
+            place: Place::new(source.key(), self.offsets),
+            batches,
+            aborted: self.aborted,
+            epochs,
+            ahead_bytes,
+        }
+    }
 }
 
 impl Cache {
@@ -375,6 +329,6 @@ impl Cache {
     }
 }
 
-fn room_of(block: &Block) -> u32 {
+pub(super) fn room_of(block: &Block) -> u32 {
     u32::try_from(block.size_bytes.max(BLOCK_ROOM_MIN)).map_or(ROOM_BYTES, |bytes| bytes.min(ROOM_BYTES))
 }

@@ -17,7 +17,6 @@ use types::{Offset, TopicIdPartition};
 use super::downloads::{Downloads, Host, Source};
 use super::log_reader::source_of;
 use crate::tier::Tier;
-use crate::tier::rounds::lost_object;
 
 /// The first and the longest pause before a failed download is tried again, to see whether its finding still holds.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
@@ -59,7 +58,7 @@ impl Host for BrokerHost {
     fn on_failure(&self, downloads: &Arc<Downloads>, source: &Source, offsets: Range<Offset>, error: &BucketError) {
         let Some(tier) = self.tier.upgrade() else { return };
         tier.metrics.on_fetch(&source.topic, None);
-        let lost = lost_object(error);
+        let lost = error.lost_object();
         let (kind, subject) = match lost {
             Some(_) => (
                 FindingKind::BucketObjectLost,
@@ -113,7 +112,7 @@ impl BrokerHost {
             sleep(pause).await;
             pause = (pause * 2).min(PAUSES.1);
             match self.try_again(downloads, id, &offsets).await {
-                Err(error) if is_lost || lost_object(&error).is_none() => {}
+                Err(error) if is_lost || !error.is_loss() => {}
                 _ => return,
             }
         }

@@ -14,7 +14,7 @@ use replicas::{
 };
 use thiserror::Error;
 use tokio::time::{Instant, timeout_at};
-use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset};
+use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 use super::downloads::{Downloads, Source};
 use super::host::BrokerHost;
@@ -75,7 +75,10 @@ pub(super) fn source_of(partition: &Partition, remote: &RemoteRead) -> Source {
 /// The records in the bucket, if `epoch` ends among them. `local` is its end by the local log.
 fn remote_with_end(partition: &Partition, epoch: LeaderEpoch, local: Option<EpochEnd>) -> Option<RemoteRead> {
     let has_end = |remote: &RemoteRead| epoch.0 >= 0 && local.is_none_or(|end| end.end_offset <= remote.offsets.end);
-    partition.remote_records().filter(has_end)
+    let mut remote = partition.remote_records()?;
+    // The local log doesn't know the epochs of a gap either.
+    remote.offsets.end = partition.tier_status().gap.map_or(remote.offsets.end, |gap| gap.end);
+    Some(remote).filter(has_end)
 }
 
 /// The end of an epoch without local records, if no tiered record has a later one.
@@ -151,16 +154,36 @@ impl LogReader {
                 let Some(remote) = partition.remote_records() else {
                     return Ok(local);
                 };
-                let source = source_of(partition, &remote);
                 let timeout = limit
                     .timeout
                     .unwrap_or_else(|| self.duration("remote.list.offsets.request.timeout.ms"));
-                let search = Box::pin(self.downloads()?.find_time(&source, remote.offsets.start, time, pool));
+                let search = Box::pin(self.find_time(partition, &remote, time, local));
                 let found = timeout_at(limit.since + timeout, search).await;
-                Ok(found.map_err(|_| LogReadError::TimedOut)??.or(local))
+                Ok(found.map_err(|_| LogReadError::TimedOut)??)
             }
             _ => Ok(local),
         }
+    }
+
+    /// The first match in the bucket, or else `local`. Fails if a gap lies just before it, because the time may be in there.
+    async fn find_time(
+        &self,
+        partition: &Partition,
+        remote: &RemoteRead,
+        time: TimestampMs,
+        local: ListedOffset,
+    ) -> Result<ListedOffset, BucketError> {
+        let (downloads, source) = (self.downloads()?, source_of(partition, remote));
+        let (status, pool) = (partition.tier_status(), self.replicas.reads_of(partition.directory()));
+        let found = downloads
+            .find_time(&source, remote.offsets.start, time, pool)
+            .await?
+            .or(local);
+        let next = found.map_or(status.high_watermark, |(_, offset, _)| offset);
+        let catalog = downloads.catalog(&source).await?;
+        let mut gaps = lookup::gaps(&catalog.pieces, remote.offsets.clone()).chain(status.gap);
+        gaps.find(|gap| gap.end == next)
+            .map_or(Ok(found), |gap| Err(BucketError::Gap(gap)))
     }
 
     /// The epoch of a record in the bucket, if it is known without waiting (TIER-5). Clients don't need one.
@@ -201,11 +224,9 @@ impl LogReader {
         }
         let catalog = self.downloads()?.catalog(&source_of(partition, &remote));
         let catalog = timeout_at(since + self.fetch_wait(), catalog).await;
-        let catalog = catalog.map_err(|_| LogReadError::Waiting)?;
-        let exact = catalog.ok().and_then(|it| lookup::epoch_end(&it.epochs, epoch));
-        // Without the manifest, the answer is that of a log that starts here. A consumer at this offset can go on.
-        let end_offset = remote.offsets.end;
-        Ok(exact.or(Some(EpochEnd { epoch, end_offset })))
+        // Consumers retry both errors. A guess would hide a truncation from them, or make them read records twice.
+        let catalog = catalog.map_err(|_| LogReadError::Waiting)??;
+        Ok(lookup::epoch_end(&catalog.epochs, epoch).or(local))
     }
 
     /// As [`Partition::header_at`]. For a record in the bucket, it waits as long as a fetch does.

@@ -6,6 +6,7 @@
 //! - REMOTE-3: downloads get room in the cache in the order of their requests, and a block keeps its room until it is
 //!   read or seconds have passed. So any number of partitions makes progress.
 
+mod ahead;
 mod block_cache;
 mod downloads;
 mod host;

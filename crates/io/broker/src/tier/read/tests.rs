@@ -33,6 +33,7 @@ const BATCHES_PER_BLOCK: i64 = 4;
 struct World {
     objects: Mutex<BTreeMap<String, Bytes>>,
     downloaded_blocks: Mutex<usize>,
+    requests: Mutex<usize>,
     failures: Mutex<Vec<Range<Offset>>>,
     woken: Notify,
 }
@@ -80,8 +81,9 @@ impl Host for World {
         self.woken.notify_one();
     }
 
-    fn on_download(&self, _: &Source, _: u64) {
-        *self.downloaded_blocks.lock() += 1;
+    fn on_download(&self, _: &Source, bytes: u64) {
+        *self.downloaded_blocks.lock() += (bytes / BATCHES_PER_BLOCK.unsigned_abs()) as usize / BATCH_BYTES;
+        *self.requests.lock() += 1;
     }
 
     fn on_failure(&self, _: &Arc<Downloads>, _: &Source, offsets: Range<Offset>, _: &BucketError) {
@@ -217,7 +219,21 @@ async fn read_ahead_hides_the_latency_with_large_and_small_pieces() {
         println!("{pieces} pieces: first record after {first:?}, {rate:.0} MB/s");
         assert!(first < Duration::from_millis(500) && rate > 100.0);
         assert_eq!(*tiered.world.downloaded_blocks.lock(), 80);
+        assert!(blocks == 1 || *tiered.world.requests.lock() < 32);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_block_fails_without_the_others_of_its_request() {
+    let tiered = Tiered::new(1, 32);
+    let mut content = tiered.world.objects.lock()["piece-0"].to_vec();
+    content[110 * BATCH_BYTES] ^= 1;
+    tiered.world.objects.lock().insert("piece-0".to_owned(), content.into());
+    for offset in 0..128 {
+        let first = tiered.read(at(offset)).await.ok().map(|read| offsets_in(&read)[0]);
+        assert_eq!(first, (!(108..112).contains(&offset)).then_some(offset));
+    }
+    assert_eq!(*tiered.world.failures.lock(), [Offset(108)..Offset(112)]);
 }
 
 #[tokio::test(start_paused = true)]

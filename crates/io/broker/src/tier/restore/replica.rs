@@ -12,8 +12,8 @@ use replicas::{Partition, PushError};
 use types::{LeaderEpoch, Offset};
 
 use super::task::SUBJECT;
-use crate::tier::Tier;
-use crate::tier::rounds::{Stop, lost_object};
+use crate::tier::rounds::Stop;
+use crate::tier::{Tier, gaps};
 
 /// The blocks of one piece that are downloaded at a time. Each has about 2 MiB.
 const BLOCKS_AT_ONCE: usize = 4;
@@ -73,6 +73,8 @@ impl RestoredReplica {
             .until_answered(|| tier.manifest_of(&self.partition, &self.mark))
             .await?;
         let (epoch, start) = (self.epoch, self.local_start());
+        // In a local log, consumers would pass a gap unnoticed.
+        gaps::check(&manifest, start..Offset(self.mark.end_offset))?;
         let producers = if self.mark.has_remote() {
             manifest.producers.clone()
         } else {
@@ -152,7 +154,7 @@ impl RestoredReplica {
             kind: FindingKind::BucketObjectLost.into(),
             topic: self.partition.topic().to_string(),
             partition: self.entry.index,
-            path: lost_object(error).unwrap_or_default().to_owned(),
+            path: error.lost_object().unwrap_or_default().to_owned(),
             reason: format!("{SUBJECT} waits, because {error}"),
             ..Finding::default()
         }

@@ -7,7 +7,6 @@ use metadata::proto::{Finding, FindingKind};
 use tokio::time::{Instant, sleep};
 
 use crate::tier::Tier;
-use crate::tier::rounds::lost_object;
 
 const SUBJECT: &str = "a download of the restore";
 const PAUSE: Duration = Duration::from_secs(1);
@@ -21,7 +20,7 @@ impl Tier {
         let mut reported = None;
         loop {
             let error = match request().await {
-                Err(error) if lost_object(&error).is_none() => error,
+                Err(error) if !error.is_loss() => error,
                 answer => return answer,
             };
             if self.warnings.is_due(SUBJECT, Instant::now()) {

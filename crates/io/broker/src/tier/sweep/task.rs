@@ -75,10 +75,7 @@ async fn sweep(worker: &Worker, needs: &mut Needs) -> Result<usize, Failure> {
         lost: Vec::new(),
     };
     let (walked, lost) = (walk.run(marked_manifests(&image)).await, walk.lost);
-    if walked.is_ok()
-        || !lost.is_empty()
-        || matches!(walked, Err(BucketError::Missing(_) | BucketError::Damaged { .. }))
-    {
+    if walked.is_ok() || !lost.is_empty() || walked.as_ref().is_err_and(BucketError::is_loss) {
         show_lost(worker, &image, &lost);
         replace_lost(worker, &lost).await;
     }

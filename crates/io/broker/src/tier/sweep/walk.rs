@@ -63,7 +63,7 @@ impl Walk<'_> {
                     self.check_pieces(&marked, &manifest).await?;
                     self.note_manifest(marked.name, manifest, self.listing.now);
                 }
-                Err(error @ (BucketError::Missing(_) | BucketError::Damaged { .. })) => {
+                Err(error) if error.is_loss() => {
                     result = Err(error.clone());
                     self.lost.push(Lost {
                         name: marked.name.clone(),
@@ -149,7 +149,7 @@ impl Walk<'_> {
 
 fn lost_if_failed<T>(name: &str, read: Result<T, BucketError>) -> Result<Option<Lost>, BucketError> {
     match read {
-        Err(error @ (BucketError::Missing(_) | BucketError::Damaged { .. })) => Ok(Some(Lost {
+        Err(error) if error.is_loss() => Ok(Some(Lost {
             name: name.to_owned(),
             error,
             manifest: None,

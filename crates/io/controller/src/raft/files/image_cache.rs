@@ -13,7 +13,7 @@ use metadata::MetadataImage;
 use prost::Message;
 use types::MetadataOffset;
 
-use crate::raft::applied::decode_records;
+use crate::raft::applied::decode_image;
 use crate::raft::codec::{snapshot_meta_from, snapshot_meta_to};
 use crate::raft::proto;
 use crate::raft::type_config::SnapshotMeta;
@@ -127,8 +127,7 @@ fn read(path: &Path) -> io::Result<Option<(SnapshotMeta, MetadataImage)>> {
         return Err(io::Error::other("image cache: checksum mismatch"));
     }
     let meta = proto::SnapshotMeta::decode(encoded.as_ref()).map_err(io::Error::other)?;
-    let records = decode_records(&bytes.into()).map_err(io::Error::other)?;
-    let image = MetadataImage::from_snapshot(MetadataOffset(meta.offset), records).map_err(io::Error::other)?;
+    let image = decode_image(MetadataOffset(meta.offset), bytes.into()).map_err(io::Error::other)?;
     Ok(Some((snapshot_meta_from(meta)?, image)))
 }
 

@@ -19,7 +19,7 @@ use prost::Message;
 use storage::{File, FileSystem, OpenMode};
 use types::MetadataOffset;
 
-use crate::raft::applied::decode_records;
+use crate::raft::applied::decode_image;
 use crate::raft::codec::{snapshot_meta_from, snapshot_meta_to};
 use crate::raft::files::reading::{invalid_data, read_bytes};
 use crate::raft::files::slot_file::about;
@@ -197,8 +197,7 @@ impl SnapshotFile {
     pub(crate) fn load(&self) -> io::Result<(SnapshotMeta, MetadataImage)> {
         let bytes = self.read(0, usize::MAX)?;
         let (meta, records) = split(&self.path, &bytes)?;
-        let decoded = decode_records(&records).map_err(|error| damaged(&self.path, &error.to_string()))?;
-        let image = MetadataImage::from_snapshot(MetadataOffset(meta.offset), decoded)
+        let image = decode_image(MetadataOffset(meta.offset), records)
             .map_err(|error| damaged(&self.path, &error.to_string()))?;
         Ok((snapshot_meta_from(meta)?, image))
     }

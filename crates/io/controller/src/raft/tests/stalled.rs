@@ -37,7 +37,8 @@ fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
         seed: 1,
     };
     let (writer, requests) = WriterHandle::channel();
-    tokio::spawn(Writer::new(quorum.clone(), Arc::new(config)).run(requests));
+    let loads = tokio::sync::watch::channel(Default::default()).1;
+    tokio::spawn(Writer::new(quorum.clone(), Arc::new(config), loads).run(requests));
     writer
 }
 

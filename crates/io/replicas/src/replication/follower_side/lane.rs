@@ -12,10 +12,10 @@ use std::time::Duration;
 use rpc::Link;
 use rpc::proto::follower_to_leader::Message as ToLeader;
 use rpc::proto::{Ack, AckBatch, FollowPartition, FollowerToLeader, Lane, LeaderToFollower, Probe};
-use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 use types::{BrokerId, FollowId, TopicIdPartition};
 
+use super::commands::{Commands, LaneCommand};
 use super::replica_fetchers::FetcherShared;
 use super::to_leader::{Closed, ToLeaderTx, send, unfollow};
 use crate::partition::{AckQueue, FollowTurn, Partition, Setback};
@@ -37,15 +37,6 @@ const REOPEN_PAUSE_MAX: Duration = Duration::from_millis(500);
 const FULL_PAUSE: Duration = Duration::from_millis(500);
 /// Maximum number of the leader's messages that the follower handles before it sends its acknowledgements.
 const ACK_EVERY: usize = 16;
-
-/// A command for the task that runs one replication stream.
-#[derive(Debug)]
-pub(super) enum LaneCommand {
-    /// Follow a partition's leader.
-    Follow(FollowTurn),
-    /// Stop following the partition.
-    Unfollow(TopicIdPartition),
-}
 
 #[derive(Debug)]
 struct Followed {
@@ -85,13 +76,15 @@ impl LaneTask {
     }
 
     /// Runs until the command channel closes.
-    pub(super) async fn run(mut self, mut commands: mpsc::Receiver<LaneCommand>) {
+    pub(super) async fn run(mut self, mut commands: Commands) {
         let mut pause = REOPEN_PAUSE;
         loop {
             if self.followed.is_empty() {
+                self.followed.shrink_to_fit();
+                self.by_follow.shrink_to_fit();
                 let Some(command) = commands.recv().await else { return };
                 self.take(command);
-                while let Ok(command) = commands.try_recv() {
+                while let Some(command) = commands.try_recv() {
                     self.take(command);
                 }
                 continue;
@@ -167,7 +160,7 @@ impl LaneTask {
     async fn serve(
         &mut self,
         link: Link<FollowerToLeader, LeaderToFollower>,
-        commands: &mut mpsc::Receiver<LaneCommand>,
+        commands: &mut Commands,
     ) -> Result<(), Closed> {
         let Link { tx, mut rx } = link;
         let acks = Arc::clone(&self.acks);

@@ -3,6 +3,7 @@
 //! A partition that fails pauses, and the others on the stream continue (REPL-2, PROGRESS-1).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use metadata::LEADER_LACKED;
 use partition::PushRefusal;
@@ -14,6 +15,17 @@ use super::super::to_leader::{Closed, ToLeaderTx, unfollow};
 use super::{FULL_PAUSE, LaneTask};
 use crate::logging;
 use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback};
+
+/// Each partition that already pauses on a stream adds this to the minimum pause of the next one, up to the limit below.
+const CROWD_PAUSE: Duration = Duration::from_micros(500);
+const CROWD_PAUSE_MAX: Duration = Duration::from_millis(500);
+
+/// The minimum pause of a partition while `waiting` others pause. A leader refuses requests until it has applied a large
+/// change of metadata, and quick retries for thousands of partitions would slow it further.
+fn crowd_pause(waiting: usize) -> Duration {
+    let waiting = u32::try_from(waiting).unwrap_or(u32::MAX);
+    CROWD_PAUSE.saturating_mul(waiting).min(CROWD_PAUSE_MAX)
+}
 
 impl LaneTask {
     pub(super) async fn handle(&mut self, message: LeaderToFollower, tx: &ToLeaderTx) -> Result<(), Closed> {
@@ -191,6 +203,7 @@ impl LaneTask {
         };
         logging::debug!(%id, reason, "replication pauses after a failure");
         let pause = followed.turn.partition.on_setback(&followed.turn, Setback::Own(reason));
+        let pause = pause.max(crowd_pause(self.retries.len()));
         self.pause(id, pause, tx).await
     }
 }

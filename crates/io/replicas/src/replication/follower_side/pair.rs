@@ -195,7 +195,7 @@ impl Side {
             }
         };
         let server = ReplicationServer::new(Arc::clone(&leader.lone.replicas), PeerIdentity::new(BrokerId(1), None));
-        let (_sender, mut commands) = mpsc::channel(1);
+        let (_sender, mut commands) = Commands::channel();
         tokio::select! {
             () = server.stream(far) => panic!("the leader closed the stream"),
             _ = lane.serve(near, &mut commands) => panic!("the follower closed the stream"),

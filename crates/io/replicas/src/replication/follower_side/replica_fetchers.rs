@@ -11,18 +11,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rpc::proto::{FollowerToLeader, Lane, LeaderToFollower, Push};
 use rpc::{Link, Network, PeerIdentity};
-use tokio::sync::mpsc;
 use types::{BrokerId, FollowId, LeaderEpoch, Offset, TopicIdPartition};
 
-use super::lane::{LaneCommand, LaneTask};
+use super::commands::{CommandSender, Commands, LaneCommand};
+use super::lane::LaneTask;
 use crate::broker_shared::BrokerShared;
-use crate::logging;
 use crate::manager::ReplicaManager;
 use crate::partition::{FollowTurn, Partition};
-
-/// Capacity of the command queue of a replication stream's task. A full queue means that the task is blocked on its
-/// disk. New commands are then dropped, because applying metadata must never wait for a stream.
-const COMMAND_DEPTH: usize = 65_536;
 
 /// The state that all of this broker's replication streams to leaders (lanes) share.
 #[derive(Debug)]
@@ -37,7 +32,7 @@ pub(crate) struct FetcherShared {
     runtime: tokio::runtime::Handle,
     /// The command queue of each stream's task, by leader, lane (caught up or catching up) and data directory. Each
     /// directory has its own tasks, so a hanging write delays only that directory's replicas.
-    lanes: Mutex<HashMap<(BrokerId, Lane, usize), mpsc::Sender<LaneCommand>>>,
+    lanes: Mutex<HashMap<(BrokerId, Lane, usize), CommandSender>>,
     replicas: OnceLock<Weak<ReplicaManager>>,
 }
 
@@ -74,10 +69,10 @@ impl FetcherShared {
     }
 
     /// The command queue of a stream's task. The first call starts the task.
-    fn lane(self: &Arc<Self>, leader: BrokerId, lane: Lane, directory: usize) -> mpsc::Sender<LaneCommand> {
+    fn lane(self: &Arc<Self>, leader: BrokerId, lane: Lane, directory: usize) -> CommandSender {
         let mut lanes = self.lanes.lock();
         let tx = lanes.entry((leader, lane, directory)).or_insert_with(|| {
-            let (tx, rx) = mpsc::channel(COMMAND_DEPTH);
+            let (tx, rx) = Commands::channel();
             let task = LaneTask::new(Arc::clone(self), leader, lane);
             self.runtime.spawn(task.run(rx));
             tx
@@ -89,7 +84,7 @@ impl FetcherShared {
     /// lagging ones.
     pub(crate) fn hand_over(self: &Arc<Self>, leader: BrokerId, lane: Lane, turn: FollowTurn) {
         let tx = self.lane(leader, lane, turn.partition.directory());
-        let _ = tx.try_send(LaneCommand::Follow(turn));
+        tx.send(LaneCommand::Follow(turn));
     }
 }
 
@@ -180,13 +175,6 @@ impl ReplicaFetchers {
         if is_unfollow && !self.fetcher.lanes.lock().contains_key(&(leader, lane, directory)) {
             return;
         }
-        if self.fetcher.lane(leader, lane, directory).try_send(command).is_err() {
-            logging::info!(
-                %leader,
-                reason = "the replica fetcher's queue is full",
-                hint = "check for a hanging disk",
-                "failed to start or stop replicating a partition"
-            );
-        }
+        self.fetcher.lane(leader, lane, directory).send(command);
     }
 }

@@ -40,7 +40,7 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum unacknowledged bytes of a stream (REPL-1). It is enough to keep a fast disk busy, and limits the memory that
 /// a stalled follower ties up.
 const IN_FLIGHT_BYTES: usize = 8 << 20;
-/// Maximum number of replies that may be queued for a follower. It is far above any follower's partition count.
+/// Maximum number of replies that may be queued for a follower, beyond one for each replica on this broker.
 const REPLIES_MAX: usize = 100_000;
 /// How long a new high watermark or log start offset may wait to share a message with records. The delay is safe: a
 /// follower that becomes leader meanwhile only starts with a lower high watermark.
@@ -228,9 +228,7 @@ impl FollowerStream {
                 // There may be more records to send.
                 self.ready.lock().push(follow);
             }
-            if sending == Sending::Counted {
-                replicas.sent(length);
-            }
+            replicas.sent(sending, &partition, self.replica, &push);
             self.in_flight.fetch_add(length, Ordering::AcqRel);
             if length > self.largest_batch {
                 logging::warn!(
@@ -322,7 +320,8 @@ impl ReplicationService for ReplicationServer {
         stream.reply(ToFollower::Accepted(accepted));
         let read = async {
             while let Some(message) = rx.recv().await {
-                if stream.replies.lock().len() > REPLIES_MAX {
+                let queued = stream.replies.lock().len();
+                if queued > REPLIES_MAX && queued > REPLIES_MAX + self.replicas.partition_count() {
                     logging::warn!(follower_id = %peer.replica,
                         reason = "the follower doesn't read the replies",
                         "closing a follower's replication stream");

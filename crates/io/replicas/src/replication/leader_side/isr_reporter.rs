@@ -4,7 +4,7 @@
 //! A proposal is sent again until the metadata image shows its outcome or the controller refuses it. A duplicate is
 //! harmless, because the controller refuses a proposal with an outdated partition epoch.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -14,18 +14,21 @@ use metadata::proto::control_response::Response;
 use metadata::proto::{AlterPartitionItem, AlterPartitionRequest, IsrMember, PartitionId};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
-use types::{ErrorCode, PartitionEpoch, TopicIdPartition};
+use types::{ErrorCode, MetadataOffset, PartitionEpoch, TopicIdPartition};
 
 use crate::logging;
 use crate::manager::ReplicaManager;
 use crate::metadata::ControllerClient;
 
-/// Maximum partitions in one request to the controller.
-const REQUEST_PARTITIONS: usize = 1_000;
+/// Maximum partitions in one request to the controller. Their records fit into one Raft entry.
+const REQUEST_PARTITIONS: usize = 5_000;
 /// Timeout of a request that sends ISR changes to the controller.
 const DEADLINE: Duration = Duration::from_secs(3);
 /// Interval at which ISR proposals are sent again until they are committed or refused.
 const RETRY: Duration = Duration::from_millis(500);
+
+/// The partitions with a pending ISR proposal. An accepted proposal has the metadata offset that shows its outcome.
+type Waiting = BTreeMap<TopicIdPartition, Option<MetadataOffset>>;
 
 /// Sends ISR proposals to the controller, and repeats each until it is committed or refused. Runs until the broker
 /// stops.
@@ -34,8 +37,7 @@ pub async fn report_isr_changes(
     controller: Arc<ControllerClient>,
     mut proposals: mpsc::Receiver<TopicIdPartition>,
 ) {
-    // The partitions whose ISR proposal is neither committed nor refused yet, and the time of the next retry.
-    let (mut waiting, mut again) = (BTreeSet::new(), Instant::now());
+    let (mut waiting, mut again) = (Waiting::new(), Instant::now());
     loop {
         let mut due = BTreeSet::new();
         tokio::select! {
@@ -45,14 +47,7 @@ pub async fn report_isr_changes(
             }
             () = sleep_until(again), if !waiting.is_empty() => {
                 again = Instant::now() + RETRY;
-                let proposes = |id: &TopicIdPartition| {
-                    replicas.partition(*id).is_some_and(|partition| partition.pending_proposal().is_some())
-                };
-                waiting.retain(proposes);
-                if replicas.shared().proposals_overflowed.swap(false, Ordering::AcqRel) {
-                    waiting.extend(replicas.partitions_with_proposals());
-                }
-                due.clone_from(&waiting);
+                due = to_repeat(&replicas, &mut waiting);
                 if due.is_empty() {
                     continue;
                 }
@@ -65,15 +60,40 @@ pub async fn report_isr_changes(
         if waiting.is_empty() {
             again = Instant::now() + RETRY;
         }
-        waiting.extend(&due);
-        send(&replicas, &controller, due).await;
+        waiting.extend(due.iter().map(|id| (*id, None)));
+        for some in Vec::from_iter(due).chunks(REQUEST_PARTITIONS) {
+            send(&replicas, &controller, some, &mut waiting).await;
+        }
     }
 }
 
-async fn send(replicas: &ReplicaManager, controller: &ControllerClient, due: BTreeSet<TopicIdPartition>) {
+/// Forgets the proposals that have ended, and returns those to send again. An accepted proposal isn't repeated while
+/// its records are on their way, or a broker that lags behind thousands of changes would send them all again.
+fn to_repeat(replicas: &ReplicaManager, waiting: &mut Waiting) -> BTreeSet<TopicIdPartition> {
+    let applied = Some(replicas.shared().image.load().offset());
+    waiting.retain(|id, _| {
+        replicas
+            .partition(*id)
+            .is_some_and(|partition| partition.pending_proposal().is_some())
+    });
+    if replicas.shared().proposals_overflowed.swap(false, Ordering::AcqRel) {
+        for id in replicas.partitions_with_proposals() {
+            waiting.entry(id).or_default();
+        }
+    }
+    let due = waiting.iter().filter(|(_, accepted)| **accepted <= applied);
+    due.map(|(id, _)| *id).collect()
+}
+
+async fn send(
+    replicas: &ReplicaManager,
+    controller: &ControllerClient,
+    due: &[TopicIdPartition],
+    waiting: &mut Waiting,
+) {
     let partitions: Vec<AlterPartitionItem> = due
-        .into_iter()
-        .filter_map(|id| {
+        .iter()
+        .filter_map(|&id| {
             let proposal = replicas.partition(id)?.pending_proposal()?;
             Some(AlterPartitionItem {
                 partition: Some(id.into()),
@@ -94,7 +114,7 @@ async fn send(replicas: &ReplicaManager, controller: &ControllerClient, due: BTr
     if partitions.is_empty() {
         return;
     }
-    let sent: Vec<(TopicIdPartition, PartitionEpoch)> = partitions
+    let sent: BTreeMap<TopicIdPartition, PartitionEpoch> = partitions
         .iter()
         .filter_map(|item| Some((id_of(item.partition.as_ref()?)?, PartitionEpoch(item.partition_epoch))))
         .collect();
@@ -123,15 +143,14 @@ async fn send(replicas: &ReplicaManager, controller: &ControllerClient, due: BTr
     };
     for answer in answers.partitions {
         let code = ErrorCode::from_code(i16::try_from(answer.error_code).unwrap_or(-1));
-        if code.is_none() {
-            continue;
-        }
         let Some(id) = answer.partition.as_ref().and_then(id_of) else {
             continue;
         };
-        let Some((_, epoch)) = sent.iter().find(|(sent, _)| *sent == id) else {
+        let Some(epoch) = sent.get(&id) else { continue };
+        if code.is_none() {
+            waiting.insert(id, Some(MetadataOffset(response.metadata_offset)));
             continue;
-        };
+        }
         logging::debug!(%id, %code, message = answer.error_message, "the controller refused an ISR change");
         // NOT_CONTROLLER doesn't reject the proposal, so it is kept and sent again to the active controller.
         if code != ErrorCode::NotController

@@ -18,7 +18,7 @@ use crate::record::uuid_bytes;
 
 /// The maximum number of replicas that one request takes offline. The broker reports the remaining replicas in a later
 /// request.
-const REPLICAS_MAX: usize = 2_000;
+const REPLICAS_MAX: usize = crate::record::REPORTED_REPLICAS_MAX;
 
 /// Takes the replicas in a broker's failed log directories offline. A replica that is the last member of its ISR stays
 /// in the ISR, but doesn't lead (META-3). Its records are available again when the disk is back.

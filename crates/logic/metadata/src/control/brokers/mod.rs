@@ -7,5 +7,6 @@ pub(crate) mod fence_broker;
 pub(crate) mod register_broker;
 pub(crate) mod replicas_damaged;
 pub(crate) mod replicas_full;
+pub(crate) mod service;
 pub(crate) mod unfence_broker;
 pub(crate) mod unregister_broker;

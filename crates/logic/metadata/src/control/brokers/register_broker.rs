@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 
+use crate::control::balance::new_broker_record;
 use crate::control::configs::tiered_topics;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, Decision};
@@ -104,6 +105,7 @@ pub fn register_broker(
         .to_record()
         .into(),
     );
+    records.extend(new_broker_record(image, id, context.now));
     // A log copied from another cluster may have producer ids that this cluster hasn't allocated. Skip these ids, so
     // that no new producer inherits an old one's sequences, producer epoch and coordinator epoch.
     if let Some(highest) = request.highest_producer_id

@@ -15,7 +15,7 @@ use crate::image::MetadataImage;
 use crate::proto::{PartitionId, ReplicasDamagedRequest, ReplicasDamagedResponse};
 
 /// The maximum number of replicas that one request changes. The broker reports the remaining ones again.
-const REPLICAS_MAX: usize = 2_000;
+const REPLICAS_MAX: usize = crate::record::REPORTED_REPLICAS_MAX;
 
 /// Takes a broker's lost and damaged replicas out of the ISR and the ELR.
 ///

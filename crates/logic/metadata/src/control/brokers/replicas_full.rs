@@ -16,7 +16,7 @@ use crate::proto::{BrokerChange, MetadataRecord, PartitionId, ReplicasFullReques
 
 /// The maximum number of replicas that one request marks as full, and also the maximum that it marks as no longer full.
 /// The broker reports the remaining replicas in a later request.
-const REPLICAS_MAX: usize = 2_000;
+const REPLICAS_MAX: usize = crate::record::REPORTED_REPLICAS_MAX;
 
 /// Handles a broker's report of replicas whose log directory is full, or has free space again.
 ///
@@ -39,7 +39,12 @@ pub fn replicas_full(
     // otherwise remain.
     let not_full = named(&request.not_full, |partition| image.is_replica_full(*partition, id));
     let mut records = changes(image, id, &full, true, context);
-    records.extend(changes(image, id, &not_full, false, context));
+    // A leader in maintenance that takes writes hands over only once its successor's mark is gone (META-11).
+    let (later, first): (BTreeSet<TopicIdPartition>, BTreeSet<TopicIdPartition>) = not_full
+        .iter()
+        .copied()
+        .partition(|partition| is_served_in_maintenance(image, *partition));
+    records.extend(changes(image, id, &first, false, context));
     if !full.is_empty() || !not_full.is_empty() {
         let change = BrokerChange {
             broker_id: id.0,
@@ -50,9 +55,17 @@ pub fn replicas_full(
         };
         records.push(change.into());
     }
+    records.extend(changes(image, id, &later, false, context));
     Ok(Decision {
         records,
         response: ReplicasFullResponse {},
+    })
+}
+
+fn is_served_in_maintenance(image: &MetadataImage, id: TopicIdPartition) -> bool {
+    let leader = image.partition(id).and_then(|partition| partition.leader);
+    leader.is_some_and(|leader| {
+        !image.accepts_leaders(leader) && image.is_reachable(leader) && !image.is_replica_full(id, leader)
     })
 }
 

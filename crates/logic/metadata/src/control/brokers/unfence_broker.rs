@@ -8,8 +8,8 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{BrokerChange, MetadataRecord, UnfenceBrokerRequest, UnfenceBrokerResponse};
 
-/// Runs a leader election for each of the broker's partitions whose leader is missing, unreachable (META-10) or out of
-/// disk space (META-11).
+/// Runs a leader election for each of the broker's partitions whose leader is missing, unreachable (META-10), in
+/// maintenance or out of disk space (META-11).
 pub(crate) fn take_over(
     image: &MetadataImage,
     id: BrokerId,
@@ -18,9 +18,11 @@ pub(crate) fn take_over(
 ) -> Vec<MetadataRecord> {
     let waits = |partition: &TopicIdPartition| {
         image.partition(*partition).is_some_and(|found| {
-            found
-                .leader
-                .is_none_or(|leader| !image.is_reachable(leader) || image.is_replica_full(*partition, leader))
+            found.leader.is_none_or(|leader| {
+                !image.is_reachable(leader)
+                    || !image.accepts_leaders(leader)
+                    || image.is_replica_full(*partition, leader)
+            })
         })
     };
     image

@@ -3,6 +3,7 @@
 use types::{BrokerId, ErrorCode};
 
 use crate::control::brokers::fence_broker::leave_in_sync;
+use crate::control::brokers::service;
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{UnregisterBroker, UnregisterBrokerRequest, UnregisterBrokerResponse};
@@ -29,6 +30,7 @@ pub fn unregister_broker(
         }
         .into(),
     );
+    records.extend(service::forget(image, id));
     Ok(Decision {
         records,
         response: UnregisterBrokerResponse {},

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 use types::{BrokerId, TopicNameError};
 
+use crate::control::brokers::service;
 use crate::control::configs::tiered_topics;
 use crate::control::partitions::min_isr_change;
 use crate::control::topics::coordinator_topics::keep_state;
@@ -95,6 +96,9 @@ fn alter(
     records.extend(removed.map(|key| config_record(&resource, key, None)));
     let set = after.iter().filter(|(key, value)| before.get(*key) != Some(*value));
     records.extend(set.map(|(key, value)| config_record(&resource, key, Some(value))));
+    if let ConfigResource::Broker(id) = resource {
+        records.extend(service::elections(image, id, &records, context.defaults));
+    }
     Ok(records)
 }
 
@@ -134,6 +138,9 @@ pub fn altered(
     check_min_isr(&resource, before, &mut after, item.replace_all)?;
     if let ConfigResource::Topic(name) = &resource {
         keep_state(name.as_str(), before, &mut after).map_err(AlterConfigsError::InvalidConfig)?;
+    }
+    if let ConfigResource::Broker(id) = resource {
+        service::check_change(image, id, &after).map_err(AlterConfigsError::Invalid)?;
     }
     Ok((resource, after))
 }

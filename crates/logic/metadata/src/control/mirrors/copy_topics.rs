@@ -10,8 +10,9 @@ use crate::control::configs::tiered_topics;
 use crate::control::topics::assignment::{AssignmentError, partition_records};
 use crate::control::topics::coordinator_topics::is_coordinator_topic;
 use crate::control::topics::create_topics::{EarlierTopics, check_name};
+use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
-use crate::control::{AlterConfigsError, ControlContext, CreateTopicError, Decision, PlacementError, place};
+use crate::control::{AlterConfigsError, ControlContext, CreateTopicError, Decision};
 use crate::image::{ConfigResource, MetadataImage, TopicImage, config_record};
 use crate::proto::metadata_record::Record;
 use crate::proto::{
@@ -179,13 +180,12 @@ fn partitions(
     if epochs.len() == 0 {
         return Ok(Vec::new());
     }
-    Budget::default().take(
-        image,
-        epochs.len(),
-        epochs.len().saturating_mul(factor),
-        context.defaults,
-    )?;
-    let mut records = partition_records(image, id, first, place(image, epochs.len(), factor, context.random)?)?;
+    let mut budget = Budget::default();
+    budget.check_partitions(epochs.len())?;
+    let spread = image.topic_by_id(id).map(|topic| topic.spread()).unwrap_or_default();
+    let assignments = place(image, spread, epochs.len(), factor, &budget, context)?;
+    budget.take(image, &assignments, context.defaults)?;
+    let mut records = partition_records(image, id, first, assignments)?;
     for (record, source_epoch) in records.iter_mut().zip(epochs) {
         if let Some(Record::Partition(partition)) = &mut record.record {
             (partition.mirrored, partition.leader_epoch) = (true, above(*source_epoch));

@@ -9,7 +9,8 @@ use thiserror::Error;
 use types::{PartitionIndex, TopicIdPartition};
 
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder, difference};
-use crate::control::topics::assignment::{AssignmentError, check_replicas};
+use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas};
+use crate::control::topics::topic_rules::{Budget, BudgetError};
 use crate::control::{ControlContext, Decision};
 use crate::image::{MetadataImage, PartitionRegistration, broker_ids};
 use crate::proto::{
@@ -29,6 +30,9 @@ pub enum ReassignmentError {
     /// The new replicas are invalid.
     #[error(transparent)]
     Assignment(#[from] AssignmentError),
+    /// A broker would have too many replicas.
+    #[error(transparent)]
+    Budget(#[from] BudgetError),
     /// None of the replicas that would remain is in sync.
     #[error("the change would leave the partition without a replica that is in sync or eligible to become leader")]
     NoneInSync,
@@ -54,9 +58,10 @@ pub fn alter_partition_reassignments(
     let mut records = Vec::new();
     let mut partitions = Vec::with_capacity(request.partitions.len());
     let mut seen = BTreeSet::new();
+    let mut budget = Budget::default();
     for item in &request.partitions {
         let decided = if seen.insert((item.name.as_str(), item.partition)) {
-            reassign(image, item, request.keep_replication_factor, context)
+            reassign(image, item, request.keep_replication_factor, &mut budget, context)
         } else {
             Err(ReassignmentError::Duplicate)
         };
@@ -79,6 +84,7 @@ fn reassign(
     image: &MetadataImage,
     item: &ReassignmentItem,
     keep_replication_factor: bool,
+    budget: &mut Budget,
     context: &ControlContext<'_>,
 ) -> Result<Option<MetadataRecord>, ReassignmentError> {
     let topic = image.topic(&item.name).ok_or(ReassignmentError::UnknownPartition)?;
@@ -121,6 +127,9 @@ fn reassign(
     if removes_every_electable(partition, &replicas) {
         return Err(ReassignmentError::NoneInSync);
     }
+    let added = difference(&replicas, &partition.replicas);
+    check_accepted(image, &added)?;
+    budget.take_replicas(image, &[added], context.defaults)?;
     Ok(builder.replicas(replicas, adding, removing).build())
 }
 

@@ -153,6 +153,8 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         Request::AlterPartitionReassignments(_) => "a client has changed a reassignment".to_owned(),
         Request::AlterConfigs(_) => "a client has changed a configuration".to_owned(),
         Request::ChangeMirror(_) | Request::RenewMirrorEpochs(_) => "a mirror has changed the partition".to_owned(),
+        Request::Balance(_) => "a client has changed a broker's mode, or cancelled moves".to_owned(),
+        Request::BalancerStep(_) => "the balancer has changed the replicas".to_owned(),
         // These requests change no existing partition.
         Request::CreateTopics(_)
         | Request::DeleteTopics(_)
@@ -171,6 +173,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         | Request::RescueTopic(_)
         | Request::SetTopicAside(_)
         | Request::ChangeBucket(_)
+        | Request::ReportLoad(_)
         | Request::Restore(_)
         | Request::Bootstrap(_) => "the metadata has changed".to_owned(),
     }

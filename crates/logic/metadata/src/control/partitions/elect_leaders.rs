@@ -22,8 +22,10 @@ pub enum ElectLeadersError {
     #[error("leader election isn't needed for this partition")]
     ElectionNotNeeded,
     /// The preferred replica is out of sync, or its log directory is full or offline. Or its broker is fenced, shutting
-    /// down or unreachable.
-    #[error("the preferred leader is out of sync, fenced, shutting down, unreachable, or on a full or failed disk")]
+    /// down, in maintenance or unreachable.
+    #[error(
+        "the preferred leader is out of sync, fenced, shutting down, in maintenance, unreachable, or on a full or failed disk"
+    )]
     PreferredLeaderNotAvailable,
     /// Every replica is in an offline log directory, or on a broker that is fenced or shutting down.
     #[error("no eligible leader is available")]

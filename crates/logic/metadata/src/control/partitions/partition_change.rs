@@ -20,6 +20,7 @@
 //! - META-12: when the last eligible replica turns out to be unclean, all replicas join the last known ELR. A replica may
 //!   have left the ISR after the others had lost records, and before the controller learned of that loss. Kafka doesn't
 //!   wait for such a replica.
+//! - A broker in maintenance leads only while no other member of the ISR can take writes. It stays in the ISR.
 
 use types::{BrokerId, TopicIdPartition};
 
@@ -337,11 +338,18 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.isr = isr;
         self.adding.clear();
         self.removing.clear();
+        // The balancer also levels leaders, so its move includes the election.
+        let has_leader = self.isr.iter().any(|id| self.liveness.may_be_elected(self.id, *id));
+        if has_leader && self.liveness.image.running_move(self.id).is_some() {
+            self.election = Election::Preferred;
+        }
     }
 
     /// The ELR and last known ELR that follow from the new ISR (KIP-966).
     fn eligible_after(&self) -> (Vec<BrokerId>, Vec<BrokerId>) {
-        if self.isr.len() >= self.min_isr.min(self.replicas.len()) {
+        // As on the leader, the replicas that are being added don't raise the effective min ISR.
+        let settled = self.replicas.len().saturating_sub(self.adding.len()).max(1);
+        if self.isr.len() >= self.min_isr.min(settled) {
             return (Vec::new(), Vec::new());
         }
         let mut elr = Vec::new();
@@ -377,6 +385,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             return Elected::Uncleanly(leader);
         }
         let reachable = |id: BrokerId| self.liveness.is_reachable(id);
+        let takes_writes = |id: BrokerId| self.liveness.takes_writes(self.id, id);
         let stays = self
             .partition
             .leader
@@ -384,7 +393,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         // A reachable leader in controlled shutdown still serves clients, so it is preferred to an unreachable
         // successor.
         let clean = self
-            .elect_in_sync(|id| self.liveness.takes_writes(self.id, id))
+            .elect_in_sync(|id| takes_writes(id) && self.liveness.image.accepts_leaders(id))
+            .or_else(|| self.elect_in_sync(takes_writes))
             .or_else(|| self.elect_clean(elr, reachable))
             .or_else(|| stays.filter(|leader| reachable(*leader)).map(|_| Elected::Same))
             .or_else(|| self.elect_clean(elr, |_| true))

@@ -23,12 +23,16 @@ pub fn rebalance_leaders(
         let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
         builder.build()
     });
-    let misplaced = image.brokers().filter(|broker| broker.is_active()).flat_map(|broker| {
-        let preferred = broker.id;
-        image
-            .partitions_of(preferred)
-            .filter_map(move |id| elect_preferred(image, id, preferred, context))
-    });
+    // One pass over the topics is much faster than a lookup for each replica of each broker.
+    let partitions = image.topics_by_id().flat_map(|topic| topic.partitions_with_ids());
+    let misplaced = partitions
+        .filter(|(_, partition)| !partition.has_preferred_leader())
+        .filter_map(|(id, partition)| {
+            let preferred = partition
+                .preferred_leader()
+                .filter(|preferred| image.is_active(*preferred))?;
+            elect_preferred(image, id, preferred, context)
+        });
     let records: Vec<_> = leaderless.chain(misplaced).take(max_moves).collect();
     let moved = u32::try_from(records.len()).unwrap_or(u32::MAX);
     Decision {
@@ -44,8 +48,7 @@ fn elect_preferred(
     context: &ControlContext<'_>,
 ) -> Option<MetadataRecord> {
     let partition = image.partition(id)?;
-    let misplaced = partition.preferred_leader() == Some(preferred)
-        && partition.leader.is_some_and(|leader| leader != preferred)
+    let misplaced = partition.leader.is_some_and(|leader| leader != preferred)
         && partition.isr.contains(&preferred)
         // A preferred replica with a full log directory isn't elected, so another ISR member leads (META-11).
         && !image.is_replica_full(id, preferred);

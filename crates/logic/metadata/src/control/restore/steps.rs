@@ -4,6 +4,7 @@ use sasl::scram::ScramMechanism;
 use types::{ErrorCode, MetadataOffset};
 
 use super::topics::restored_topics;
+use crate::control::balance::founding_record;
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::proto::metadata_record::Record;
@@ -67,6 +68,7 @@ fn before_brokers(
     let level = ClusterLevel { level: lost.level().0 };
     let mut records = vec![level.into(), state.into(), producer_ids.into()];
     records.extend(copied(lost, Step::BeforeBrokers));
+    records.extend(lost.is_founded_with_balancer().then(founding_record));
     let missing_users = request.first_users.iter().filter(|user| {
         let mechanism = ScramMechanism::from_code(user.mechanism);
         mechanism.is_some_and(|mechanism| lost.scram_credential(&user.name, mechanism).is_none())
@@ -155,17 +157,19 @@ fn step_of(record: &Record) -> Option<Step> {
         Record::ClusterLevel(_)
         | Record::ClusterIdentity(_)
         | Record::BucketState(_)
+        | Record::BalancerState(_)
         | Record::ProducerIds(_)
         | Record::Topic(_)
         | Record::Partition(_)
         | Record::TierMark(_) => None,
         // These end with the lost cluster (RESTORE-3).
-        Record::RegisterBroker(_) | Record::HistoryMark(_) => None,
+        Record::RegisterBroker(_) | Record::HistoryMark(_) | Record::MoveNote(_) => None,
         // No snapshot has these.
         Record::UnregisterBroker(_)
         | Record::BrokerChange(_)
         | Record::PartitionChange(_)
         | Record::RemoveTopic(_)
+        | Record::ForgetMoves(_)
         | Record::SetTopicAside(_)
         | Record::RemoveAccessControlEntry(_)
         | Record::RemoveUserScramCredential(_)

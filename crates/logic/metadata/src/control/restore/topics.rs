@@ -29,10 +29,11 @@ pub(super) fn restored_topics(
             records.push(Topic { topic_id, name }.into());
         }
         let is_local = needs_local_records(lost, topic);
+        let mut spread = topic.spread();
         for (id, before) in topic.partitions_with_ids() {
             let lacks = || format!("the restore point lacks {}-{}", topic.name, id.partition);
             let log = logs.get(&id).ok_or_else(lacks)?;
-            let replicas = placement.place(&difference(&before.replicas, &before.removing));
+            let replicas = placement.place(&mut spread, &difference(&before.replicas, &before.removing));
             let present = image.partition(id);
             if present.is_none() {
                 // The first replica loads the records. It is elected when its broker is unfenced.

@@ -22,6 +22,7 @@ fn decide(cluster: &Cluster, image: &MetadataImage, request: Request) -> BatchDe
     };
     let mut context = ControlContext {
         now: TimestampMs(0),
+        disks: &std::collections::BTreeMap::new(),
         defaults: &cluster.defaults,
         random: &mut random,
         config_rules: &AnyConfig,
@@ -55,7 +56,7 @@ fn fence(cluster: &Cluster, image: &MetadataImage) -> BatchDecision {
 /// 100,000 partitions, each on all three brokers.
 fn crowded() -> (Cluster, MetadataImage) {
     let mut cluster = Cluster::with_brokers(3, 2);
-    cluster.defaults.max_replicas_per_broker = 1_000_000;
+    cluster.defaults.balance.replicas_max = 1_000_000;
     let mut image = cluster.image.clone();
     for number in 0..TOPICS {
         let created = decide(&cluster, &image, topic(number, 10_000));
@@ -101,7 +102,7 @@ fn assert_same_partitions(one: &MetadataImage, other: &MetadataImage) {
 #[test]
 fn a_topic_that_does_not_fit_into_one_entry_is_refused() {
     let mut cluster = Cluster::with_brokers(3, 1);
-    cluster.defaults.max_replicas_per_broker = 1_000_000;
+    cluster.defaults.balance.replicas_max = 1_000_000;
     let named = |bytes: usize| {
         let Request::CreateTopics(mut create) = topic(1, 10_000) else {
             unreachable!()

@@ -1,9 +1,12 @@
 //! A cluster for tests. It handles controller requests, replays the resulting records, and checks the invariants
 //! afterwards.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use types::{BrokerEpoch, BrokerId, ErrorCode, PartitionIndex, TimestampMs, TopicIdPartition};
 
+use crate::balance::Disk;
 use crate::control::{
     AnyConfig, AuditedChange, ChangeReport, ConfigRules, ControlContext, ControlDefaults, Denial, MutationAccount,
     Unmetered, decide_batch,
@@ -18,6 +21,7 @@ use crate::proto::{self, ControlRequest, ControlResponse, MetadataRecord};
 pub(crate) struct Cluster {
     pub(crate) image: MetadataImage,
     pub(crate) defaults: ControlDefaults,
+    pub(crate) disks: BTreeMap<BrokerId, Disk>,
     pub(crate) records: Vec<MetadataRecord>,
     pub(crate) reports: Vec<ChangeReport>,
     pub(crate) changes: Vec<AuditedChange>,
@@ -42,6 +46,7 @@ impl Cluster {
         let mut cluster = Self {
             image: MetadataImage::new(),
             defaults,
+            disks: BTreeMap::new(),
             records: Vec::new(),
             reports: Vec::new(),
             changes: Vec::new(),
@@ -83,6 +88,7 @@ impl Cluster {
         };
         let mut context = ControlContext {
             now: self.now,
+            disks: &self.disks,
             defaults: &self.defaults,
             random: &mut random,
             config_rules: &*self.config_rules,

@@ -1,5 +1,7 @@
 //! Tests of the controller's decisions, on a cluster whose invariants are checked after every record.
 
+mod balancer;
+mod balancer_cluster;
 mod big;
 mod brokers;
 mod cluster;
@@ -16,6 +18,7 @@ mod isr;
 mod keep;
 mod levels;
 mod mirrors;
+mod placement;
 mod quotas;
 mod random_decisions;
 mod reachability;
@@ -23,6 +26,7 @@ mod reassignments;
 mod reports;
 mod restore;
 mod security;
+mod service;
 mod tier_marks;
 mod tiered_topics;
 mod topics;

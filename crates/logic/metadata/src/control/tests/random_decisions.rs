@@ -7,6 +7,7 @@ use proptest::prelude::*;
 use types::{PartitionIndex, TopicIdPartition};
 
 use super::cluster::Cluster;
+use crate::balance::settings::BROKER_MODE;
 use crate::delta::ImageDelta;
 use crate::image::MetadataImage;
 use crate::invariants::{check_image, check_step};
@@ -70,6 +71,7 @@ enum Step {
         allowed: bool,
     },
     Rebalance,
+    Mode(i32, &'static str),
     ProducerIds(i32),
     Room {
         broker: i32,
@@ -105,6 +107,8 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (proptest::option::of(0..3_u8), 1..4_u8).prop_map(|(topic, value)| Step::MinIsr { topic, value }),
         1 => (0..3_u8, any::<bool>()).prop_map(|(topic, allowed)| Step::UncleanTopic { topic, allowed }),
         1 => Just(Step::Rebalance),
+        3 => (broker(), proptest::sample::select(vec!["normal", "maintenance"]))
+            .prop_map(|(broker, mode)| Step::Mode(broker, mode)),
         1 => broker().prop_map(Step::ProducerIds),
         4 => (broker(), any::<u8>(), any::<bool>()).prop_map(|(broker, topics, full)| Step::Room { broker, topics, full }),
     ]
@@ -140,6 +144,9 @@ fn take(cluster: &mut Cluster, step: Step) {
         }
         Step::Reach { broker, unreachable } if cluster.epoch(broker) >= 0 => cluster.reach(broker, unreachable),
         Step::Unfence(_) | Step::ShutDown(_) | Step::Reach { .. } => {}
+        Step::Mode(broker, mode) => {
+            let _ = cluster.set_config(ConfigResourceType::Broker, &broker.to_string(), BROKER_MODE, Some(mode));
+        }
         Step::Unregister(broker_id) => {
             let _ = cluster.request(Request::UnregisterBroker(proto::UnregisterBrokerRequest { broker_id }));
         }

@@ -61,15 +61,26 @@ fn a_reassignment_waits_for_a_remaining_replica_that_lags() {
 }
 
 #[test]
-fn a_second_reassignment_keeps_the_eligible_replicas_of_the_first() {
-    let mut cluster = Cluster::with_brokers(4, 2);
+fn replicas_that_are_being_added_do_not_raise_the_min_isr() {
+    let mut cluster = Cluster::with_brokers(3, 2);
     let id = cluster.topic("t", &[1]);
+    assert_eq!(cluster.reassign("t", Some(&[2, 3])), ErrorCode::None);
+    cluster.propose(id, &[1, 2]);
+    cluster.fence(2);
+    // The leader goes on committing alone, so broker 2 must not stay eligible.
+    assert_eq!(cluster.state(id), (1, vec![1], vec![], vec![]));
+}
+
+#[test]
+fn a_second_reassignment_keeps_the_eligible_replicas_of_the_first() {
+    let mut cluster = Cluster::with_brokers(5, 2);
+    let id = cluster.topic("t", &[1, 5]);
     assert_eq!(cluster.reassign("t", Some(&[2, 3])), ErrorCode::None);
     cluster.propose(id, &[1, 2]);
     cluster.fence(2);
     assert_eq!(cluster.state(id), (1, vec![1], vec![2], vec![]));
     assert_eq!(cluster.reassign("t", Some(&[4])), ErrorCode::None);
-    assert_eq!(numbers(&cluster.partition(id).replicas), [4, 2, 1]);
+    assert_eq!(numbers(&cluster.partition(id).replicas), [4, 2, 1, 5]);
     assert_eq!(cluster.state(id).2, vec![2]);
 }
 

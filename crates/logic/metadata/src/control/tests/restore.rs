@@ -110,6 +110,27 @@ fn finish(mut cluster: Cluster, request: &RestoreRequest, brokers: &[i32]) -> Cl
 }
 
 #[test]
+fn a_restore_keeps_the_balancers_default_but_not_its_work() {
+    for is_founded_with_balancer in [false, true] {
+        let (mut lost, ids) = lost();
+        let state = proto::BalancerState {
+            is_founded_with_balancer,
+            is_requested: true,
+            new_brokers: vec![proto::NewBroker::default()],
+        };
+        let note = proto::MoveNote {
+            topic_id: uuid_bytes(ids[0].topic_id.0),
+            ..Default::default()
+        };
+        lost.replay_all(&[state.into(), note.into()]).unwrap();
+        let image = finish(with_log(&[]), &request(&lost), &[1, 2, 3]).image;
+        assert_eq!(image.is_founded_with_balancer(), is_founded_with_balancer);
+        assert_eq!((image.last_move(ids[0]), image.new_brokers().count()), (None, 0));
+        assert!(!image.is_balance_requested());
+    }
+}
+
+#[test]
 fn the_restored_cluster_has_the_topics_but_not_the_history_of_the_lost_one() {
     let (lost, ids) = lost();
     let cluster = finish(with_log(&[]), &request(&lost), &[1, 2, 3]);

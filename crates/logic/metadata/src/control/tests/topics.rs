@@ -1,21 +1,20 @@
-//! Tests of creating, growing and deleting topics, of replica placement, and of batches.
+//! Tests of creating, growing and deleting topics, and of batches.
 
 use std::collections::BTreeMap;
 
-use types::{BrokerId, ErrorCode, TimestampMs};
+use types::{ErrorCode, TimestampMs};
 
 use super::cluster::{Cluster, code};
 use crate::MetadataImage;
 use crate::control::{
-    AnyConfig, BatchDecision, ControlContext, MutationAccount, MutationMeter, PlacementError, QuotaUsedUp, Unmetered,
-    decide_batch, place,
+    AnyConfig, BatchDecision, ControlContext, MutationAccount, MutationMeter, QuotaUsedUp, Unmetered, decide_batch,
 };
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::{self, ControlRequest, CreateTopicItem, MutationClient};
 use crate::record::encoded_len;
 
-fn item(name: &str, partitions: i32, replication_factor: i32) -> CreateTopicItem {
+pub(super) fn item(name: &str, partitions: i32, replication_factor: i32) -> CreateTopicItem {
     CreateTopicItem {
         name: name.to_owned(),
         partitions,
@@ -107,11 +106,11 @@ fn creations_are_refused_with_kafkas_codes() {
     ] {
         assert_eq!(code(cluster.create(item.clone()).error_code), expected, "{item:?}");
     }
-    cluster.defaults.max_replicas_per_broker = 5;
+    cluster.defaults.balance.replicas_max = 5;
     let refused = cluster.create(item("big", 5, 2));
     assert_eq!(code(refused.error_code), ErrorCode::PolicyViolation);
     assert!(
-        refused.error_message.contains("can have 10"),
+        refused.error_message.contains("can have 5"),
         "{}",
         refused.error_message
     );
@@ -239,44 +238,6 @@ fn a_topic_that_is_created_again_has_a_new_id() {
 }
 
 #[test]
-fn placement_is_even_and_uses_every_rack() {
-    let mut cluster = Cluster::new(1);
-    for id in 1..=6 {
-        let rack = Some(["a", "b", "c"][(id % 3) as usize].to_owned());
-        let request = proto::RegisterBrokerRequest {
-            rack,
-            ..cluster.registration(id)
-        };
-        let _ = cluster.request(Request::RegisterBroker(request));
-        cluster.unfence(id);
-    }
-    let mut seed = 1_u64;
-    let mut random = || {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        seed >> 11
-    };
-    let placed = place(&cluster.image, 12, 3, &mut random).expect("there are enough brokers");
-    let mut leads: BTreeMap<BrokerId, usize> = BTreeMap::new();
-    for replicas in &placed {
-        *leads.entry(replicas[0]).or_default() += 1;
-        let racks: std::collections::BTreeSet<_> = replicas.iter().map(|id| id.0 % 3).collect();
-        assert_eq!(racks.len(), 3, "{replicas:?}");
-    }
-    assert!(leads.len() == 6 && leads.values().all(|count| *count == 2), "{leads:?}");
-    cluster.fence(4);
-    let placed = place(&cluster.image, 1, 6, &mut random).expect("the fenced one counts");
-    assert_eq!(placed[0][5], BrokerId(4));
-    let refused = place(&cluster.image, 1, 7, &mut random);
-    assert_eq!(
-        refused,
-        Err(PlacementError::TooFewBrokers {
-            wanted: 7,
-            registered: 6
-        })
-    );
-}
-
-#[test]
 fn a_decision_sees_the_earlier_ones_in_its_batch_and_a_full_batch_ends() {
     let mut cluster = Cluster::with_brokers(1, 1);
     let create = |name: &str, partitions: i32| {
@@ -300,7 +261,7 @@ fn a_decision_sees_the_earlier_ones_in_its_batch_and_a_full_batch_ends() {
 
     cluster.records.clear();
     let big: Vec<_> = (0..6).map(|n| create(&format!("big{n}"), 3_000)).collect();
-    cluster.defaults.max_replicas_per_broker = 100_000;
+    cluster.defaults.balance.replicas_max = 100_000;
     // Skip the invariant checks after each record, which other tests cover. This test only checks the size of the
     // batch.
     let answers = decide_unchecked(&cluster, &big);
@@ -398,7 +359,7 @@ fn created_and_deleted_partitions_are_charged_to_the_client() {
 #[test]
 fn a_request_that_waits_for_the_next_batch_is_not_charged_yet() {
     let mut cluster = Cluster::with_brokers(1, 1);
-    cluster.defaults.max_replicas_per_broker = 100_000;
+    cluster.defaults.balance.replicas_max = 100_000;
     let create = |number: usize| ControlRequest {
         request: Some(Request::CreateTopics(proto::CreateTopicsRequest {
             topics: vec![item(&format!("big{number}"), 3_000, 1)],
@@ -426,6 +387,7 @@ fn decide_metered(cluster: &Cluster, requests: &[ControlRequest], mutations: &mu
     };
     let mut context = ControlContext {
         now: TimestampMs(0),
+        disks: &BTreeMap::new(),
         defaults: &cluster.defaults,
         random: &mut random,
         config_rules: &AnyConfig,

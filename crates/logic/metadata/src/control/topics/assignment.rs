@@ -20,6 +20,14 @@ pub enum AssignmentError {
     /// A broker that isn't registered.
     #[error("the manual partition assignment includes broker {0}, but no such broker is registered")]
     UnknownBroker(BrokerId),
+    /// All log directories of a broker are cordoned (KIP-1066).
+    #[error("the manual partition assignment includes broker {0}, but all its log directories are cordoned")]
+    Cordoned(BrokerId),
+    /// A broker is in maintenance or drained.
+    #[error(
+        "the manual partition assignment includes broker {0}, which is in maintenance or drained: run `klamm cluster resume {0}` first"
+    )]
+    OutOfService(BrokerId),
     /// The partition has a different number of replicas than the topic's other partitions.
     #[error(
         "the manual partition assignment includes a partition with {actual} replica(s), but this is not consistent with previous partitions, which have {expected} replica(s)"
@@ -62,8 +70,17 @@ pub(crate) fn check_replicas(
     }
 }
 
+/// Checks that the brokers accept new replicas.
+pub(crate) fn check_accepted(image: &MetadataImage, added: &[BrokerId]) -> Result<(), AssignmentError> {
+    match added.iter().copied().find(|id| !image.accepts_replicas(*id)) {
+        Some(id) if image.is_cordoned(id) => Err(AssignmentError::Cordoned(id)),
+        Some(id) => Err(AssignmentError::OutOfService(id)),
+        None => Ok(()),
+    }
+}
+
 /// Builds the records for new partitions, numbered from `first`. Only active brokers start in the ISR. The first
-/// reachable ISR member becomes the leader (META-10).
+/// reachable ISR member becomes the leader (META-10), if possible one that is not in maintenance.
 pub(crate) fn partition_records(
     image: &MetadataImage,
     topic_id: TopicId,
@@ -80,7 +97,8 @@ pub(crate) fn partition_records(
         if isr.is_empty() {
             return Err(AssignmentError::NoActiveBroker);
         }
-        let reachable = isr.iter().copied().find(|replica| image.is_reachable(*replica));
+        let reachable = isr.iter().copied().filter(|replica| image.is_reachable(*replica));
+        let reachable = reachable.min_by_key(|replica| !image.accepts_leaders(*replica));
         let mut registration = PartitionRegistration::new(replicas, isr);
         registration.leader = reachable.or(registration.leader);
         Ok(registration.to_record(TopicIdPartition { topic_id, partition }).into())

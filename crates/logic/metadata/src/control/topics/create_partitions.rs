@@ -6,7 +6,7 @@ use thiserror::Error;
 use types::{BrokerId, PartitionIndex};
 
 use crate::control::partitions::partition_change::difference;
-use crate::control::topics::assignment::{AssignmentError, check_replicas, partition_records};
+use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas, partition_records};
 use crate::control::topics::coordinator_topics::is_coordinator_topic;
 use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
@@ -62,7 +62,7 @@ pub enum CreatePartitionsError {
     /// The client has exceeded its `controller_mutation_rate` quota.
     #[error(transparent)]
     QuotaUsedUp(#[from] QuotaUsedUp),
-    /// The new partitions exceed the limit for one request, or the cluster's limit on replicas.
+    /// The new partitions exceed the limit for one request, or a broker's limit on replicas.
     #[error(transparent)]
     Budget(#[from] BudgetError),
 }
@@ -150,20 +150,31 @@ fn grow(
         difference(&partition.replicas, &partition.removing).len()
     });
 
-    let assignments: Vec<Vec<BrokerId>> = if item.assignments.is_empty() {
-        place(image, added, factor, context.random)?
+    let assignments = if item.assignments.is_empty() {
+        place(image, topic.spread(), added, factor, budget, context)?
     } else {
-        if item.assignments.len() != added {
-            let assignments = item.assignments.len();
-            return Err(CreatePartitionsError::WrongAssignments { added, assignments });
-        }
-        item.assignments.iter().map(|list| broker_ids(&list.ids)).collect()
+        manual(image, item, added, factor)?
     };
-    for replicas in &assignments {
-        check_replicas(image, replicas, Some(factor))?;
-    }
-    let records = partition_records(image, topic.id, present, assignments)?;
-    budget.take(image, added, added.saturating_mul(factor), context.defaults)?;
+    let records = partition_records(image, topic.id, present, assignments.clone())?;
+    budget.take(image, &assignments, context.defaults)?;
     context.charge(image, added)?;
     Ok(records)
+}
+
+fn manual(
+    image: &MetadataImage,
+    item: &CreatePartitionsItem,
+    added: usize,
+    factor: usize,
+) -> Result<Vec<Vec<BrokerId>>, CreatePartitionsError> {
+    if item.assignments.len() != added {
+        let assignments = item.assignments.len();
+        return Err(CreatePartitionsError::WrongAssignments { added, assignments });
+    }
+    let assignments: Vec<Vec<BrokerId>> = item.assignments.iter().map(|list| broker_ids(&list.ids)).collect();
+    for replicas in &assignments {
+        check_replicas(image, replicas, Some(factor))?;
+        check_accepted(image, replicas)?;
+    }
+    Ok(assignments)
 }

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use types::{BrokerId, TopicName};
 
+use crate::balance::Spread;
 use crate::control::configs::tiered_topics;
-use crate::control::topics::assignment::{AssignmentError, check_replicas, partition_records};
+use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas, partition_records};
 use crate::control::topics::coordinator_topics::keep_state;
 use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
@@ -61,7 +62,7 @@ pub enum CreateTopicError {
     /// No broker is active yet, and the request has `wait_for_replication` set.
     #[error("no broker is active yet")]
     WaitForActiveBroker,
-    /// The new partitions exceed the limit for one request, or the cluster's limit on replicas.
+    /// The new partitions exceed the limit for one request, or a broker's limit on replicas.
     #[error(transparent)]
     Budget(#[from] BudgetError),
     /// The client has exceeded its `controller_mutation_rate` quota.
@@ -181,11 +182,8 @@ fn create(
         manual(image, item, earlier)?
     };
     let replication_factor = assignments.first().map_or(0, Vec::len);
-    let replicas = assignments.iter().map(Vec::len).sum();
     let partitions = i32::try_from(assignments.len()).unwrap_or(i32::MAX);
-    earlier
-        .budget
-        .take(image, assignments.len(), replicas, context.defaults)?;
+    earlier.budget.take(image, &assignments, context.defaults)?;
     context.charge(image, assignments.len())?;
 
     let topic_id = context.new_topic_id(image);
@@ -292,7 +290,14 @@ fn automatic(
             return Err(CreateTopicError::WaitForActiveBroker);
         }
     }
-    Ok(place(image, partitions, factor, context.random)?)
+    Ok(place(
+        image,
+        Spread::default(),
+        partitions,
+        factor,
+        &earlier.budget,
+        context,
+    )?)
 }
 
 fn manual(
@@ -316,6 +321,7 @@ fn manual(
     for assignment in &item.assignments {
         let replicas = broker_ids(&assignment.replicas);
         check_replicas(image, &replicas, expected)?;
+        check_accepted(image, &replicas)?;
         expected = Some(replicas.len());
         if by_index.insert(assignment.index, replicas).is_some() {
             return Err(CreateTopicError::NotConsecutive);

@@ -1,18 +1,21 @@
 //! Chooses the brokers for the replicas of new partitions.
 //!
-//! The rules resemble those of Kafka's StripedReplicaPlacer:
-//! - A broker never has two replicas of a partition.
-//! - The replicas of a partition are in as many racks as possible.
-//! - Leaders and replicas are spread evenly over the brokers. Ties are broken at random.
-//! - Brokers that are fenced, shutting down or out of disk space get replicas only if there are too few others.
+//! [`Placer`] ranks the brokers:
+//! - The replicas of a partition are in as many racks as possible, and avoid nearly full disks.
+//! - The topic's leaders and replicas are spread evenly. The rest goes to the brokers with the fewest of all topics.
+//! - Brokers that are fenced, shutting down, in maintenance or out of disk space get replicas only if there are too few
+//!   others. Cordoned and drained brokers get none (KIP-1066).
 //! - An unreachable broker becomes the leader only if all active brokers are unreachable.
-
-use std::collections::BTreeMap;
 
 use thiserror::Error;
 use types::BrokerId;
 
+use crate::balance::{BrokerSlot, Disk, Placer, Spread};
+use crate::control::ControlContext;
+use crate::control::topics::topic_rules::Budget;
 use crate::image::MetadataImage;
+
+const FULL_DISK: Disk = Disk { total: 1, free: 0 };
 
 /// Why partitions can't be placed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -28,93 +31,63 @@ pub enum PlacementError {
         /// The number of registered brokers.
         registered: usize,
     },
+    /// Too few brokers are left without the cordoned and the drained ones.
+    #[error(
+        "unable to replicate the partition {wanted} time(s): {cordoned} of the cluster's {registered} broker(s) are cordoned or drained"
+    )]
+    Cordoned {
+        /// The replication factor.
+        wanted: usize,
+        /// The number of brokers that get no replicas.
+        cordoned: usize,
+        /// The number of registered brokers.
+        registered: usize,
+    },
     /// No broker is active, so none could lead.
-    #[error("all brokers are currently fenced or shutting down")]
+    #[error("all brokers are currently fenced, cordoned or shutting down")]
     NoActiveBroker,
 }
 
-#[derive(Debug)]
-struct Candidate<'a> {
-    id: BrokerId,
-    rack: Option<&'a str>,
-    active: bool,
-    full: bool,
-    unreachable: bool,
-    leads: u32,
-    holds: u32,
-}
-
-/// Chooses the replicas of `partitions` new partitions. Each replica list starts with the leader.
-///
-/// # Errors
-/// There are fewer brokers than replicas, or none is active.
-pub fn place(
+/// Chooses the replicas of `partitions` new partitions of `topic`. Each replica list starts with the leader. The caller
+/// takes them from the `budget`, which checks the brokers' limits.
+pub(crate) fn place(
     image: &MetadataImage,
+    mut topic: Spread,
     partitions: usize,
     replication_factor: usize,
-    random: &mut dyn FnMut() -> u64,
+    budget: &Budget,
+    context: &mut ControlContext<'_>,
 ) -> Result<Vec<Vec<BrokerId>>, PlacementError> {
-    let mut candidates: Vec<Candidate<'_>> = image
+    let slots: Vec<_> = image
         .brokers()
-        .map(|broker| Candidate {
-            id: broker.id,
-            rack: broker.rack.as_deref(),
-            active: broker.is_active(),
-            full: image.is_broker_full(broker.id),
-            unreachable: broker.unreachable,
-            leads: 0,
-            holds: 0,
-        })
+        .filter_map(|broker| Some((broker.id, candidate(image, broker.id, context)?)))
         .collect();
-    if replication_factor == 0 {
+    let (wanted, registered) = (replication_factor, image.brokers().count());
+    if wanted == 0 {
         return Err(PlacementError::NotPositive);
     }
-    if replication_factor > candidates.len() {
-        return Err(PlacementError::TooFewBrokers {
-            wanted: replication_factor,
-            registered: candidates.len(),
+    if wanted > registered {
+        return Err(PlacementError::TooFewBrokers { wanted, registered });
+    }
+    if wanted > slots.len() {
+        return Err(PlacementError::Cordoned {
+            wanted,
+            cordoned: registered - slots.len(),
+            registered,
         });
     }
-    if !candidates.iter().any(|candidate| candidate.active) {
+    if !slots.iter().any(|(_, slot)| slot.is_alive) {
         return Err(PlacementError::NoActiveBroker);
     }
-    Ok((0..partitions)
-        .map(|_| place_one(&mut candidates, replication_factor, random))
-        .collect())
+    let mut placer = Placer::new(slots, |id| budget.count_on(image, id));
+    Ok(placer.place(&mut topic, partitions, wanted, context.random))
 }
 
-fn place_one(
-    candidates: &mut [Candidate<'_>],
-    replication_factor: usize,
-    random: &mut dyn FnMut() -> u64,
-) -> Vec<BrokerId> {
-    let mut replicas = Vec::with_capacity(replication_factor);
-    let mut racks: BTreeMap<Option<&str>, u32> = BTreeMap::new();
-    while replicas.len() < replication_factor {
-        let leads = replicas.is_empty();
-        // The best broker is chosen by these criteria, in order:
-        // 1. The broker is active.
-        // 2. It is reachable (only when choosing the leader).
-        // 3. It has free disk space.
-        // 4. Its rack has the fewest replicas of this partition.
-        // 5. It leads the fewest partitions (only when choosing the leader).
-        // 6. It has the fewest replicas.
-        // 7. A random number breaks ties.
-        let best = candidates
-            .iter_mut()
-            .filter(|candidate| !replicas.contains(&candidate.id))
-            .map(|candidate| {
-                let rack = racks.get(&candidate.rack).copied().unwrap_or(0);
-                let leaderships = if leads { candidate.leads } else { 0 };
-                let unfit = (!candidate.active, leads && candidate.unreachable, candidate.full);
-                ((unfit, rack, leaderships, candidate.holds, random()), candidate)
-            })
-            .min_by_key(|(rank, _)| *rank);
-        let Some((_, candidate)) = best else { break };
-        candidate.holds += 1;
-        candidate.leads += u32::from(leads);
-        *racks.entry(candidate.rack).or_default() += 1;
-        replicas.push(candidate.id);
-    }
-    replicas
+fn candidate(image: &MetadataImage, id: BrokerId, context: &ControlContext<'_>) -> Option<BrokerSlot> {
+    let reported = context.disks.get(&id).copied();
+    let slot = BrokerSlot {
+        disk: image.is_broker_full(id).then_some(FULL_DISK).or(reported),
+        ..image.broker_slot(id, &context.defaults.balance)
+    };
+    (slot.leaving.is_none() && !image.is_cordoned(id)).then_some(slot)
 }

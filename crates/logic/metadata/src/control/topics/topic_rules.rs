@@ -1,7 +1,9 @@
-//! The limits on new partitions, for one request and for the cluster.
+//! The limits on new partitions, for one request and for each broker.
 
 use thiserror::Error;
+use types::BrokerId;
 
+use crate::balance::{Count, Spread};
 use crate::control::ControlDefaults;
 use crate::image::MetadataImage;
 
@@ -15,36 +17,34 @@ pub enum BudgetError {
     /// More partitions than one request can create.
     #[error("excessively large number of partitions per request: the limit is {MAX_PARTITIONS_PER_REQUEST}")]
     PerRequest,
-    /// The new replicas would exceed the cluster's limit on replicas.
+    /// The new replicas would exceed a broker's limit.
     #[error(
-        "{wanted} new replicas exceed the cluster's replica limit. The cluster has {present} replicas and can have \
-         {limit} ({per_broker} on each of {brokers} broker(s)). Add brokers or delete topics"
+        "broker {broker} has {present} replicas and can have {limit}, so it can't take {wanted} more. Add brokers, \
+         delete topics or raise klamm.broker.replicas.max"
     )]
-    Cluster {
-        /// The number of new replicas.
+    Broker {
+        /// The broker.
+        broker: BrokerId,
+        /// The number of its new replicas.
         wanted: usize,
-        /// The number of replicas that the cluster already has.
+        /// The number of replicas that it already has.
         present: usize,
-        /// The maximum number of replicas that the whole cluster may have.
+        /// The most replicas that it may have.
         limit: usize,
-        /// The limit for the average number of replicas per broker.
-        per_broker: usize,
-        /// The number of registered brokers.
-        brokers: usize,
     },
 }
 
 /// The partitions and replicas that one request has created so far.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Budget {
     partitions: usize,
-    replicas: usize,
+    replicas: Spread,
 }
 
 impl Budget {
     /// Checks that the request stays within `MAX_PARTITIONS_PER_REQUEST`. Call it before allocating any memory for the
     /// partitions.
-    pub(crate) fn check_partitions(self, partitions: usize) -> Result<(), BudgetError> {
+    pub(crate) fn check_partitions(&self, partitions: usize) -> Result<(), BudgetError> {
         let total = self.partitions.saturating_add(partitions);
         if total > MAX_PARTITIONS_PER_REQUEST {
             Err(BudgetError::PerRequest)
@@ -57,26 +57,48 @@ impl Budget {
     pub(crate) fn take(
         &mut self,
         image: &MetadataImage,
-        partitions: usize,
-        replicas: usize,
+        assignments: &[Vec<BrokerId>],
         defaults: &ControlDefaults,
     ) -> Result<(), BudgetError> {
-        self.check_partitions(partitions)?;
-        let brokers = image.brokers().count();
-        let per_broker = defaults.max_replicas_per_broker;
-        let limit = per_broker.saturating_mul(brokers);
-        let present = image.replica_count().saturating_add(self.replicas);
-        if present.saturating_add(replicas) > limit {
-            return Err(BudgetError::Cluster {
-                wanted: replicas,
-                present,
-                limit,
-                per_broker,
-                brokers,
-            });
-        }
-        self.partitions += partitions;
-        self.replicas += replicas;
+        self.check_partitions(assignments.len())?;
+        self.take_replicas(image, assignments, defaults)?;
+        self.partitions += assignments.len();
         Ok(())
+    }
+
+    /// Like [`Self::take`], for the limit of each broker alone. A broker above its limit keeps what it has.
+    pub(crate) fn take_replicas(
+        &mut self,
+        image: &MetadataImage,
+        added: &[Vec<BrokerId>],
+        defaults: &ControlDefaults,
+    ) -> Result<(), BudgetError> {
+        let spread = Spread::of(added);
+        let each = image.brokers().map(|broker| (broker.id, spread.on(broker.id).replicas));
+        for (broker, wanted) in each.filter(|(_, wanted)| *wanted > 0) {
+            let present = self.count_on(image, broker).replicas;
+            let limit = image.replicas_max(broker, &defaults.balance);
+            if present + wanted > limit {
+                return Err(BudgetError::Broker {
+                    broker,
+                    wanted,
+                    present,
+                    limit,
+                });
+            }
+        }
+        for replicas in added {
+            self.replicas.add(replicas);
+        }
+        Ok(())
+    }
+
+    /// The broker's replicas, with those that the request has added.
+    pub(crate) fn count_on(&self, image: &MetadataImage, id: BrokerId) -> Count {
+        let (before, added) = (image.count_on(id), self.replicas.on(id));
+        Count {
+            replicas: before.replicas + added.replicas,
+            leaders: before.leaders + added.leaders,
+        }
     }
 }

@@ -63,6 +63,59 @@ fn share_groups_store_nothing_until_the_upgrade_is_finished() {
     assert_eq!(run(&cluster, take).len(), 1);
 }
 
+#[test]
+fn a_cluster_of_release_0_2_moves_no_replica_until_its_operator_allows_it() {
+    let builder = ClusterBuilder::new(2)
+        .voters(1)
+        .property("klamm.balance.new.broker.delay.ms", "0");
+    let (mut cluster, answers) = unpack(builder, "0.2/clean.tar.gz");
+    cluster.restart(1).unwrap();
+    cluster.nodes()[0].wait_until_ready(SECONDS).unwrap();
+    run(&cluster, "cluster upgrade finish --yes");
+    cluster.terminate(1).unwrap();
+    start(&mut cluster, &answers);
+    cluster.nodes()[1].wait_until_ready(SECONDS).unwrap();
+
+    // An empty plan shows that no move would start later.
+    let balance = cluster.describe().unwrap()["balance"].clone();
+    assert_eq!(balance["policy"], "leaders", "{balance}");
+    assert_eq!(balance["runningTotal"], 0, "{balance}");
+    assert_eq!(balance["plannedTotal"], 0, "{balance}");
+    assert!(!has_replicas(&cluster, 2).unwrap());
+
+    let allow = "kafka-configs --alter --entity-type brokers --entity-default --add-config klamm.balance=all";
+    run(&cluster, allow);
+    wait_until("a move", SECONDS, || Ok(has_replicas(&cluster, 2)?.then_some(()))).unwrap();
+}
+
+#[test]
+fn below_level_3_only_cordon_resume_and_a_plain_drain_work() {
+    let (mut cluster, answers) = unpack(ClusterBuilder::new(2).voters(1), "0.2/clean.tar.gz");
+    start(&mut cluster, &answers);
+    cluster.nodes()[1].wait_until_ready(SECONDS).unwrap();
+    for job in ["maintenance 1", "replace 1 2", "drain 1 --remove", "balance"] {
+        let line = format!("cluster {job} --yes");
+        let error = cluster.klamm_json(&Vec::from_iter(line.split(' '))).unwrap_err();
+        assert!(error.to_string().contains("upgrade finish"), "{error}");
+    }
+    run(&cluster, "cluster cordon 2 --yes");
+    cluster.create_topic(&TopicSpec::new("both", 1, 2)).unwrap_err();
+    run(&cluster, "cluster resume 2 --yes");
+    let unasked = cluster.klamm_json(&["cluster", "drain", "1"]).unwrap_err();
+    assert!(unasked.to_string().contains("add --yes"), "{unasked}");
+    run(&cluster, "cluster drain --broker 1");
+    wait_until("an empty broker", SECONDS, || {
+        Ok((!has_replicas(&cluster, 1)?).then_some(()))
+    })
+    .unwrap();
+}
+
+fn has_replicas(cluster: &Cluster, broker: i32) -> anyhow::Result<bool> {
+    let metadata = cluster.metadata(None)?;
+    let mut partitions = metadata.topics().iter().flat_map(|topic| topic.partitions());
+    Ok(partitions.any(|partition| partition.replicas().contains(&broker)))
+}
+
 fn with_acls() -> ClusterBuilder {
     ClusterBuilder::new(1)
         .property(

@@ -1,12 +1,9 @@
 //! The three ways in which tiered records are deleted.
 
-use std::fs;
-
 use anyhow::ensure;
 use cluster::wait_until;
-use serde_json::json;
 
-use super::tiered::{HOUR_MS, TOPIC, Tiered};
+use super::tiered::{HOUR_MS, Tiered};
 
 #[test]
 fn delete_records_and_retention_raise_the_start_within_the_bucket() {
@@ -15,10 +12,7 @@ fn delete_records_and_retention_raise_the_start_within_the_bucket() {
     // A piece ends at offset 60.
     tiered.fill(&producer, 0..60);
     tiered.fill(&producer, 60..150);
-    let file = tiered.folder.path().join("offsets.json");
-    let offsets = json!({"version": 1, "partitions": [{"topic": TOPIC, "partition": 0, "offset": 27}]});
-    fs::write(&file, offsets.to_string()).unwrap();
-    tiered.run(&format!("kafka-delete-records --offset-json-file {}", file.display()));
+    tiered.delete_below(27);
     assert_eq!(["earliest", "0"].map(|time| tiered.offset(time).unwrap()), [27, 27]);
 
     tiered.cluster.kill9(1).unwrap();

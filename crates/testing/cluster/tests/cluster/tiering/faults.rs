@@ -62,6 +62,8 @@ fn take(consumer: &BaseConsumer, count: usize) -> Vec<i64> {
 fn pieces_with(tiered: &Tiered, number: i64) -> Vec<(PathBuf, Vec<u8>)> {
     let entries = |folder: PathBuf| fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let pieces = entries(tiered.bucket()).flat_map(|generation| entries(generation.join("pieces")));
+    // The file of an unfinished upload may be renamed at any moment.
+    let pieces = pieces.filter(|path| !path.to_string_lossy().contains('#'));
     let pieces = pieces.map(|path| (path.clone(), fs::read(path).unwrap()));
     let key = format!("<{number}>...");
     pieces
@@ -99,11 +101,11 @@ fn a_new_leader_continues_the_tier_and_a_new_replica_serves_it() {
     let local_start = wait_until("the local start", 60, || {
         Ok(Some(tiered.offset("-4")?).filter(|start| *start >= uploaded))
     });
-    assert!(local_start.unwrap() < 150);
+    let shared = local_start.unwrap();
+    assert!(shared < 150);
     assert_eq!(epoch_end(&mut tiered, 0), 50);
 
     // Without the tier, an older replica must not offer records that the new one lacks.
-    let shared = tiered.offset("-4").unwrap();
     tiered.cluster.kill9(first).unwrap();
     tiered.send(&producer, 155..160);
     tiered.cluster.restart(first).unwrap();
@@ -136,6 +138,37 @@ fn a_consumer_waits_at_a_missing_object_until_it_is_back() {
         .iter()
         .for_each(|(path, content)| fs::write(path, content).unwrap());
     assert_eq!(take(&consumer, 60), Vec::from_iter(30..90));
+    tiered.await_problems(&[]);
+}
+
+#[test]
+fn a_share_group_waits_at_a_gap_until_the_operator_deletes_it() {
+    let mut tiered = Tiered::start(1);
+    let producer = tiered.producer(None);
+    tiered.fill(&producer, 0..30);
+    tiered.run("config alter topic old -c remote.log.copy.disable=true -c local.retention.ms=-2");
+    tiered.run("config alter group workers -c share.auto.offset.reset=earliest");
+    tiered.send(&producer, 30..45);
+    let node = tiered.cluster.node(1).unwrap();
+    node.terminate(60).unwrap();
+    let checkpoint = node.log_dir().join("log-start-offset-checkpoint");
+    fs::remove_file(checkpoint.with_extension("copy")).unwrap();
+    fs::write(checkpoint, "0\n1\nold 0 40\n").unwrap();
+    tiered.cluster.restart(1).unwrap();
+    tiered.await_offset("earliest-local", 40);
+
+    assert_eq!(tiered.consume("--share -g workers -n 30"), Vec::from_iter(0..30));
+    std::thread::scope(|scope| {
+        let waiting = scope.spawn(|| tiered.consume("--share -g workers -n 1"));
+        let care = tiered.await_problems(&["bucketObjectLost"])["needsCare"][0].to_string();
+        assert!(
+            care.contains("gap at offsets 30 to 39") && care.contains("to offset 40"),
+            "{care}"
+        );
+        assert_eq!(tiered.consume("--offset 40 -n 1"), [40]);
+        tiered.delete_below(42);
+        assert_eq!(waiting.join().unwrap(), [42]);
+    });
     tiered.await_problems(&[]);
 }
 

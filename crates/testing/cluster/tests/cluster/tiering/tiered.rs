@@ -8,7 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use anyhow::{Context, ensure};
 use cluster::{Cluster, ClusterBuilder, TopicSpec, wait_until};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 pub(super) const TOPIC: &str = "old";
@@ -99,6 +99,13 @@ impl Tiered {
 
     pub(super) fn run(&self, line: &str) -> String {
         self.try_run(line).unwrap()
+    }
+
+    pub(super) fn delete_below(&self, offset: i64) {
+        let file = self.folder.path().join("offsets.json");
+        let offsets = json!({"version": 1, "partitions": [{"topic": TOPIC, "partition": 0, "offset": offset}]});
+        fs::write(&file, offsets.to_string()).unwrap();
+        self.run(&format!("kafka-delete-records --offset-json-file {}", file.display()));
     }
 
     /// The values that `klamm consume` prints.

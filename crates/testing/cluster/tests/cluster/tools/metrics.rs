@@ -114,6 +114,14 @@ fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
 
     let chosen = [("_messagesinpersec{", Some(18)), ("kafka_topic_", None)];
     wait_for_sums(&cluster, "metrics?meters=persec&without=kafka-exporter", &chosen);
+    let sums_only = [("_messagesin_total{", Some(18)), ("partition=", None)];
+    wait_for_sums(&cluster, "metrics?partitions=none", &sums_only);
+    let stored = |path| -> f64 {
+        let samples = samples(&cluster, path).unwrap().into_iter();
+        let sizes = samples.filter(|(series, _)| series.contains(r#"kafka_log_log_size{topic="all""#));
+        sizes.map(|(_, bytes)| bytes).sum()
+    };
+    assert_eq!(stored("metrics?partitions=none"), stored("metrics?partitions=all"));
     assert_eq!(cluster.nodes()[0].http_get("metrics?without=jvm").unwrap().0, 400);
 
     run(&cluster, "topic delete all");

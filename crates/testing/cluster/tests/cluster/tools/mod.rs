@@ -1,5 +1,6 @@
 //! The commands and metrics for operators and developers.
 
+mod balance_commands;
 mod bench;
 mod careful_commands;
 mod console_changes;

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use admin::balance::BalanceStatus;
 use admin::cluster::NodeDescription;
 use admin::quorum::{QuorumReplica, QuorumRole};
 use maud::{Markup, Render as _, html};
 
 use super::cells::{self, CLUSTER_ACL, Volume, brokers_figure, unknown_figure};
-use super::{moves, stopping};
+use super::{balancer, moves, stopping};
 use crate::sampler::Snapshot;
 use crate::ui::format::{self, or_dash};
 use crate::ui::{self, Card, Column, Icon, Page, Section, Stat, Table, Tone};
@@ -18,24 +19,27 @@ use crate::visit::Visit;
 pub(crate) async fn page(visit: &Visit) -> Page {
     let latest = visit.viewer.sampler.latest().await;
     let elect = ui::action(visit, "elect-leaders", &[], Icon::Crown, "Elect preferred leaders");
-    let mut page = Page::new(Section::Nodes, "Nodes").actions(elect);
+    let status = balancer::status(visit).await;
+    let actions = html! { @if let Some(status) = &status { (balancer::cluster_action(visit, status)) } (elect) };
+    let mut page = Page::new(Section::Nodes, "Nodes").actions(actions);
     let content = match &latest {
-        Ok(snapshot) => content(&visit.url, snapshot),
+        Ok(snapshot) => content(&visit.url, snapshot, status.as_deref()),
         Err(problem) => Card::default().with(problem),
     };
     let body = page.live("nodes", content);
     page.body(body)
 }
 
-fn content(at: &Url, snapshot: &Snapshot) -> Markup {
+fn content(at: &Url, snapshot: &Snapshot, status: Option<&BalanceStatus>) -> Markup {
     let versions = snapshot.versions.iter().flatten().flatten();
     html! {
         (ui::stats([brokers_figure(snapshot), controller(snapshot), leaders(snapshot), releases(snapshot)]))
         @for versions in versions.filter(|it| it.level != it.newest_level) {
             (ui::note(Tone::Accent, format::prose(&versions.summary())))
         }
-        (Card::default().with(table(at, snapshot)))
-        div.columns { (quorum(at, snapshot)) (moves::card(at, snapshot)) }
+        (Card::default().with(table(at, snapshot, status)))
+        div.columns { (quorum(at, snapshot)) @if let Some(status) = status { (balancer::card(at, status)) } }
+        (moves::card(at, snapshot, status))
     }
 }
 
@@ -79,7 +83,7 @@ fn releases(snapshot: &Snapshot) -> Stat {
     }
 }
 
-fn table(at: &Url, snapshot: &Snapshot) -> Markup {
+fn table(at: &Url, snapshot: &Snapshot, status: Option<&BalanceStatus>) -> Markup {
     let table = Table::new(at, "Nodes", "id");
     let mut rows: Vec<&NodeDescription> = snapshot.description().nodes.iter().collect();
     match table.sort_key() {
@@ -107,7 +111,7 @@ fn table(at: &Url, snapshot: &Snapshot) -> Markup {
         let load = node.fenced.map(|_| snapshot.load(node.id));
         [
             html! { a.row-link href=(url::node(node.id)) { (cells::title(node)) } },
-            cells::state(node),
+            html! { div.states { (cells::state(node)) (balancer::mode(status, node.id)) } },
             or_dash(
                 node.address
                     .as_deref()
@@ -177,7 +181,7 @@ mod tests {
     #[test]
     fn dead_brokers_and_controllers_are_listed_too() {
         let cluster = snapshot(&[1], vec![topic("t", &[(1, &[2, 1], &[1])])]).with_health(&[9], 1);
-        let page = content(&Url::parse("/nodes"), &cluster).0;
+        let page = content(&Url::parse("/nodes"), &cluster, None).0;
         let texts = [
             "1 of 2",
             "1 not preferred",

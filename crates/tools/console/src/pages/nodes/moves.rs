@@ -1,5 +1,6 @@
 //! The running reassignments, with their bytes and their time left.
 
+use admin::balance::BalanceStatus;
 use admin::output::join_ids;
 use admin::partitions::Reassignment;
 use maud::{Markup, Render as _, html};
@@ -11,7 +12,7 @@ use crate::ui::{self, Card, Column, Icon, Table, Tone, chart};
 use crate::url::{self, Url};
 
 /// The card with all moves.
-pub(super) fn card(at: &Url, snapshot: &Snapshot) -> Markup {
+pub(super) fn card(at: &Url, snapshot: &Snapshot, status: Option<&BalanceStatus>) -> Markup {
     let card = Card::new("Running moves");
     let moves = match snapshot.moves() {
         None => return card.with(html! { div.empty { (ui::loading()) } }),
@@ -19,7 +20,8 @@ pub(super) fn card(at: &Url, snapshot: &Snapshot) -> Markup {
         Some(Ok(moves)) => moves,
     };
     if moves.is_empty() {
-        let text = html! { p { "A drain or " code { "klamm cluster reassign" } " shows its progress here." } };
+        let text =
+            html! { p { "A drain, a balance or " code { "klamm cluster reassign" } " shows its progress here." } };
         return card.with(ui::empty(Icon::Transactions, "No partition is moving", text));
     }
     let rows: Vec<_> = moves
@@ -33,6 +35,7 @@ pub(super) fn card(at: &Url, snapshot: &Snapshot) -> Markup {
     let columns = [
         Column::main("Partition"),
         Column::text("Brokers").wide(),
+        Column::text("Reason").wide(),
         Column::text("Copied").wide(),
         Column::number("To copy"),
         Column::number("Time left"),
@@ -43,10 +46,12 @@ pub(super) fn card(at: &Url, snapshot: &Snapshot) -> Markup {
         @if let Some(bytes) = missing { ", " (format::short_bytes(bytes as f64)) " to copy" }
     };
     card.aside(aside)
-        .with(table.render(columns, &rows, |(one, progress)| cells(one, *progress)))
+        .with(table.render(columns, &rows, |(one, progress)| cells(one, *progress, status)))
 }
 
-fn cells(one: &Reassignment, progress: Option<Progress>) -> [Markup; 5] {
+fn cells(one: &Reassignment, progress: Option<Progress>, status: Option<&BalanceStatus>) -> [Markup; 6] {
+    let mut running = status.iter().flat_map(|status| &status.running);
+    let known = running.find(|it| it.topic == one.topic && it.partition == one.partition);
     let bar = |progress: Progress| {
         let [copied, total] = [progress.copied, progress.total].map(|bytes| bytes as f64);
         let label = format!("{} of {}", format::short_bytes(copied), format::short_bytes(total));
@@ -59,6 +64,7 @@ fn cells(one: &Reassignment, progress: Option<Progress>) -> [Markup; 5] {
     [
         html! { a.row-link href=(link) { (format::name(&one.topic)) "-" (one.partition) } },
         format!("{} → {}", join_ids(&one.origin()), join_ids(&one.target())).render(),
+        format::or_dash(known.map(|it| it.reason)),
         format::or_dash(progress.map(bar)),
         format::or_dash(progress.map(|it| format::bytes(it.total - it.copied))),
         format::or_dash(left.map(|ms| format!("≈ {}", format::duration(ms)))),

@@ -1,11 +1,12 @@
 //! One node: its figures, whether it is safe to stop, its log directories, and its replicas by topic.
 
+use admin::balance::{BalanceStatus, BrokerBalance};
 use admin::cluster::{LogDirState, NodeDescription};
 use admin::topics::TopicDescription;
 use maud::{Markup, Render as _, html};
 
 use super::cells::{self, CLUSTER_ACL, Volume, unknown_figure};
-use super::{configs, stopping};
+use super::{balancer, configs, stopping};
 use crate::command_line::CommandLine;
 use crate::problem::{Answer, Problem};
 use crate::sampler::Snapshot;
@@ -28,6 +29,8 @@ struct Share<'a> {
 pub(crate) async fn page(visit: &Visit) -> Page {
     let id = visit.url.parsed::<i32>("id");
     let latest = visit.viewer.sampler.latest().await;
+    let status = balancer::status(visit).await;
+    let status = status.as_deref();
     let found = latest
         .as_deref()
         .map_err(Clone::clone)
@@ -37,17 +40,19 @@ pub(crate) async fn page(visit: &Visit) -> Page {
             let content = if visit.url.get("tab") == Some("configs") {
                 configs::card(visit, snapshot, node.id).await
             } else {
-                state(visit, snapshot, node)
+                state(visit, snapshot, node, status)
             };
             (
-                html! { (cells::state(node)) (cells::quorum_role(node)) },
+                html! { (cells::state(node)) (balancer::mode(status, node.id)) (cells::quorum_role(node)) },
                 html! { @if node.fenced.is_some() { (figures(snapshot, node)) (tabs(&visit.url, node.id)) } (content) },
             )
         }
         Err(problem) => (html! {}, Card::default().with(problem)),
     };
     let title = id.map_or_else(|| "Node".to_owned(), |id| format!("Node {id}"));
-    let mut page = Page::new(Section::Nodes, title).beside_title(badges);
+    let broker = status.and_then(|status| status.broker(id?));
+    let actions = html! { @if let Some(broker) = broker { (balancer::broker_actions(visit, broker)) } };
+    let mut page = Page::new(Section::Nodes, title).beside_title(badges).actions(actions);
     let body = page.live("node", content);
     page.body(body)
 }
@@ -93,10 +98,13 @@ fn figures(snapshot: &Snapshot, node: &NodeDescription) -> Markup {
     ])
 }
 
-fn state(visit: &Visit, snapshot: &Snapshot, node: &NodeDescription) -> Markup {
+fn state(visit: &Visit, snapshot: &Snapshot, node: &NodeDescription, status: Option<&BalanceStatus>) -> Markup {
+    let draining = status.filter(|status| status.broker(node.id).is_some_and(BrokerBalance::is_draining));
+    let details = html! { (facts(snapshot, node)) @if draining.is_none() { (drain(visit, snapshot, node.id)) } };
     html! {
+        @if let Some(status) = draining { (balancer::card(&visit.url, status)) }
         div.columns {
-            (Card::new("Details").with(html! { (facts(snapshot, node)) (drain(visit, snapshot, node.id)) }))
+            (Card::new("Details").with(details))
             @if node.fenced != Some(true) { (stopping::card(visit, snapshot, node.id)) }
         }
         @if !node.log_dirs.is_empty() { (Card::new("Log directories").with(directories(&visit.url, node))) }
@@ -129,7 +137,7 @@ fn facts(snapshot: &Snapshot, node: &NodeDescription) -> Markup {
 }
 
 fn drain(visit: &Visit, snapshot: &Snapshot, id: i32) -> Markup {
-    let command = CommandLine::new(&visit.viewer, ["cluster", "drain"]).option("--broker", id);
+    let command = CommandLine::new(&visit.viewer, ["cluster", "drain"]).name(id);
     html! {
         @if snapshot.load(id).replicas > 0 && snapshot.brokers().iter().any(|broker| broker.id != id) {
             p.muted { "To move all its replicas to other brokers:" }
@@ -167,7 +175,7 @@ fn shares(at: &Url, snapshot: &Snapshot, id: i32) -> Markup {
     let all = snapshot.topics().iter().map(|topic| Share::of(snapshot, topic, id));
     let mut rows: Vec<Share<'_>> = all.filter(|share| share.replicas > 0).collect();
     if rows.is_empty() {
-        let text = html! { p { "New topics and " code { "klamm cluster reassign" } " place replicas here." } };
+        let text = html! { p { "New topics and " code { "klamm cluster balance" } " place replicas here." } };
         return ui::empty(Icon::Inbox, "This broker holds no replicas", text);
     }
     let table = Table::new(at, "Replicas by topic", "-size");

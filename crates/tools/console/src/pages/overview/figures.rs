@@ -28,7 +28,13 @@ fn bucket(snapshot: &Snapshot) -> Vec<Stat> {
         return Vec::new();
     };
     let lag = html! { (format::bytes(bucket.upload_lag_bytes)) " to upload" };
-    let mut figures = vec![Stat::new("Bucket", format::bytes(bucket.size_bytes)).remark(lag)];
+    // The size counts only pieces. Until the first one, the copy's journals have the records.
+    let size = if bucket.copy && bucket.size_bytes == 0 && bucket.last_point_age_ms.is_some() {
+        Stat::new("Bucket", "In use")
+    } else {
+        Stat::new("Bucket", format::bytes(bucket.size_bytes))
+    };
+    let mut figures = vec![size.remark(lag)];
     if bucket.copy {
         let age = bucket
             .last_point_age_ms

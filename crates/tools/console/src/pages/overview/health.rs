@@ -141,6 +141,7 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::NodeLoginFailed
         | CareKind::LogSetAside
         | CareKind::ReplicaStuck
+        | CareKind::DrainStuck
         | CareKind::MirrorFailed
         | CareKind::BucketFails
         | CareKind::RestorePointLate

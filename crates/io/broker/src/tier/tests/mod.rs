@@ -1,0 +1,6 @@
+//! One replica and its bucket. No task runs: each test takes the tasks' steps itself.
+
+mod gaps;
+mod keeping;
+mod reads;
+mod replica;

@@ -1,0 +1,242 @@
+//! A broker with one replica of a tiered partition, a directory as its bucket, and the controller's real decisions.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use ::tier::proto::Manifest;
+use async_trait::async_trait;
+use config::{BucketConfig, BucketUrl};
+use metadata::proto::{
+    BrokerIds, ClusterLevel, Config, ConfigResourceType, Finding, FindingKind, PartitionChange, TierMark,
+};
+use partition::{Acks, IsolationLevel};
+use records::{Batch, BatchBuilder, NewRecord};
+use replicas::testing::{FakeController, NoNetwork};
+use replicas::{BlockingPool, KafkaError, MetadataPublisher, Partition, ReadRequest, ReadWaiter};
+use rpc::PeerAddress;
+use rpc::proto::{ControlCall, ControlReply};
+use storage::testing::MemoryFileSystem;
+use tempfile::TempDir;
+use tokio::time::Instant;
+use types::{ErrorCode, Offset, PartitionIndex, TimestampMs};
+
+use crate::apis::fixture::LoneBroker;
+use crate::apis::secured_fixture::decide;
+use crate::tier::marks::mark_of;
+use crate::tier::{Tier, awaits_download, local_retention, upload};
+
+pub(super) const HOUR: Duration = Duration::from_secs(3_600);
+
+#[derive(Debug, Clone, Default)]
+struct Controller(Arc<OnceLock<Arc<MetadataPublisher>>>);
+
+#[async_trait]
+impl FakeController for Controller {
+    async fn control(&self, call: ControlCall) -> ControlReply {
+        decide(self.0.get().unwrap(), call).await
+    }
+}
+
+/// Each record has its own segment and its own piece. Its timestamp is 1,000 plus its offset.
+pub(super) struct Replica {
+    pub(super) lone: LoneBroker,
+    pub(super) tier: Arc<Tier>,
+    pub(super) partition: Arc<Partition>,
+    folder: TempDir,
+}
+
+fn bucket_in(folder: &TempDir) -> BucketConfig {
+    BucketConfig {
+        url: BucketUrl::Directory(folder.path().to_owned()),
+        endpoint: None,
+        region: None,
+        has_cloud_credentials: false,
+        access_key: None,
+        secret_key: None,
+        copy: false,
+        keep: HOUR,
+        seal_key: None,
+        restore: None,
+        restore_brokers: None,
+        task_interval: HOUR,
+        point_interval: HOUR,
+    }
+}
+
+impl Replica {
+    /// A leader without records.
+    pub(super) async fn new() -> Self {
+        let (folder, controller) = (TempDir::new().unwrap(), Controller::default());
+        let mut environment =
+            LoneBroker::environment(&["/data"], Arc::new(MemoryFileSystem::new()), BlockingPool::Inline);
+        environment.bucket = Some(bucket::open(&bucket_in(&folder), Vec::new()).unwrap());
+        Arc::make_mut(&mut environment.config).bucket = Some(bucket_in(&folder));
+        environment.network = Arc::new(NoNetwork(Some(Box::new(controller.clone()))));
+        environment.controllers = vec![PeerAddress::new("controller", 1)];
+        let lone = LoneBroker::in_environment(&["a"], environment).await;
+        let context = Arc::clone(lone.context());
+        controller.0.set(Arc::clone(&context.publisher)).unwrap();
+        context.shared.lease.renew(Instant::now() + HOUR);
+        lone.replay(ClusterLevel { level: 3 }.into()).await;
+        for (key, value) in [
+            ("remote.storage.enable", "true"),
+            ("retention.ms", "-1"),
+            ("local.retention.ms", "1"),
+        ] {
+            let config = Config {
+                resource_type: ConfigResourceType::Topic.into(),
+                resource_name: "a".to_owned(),
+                key: key.to_owned(),
+                value: Some(value.to_owned()),
+            };
+            lone.replay(config.into()).await;
+        }
+        let tier = context.tier.clone().unwrap();
+        tier.propose(Vec::new()).await;
+        let partition = context.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+        Self {
+            lone,
+            tier,
+            partition,
+            folder,
+        }
+    }
+
+    pub(super) fn append(&self, count: usize) {
+        for _ in 0..count {
+            let record = NewRecord::new(TimestampMs(1_000 + self.partition.log_end().1.0), "k", "v");
+            let batch = Batch::parse(&BatchBuilder::new().with(record).finish().unwrap()).unwrap();
+            self.partition.append(batch, Acks::All, None).unwrap();
+            // The record has expired, so this rolls its segment.
+            self.partition.droppable().unwrap();
+        }
+    }
+
+    /// Appends `count` records, and uploads all that is due.
+    pub(super) async fn upload(&self, count: usize) {
+        self.append(count);
+        loop {
+            upload::take_turn(&self.tier, Arc::clone(&self.partition))
+                .await
+                .unwrap();
+            if self.partition.due_upload().unwrap().is_none() {
+                return;
+            }
+        }
+    }
+
+    /// Runs a round of local retention, and returns the local start.
+    pub(super) async fn drop_expired(&self) -> i64 {
+        let work = |partition| local_retention::drop_expired(&self.tier, partition);
+        self.tier
+            .round("local retention", vec![Arc::clone(&self.partition)], work)
+            .await;
+        self.partition.tier_status().local_start.0
+    }
+
+    /// Begins a leader epoch. This replica is on broker 1, and stays in the ISR.
+    pub(super) async fn elect(&self, leader: i32) {
+        let image = self.lone.context().shared.image.load_full();
+        let known = image.partition(self.partition.id()).unwrap();
+        let brokers = Some(BrokerIds {
+            ids: (1..=leader).collect(),
+        });
+        let change = PartitionChange {
+            topic_id: self.mark().topic_id,
+            replicas: brokers.clone(),
+            isr: brokers,
+            leader: Some(leader),
+            leader_epoch: known.leader_epoch.0 + 1,
+            partition_epoch: known.partition_epoch.0 + 1,
+            ..PartitionChange::default()
+        };
+        self.lone.replay(change.into()).await;
+        self.tier.manifests.retain(|_| false);
+    }
+
+    pub(super) fn mark(&self) -> TierMark {
+        mark_of(&self.partition, &self.partition.tier_status())
+    }
+
+    /// Commits a mark without the controller's checks.
+    pub(super) async fn set_mark(&self, mark: TierMark) {
+        let version = self.mark().version + 1;
+        self.lone.replay(TierMark { version, ..mark }.into()).await;
+    }
+
+    pub(super) async fn manifest(&self) -> Manifest {
+        bucket::load(&*self.tier.bucket, &self.mark().manifest).await.unwrap()
+    }
+
+    pub(super) fn path_of(&self, object: &str) -> PathBuf {
+        self.folder.path().join(object)
+    }
+
+    /// Takes the record at offset 1 from the bucket.
+    pub(super) async fn suffer(&self, loss: Loss) {
+        let mut manifest = self.manifest().await;
+        let path = self.path_of(&manifest.pieces.remove(1).name);
+        match loss {
+            Loss::MissingPiece => fs::remove_file(path).unwrap(),
+            Loss::DamagedBlock => {
+                let mut content = fs::read(&path).unwrap();
+                content[30] ^= 1;
+                fs::write(path, content).unwrap();
+            }
+            Loss::Gap => {
+                let name = self.tier.new_name("manifests").unwrap();
+                self.tier.bucket.put(&name, ::tier::encode(&manifest)).await.unwrap();
+                self.set_mark(TierMark {
+                    manifest: name,
+                    ..self.mark()
+                })
+                .await;
+            }
+        }
+    }
+
+    /// The offsets that a consumer gets from `from` on, and the error that stops it.
+    pub(super) async fn consume(&self, from: i64) -> (Vec<i64>, ErrorCode) {
+        let (mut offsets, waiter) = (Vec::<i64>::new(), ReadWaiter::default());
+        loop {
+            let request = ReadRequest {
+                from: Offset(offsets.last().map_or(from, |last| last + 1)),
+                max_bytes: 1 << 20,
+                min_one: true,
+                leader_epoch: None,
+                last_fetched_epoch: None,
+                from_follower: true,
+                isolation: IsolationLevel::ReadCommitted,
+            };
+            self.partition.wake_on_change(&waiter);
+            match self.lone.context().reader.read(&self.partition, &request).await {
+                Err(error) => return (offsets, error.code()),
+                Ok(read) if awaits_download(&read) => waiter.woken().await,
+                Ok(read) if read.records.is_empty() => return (offsets, ErrorCode::None),
+                Ok(read) => {
+                    let batches = read
+                        .records
+                        .iter()
+                        .flat_map(|slice| records::batches(slice, records::Tail::Whole));
+                    offsets.extend(batches.map(|batch| batch.unwrap().header.base_offset.0));
+                }
+            }
+        }
+    }
+
+    pub(super) fn findings(&self, kind: FindingKind) -> Vec<Finding> {
+        let mut all = self.lone.context().shared.findings.all();
+        all.retain(|finding| finding.kind() == kind);
+        all
+    }
+}
+
+/// A way in which the bucket lacks a record.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Loss {
+    MissingPiece,
+    DamagedBlock,
+    Gap,
+}

@@ -1,0 +1,8 @@
+//! The balancer on the active controller. Its rules are in `metadata::control`.
+
+mod calls;
+mod memory;
+mod task;
+
+pub(crate) use memory::BalancerMemory;
+pub use memory::BalancerTotals;

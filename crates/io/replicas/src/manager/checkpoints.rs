@@ -1,0 +1,168 @@
+//! Writes the checkpoint files of a data directory.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use storage::{Checkpoint, CheckpointEntry};
+use types::TopicPartition;
+
+use super::ReplicaManager;
+use super::removal::name_of;
+use crate::logs::LogManagerError;
+use crate::partition::{LogOffsets, Partition};
+
+/// Tracks whether a directory's checkpoint files still list removed replicas. If so, they must be rewritten before a
+/// log is created. Otherwise a new log of the same name would get the old offsets.
+#[derive(Debug, Default)]
+pub(super) struct Removals {
+    /// The number of removals from this directory since startup.
+    count: AtomicU64,
+    /// The checkpoint files are up to date while `count` is below this value. Both start at 0, so the files start as
+    /// outdated, because the previous process may have removed replicas too.
+    checkpointed: AtomicU64,
+}
+
+/// A log in the checkpoint files.
+struct Listed {
+    name: TopicPartition,
+    offsets: LogOffsets,
+    /// `None` if no replica uses the log yet.
+    replica: Option<Arc<Partition>>,
+}
+
+impl Listed {
+    fn entry(&self, checkpoint: Checkpoint) -> Option<CheckpointEntry> {
+        let offset = self.offsets.get(checkpoint)?;
+        let partition = self.name.clone();
+        Some(CheckpointEntry { partition, offset })
+    }
+}
+
+impl ReplicaManager {
+    /// Writes all checkpoints of a directory. Blocks on the disk.
+    ///
+    /// # Errors
+    /// A checkpoint file can't be written.
+    pub fn write_checkpoints(&self, directory: usize) -> Result<(), LogManagerError> {
+        self.write_checkpoints_with(directory, None, &Checkpoint::ALL)
+    }
+
+    /// Rewrites a directory's checkpoint files if they may still list replicas that this broker has removed. Blocks on
+    /// the disk.
+    ///
+    /// # Errors
+    /// A checkpoint file can't be written. The next call tries again.
+    pub(super) fn forget_removed(&self, directory: usize) -> Result<(), LogManagerError> {
+        let Some(removals) = self.removals.get(directory) else {
+            return Ok(());
+        };
+        let count = removals.count.load(Ordering::Acquire);
+        if removals.checkpointed.load(Ordering::Acquire) <= count {
+            // Force a write of the cleaner checkpoint. The remembered entries don't include those of unopened logs.
+            if let Some(last_cleaned) = self.checkpoints.get(directory) {
+                *last_cleaned.lock() = None;
+            }
+            self.write_checkpoints(directory)?;
+            removals.checkpointed.fetch_max(count + 1, Ordering::AcqRel);
+        }
+        Ok(())
+    }
+
+    /// Notes that the directory's checkpoints list a replica that the broker no longer has.
+    pub(super) fn note_removal(&self, directory: usize) {
+        self.shared.activity.outdate(directory, &Checkpoint::ALL);
+        if let Some(removals) = self.removals.get(directory) {
+            removals.count.fetch_add(1, Ordering::AcqRel);
+        }
+    }
+
+    /// Writes the checkpoint files in `which`. They also get entries for `coming`, a future replica (KIP-113) that is
+    /// synced to disk and about to replace the current log.
+    ///
+    /// # Errors
+    /// A checkpoint file can't be written.
+    pub(super) fn write_checkpoints_with(
+        &self,
+        directory: usize,
+        coming: Option<&Partition>,
+        which: &[Checkpoint],
+    ) -> Result<(), LogManagerError> {
+        let mut last_cleaned = self.checkpoints.get(directory).map(Mutex::lock);
+        let mut logs = self.listed_logs(directory);
+        if let Some(partition) = coming {
+            let mut offsets = partition.log_offsets();
+            offsets.recovery_point = partition.status().log_end_offset;
+            logs.push(Listed {
+                name: name_of(partition.id(), partition.topic().clone()),
+                offsets,
+                replica: None,
+            });
+            // If the move fails, the next periodic checkpoint drops these entries.
+            self.shared.activity.outdate(directory, which);
+        }
+        for checkpoint in Checkpoint::ALL.into_iter().filter(|kind| which.contains(kind)) {
+            let entries: Vec<_> = logs.iter().filter_map(|log| log.entry(checkpoint)).collect();
+            // The cleaner checkpoint rarely changes, so it is written only after a change.
+            let last = last_cleaned
+                .as_deref_mut()
+                .filter(|_| checkpoint == Checkpoint::Cleaner);
+            if last.as_deref().and_then(Option::as_ref) == Some(&entries) {
+                continue;
+            }
+            self.logs
+                .write_checkpoint(directory, checkpoint, &entries)
+                .inspect_err(|_| self.shared.activity.outdate(directory, which))?;
+            if let Some(last) = last {
+                *last = Some(entries);
+            }
+            if checkpoint == Checkpoint::LogStartOffset {
+                for log in &logs {
+                    if let Some(replica) = &log.replica {
+                        replica.on_log_start_checkpointed(log.offsets.log_start);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes those of the `due` checkpoints that are outdated (IDLE-2). If none is, it probes the disk instead, so that an
+    /// idle broker still notices a failed or hanging one. Blocks on the disk.
+    ///
+    /// # Errors
+    /// A file can't be written. The checkpoints stay outdated.
+    pub(super) fn write_outdated(&self, directory: usize, mut due: Vec<Checkpoint>) -> Result<(), LogManagerError> {
+        due.retain(|checkpoint| self.shared.activity.take_outdated(directory, *checkpoint));
+        if due.is_empty() {
+            return self.logs.probe(directory);
+        }
+        self.write_checkpoints_with(directory, None, &due)
+    }
+
+    /// The logs of a directory, also those that were found at startup and aren't used by a replica yet.
+    fn listed_logs(&self, directory: usize) -> Vec<Listed> {
+        let handover = self.handover.lock();
+        let mut logs = Vec::new();
+        for (id, found) in self
+            .found
+            .lock()
+            .iter()
+            .filter(|(_, found)| found.directory == directory)
+        {
+            logs.push(Listed {
+                name: name_of(*id, found.topic.clone()),
+                offsets: LogOffsets::of(&found.log, found.high_watermark),
+                replica: None,
+            });
+        }
+        let partitions = self.partitions_in(directory);
+        drop(handover);
+        logs.extend(partitions.into_iter().map(|partition| Listed {
+            name: name_of(partition.id(), partition.topic().clone()),
+            offsets: partition.log_offsets(),
+            replica: Some(partition),
+        }));
+        logs
+    }
+}

@@ -1,0 +1,73 @@
+"""Nodes on this machine, each of them broker and controller, and what Linux knows about their processes."""
+
+import os
+import re
+import subprocess
+import urllib.request
+from pathlib import Path
+
+KLAMM = os.environ["KLAMM_BIN"]
+IDS = (1, 2, 3)
+
+
+class Node:
+    """`ports` has three for clients, three for controllers and three for HTTP."""
+
+    def __init__(self, node_id: int, folder: Path, ports: list[int], settings: list[str]) -> None:
+        self.id = node_id
+        self.port, controller_port, self._http_port = ports[node_id - 1 :: 3]
+        self.log, self._properties = folder / f"{node_id}.log", folder / f"{node_id}.properties"
+        voters = ",".join(f"{voter}@127.0.0.1:{ports[voter + 2]}" for voter in IDS)
+        lines = [
+            "process.roles=broker,controller",
+            f"node.id={node_id}",
+            f"controller.quorum.voters={voters}",
+            f"listeners=PLAINTEXT://127.0.0.1:{self.port},CONTROLLER://127.0.0.1:{controller_port}",
+            "controller.listener.names=CONTROLLER",
+            f"klamm.http.listener=127.0.0.1:{self._http_port}",
+            f"log.dirs={folder}/data/{node_id}",
+        ]
+        self._properties.write_text("\n".join(lines + settings) + "\n")
+        self.start()
+
+    def start(self) -> None:
+        with self.log.open("a") as log:
+            self._process = subprocess.Popen([KLAMM, "server", self._properties], stdout=log, stderr=log)
+
+    def kill(self) -> None:
+        self._process.kill()
+        self._process.wait()
+
+    def run(self, command: str) -> None:
+        words = [KLAMM, *command.split(), "--bootstrap-server", f"127.0.0.1:{self.port}", "--timeout", "120s"]
+        done = subprocess.run(words, capture_output=True, text=True, timeout=300)
+        if done.returncode:
+            raise RuntimeError(f"klamm {command}: {done.stderr.strip()}")
+
+    def page(self, path: str) -> bytes:
+        if self._process.poll() is not None:
+            raise RuntimeError(f"node {self.id} has exited")
+        with urllib.request.urlopen(f"http://127.0.0.1:{self._http_port}/{path}", timeout=60) as page:
+            return bytes(page.read())
+
+    def is_active_controller(self) -> bool:
+        return b"\nklamm_controller_active 1" in self.page("metrics?without=jmx&without=kafka-exporter")
+
+    def cpu_seconds(self) -> float:
+        user, system = self._proc("stat").rpartition(")")[2].split()[11:13]
+        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+
+    def written_bytes(self) -> int:
+        return self._number("io", "write_bytes")
+
+    def resident_mb(self) -> float:
+        return self._number("status", "VmRSS") * 1024 / 1e6
+
+    def peak_mb(self) -> float:
+        return self._number("status", "VmHWM") * 1024 / 1e6
+
+    def _number(self, file: str, name: str) -> int:
+        return int(re.findall(rf"^{name}:\s*(\d+)", self._proc(file), re.MULTILINE)[0])
+
+    def _proc(self, file: str) -> str:
+        return Path(f"/proc/{self._process.pid}/{file}").read_text()
