@@ -35,8 +35,8 @@ const BURST: Windows = Windows {
 /// may have joined the ISR.
 const SLICE: Duration = Duration::from_millis(100);
 
-/// The rate of a throttle that isn't set.
-const UNLIMITED: u64 = u64::MAX;
+/// Kafka's default rate. From here on, a throttle counts nothing.
+const UNLIMITED: u64 = i64::MAX.unsigned_abs();
 
 /// A bandwidth limit for leader replication, follower replication, moves between data directories, or the log cleaner.
 #[derive(Debug)]
@@ -70,7 +70,7 @@ impl Throttle {
                 .ok()
                 .or_else(|| Some(text.trim().parse::<f64>().ok()? as u64))
         };
-        let rate = configs.get(self.rate_key).and_then(rate);
+        let rate = configs.text(self.rate_key).and_then(rate);
         self.set_rate(rate.unwrap_or(UNLIMITED));
     }
 
@@ -81,7 +81,7 @@ impl Throttle {
     #[expect(clippy::cast_precision_loss, reason = "very large rates needn't be exact")]
     fn limit(&self) -> Option<f64> {
         let rate = self.rate.load(Ordering::Relaxed);
-        (rate != UNLIMITED).then_some(rate as f64)
+        (rate < UNLIMITED).then_some(rate as f64)
     }
 
     /// Monotonic time since this throttle was created. The wall clock isn't used, because setting it back would stop
@@ -270,6 +270,18 @@ mod tests {
     use config::Properties;
 
     use super::*;
+
+    #[test]
+    fn a_rate_that_is_not_configured_has_its_default() {
+        let limit = |key| {
+            let throttle = Throttle::new(key);
+            throttle.configure(&BrokerDefaults::new(Properties::parse("")));
+            throttle.limit()
+        };
+        assert_eq!(limit("klamm.log.scrub.bytes.per.second"), Some(4_194_304.0));
+        assert_eq!(limit("leader.replication.throttled.rate"), None);
+        assert_eq!(limit("log.cleaner.io.max.bytes.per.second"), None);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn bytes_pass_at_the_rate_after_a_second_of_them() {
