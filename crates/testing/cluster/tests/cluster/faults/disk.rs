@@ -73,7 +73,9 @@ fn a_full_disk_refuses_records_even_after_a_kill_and_takes_them_again_by_itself(
     let history = load.finish().unwrap();
     assert!(history.not_acked().is_empty(), "{:?}", history.not_acked());
     history.check(&read_all(&cluster, TOPIC, 60).unwrap()).unwrap();
-    assert_eq!(cluster.error_lines(&[]), Vec::<String>::new());
+    // A slow reader looks for its group's coordinator, and so creates the offsets topic on the full disk.
+    let errors = cluster.error_lines(&["failed to start a coordinator"]);
+    assert_eq!(errors, Vec::<String>::new());
     cluster.terminate(1).unwrap();
 }
 
