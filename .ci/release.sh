@@ -28,7 +28,7 @@ section_build() {
   use_shipped_binary
   check 'the binary is static' is_static
   check 'the binary has no deliberate bugs and no paused clock' has_no_test_features
-  check rustdoc env RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps --locked --document-private-items
+  check rustdoc env RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps --locked --document-private-items --keep-going
   step 'doc tests' cargo test --workspace --doc --locked
 }
 
@@ -40,7 +40,8 @@ section_logic() {
   check '3,000 seeds with damage and administration' cargo xtask sim --release --keeping --seeds 3000
   check '400 seeds with transactions' cargo xtask sim --release --transactions --seeds 400
   check 'all fuzzing' env KLAMM_FUZZ_INPUTS=2000000 cargo test --locked --package wire --test fuzz
-  check 'fuzzing before a login' env KLAMM_FUZZ_INPUTS=100000 cargo test --locked --package tls --package oauth --package login --test fuzz
+  # With the features of the whole workspace, the crates of the landing check aren't compiled again.
+  check 'fuzzing before a login' env KLAMM_FUZZ_INPUTS=100000 cargo test --locked --workspace --test fuzz
 }
 
 # The cluster tests, the memory of an idle node, all short chaos runs, and the long one with flipped bits.
@@ -67,7 +68,9 @@ section_queues() {
 
 # Mirrors at length, and the steps of docs/migration.md against three releases of Apache Kafka.
 section_mirror() {
+  install_faults
   install_java
+  install_python
   use_shipped_binary
   check '1,000 seeds with a mirror' cargo xtask sim --release --mirror --seeds 1000
   check 'chaos run: 60 kills around a cutover' cargo xtask chaos --full --only mirror
@@ -95,9 +98,12 @@ section_balance() {
 
 # Three nodes with up to 100,000 partitions, through a kill and a restart. The controller and Metadata with a million.
 section_scale() {
+  install_python
   use_shipped_binary
   check '1,000 to 100,000 partitions with records' bash tests/scale/run.sh --records
-  check 'the benchmarks with a million partitions run' cargo test --locked --package controller --package broker --lib a_million -- --ignored
+  # With these features, the test programs are those of the landing check.
+  check 'the benchmarks with a million partitions run' \
+    cargo test --locked --package controller --package broker --features controller/bugs,broker/bugs --lib a_million -- --ignored
 }
 
 # A running Apache Kafka and its tools beside Klamm. All clients, also old versions, Node, Rust and Kafka Connect.

@@ -102,6 +102,12 @@ enum Command {
         /// Run 200 kills and 20 faults of each other kind, in several hours
         #[arg(long)]
         full: bool,
+        /// Inject only this share of each run's faults, with --full
+        #[arg(long, default_value_t = 100, requires = "full", value_parser = clap::value_parser!(u32).range(1..=100))]
+        percent: u32,
+        /// Number of runs at a time. They share the cores, which lengthens the measured times
+        #[arg(long, default_value_t = 1, conflicts_with = "against", value_parser = clap::value_parser!(u32).range(1..=32))]
+        jobs: u32,
         /// Execute only these runs, named as in the result table. Each keeps the seed that it has in the whole campaign
         #[arg(long, value_delimiter = ',', value_name = "RUN,…", conflicts_with = "against")]
         only: Vec<String>,
@@ -199,6 +205,8 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Chaos {
             short: _,
             full,
+            percent,
+            jobs,
             only,
             without,
             against,
@@ -210,6 +218,8 @@ fn run(command: Command) -> anyhow::Result<()> {
                 &root,
                 &chaos::Campaign {
                     full,
+                    percent,
+                    jobs,
                     only,
                     without,
                     out,

@@ -65,8 +65,8 @@ impl RecoverArgs {
         report.recovered = true;
         self.output.write(&report, |report| {
             format!(
-                "node {} is the only voter of cluster {} now: start it. Empty the metadata log directory of every other former \
-                 voter before its start, so that it joins as a new voter",
+                "node {} is the only voter of cluster {} now: start it. Empty the directory `{METADATA_LOG}` of every other \
+                 former voter before its start, so that it joins as a new voter",
                 report.node, report.cluster_id
             )
         })

@@ -1,47 +1,98 @@
-//! Runs the measurements for Klamm and Apache Kafka in turns. Each repetition starts with the system that came second
-//! in the previous repetition.
+//! The options of `cargo xtask bench`, and the order of its measurements.
+//!
+//! Each group of measurements runs for Apache Kafka and then for Klamm. The systems never run at the same time, because
+//! idle JVMs need CPU, too.
 
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 
+use super::machine::machine;
 use super::nodes::{Programs, System};
 use super::page::write_page;
-use super::results::Results;
+use super::results_file::ResultsFile;
 use super::rows::measurements;
-use super::session::Session;
+use super::session::{Group, Session};
+use super::tables::is_on_page;
+use super::{latency, lifecycle, limits, queues, secured, throughput, transactions};
 use crate::Rival;
 use crate::klamm_binary::{Profile, klamm_binary};
 
-/// These measurements only run in the first repetition, unless `--only` selects them. They take half of a repetition's
-/// time, and their results vary little and aren't close to the performance goals.
-const ONCE: [&str; 7] = [
-    "catch-up",
-    "disk",
-    "restart-all",
-    "topics",
-    "topics-3000",
-    "topics-10000",
-    "many",
+/// The groups in the order in which they run.
+const GROUPS: [Group; 7] = [
+    Group {
+        names: &["start-*", "idle"],
+        run: lifecycle::starts,
+    },
+    Group {
+        names: &[
+            "produce-*",
+            "prepared*",
+            "consume",
+            "discard",
+            "disk",
+            "one-at-a-time",
+            "end-to-end",
+            "latency*",
+            "catch-up",
+            "fan-out",
+            "connections",
+            "txn-*",
+        ],
+        run: loads,
+    },
+    Group {
+        names: &["machine", "cores-*"],
+        run: limits::measure,
+    },
+    Group {
+        names: &["tls-*"],
+        run: secured::measure,
+    },
+    Group {
+        names: &["queue-*"],
+        run: queues::measure,
+    },
+    Group {
+        names: &["restart-*"],
+        run: lifecycle::restarts,
+    },
+    Group {
+        names: &["topics*", "many"],
+        run: lifecycle::partitions,
+    },
 ];
+/// Apache Kafka has no part in these measurements, or would need many minutes for a run.
+const ONLY_KLAMM: [&str; 3] = ["machine", "cores-*", "topics-10000"];
 
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Measure Apache Kafka as well, in turns; needs a JDK and Maven
+    /// Measure Apache Kafka as well; needs a JDK and Maven
     #[arg(long, value_enum)]
     against: Option<Rival>,
-    /// Run only these measurements. Give their names as in the result table, or a pattern such as 'txn-*'
+    /// Run these measurements, by name or by a pattern such as 'txn-*' [default: those of docs/performance.md]
     #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
     only: Vec<String>,
-    /// Number of repetitions
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
-    runs: u32,
+    /// Number of runs of each measurement. With 0, only the stored results are shown or written
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(0..=100))]
+    runs: u8,
     /// Factor for the number of records and the duration, for a quick trial
     #[arg(long, default_value_t = 1.0)]
     scale: f64,
-    /// Write docs/performance.md and its charts with the results of this run
-    #[arg(long, requires = "against", conflicts_with_all = ["only", "scale"])]
+    /// Seconds for which a load is repeated before its measurement, while a JVM still compiles. New nodes get a multiple
+    #[arg(long, value_name = "SECONDS", default_value_t = 15)]
+    warm_up: u16,
+    /// File that gets the result of each run. Runs that it has aren't repeated [default: a new temporary file]
+    #[arg(long, value_name = "FILE")]
+    results: Option<PathBuf>,
+    /// Replace the stored runs of the selected measurements. Those of Apache Kafka stay, unless --against is given
+    #[arg(long, requires = "results")]
+    redo: bool,
+    /// Write the tables and charts of docs/performance.md. The results must have all their figures
+    #[arg(long, conflicts_with = "scale")]
     write: bool,
     /// Directory for the nodes' files during the run [default: a temporary directory]
     #[arg(long, value_name = "DIR")]
@@ -54,80 +105,123 @@ pub(crate) fn bench(root: &Path, options: &Options) -> anyhow::Result<()> {
     if !(options.scale > 0.0 && options.scale <= 100.0) {
         bail!("--scale {} must be above 0 and at most 100", options.scale);
     }
-    let folder = options
-        .out
+    let scratch = tempfile::Builder::new().prefix("klamm-bench-").tempdir()?;
+    let path = options
+        .results
         .clone()
-        .unwrap_or_else(|| std::env::temp_dir().join(format!("klamm-bench-{}", std::process::id())));
-    std::fs::create_dir_all(&folder)?;
-    let programs = Programs::find(
-        root,
-        klamm_binary(root, Profile::Release)?,
-        options.against.is_some(),
-        &folder,
-    )?;
-    let mut results = Results::default();
-    for run in 1..=options.runs {
-        let wanted: Vec<&str> = wanted
-            .iter()
-            .copied()
-            .filter(|name| !options.only.is_empty() || is_due(name, run))
-            .collect();
-        for system in turn(run, options.against.is_some()) {
-            eprintln!("run {run} of {}: {}", options.runs, system.name());
-            let session = Session {
-                programs: &programs,
-                system,
-                folder: &folder,
-                wanted: &wanted,
-                scale: options.scale,
-            };
-            session.run(&mut results)?;
-        }
-        // A repetition takes a quarter of an hour. Write `docs/performance.md` after each repetition, so that the
-        // results survive if a later one is interrupted.
-        if options.write {
-            write_page(root, &programs, run, &results)?;
-        }
+        .unwrap_or_else(|| scratch.path().with_extension("json"));
+    let file = RefCell::new(ResultsFile::open(&path, options.scale)?);
+    let folder = options.out.as_deref().unwrap_or(scratch.path()).to_owned();
+    let mut failures = Vec::new();
+    if options.runs > 0 {
+        eprintln!(
+            "to continue after an interruption, repeat the command with --results {}",
+            path.display()
+        );
+        failures = measure(root, options, &wanted, &folder, &file)?;
     }
-    eprint!("\n{}", results.table());
-    eprintln!(
-        "least / middle / most of {} runs; others: cores that others used meanwhile, at most",
-        options.runs
-    );
-    if options.out.is_none() {
-        std::fs::remove_dir_all(&folder)?;
+    let file = file.into_inner();
+    eprint!("\n{}", file.results.table());
+    eprintln!("median (lowest–highest); others: the most cores that other processes used in a run");
+    if !failures.is_empty() {
+        drop(scratch.keep());
+        bail!("{}\nThe nodes' logs are in {}", failures.join("\n"), folder.display());
+    }
+    if options.write {
+        write_page(root, &file.machine, &file.results)?;
     }
     Ok(())
 }
 
-/// Returns the measurements that `only` selects, or all of them if `only` is empty. A name may end in `*`. Fails if a
-/// name selects nothing.
+/// Adds the missing runs to `file`. A measurement that fails doesn't end the others. Returns the failures.
+fn measure(
+    root: &Path,
+    options: &Options,
+    wanted: &[&'static str],
+    folder: &Path,
+    file: &RefCell<ResultsFile>,
+) -> anyhow::Result<Vec<String>> {
+    std::fs::create_dir_all(folder)?;
+    let programs = Programs::find(
+        root,
+        klamm_binary(root, Profile::Release)?,
+        options.against.is_some(),
+        folder,
+    )?;
+    let machine = machine(root, &programs.klamm);
+    let began = Instant::now();
+    let systems = [System::Kafka, System::Klamm]
+        .into_iter()
+        .filter(|system| *system == System::Klamm || programs.has_kafka());
+    let sessions: Vec<Session<'_>> = systems
+        .map(|system| Session {
+            programs: &programs,
+            system,
+            folder,
+            wanted: wanted
+                .iter()
+                .copied()
+                .filter(|name| system == System::Klamm || !selects(&ONLY_KLAMM, name))
+                .collect(),
+            runs: options.runs.into(),
+            scale: options.scale,
+            warm_up: Duration::from_secs(options.warm_up.into()).mul_f64(options.scale),
+            began,
+            file,
+            failures: RefCell::default(),
+        })
+        .collect();
+    for session in sessions.iter().filter(|_| options.redo) {
+        file.borrow_mut().results.forget(session.system, &session.wanted);
+    }
+    for group in &GROUPS {
+        for session in &sessions {
+            if wanted
+                .iter()
+                .any(|name| selects(group.names, name) && session.wants(name))
+            {
+                file.borrow_mut().machine.clone_from(&machine);
+                session.note_failure(&group.names.join(","), (group.run)(session));
+            }
+        }
+    }
+    Ok(sessions
+        .into_iter()
+        .flat_map(|session| session.failures.into_inner())
+        .collect())
+}
+
+/// The loads that share three nodes. Transactions are last, because their internal topics add partitions and memory.
+fn loads(session: &Session<'_>) -> anyhow::Result<()> {
+    let nodes = session.start("loads")?;
+    let loaded = session.loaded(&nodes);
+    loaded.warm_up_nodes()?;
+    throughput::measure(&loaded);
+    latency::measure(&loaded);
+    transactions::measure(&loaded)?;
+    nodes.wipe()
+}
+
+/// Returns the measurements that `only` selects, or those of the page if `only` is empty. Fails if a name selects
+/// nothing.
 fn wanted(only: &[String]) -> anyhow::Result<Vec<&'static str>> {
-    let all = measurements();
-    let selects = |given: &str, name: &str| {
-        given
+    let mut all = measurements();
+    let only: Vec<&str> = only.iter().map(String::as_str).collect();
+    for given in &only {
+        let is_known = all.iter().any(|name| selects(&[given], name));
+        ensure!(is_known, "there is no measurement {given}, only {}", all.join(", "));
+    }
+    all.retain(|name| selects(&only, name) || (only.is_empty() && is_on_page(name)));
+    Ok(all)
+}
+
+/// Whether one of the patterns matches `name`. A pattern may end in `*`.
+fn selects(patterns: &[&str], name: &str) -> bool {
+    patterns.iter().any(|pattern| {
+        pattern
             .strip_suffix('*')
-            .map_or(given == name, |start| name.starts_with(start))
-    };
-    if let Some(name) = only.iter().find(|given| !all.iter().any(|name| selects(given, name))) {
-        bail!("there is no measurement {name}, only {}", all.join(", "));
-    }
-    let is_wanted = |name: &&str| only.is_empty() || only.iter().any(|given| selects(given, name));
-    Ok(all.into_iter().filter(is_wanted).collect())
-}
-
-fn is_due(measurement: &str, run: u32) -> bool {
-    run == 1 || !ONCE.contains(&measurement)
-}
-
-/// The order in which the systems are measured in repetition number `run`. The order alternates, so that a drift in the
-/// machine's performance affects both systems equally.
-fn turn(run: u32, against: bool) -> Vec<System> {
-    match (against, run % 2) {
-        (false, _) => vec![System::Klamm],
-        (true, 1) => vec![System::Kafka, System::Klamm],
-        (true, _) => vec![System::Klamm, System::Kafka],
-    }
+            .map_or(*pattern == name, |start| name.starts_with(start))
+    })
 }
 
 #[cfg(test)]
@@ -136,7 +230,9 @@ mod tests {
 
     #[test]
     fn names_are_checked_and_kept_in_order() {
-        assert_eq!(wanted(&[]).unwrap(), measurements());
+        let default = wanted(&[]).unwrap();
+        assert!(default.contains(&"consume") && !default.contains(&"many"));
+        assert_eq!(wanted(&["*".to_owned()]).unwrap(), measurements());
         let some = ["consume", "idle"].map(str::to_owned);
         assert_eq!(wanted(&some).unwrap(), ["idle", "consume"]);
         let error = wanted(&["speed".to_owned()]).unwrap_err().to_string();
@@ -144,22 +240,10 @@ mod tests {
     }
 
     #[test]
-    fn the_first_turn_has_all_measurements_the_others_fewer() {
-        assert!(ONCE.iter().all(|name| measurements().contains(name)));
-        let due = |run| measurements().into_iter().filter(|name| is_due(name, run)).count();
-        assert_eq!(
-            [due(1), due(2)],
-            [measurements().len(), measurements().len() - ONCE.len()]
-        );
-    }
-
-    #[test]
-    fn the_first_system_alternates() {
-        let first = |run| turn(run, true).first().copied();
-        assert_eq!(
-            [first(1), first(2), first(3)].map(|system| system == first(1)),
-            [true, false, true]
-        );
-        assert_eq!(turn(2, false), [System::Klamm]);
+    fn each_measurement_is_in_one_group() {
+        for name in measurements() {
+            let groups = GROUPS.iter().filter(|group| selects(group.names, name));
+            assert_eq!(groups.count(), 1, "{name}");
+        }
     }
 }

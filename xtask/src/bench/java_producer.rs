@@ -3,9 +3,9 @@
 use anyhow::Context as _;
 use serde_json::json;
 
-use super::loads::{GB, Loaded, number};
-use super::results::Results;
-use super::session::MB;
+use super::loaded::{Loaded, PARTITIONS, number};
+use super::results::Figures;
+use super::throughput::speed;
 
 /// The main class of Kafka's own producer benchmark, and the number of records that it sends. This load generator uses
 /// most of the machine's CPU time.
@@ -14,9 +14,9 @@ const JAVA_RECORDS: u64 = 500_000;
 
 impl Loaded<'_> {
     /// Runs Kafka's own benchmark with common settings.
-    pub(super) fn produce_java(&self, results: &mut Results) -> anyhow::Result<()> {
+    pub(super) fn produce_java(&self) -> anyhow::Result<Figures> {
         let count = self.session.scaled(JAVA_RECORDS);
-        self.on_topic("produce-java", |topic| {
+        self.on_topic(PARTITIONS, |topic| {
             let run = || {
                 let arguments = format!(
                     "--topic {topic} --num-records {count} --record-size 1024 --throughput -1 --bootstrap-server {} \
@@ -26,15 +26,13 @@ impl Loaded<'_> {
                 let text = self.session.programs.kafka_tool(JAVA_PRODUCER, &arguments)?;
                 Ok(json!({ "recordsPerSecond": records_per_second(&text)? }))
             };
-            self.measured("produce-java", results, run, |result, cost| {
-                let bytes = count.parse().unwrap_or(f64::NAN) * 1024.0;
-                vec![
-                    ("mb", number(result, "recordsPerSecond") * 1024.0 / MB),
-                    ("cpu", cost.broker_cpu / (bytes / GB)),
-                    ("client", cost.client_cpu / (bytes / GB)),
-                ]
-            })?;
-            Ok(())
+            self.measured(run, |result, cost| {
+                speed(
+                    count as f64 * 1024.0,
+                    count as f64 / number(result, "recordsPerSecond"),
+                    cost,
+                )
+            })
         })
     }
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 
 /// Returns labelled descriptions of the hardware and the software versions. Values that can't be determined are left
 /// out.
-pub(super) fn machine(root: &Path, klamm: &Path) -> Vec<(&'static str, String)> {
+pub(super) fn machine(root: &Path, klamm: &Path) -> Vec<(String, String)> {
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     let processor = fs::read_to_string("/proc/cpuinfo")
         .ok()
@@ -30,7 +30,9 @@ pub(super) fn machine(root: &Path, klamm: &Path) -> Vec<(&'static str, String)> 
         ("Apache Kafka", kafka),
         ("Java", said("java", &["--version"], None)),
     ];
-    let known = found.into_iter().filter_map(|(name, text)| Some((name, text?)));
+    let known = found
+        .into_iter()
+        .filter_map(|(name, text)| Some((name.to_owned(), text?)));
     known.filter(|(_, text)| !text.is_empty()).collect()
 }
 

@@ -16,8 +16,6 @@ use anyhow::Context as _;
 /// One page stays allocated in each piece of this size. With smaller pieces, too few free blocks would be large enough
 /// for the page cache, which uses blocks of up to 1 MiB.
 const PIECE: u64 = 2 << 20;
-/// The most memory to prepare. It is enough for a gigabyte of records with three replicas, and for the client.
-const BYTES_MAX: u64 = 4 << 30;
 
 /// Keeps recently freed memory split into blocks that are too small for the hypervisor to reclaim. Dropping this value
 /// lets the blocks merge again.
@@ -28,15 +26,16 @@ pub(super) struct WarmMemory {
 }
 
 impl WarmMemory {
-    /// Prepares at most two thirds of the available memory. It does nothing if the system doesn't report its memory.
-    pub(super) fn prepare() -> anyhow::Result<Self> {
+    /// Prepares `bytes`, but at most two thirds of the available memory.
+    /// It does nothing if the system doesn't report its memory.
+    pub(super) fn prepare(bytes: u64) -> anyhow::Result<Self> {
         let read = |path| fs::read_to_string(path).unwrap_or_default();
         let limits = [
             "/sys/fs/cgroup/memory.max",
             "/sys/fs/cgroup/memory/memory.limit_in_bytes",
         ]
         .map(read);
-        let pages = bytes_to_prepare(&read("/proc/meminfo"), &limits).map(scatter_pages);
+        let pages = bytes_to_prepare(&read("/proc/meminfo"), &limits).map(|most| scatter_pages(most.min(bytes)));
         Ok(Self {
             _pages: pages.transpose().context("can't prepare the memory")?,
         })
@@ -68,7 +67,7 @@ fn scatter_pages(_bytes: u64) -> std::io::Result<File> {
     Err(std::io::ErrorKind::Unsupported.into())
 }
 
-/// Computes how many bytes to prepare. `limits` holds the contents of the cgroup files with a container's memory
+/// Computes the most bytes to prepare. `limits` holds the contents of the cgroup files with a container's memory
 /// limits. A value that isn't a number means no limit.
 fn bytes_to_prepare(meminfo: &str, limits: &[String]) -> Option<u64> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
@@ -79,7 +78,7 @@ fn bytes_to_prepare(meminfo: &str, limits: &[String]) -> Option<u64> {
         .ok()?
         .checked_mul(1024)?;
     let limits = limits.iter().filter_map(|limit| limit.trim().parse().ok());
-    Some((limits.fold(available, u64::min) / 3 * 2).min(BYTES_MAX))
+    Some(limits.fold(available, u64::min) / 3 * 2)
 }
 
 #[cfg(test)]
@@ -91,7 +90,6 @@ mod tests {
         let meminfo = "MemFree: 7 kB\nMemAvailable:        3072 kB\n";
         assert_eq!(bytes_to_prepare(meminfo, &["max\n".to_owned()]), Some(2 << 20));
         assert_eq!(bytes_to_prepare(meminfo, &["300\n".to_owned()]), Some(200));
-        assert_eq!(bytes_to_prepare("MemAvailable: 900000000 kB", &[]), Some(BYTES_MAX));
         assert_eq!(bytes_to_prepare("", &[]), None);
     }
 

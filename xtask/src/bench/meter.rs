@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
 
-use super::processes::{children_seconds, cpu_seconds, machine_seconds, rss_bytes};
+use super::processes::{children_seconds, compiler_seconds, cpu_seconds, machine_seconds, rss_bytes};
 
 /// How often the brokers' memory use is sampled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -16,17 +16,14 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const REST_CORES: f64 = 0.15;
 /// The machine is idle if other processes use fewer cores than this.
 const QUIET_CORES: f64 = 0.6;
-/// The time for which both the brokers and the machine must be idle.
-const WINDOW: Duration = Duration::from_secs(1);
-/// The time limit for [`wait_for_rest`]. After this time, the measurement starts even if the machine is busy, and its
-/// results show the load of other processes.
-pub(super) const REST_WITHIN: Duration = Duration::from_secs(30);
 
 /// CPU times at a moment.
 #[derive(Debug, Clone, Copy)]
 struct Times {
     at: Instant,
     brokers: f64,
+    /// The part of `brokers` in which a JVM compiled.
+    compilers: f64,
     client: f64,
     machine: f64,
 }
@@ -36,6 +33,7 @@ impl Times {
         Ok(Self {
             at: Instant::now(),
             brokers: cpu_seconds(pids)?,
+            compilers: compiler_seconds(pids),
             client: children_seconds()?,
             machine: machine_seconds()?,
         })
@@ -46,7 +44,10 @@ impl Times {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cost {
     pub(super) seconds: f64,
+    /// The nodes' CPU time without compiling, which a JVM no longer needs after hours.
     pub(super) broker_cpu: f64,
+    /// The share of the nodes' whole CPU time in which a JVM compiled.
+    pub(super) compiling: f64,
     pub(super) client_cpu: f64,
     /// The number of cores that other processes used.
     pub(super) others: f64,
@@ -105,22 +106,24 @@ fn cost(began: &Times, ended: &Times, rss: f64) -> Cost {
     let seconds = (ended.at - began.at).as_secs_f64();
     let (broker_cpu, client_cpu) = (ended.brokers - began.brokers, ended.client - began.client);
     let others = (ended.machine - began.machine - broker_cpu - client_cpu) / seconds.max(1e-9);
+    let compilers = (ended.compilers - began.compilers).max(0.0).min(broker_cpu);
     Cost {
         seconds,
-        broker_cpu,
+        broker_cpu: broker_cpu - compilers,
+        compiling: compilers / broker_cpu.max(1e-9),
         client_cpu,
         others: others.max(0.0),
         rss,
     }
 }
 
-/// Waits until the brokers and all other processes are idle, or the time limit has passed. Returns the seconds until
-/// they were idle.
-pub(super) fn wait_for_rest(pids: &[u32], within: Duration) -> anyhow::Result<f64> {
+/// Waits until the brokers and all other processes are idle for `window`, or the time limit has passed. Returns the
+/// seconds until they were idle.
+pub(super) fn wait_for_rest(pids: &[u32], window: Duration, within: Duration) -> anyhow::Result<f64> {
     let start = Instant::now();
     loop {
         let began = Times::now(pids)?;
-        wait(WINDOW);
+        wait(window);
         let cost = cost(&began, &Times::now(pids)?, 0.0);
         let is_rest = cost.broker_cpu / cost.seconds < REST_CORES && cost.others < QUIET_CORES;
         if is_rest || start.elapsed() > within {
@@ -146,22 +149,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cpu_time_of_neither_brokers_nor_client_belongs_to_others() {
+    fn cpu_time_is_divided_among_brokers_compilers_client_and_others() {
         let began = Times {
             at: Instant::now(),
             brokers: 1.0,
+            compilers: 0.25,
             client: 2.0,
             machine: 10.0,
         };
         let ended = Times {
             at: began.at + Duration::from_secs(2),
             brokers: 2.5,
+            compilers: 1.0,
             client: 2.5,
             machine: 13.0,
         };
         let cost = cost(&began, &ended, 7.0);
-        assert_eq!((cost.broker_cpu, cost.client_cpu, cost.others), (1.5, 0.5, 0.5));
-        assert_eq!((cost.seconds, cost.rss), (2.0, 7.0));
+        assert_eq!((cost.broker_cpu, cost.client_cpu, cost.others), (0.75, 0.5, 0.5));
+        assert_eq!((cost.seconds, cost.rss, cost.compiling), (2.0, 7.0, 0.5));
     }
 
     #[test]

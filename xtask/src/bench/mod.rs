@@ -1,21 +1,25 @@
 //! `cargo xtask bench`: runs `klamm bench` against nodes of Klamm and of Apache Kafka with the same properties.
 //!
-//! - `rows`: the list of reported metrics, with their goals.
-//! - `results`: the measured values, their spread, and the ratio of Klamm to Kafka. Like `rows`, it does no I/O.
-//! - `campaign`: repeats the measurements for both systems. `session`: all measurements of one system on new nodes.
-//! - `loads`, `transactions`, `queues`, `secured`, `java_producer`: the measurements under load, of transactions, of
-//!   share groups, with TLS and ACLs, and with Kafka's own benchmark.
+//! - `campaign`: the options, and the order of the measurements. `session`: repeats a measurement for one system.
+//! - `loaded`: runs a load on warm nodes, and measures its cost.
+//! - The measurements: `lifecycle` (starts, idle nodes, restarts, many partitions), `throughput`, `latency`,
+//!   `transactions`, `queues`, `secured` (TLS and ACLs), `java_producer` (Kafka's own benchmark), and `limits` (the
+//!   machine alone, and one core against two).
+//! - `rows`: all figures. `results`: their values and spread. `results_file`: keeps them between calls.
 //! - `nodes`: starts and stops the node processes. `probe`: checks whether a node is ready.
 //! - `processes`: reads data from /proc. `meter`: measures CPU time and memory.
 //! - `memory`: puts the machine's free memory into the same state before each measurement.
-//! - `page`, `plot`: docs/performance.md and its charts. `machine`: the hardware and the versions.
+//! - `page`, `tables`, `plot`: docs/performance.md and its charts. `machine`: the hardware and the versions.
 //!
-//! On a small machine, the load generator and the brokers share the cores, so throughput alone says little. The table
-//! therefore also contains the brokers' CPU time, and the cores that other processes used.
+//! On a small machine, the load generator and the brokers share the cores, so throughput alone says little. The results
+//! therefore also contain the brokers' CPU time, and the cores that other processes used.
 
 mod campaign;
 mod java_producer;
-mod loads;
+mod latency;
+mod lifecycle;
+mod limits;
+mod loaded;
 mod machine;
 mod memory;
 mod meter;
@@ -26,9 +30,12 @@ mod probe;
 mod processes;
 mod queues;
 mod results;
+mod results_file;
 mod rows;
 mod secured;
 mod session;
+mod tables;
+mod throughput;
 mod transactions;
 
 pub(crate) use campaign::{Options, bench};

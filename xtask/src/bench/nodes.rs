@@ -53,6 +53,8 @@ pub(super) struct Programs {
     pub(super) klamm: PathBuf,
     /// Java's arguments for Kafka's classes. Empty if Kafka isn't measured.
     java: Vec<String>,
+    /// The only cores that `klamm` may use, as a list for `taskset`.
+    cores: Option<&'static str>,
 }
 
 impl Programs {
@@ -72,7 +74,28 @@ impl Programs {
             );
             java = String::from_utf8(output.stdout)?.lines().map(str::to_owned).collect();
         }
-        Ok(Self { klamm, java })
+        Ok(Self {
+            klamm,
+            java,
+            cores: None,
+        })
+    }
+
+    /// The same programs, with Klamm's nodes and load generators confined to these cores.
+    pub(super) fn on_cores(&self, list: &'static str) -> Self {
+        Self {
+            cores: Some(list),
+            ..self.clone()
+        }
+    }
+
+    pub(super) fn klamm_command(&self) -> Command {
+        let Some(list) = self.cores else {
+            return Command::new(&self.klamm);
+        };
+        let mut command = Command::new("taskset");
+        command.args(["--cpu-list", list]).arg(&self.klamm);
+        command
     }
 
     /// Whether Kafka's programs are available.
@@ -106,7 +129,7 @@ impl Programs {
     fn command(&self, system: System, properties: &Path, log: &Path) -> Command {
         let mut command = match system {
             System::Klamm => {
-                let mut command = Command::new(&self.klamm);
+                let mut command = self.klamm_command();
                 command.arg("server");
                 command
             }
@@ -140,8 +163,8 @@ impl Programs {
 #[derive(Debug)]
 pub(super) struct Nodes {
     system: System,
-    programs: Programs,
-    folder: PathBuf,
+    pub(super) programs: Programs,
+    pub(super) folder: PathBuf,
     ports: Vec<u16>,
     children: Vec<ServerProcess>,
     /// The ports that the load generator connects to. They differ from `ports` with TLS, because readiness is always
@@ -311,13 +334,15 @@ impl Nodes {
         self.children.iter().filter_map(ServerProcess::pid).collect()
     }
 
-    /// The disk space of a topic on all nodes.
-    pub(super) fn stored(&self, topic: &str) -> anyhow::Result<Stored> {
-        let mut stored = Stored::default();
+    /// The disk space of a topic on all nodes, including its indexes.
+    pub(super) fn allocated_bytes(&self, topic: &str) -> anyhow::Result<f64> {
+        let mut blocks = 0;
         for folder in self.partition_folders(topic)? {
-            stored.add(&folder)?;
+            for file in fs::read_dir(folder)? {
+                blocks += file?.metadata()?.blocks();
+            }
         }
-        Ok(stored)
+        Ok(blocks as f64 * 512.0)
     }
 
     /// The folders of a topic's partitions on all nodes.
@@ -334,12 +359,13 @@ impl Nodes {
         Ok(folders)
     }
 
-    /// Waits until the files of all deleted topics are gone. This matters for measurements, because syncs take longer
-    /// while a disk frees gigabytes.
-    pub(super) fn wait_for_deletions(&self) -> anyhow::Result<()> {
+    /// Waits until the files of a deleted topic are gone. Freeing gigabytes would disturb the next run.
+    pub(super) fn wait_for_deletion(&self, topic: &str) -> anyhow::Result<()> {
+        let prefix = format!("{topic}-");
         let waits = |at: usize| -> anyhow::Result<bool> {
             for entry in fs::read_dir(self.data(at))? {
-                if entry?.file_name().to_string_lossy().ends_with("-delete") {
+                let name = entry?.file_name().to_string_lossy().into_owned();
+                if name.starts_with(&prefix) || name.ends_with("-delete") {
                     return Ok(true);
                 }
             }
@@ -354,8 +380,12 @@ impl Nodes {
     pub(super) fn forget(&self, topic: &str) -> anyhow::Result<()> {
         for folder in self.partition_folders(topic)? {
             for file in fs::read_dir(folder)? {
+                let path = file?.path();
+                if path.extension().is_none_or(|extension| extension != "log") {
+                    continue;
+                }
                 let status = Command::new("dd")
-                    .args(["if=/dev/null", &format!("of={}", file?.path().display())])
+                    .args(["if=/dev/null", &format!("of={}", path.display())])
                     .args(["oflag=nocache", "conv=notrunc,fdatasync", "count=0", "status=none"])
                     .status()
                     .context("can't start dd")?;
@@ -382,10 +412,15 @@ impl Nodes {
         Ok(())
     }
 
-    /// Shuts all nodes down and deletes their files.
+    /// Kills all nodes and deletes their data. Their logs stay.
     pub(super) fn wipe(mut self) -> anyhow::Result<()> {
-        self.stop()?;
-        fs::remove_dir_all(&self.folder).with_context(|| format!("can't remove {}", self.folder.display()))
+        for mut child in self.children.drain(..) {
+            child.kill()?;
+        }
+        for data in (0..self.ports.len()).map(|at| self.data(at)) {
+            fs::remove_dir_all(&data).with_context(|| format!("can't remove {}", data.display()))?;
+        }
+        Ok(())
     }
 }
 
@@ -396,29 +431,6 @@ fn wait_until(within: Duration, mut done: impl FnMut() -> bool) -> anyhow::Resul
         wait(READY_CHECK_INTERVAL);
     }
     Ok(())
-}
-
-/// The disk space of files.
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub(super) struct Stored {
-    /// The size of the segments, which contain the batches as they were sent.
-    pub(super) segments: f64,
-    /// The allocated disk space of all files, including indexes.
-    pub(super) allocated: f64,
-}
-
-impl Stored {
-    fn add(&mut self, folder: &Path) -> anyhow::Result<()> {
-        for entry in fs::read_dir(folder)? {
-            let entry = entry?;
-            let metadata = entry.metadata()?;
-            self.allocated += metadata.blocks() as f64 * 512.0;
-            if entry.path().extension().is_some_and(|extension| extension == "log") {
-                self.segments += metadata.len() as f64;
-            }
-        }
-        Ok(())
-    }
 }
 
 /// Whether `folder` is a partition of `topic`. For a topic named `topic`, neither `topic-more-7` nor the folder of a
@@ -455,9 +467,8 @@ fn properties(at: usize, ports: &[u16], controllers: &[u16], data: &Path) -> Str
         ("transaction.state.log.min.isr", min_isr),
         ("share.coordinator.state.topic.replication.factor", replicas),
         ("share.coordinator.state.topic.min.isr", min_isr),
-        // Delete files soon. With the default delay of a minute, gigabytes would be deleted during the next measurement
-        // and disturb it.
-        ("log.segment.delete.delay.ms", 1_000),
+        // Delete files soon. Each run waits for that, and the default delay is a minute.
+        ("log.segment.delete.delay.ms", 250),
     ] {
         let _ = writeln!(text, "{key}={value}");
     }
@@ -487,18 +498,5 @@ mod tests {
         assert!(three.contains("default.replication.factor=3\nmin.insync.replicas=2\n"));
         let one = properties(0, &[1], &[2], Path::new("/data1"));
         assert!(one.contains("default.replication.factor=1\nmin.insync.replicas=1\n"));
-    }
-
-    #[test]
-    fn segments_and_all_files_are_counted_apart() {
-        let folder = std::env::temp_dir().join(format!("klamm-xtask-stored-{}", std::process::id()));
-        fs::create_dir_all(&folder).unwrap();
-        fs::write(folder.join("0.log"), vec![1; 10_000]).unwrap();
-        fs::write(folder.join("0.index"), vec![1; 5_000]).unwrap();
-        let mut stored = Stored::default();
-        stored.add(&folder).unwrap();
-        fs::remove_dir_all(&folder).unwrap();
-        assert_eq!(stored.segments, 10_000.0);
-        assert!(stored.allocated >= stored.segments, "{stored:?}");
     }
 }

@@ -16,6 +16,21 @@ pub(super) fn cpu_seconds(pids: &[u32]) -> anyhow::Result<f64> {
     pids.iter().map(seconds).sum()
 }
 
+/// The CPU time of the JVM's compiler threads in these processes, in seconds.
+pub(super) fn compiler_seconds(pids: &[u32]) -> f64 {
+    let threads = pids
+        .iter()
+        .flat_map(|pid| fs::read_dir(format!("/proc/{pid}/task")))
+        .flatten()
+        .flatten();
+    // A thread may end before its file is read.
+    let stats = threads.flat_map(|thread| fs::read_to_string(thread.path().join("stat")));
+    stats
+        .filter(|stat| stat.contains(" CompilerThre)"))
+        .filter_map(|stat| process_seconds(&stat, 11))
+        .sum()
+}
+
 /// The CPU time of this program's finished child processes, which are the load generators.
 pub(super) fn children_seconds() -> anyhow::Result<f64> {
     let stat = read("/proc/self/stat")?;

@@ -1,9 +1,8 @@
 //! The measurements of share groups, on running nodes.
 
-use super::loads::{Loaded, number};
-use super::nodes::Nodes;
-use super::results::Results;
-use super::session::{NODES, Session};
+use super::loaded::{LITTLE_MEMORY, Loaded, number};
+use super::results::Figures;
+use super::session::Session;
 
 /// A measurement with `klamm bench queue`.
 #[derive(Clone, Copy)]
@@ -27,9 +26,7 @@ const BATCHES_QUEUED: u32 = 500;
 /// header of every batch within the limit, so the clients' default of 50 MiB would measure little else.
 const POLL_BYTES_PER_RECORD: u32 = 400;
 /// A measurement ends after this time, or when the queue is empty.
-const SECONDS: u64 = 10;
-/// The duration of the warm-up for each topic. It creates the internal topics, and lets the JVM compile Kafka's code.
-const WARM_UP_SECONDS: u64 = 30;
+const SECONDS: f64 = 10.0;
 
 const fn load(name: &'static str, members: u32, poll_records: u32) -> Load {
     Load {
@@ -39,58 +36,45 @@ const fn load(name: &'static str, members: u32, poll_records: u32) -> Load {
     }
 }
 
-impl Session<'_> {
-    /// Measures share groups on separate nodes, because their internal topics would disturb the other measurements.
-    pub(super) fn queues(&self, results: &mut Results) -> anyhow::Result<()> {
-        let wanted: Vec<Load> = LOADS.into_iter().filter(|load| self.wants(load.name)).collect();
-        if wanted.is_empty() {
-            return Ok(());
+/// Measures share groups on separate nodes, because their internal topics would disturb the other measurements.
+pub(super) fn measure(session: &Session<'_>) -> anyhow::Result<()> {
+    let nodes = session.start("queues")?;
+    let loaded = session.loaded(&nodes);
+    loaded.warm_up_nodes()?;
+    for (poll_records, records) in TOPICS {
+        let is_due = |load: &Load| load.poll_records == poll_records && session.wants(load.name);
+        if !LOADS.iter().any(is_due) {
+            continue;
         }
-        let mut nodes = Nodes::prepare(self.programs, self.system, &self.folder.join("queues"), NODES)?;
-        nodes.start(0)?;
-        for (poll_records, records) in TOPICS {
-            let loads: Vec<&Load> = wanted.iter().filter(|load| load.poll_records == poll_records).collect();
-            if !loads.is_empty() {
-                self.loaded(&nodes).queues(&loads, poll_records, records, results)?;
-            }
-        }
-        nodes.wipe()
+        // The topic is filled first, so that the brokers' CPU time covers only the share group.
+        loaded.on_topic(1, |topic| {
+            let queued = BATCHES_QUEUED * poll_records;
+            let options =
+                format!("--size 100 -X batch.num.messages={poll_records} -X queue.buffering.max.messages={queued}");
+            loaded.write(topic, records, &options)?;
+            let mut loads = LOADS.into_iter().filter(is_due);
+            loads.try_for_each(|load| loaded.repeat_warm(load.name, LITTLE_MEMORY, || loaded.queue(topic, load)))
+        })?;
     }
+    nodes.wipe()
 }
 
 impl Loaded<'_> {
-    /// Fills a topic first, so that the brokers' CPU time covers only the share group. Each run has a new group.
-    fn queues(&self, loads: &[&Load], poll_records: u32, records: u64, results: &mut Results) -> anyhow::Result<()> {
-        let name = format!("queue-{poll_records}");
-        self.create(&name, "1")?;
-        let count = self.session.scaled(records);
-        let queued = BATCHES_QUEUED * poll_records;
-        self.bench(&format!(
-            "produce --topic bench-{name} --size 100 --count {count} -X batch.num.messages={poll_records} \
-             -X queue.buffering.max.messages={queued}"
-        ))?;
-        let poll_bytes = POLL_BYTES_PER_RECORD * poll_records;
-        let run = |members: u32, seconds: u64| {
-            let duration = self.session.seconds(seconds);
-            self.bench(&format!(
-                "queue --topic bench-{name} --members {members} --poll-records {poll_records} \
-                 --poll-bytes {poll_bytes} --duration {duration}"
-            ))
-        };
-        run(10, WARM_UP_SECONDS)?;
-        for load in loads {
-            self.measured(
-                load.name,
-                results,
-                || run(load.members, SECONDS),
-                |result, cost| {
-                    vec![
-                        ("rate", number(result, "recordsPerSecond")),
-                        ("cpu", cost.broker_cpu / number(result, "accepted") * 1e6),
-                    ]
-                },
-            )?;
-        }
-        self.delete(&name)
+    /// One run, with a new group.
+    fn queue(&self, topic: &str, load: Load) -> anyhow::Result<Figures> {
+        let arguments = format!(
+            "queue --topic {topic} --members {} --poll-records {} --poll-bytes {} --duration {}",
+            load.members,
+            load.poll_records,
+            POLL_BYTES_PER_RECORD * load.poll_records,
+            self.session.seconds(SECONDS)
+        );
+        let run = || self.bench(&arguments);
+        self.measured(run, |result, cost| {
+            vec![
+                ("rate", number(result, "recordsPerSecond")),
+                ("cpu", cost.broker_cpu / number(result, "accepted") * 1e6),
+            ]
+        })
     }
 }

@@ -6,6 +6,15 @@ use super::nodes::System;
 use super::rows::{ROWS, Row};
 use crate::columns::{columns, thousands};
 
+/// The key of the number of cores that other processes used during a run.
+pub(super) const OTHERS: &str = "others";
+/// The key of the compilers' share of the nodes' CPU time during a run.
+pub(super) const COMPILING: &str = "compiling";
+
+/// The values of one run, with their keys.
+pub(super) type Figures = Vec<(&'static str, f64)>;
+type StoredRun = BTreeMap<String, f64>;
+
 /// The lowest value, the median and the highest value.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Spread {
@@ -33,135 +42,91 @@ impl Spread {
         })
     }
 
-    /// The text `lowest / median / highest`, or a single value.
+    /// The text `median (lowest–highest)`, or a single value.
     pub(super) fn text(&self) -> String {
-        if self.min == self.max {
-            return number(self.median);
+        let [min, median, max] = [self.min, self.median, self.max].map(number);
+        if min == max {
+            median
+        } else {
+            format!("{median} ({min}–{max})")
         }
-        [self.min, self.median, self.max].map(number).join(" / ")
     }
 }
 
-/// The values by system, measurement and key, in the order of the runs.
+/// The runs in their order, by the names of the system and the measurement.
 #[derive(Debug, Default)]
-pub(super) struct Results {
-    values: BTreeMap<(System, &'static str, &'static str), Vec<f64>>,
-    /// The number of cores that other processes used, by measurement.
-    others: BTreeMap<&'static str, Vec<f64>>,
-}
-
-/// A row of the table.
-#[derive(Debug)]
-pub(super) struct Line {
-    pub(super) row: Row,
-    pub(super) kafka: Option<Spread>,
-    pub(super) klamm: Spread,
-    /// The ratio of Klamm's value to Kafka's. `median` is the ratio of the two medians. `min` and `max` come from the
-    /// ratios within single repetitions.
-    pub(super) ratio: Option<Spread>,
-    pub(super) is_reached: Option<bool>,
-    /// The highest number of cores that other processes used.
-    pub(super) others: Option<f64>,
-}
+pub(super) struct Results(pub(super) BTreeMap<String, BTreeMap<String, Vec<StoredRun>>>);
 
 impl Results {
-    /// Records one repetition's value for the metric `key` of a measurement.
-    pub(super) fn add(&mut self, system: System, measurement: &'static str, key: &'static str, value: f64) {
-        self.values.entry((system, measurement, key)).or_default().push(value);
+    /// Adds a run.
+    pub(super) fn add(&mut self, system: System, measurement: &str, figures: &[(&str, f64)]) {
+        let run = figures.iter().map(|(key, value)| ((*key).to_owned(), *value));
+        let of_system = self.0.entry(system.name().to_owned()).or_default();
+        of_system.entry(measurement.to_owned()).or_default().push(run.collect());
     }
 
-    /// Adds the number of cores that other processes used.
-    pub(super) fn add_others(&mut self, measurement: &'static str, cores: f64) {
-        self.others.entry(measurement).or_default().push(cores);
+    /// Removes all runs of these measurements.
+    pub(super) fn forget(&mut self, system: System, measurements: &[&str]) {
+        if let Some(of_system) = self.0.get_mut(system.name()) {
+            of_system.retain(|name, _| !measurements.contains(&name.as_str()));
+        }
     }
 
-    /// The lowest, median and highest value of a metric across the repetitions.
-    pub(super) fn spread(&self, system: System, measurement: &'static str, key: &'static str) -> Option<Spread> {
-        Spread::of(self.values(system, measurement, key))
+    pub(super) fn runs(&self, system: System, measurement: &str) -> &[StoredRun] {
+        let runs = self.0.get(system.name()).and_then(|all| all.get(measurement));
+        runs.map_or(&[], Vec::as_slice)
     }
 
-    fn values(&self, system: System, measurement: &'static str, key: &'static str) -> &[f64] {
-        self.values.get(&(system, measurement, key)).map_or(&[], Vec::as_slice)
+    /// The lowest, median and highest value of a figure across the runs.
+    pub(super) fn spread(&self, system: System, measurement: &str, key: &str) -> Option<Spread> {
+        let values = self
+            .runs(system, measurement)
+            .iter()
+            .filter_map(|run| run.get(key).copied());
+        Spread::of(&values.collect::<Vec<_>>())
     }
 
-    /// The rows of all measured metrics.
-    pub(super) fn lines(&self) -> Vec<Line> {
-        ROWS.iter().filter_map(|row| self.line(*row)).collect()
-    }
-
-    fn line(&self, row: Row) -> Option<Line> {
-        let klamm = self.spread(System::Klamm, row.measurement, row.key)?;
-        let kafka = self.spread(System::Kafka, row.measurement, row.key);
-        let own = self.values(System::Klamm, row.measurement, row.key);
-        let theirs = self.values(System::Kafka, row.measurement, row.key);
-        let pairs: Vec<f64> = own.iter().zip(theirs).map(|(own, theirs)| own / theirs).collect();
-        let ratio = Spread::of(&pairs).zip(kafka).map(|(pairs, kafka)| {
-            let median = klamm.median / kafka.median;
-            Spread {
-                min: pairs.min.min(median),
-                median,
-                max: pairs.max.max(median),
-            }
-        });
-        let others = self.others.get(row.measurement).and_then(|cores| Spread::of(cores));
-        Some(Line {
-            row,
-            kafka,
-            klamm,
-            ratio,
-            is_reached: row.goal.is_reached(klamm.median, ratio.map(|ratio| ratio.median)),
-            others: others.map(|others| others.max),
-        })
-    }
-
-    /// The table for the terminal.
+    /// The table of all measured figures, for the terminal.
     pub(super) fn table(&self) -> String {
-        let rows: Vec<Vec<String>> = self.lines().iter().map(|line| line.cells().to_vec()).collect();
-        columns(&Line::HEADINGS, &rows)
+        let rows: Vec<Vec<String>> = ROWS.iter().filter_map(|row| self.cells(row)).collect();
+        columns(
+            &["figure", "name", "Apache Kafka", "Klamm", "Klamm / Kafka", OTHERS],
+            &rows,
+        )
+    }
+
+    fn cells(&self, row: &Row) -> Option<Vec<String>> {
+        let both = |key| [System::Kafka, System::Klamm].map(|system| self.spread(system, row.measurement, key));
+        let [kafka, klamm] = both(row.key);
+        kafka.or(klamm)?;
+        let others = both(OTHERS).into_iter().flatten().map(|cores| cores.max);
+        let cells = [
+            Some(row.name.to_owned()),
+            Some(row.measurement.to_owned()),
+            kafka.as_ref().map(Spread::text),
+            klamm.as_ref().map(Spread::text),
+            klamm.zip(kafka).map(|(klamm, kafka)| ratio(&klamm, &kafka)),
+            others.reduce(f64::max).map(|cores| format!("{cores:.2}")),
+        ];
+        Some(cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())).to_vec())
     }
 }
 
-impl Line {
-    /// The headings of [`Self::cells`].
-    pub(super) const HEADINGS: [&'static str; 7] = [
-        "figure",
-        "Apache Kafka",
-        "Klamm",
-        "Klamm / Kafka",
-        "goal",
-        "reached",
-        "others",
-    ];
-
-    /// One table cell for each heading.
-    pub(super) fn cells(&self) -> [String; 7] {
-        let Row { name, unit, goal, .. } = self.row;
-        let figure = if unit.is_empty() {
-            name.to_owned()
-        } else {
-            format!("{name}, {unit}")
-        };
-        let or_none = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-        [
-            figure,
-            or_none(self.kafka.map(|spread| spread.text())),
-            self.klamm.text(),
-            or_none(self.ratio.map(|spread| spread.text())),
-            goal.text(),
-            self.is_reached
-                .map_or("", |is| if is { "yes" } else { "no" })
-                .to_owned(),
-            or_none(self.others.map(|cores| format!("{cores:.2}"))),
-        ]
+/// The ratio of two medians.
+pub(super) fn ratio(of: &Spread, to: &Spread) -> String {
+    match of.median / to.median {
+        ratio if !ratio.is_finite() => "-".to_owned(),
+        ratio if (0.1..1.0).contains(&ratio) => format!("{ratio:.2}"),
+        ratio => number(ratio),
     }
 }
 
 /// A number with three significant digits.
 pub(super) fn number(value: f64) -> String {
     match value.abs() {
-        size if size >= 10_000.0 => thousands(value.round() as u64),
-        size if size >= 100.0 => format!("{value:.0}"),
-        size if size >= 10.0 => format!("{value:.1}"),
+        size if size >= 999.5 => thousands(value.round() as u64),
+        size if size >= 99.95 => format!("{value:.0}"),
+        size if size >= 9.995 => format!("{value:.1}"),
         size if size >= 1.0 => format!("{value:.2}"),
         _ => format!("{value:.3}"),
     }
@@ -178,37 +143,24 @@ mod tests {
         assert_eq!(Spread::of(&[3.0]), spread(3.0, 3.0, 3.0));
         assert_eq!(Spread::of(&[3.0, 1.0, 2.0]), spread(1.0, 2.0, 3.0));
         assert_eq!(Spread::of(&[4.0, 1.0, 2.0, 3.0]), spread(1.0, 2.5, 4.0));
-        assert_eq!(Spread::of(&[3.0, 1.0, 2.0]).unwrap().text(), "1.00 / 2.00 / 3.00");
+        assert_eq!(Spread::of(&[3.0, 1.0, 2.0]).unwrap().text(), "2.00 (1.00–3.00)");
         assert_eq!(Spread::of(&[12345.6]).unwrap().text(), "12,346");
     }
 
     #[test]
-    fn the_ratio_is_that_of_the_medians_and_its_spread_that_of_the_pairs() {
+    fn the_ratio_is_that_of_the_medians_and_needs_both_systems() {
         let mut results = Results::default();
         for (kafka, klamm) in [(100.0, 300.0), (50.0, 400.0), (120.0, 310.0)] {
-            results.add(System::Kafka, "produce-1k", "mb", kafka);
-            results.add(System::Klamm, "produce-1k", "mb", klamm);
+            results.add(System::Kafka, "consume", &[("mb", kafka), (OTHERS, 0.25)]);
+            results.add(System::Klamm, "consume", &[("mb", klamm)]);
         }
-        results.add_others("produce-1k", 0.25);
-        let lines = results.lines();
-        let [line] = lines.as_slice() else { panic!("{lines:?}") };
-        let ratio = line.ratio.unwrap();
-        assert_eq!((ratio.median, ratio.max), (3.1, 8.0));
-        assert!((ratio.min - 310.0 / 120.0).abs() < 1e-9);
-        assert_eq!((line.is_reached, line.others), (Some(true), Some(0.25)));
-        assert!(results.table().contains("2.58 / 3.10 / 8.00"), "{}", results.table());
-    }
-
-    #[test]
-    fn without_kafka_there_is_no_ratio() {
-        let mut results = Results::default();
-        results.add(System::Klamm, "start-one", "seconds", 0.2);
-        results.add(System::Klamm, "idle", "private", 3.0);
-        let lines = results.lines();
+        let row = ROWS.iter().find(|row| row.measurement == "consume").unwrap();
         assert_eq!(
-            lines.iter().map(|line| line.is_reached).collect::<Vec<_>>(),
-            [None, Some(true)]
+            results.cells(row).unwrap()[2..],
+            ["100 (50.0–120)", "310 (300–400)", "3.10", "0.25"]
         );
-        assert!(lines.iter().all(|line| line.ratio.is_none() && line.kafka.is_none()));
+        results.forget(System::Kafka, &["consume"]);
+        assert_eq!(results.cells(row).unwrap()[2..], ["-", "310 (300–400)", "-", "-"]);
+        assert_eq!(results.table().lines().count(), 2);
     }
 }

@@ -9,10 +9,11 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, ensure};
 
-use super::loads::{PRODUCE, UNSYNCED};
+use super::latency::FIXED_RATE;
+use super::loaded::PARTITIONS;
 use super::nodes::Nodes;
-use super::results::Results;
 use super::session::{NODES, Session};
+use super::throughput::{CONSUME, RECORDS, WRITE_MEMORY};
 
 /// The number of unrelated topics that get ACLs, so that the authorizer has many ACLs to search.
 const ACLS: usize = 1_000;
@@ -22,36 +23,26 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:CN=node
 ";
 
-impl Session<'_> {
-    pub(super) fn secured(&self, results: &mut Results) -> anyhow::Result<()> {
-        if !self.wanted.iter().any(|name| name.starts_with("tls-")) {
-            return Ok(());
-        }
-        let folder = self.folder.join("tls");
-        let mut nodes = Nodes::prepare(self.programs, self.system, &folder, NODES)?;
-        let folder = folder.canonicalize()?;
-        let stores = make_stores(&folder, "node")?;
-        make_stores(&folder, "load")?;
-        nodes.add_tls(&(stores + SETTINGS), folder.join("load.properties"))?;
-        nodes.start(0)?;
-        if self.wants("tls-idle") {
-            self.idle("tls-idle", &nodes, results)?;
-        }
-        self.add_acls(&nodes, &folder)?;
-        let loaded = self.loaded(&nodes);
-        loaded.warm_up()?;
-        if self.wants("tls-produce") {
-            loaded.produce("tls-produce", &PRODUCE[0], results)?;
-        }
-        if self.wants("tls-latency") {
-            loaded.at_a_rate("tls-latency", UNSYNCED, results)?;
-        }
-        if self.wants("tls-consume") {
-            loaded.consume("tls-consume", results)?;
-        }
-        nodes.wipe()
-    }
+pub(super) fn measure(session: &Session<'_>) -> anyhow::Result<()> {
+    let mut nodes = session.prepare(session.programs, "tls", NODES)?;
+    let folder = nodes.folder.clone();
+    let stores = make_stores(&folder, "node")?;
+    make_stores(&folder, "load")?;
+    nodes.add_tls(&(stores + SETTINGS), folder.join("load.properties"))?;
+    nodes.start(0)?;
+    session.repeat("tls-idle", || session.idle(&nodes))?;
+    session.add_acls(&nodes, &folder)?;
+    let loaded = session.loaded(&nodes);
+    loaded.warm_up_nodes()?;
+    session.attempt("tls-consume", |name| loaded.consume(name, &CONSUME));
+    session.attempt("tls-produce", |name| {
+        loaded.repeat_warm(name, WRITE_MEMORY, || loaded.produce(RECORDS, ""))
+    });
+    session.attempt("tls-latency", |name| loaded.latency(name, FIXED_RATE, PARTITIONS, ""));
+    nodes.wipe()
+}
 
+impl Session<'_> {
     fn add_acls(&self, nodes: &Nodes, folder: &Path) -> anyhow::Result<()> {
         let others: String = (0..ACLS).map(|number| format!(" --topic other-{number}")).collect();
         for resources in [

@@ -1,189 +1,115 @@
-//! Runs all measurements of one system on new nodes. The measurements of startup, idle nodes and restarts are defined
-//! here, and those under load in the module `loads`.
+//! Repeats the measurements of one system until each has its runs, and stores their figures.
 
+use std::cell::RefCell;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 
-use super::loads::Loaded;
-use super::meter::{Meter, REST_WITHIN, wait, wait_for_rest};
-use super::nodes::{Nodes, Programs, READY_WITHIN, System};
-use super::processes::{cpu_seconds, private_bytes, rss_bytes};
-use super::results::Results;
+use super::loaded::Loaded;
+use super::nodes::{Nodes, Programs, System};
+use super::results::{Figures, number};
+use super::results_file::ResultsFile;
 
-/// The number of nodes in all measurements except `start-one`. It is also the replication factor.
+/// The number of nodes in most measurements. It is also the replication factor.
 pub(super) const NODES: usize = 3;
 pub(super) const MB: f64 = 1e6;
-/// The number of partitions of a topic.
-pub(super) const PARTITIONS: &str = "12";
-/// The time that idle nodes get to settle before they are measured.
-const IDLE_AFTER: Duration = Duration::from_secs(10);
-/// The duration of the measurement of idle nodes.
-const IDLE_FOR: Duration = Duration::from_secs(15);
-/// The number of partitions in a large cluster.
-pub(super) const MANY: u64 = 3_000;
-/// The number of 1 KiB records that are produced before all nodes are killed. With three replicas they need 5 GB.
-const KILLED_WITH: u64 = 1_630_000;
-/// The time between the kill and the restart of a node.
-const GONE_FOR: Duration = Duration::from_secs(2);
-/// Records per second while a node is killed and restarted.
-pub(super) const LOAD: &str = "2000";
+pub(super) const GB: f64 = 1e9;
 
-/// The settings of a session.
+/// Measurements that run on the same kind of nodes.
+pub(super) struct Group {
+    /// Patterns as in `--only`.
+    pub(super) names: &'static [&'static str],
+    pub(super) run: fn(&Session<'_>) -> anyhow::Result<()>,
+}
+
+/// The measurements of one system.
 #[derive(Debug)]
 pub(super) struct Session<'a> {
     pub(super) programs: &'a Programs,
     pub(super) system: System,
     pub(super) folder: &'a Path,
     /// The names of the measurements to run.
-    pub(super) wanted: &'a [&'static str],
+    pub(super) wanted: Vec<&'static str>,
+    pub(super) runs: usize,
     /// The factor for the number of records and the duration.
     pub(super) scale: f64,
+    /// After this time, the warm-up of a measurement begins no further pass.
+    pub(super) warm_up: Duration,
+    pub(super) began: Instant,
+    pub(super) file: &'a RefCell<ResultsFile>,
+    pub(super) failures: RefCell<Vec<String>>,
 }
 
 impl Session<'_> {
-    /// Runs all measurements.
-    pub(super) fn run(&self, results: &mut Results) -> anyhow::Result<()> {
-        if self.wants("start-one") {
-            let mut one = Nodes::prepare(self.programs, self.system, &self.folder.join("one"), 1)?;
-            self.served_after("start-one", one.start(0)?, results);
-            one.wipe()?;
-        }
-        self.secured(results)?;
-        self.transactions(results)?;
-        self.queues(results)?;
-        if self.wanted.iter().all(|name| has_own_nodes(name)) {
-            return Ok(());
-        }
-        let mut nodes = Nodes::prepare(self.programs, self.system, &self.folder.join("three"), NODES)?;
-        let seconds = nodes.start(0)?;
-        if self.wants("start-three") {
-            results.add(self.system, "start-three", "cpu", cpu_seconds(&nodes.pids())?);
-            self.served_after("start-three", seconds, results);
-        }
-        if self.wants("idle") {
-            self.idle("idle", &nodes, results)?;
-        }
-        self.loaded(&nodes).run(results)?;
-        self.restarts(&mut nodes, results)?;
-        self.loaded(&nodes).create_topics(results)?;
-        self.many(&mut nodes, results)?;
-        nodes.wipe()
+    /// Whether the measurement is selected and lacks a run.
+    pub(super) fn wants(&self, name: &str) -> bool {
+        self.wanted.contains(&name) && self.file.borrow().results.runs(self.system, name).len() < self.runs
     }
 
-    /// Measures restarts after kills.
-    fn restarts(&self, nodes: &mut Nodes, results: &mut Results) -> anyhow::Result<()> {
-        if self.wants("restart-one") {
-            let loaded = self.loaded(nodes);
-            loaded.create("restart-one", PARTITIONS)?;
-            let arguments = format!("bench latency --topic bench-restart-one --rate {LOAD} --duration 1h");
-            let mut load = loaded.command(&arguments).spawn()?;
-            wait(GONE_FOR);
-            let measured = nodes.restart_killed(1, GONE_FOR);
-            let ended = load.try_wait()?;
-            load.kill()?;
-            load.wait()?;
-            self.served_after("restart-one", measured?, results);
-            ensure!(ended.is_none(), "the load generator ended too early: {ended:?}");
-            self.loaded(nodes).delete("restart-one")?;
+    /// Calls `measure` with the name, if that measurement lacks a run.
+    pub(super) fn attempt(&self, name: &str, measure: impl FnOnce(&str) -> anyhow::Result<()>) {
+        if self.wants(name) {
+            self.note_failure(name, measure(name));
         }
-        if self.wants("restart-all") {
-            let loaded = self.loaded(nodes);
-            loaded.create("restart-all", PARTITIONS)?;
-            loaded.write("bench-restart-all", 1024, KILLED_WITH, "none", 10)?;
-            wait_for_rest(&nodes.pids(), REST_WITHIN)?;
-            let seconds = nodes.restart_all_killed()?;
-            self.served_after("restart-all", seconds, results);
-            self.loaded(nodes).delete("restart-all")?;
+    }
+
+    pub(super) fn note_failure(&self, name: &str, outcome: anyhow::Result<()>) {
+        if let Err(error) = outcome {
+            self.say(name, &format!("failed: {error:#}"));
+            let failure = format!("{name} failed for {}: {error:#}", self.system.name());
+            self.failures.borrow_mut().push(failure);
+        }
+    }
+
+    /// Calls `run` for each run that the measurement lacks.
+    pub(super) fn repeat(&self, name: &str, mut run: impl FnMut() -> anyhow::Result<Figures>) -> anyhow::Result<()> {
+        while self.wants(name) {
+            let figures = run()?;
+            self.show(name, &figures);
+            for (key, value) in &figures {
+                ensure!(value.is_finite(), "there is no value for {key}");
+            }
+            let mut file = self.file.borrow_mut();
+            file.results.add(self.system, name, &figures);
+            file.save()?;
         }
         Ok(())
     }
 
-    /// Measures a cluster with many partitions: how long it takes to become idle after they are created, and how long
-    /// it takes to restart.
-    fn many(&self, nodes: &mut Nodes, results: &mut Results) -> anyhow::Result<()> {
-        if self.wants("many") {
-            let partitions = self.scaled(MANY);
-            // Wait until the files of earlier topics are deleted, because that work would be measured as load.
-            nodes.wait_for_deletions()?;
-            self.loaded(nodes).create("many", &partitions)?;
-            let rest = wait_for_rest(&nodes.pids(), READY_WITHIN)?;
-            results.add(self.system, "many", "rest", rest);
-            self.say("many", &format!("{rest:.1} s"));
-            let partitions = nodes.first_view()?.partitions;
-            nodes.stop()?;
-            let seconds = nodes.start(partitions)?;
-            self.served_after("many", seconds, results);
-            wait(self.scaled_time(IDLE_AFTER));
-            let rss = largest(rss_bytes, &nodes.pids())?;
-            results.add(self.system, "many", "rss", rss);
-            self.say("many", &format!("{rss:.0} MB"));
-            self.loaded(nodes).delete("many")?;
-        }
-        Ok(())
+    /// Prepares `count` nodes in the folder `name`.
+    pub(super) fn prepare(&self, programs: &Programs, name: &str, count: usize) -> anyhow::Result<Nodes> {
+        let folder = self.folder.join(format!("{:?}-{name}", self.system));
+        Nodes::prepare(programs, self.system, &folder, count)
+    }
+
+    /// Starts three new nodes in the folder `name`.
+    pub(super) fn start(&self, name: &str) -> anyhow::Result<Nodes> {
+        let mut nodes = self.prepare(self.programs, name, NODES)?;
+        nodes.start(0)?;
+        Ok(nodes)
     }
 
     pub(super) fn loaded<'a>(&'a self, nodes: &'a Nodes) -> Loaded<'a> {
         Loaded { session: self, nodes }
     }
 
-    fn served_after(&self, name: &'static str, seconds: f64, results: &mut Results) {
-        results.add(self.system, name, "seconds", seconds);
-        self.say(name, &format!("{seconds:.2} s"));
+    pub(super) fn show(&self, name: &str, figures: &Figures) {
+        let texts = figures.iter().map(|(key, value)| format!("{key} {}", number(*value)));
+        self.say(name, &texts.collect::<Vec<_>>().join(", "));
     }
 
-    pub(super) fn wants(&self, name: &str) -> bool {
-        self.wanted.contains(&name)
+    fn say(&self, name: &str, text: &str) {
+        let seconds = self.began.elapsed().as_secs();
+        eprintln!("{seconds:>5} s {:>12}  {name:<14} {text}", self.system.name());
     }
 
-    pub(super) fn say(&self, measurement: &str, text: &str) {
-        eprintln!("{:>12}  {measurement:<14} {text}", self.system.name());
+    pub(super) fn scaled(&self, count: u64) -> u64 {
+        ((count as f64 * self.scale).ceil() as u64).max(1)
     }
 
-    pub(super) fn scaled(&self, count: u64) -> String {
-        ((count as f64 * self.scale).ceil() as u64).max(1).to_string()
+    /// A scaled duration as the value of an option.
+    pub(super) fn seconds(&self, seconds: f64) -> String {
+        format!("{}s", seconds * self.scale)
     }
-
-    fn scaled_time(&self, time: Duration) -> Duration {
-        time.mul_f64(self.scale)
-    }
-
-    pub(super) fn seconds(&self, seconds: u64) -> String {
-        format!("{}s", self.scaled_time(Duration::from_secs(seconds)).as_secs_f64())
-    }
-
-    pub(super) fn idle(&self, name: &'static str, nodes: &Nodes, results: &mut Results) -> anyhow::Result<()> {
-        wait(self.scaled_time(IDLE_AFTER));
-        let pids = nodes.pids();
-        let meter = Meter::start(&pids)?;
-        wait(self.scaled_time(IDLE_FOR));
-        let cost = meter.finish()?;
-        let percent = 100.0 * cost.broker_cpu / cost.seconds / pids.len() as f64;
-        let (private, rss) = (largest(private_bytes, &pids)?, largest(rss_bytes, &pids)?);
-        results.add(self.system, name, "private", private);
-        results.add(self.system, name, "rss", rss);
-        results.add(self.system, name, "cpu", percent);
-        results.add_others(name, cost.others);
-        self.say(
-            name,
-            &format!("{private:.1} MB private, {rss:.0} MB RSS, {percent:.2} % of a core"),
-        );
-        Ok(())
-    }
-}
-
-/// Whether the measurement runs on other nodes than the three that most measurements share.
-pub(super) fn has_own_nodes(name: &str) -> bool {
-    name == "start-one" || ["tls-", "txn-", "queue-"].iter().any(|start| name.starts_with(start))
-}
-
-/// The largest memory of the processes, in MB.
-fn largest(bytes_of: fn(u32) -> anyhow::Result<f64>, pids: &[u32]) -> anyhow::Result<f64> {
-    let sizes = pids.iter().map(|pid| bytes_of(*pid));
-    Ok(sizes
-        .collect::<anyhow::Result<Vec<_>>>()?
-        .into_iter()
-        .fold(0.0, f64::max)
-        / MB)
 }

@@ -1,11 +1,9 @@
 //! The measurements of transactions, on running nodes.
 
-use serde_json::Value;
-
-use super::loads::{Loaded, number};
-use super::nodes::Nodes;
-use super::results::Results;
-use super::session::{MB, NODES, Session};
+use super::loaded::{Loaded, PARTITIONS, number};
+use super::results::Figures;
+use super::session::MB;
+use super::throughput::WRITE_MEMORY;
 
 /// The name of each measurement, and the options that it passes to `klamm bench transactions`.
 const LOADS: [(&str, &str); 7] = [
@@ -20,59 +18,42 @@ const LOADS: [(&str, &str); 7] = [
     ),
     ("txn-50x10000", "--producers 50 --records 10000"),
 ];
-/// The options and the duration in seconds of each warm-up. The warm-ups create the internal topics, and let the JVM
-/// compile Kafka's code for both transaction protocols.
-const WARM_UP: [(&str, u64); 2] = [
-    ("--producers 50 --offsets --protocol 1", 10),
-    ("--producers 50 --offsets", 20),
-];
-/// A measurement ends after `SECONDS` seconds or `RECORDS` records (1 GB), whichever comes first.
-const SECONDS: u64 = 8;
-const RECORDS: u64 = 10_000_000;
+/// The load that creates the internal topics, and gives a JVM many small transactions to compile its code with.
+const WARM_UP: &str = "--producers 50 --records 1";
+/// A run ends after `SECONDS` seconds or `RECORDS` records (0.6 GB), whichever comes first.
+const SECONDS: f64 = 5.0;
+const RECORDS: u64 = 6_000_000;
 
-impl Session<'_> {
-    /// Measures transactions on separate nodes. The internal topics of transactions would otherwise add partitions and
-    /// memory to the other measurements.
-    pub(super) fn transactions(&self, results: &mut Results) -> anyhow::Result<()> {
-        let wanted: Vec<_> = LOADS.into_iter().filter(|(name, _)| self.wants(name)).collect();
-        if wanted.is_empty() {
-            return Ok(());
-        }
-        let mut nodes = Nodes::prepare(self.programs, self.system, &self.folder.join("transactions"), NODES)?;
-        nodes.start(0)?;
-        self.loaded(&nodes).transactions(wanted, results)?;
-        nodes.wipe()
+pub(super) fn measure(loaded: &Loaded<'_>) -> anyhow::Result<()> {
+    if LOADS.iter().any(|(name, _)| loaded.session.wants(name)) {
+        loaded.warm_up(2, || loaded.transact(WARM_UP))?;
     }
+    for (name, options) in LOADS {
+        loaded.session.attempt(name, |name| {
+            loaded.repeat_warm(name, WRITE_MEMORY, || loaded.transact(options))
+        });
+    }
+    Ok(())
 }
 
 impl Loaded<'_> {
-    fn transactions(&self, wanted: Vec<(&'static str, &str)>, results: &mut Results) -> anyhow::Result<()> {
-        self.on_topic("transactions", |topic| {
-            for (options, seconds) in WARM_UP {
-                self.transact(topic, options, seconds)?;
-            }
-            for (name, options) in wanted {
-                let run = || self.transact(topic, options, SECONDS);
-                self.measured(name, results, run, |result, cost| {
-                    // The measured CPU time includes each producer's first transaction, but the reported `transactions`
-                    // count doesn't. So add one transaction per producer.
-                    let all = number(result, "transactions") + number(result, "producers");
-                    vec![
-                        ("rate", number(result, "transactionsPerSecond")),
-                        ("cpu", cost.broker_cpu / all * 1e3),
-                        ("p99", number(&result["commitMs"], "p99")),
-                        ("rss", cost.rss / MB),
-                    ]
-                })?;
-            }
-            Ok(())
+    /// One run, on a new topic.
+    fn transact(&self, options: &str) -> anyhow::Result<Figures> {
+        let (duration, count) = (self.session.seconds(SECONDS), self.session.scaled(RECORDS));
+        self.on_topic(PARTITIONS, |topic| {
+            let arguments = format!("transactions --topic {topic} --duration {duration} --count {count} {options}");
+            let run = || self.bench(&arguments);
+            self.measured(run, |result, cost| {
+                // The measured CPU time includes each producer's first transaction, but the reported `transactions`
+                // count doesn't. So add one transaction per producer.
+                let all = number(result, "transactions") + number(result, "producers");
+                vec![
+                    ("rate", number(result, "transactionsPerSecond")),
+                    ("cpu", cost.broker_cpu / all * 1e3),
+                    ("p99", number(&result["commitMs"], "p99")),
+                    ("rss", cost.rss / MB),
+                ]
+            })
         })
-    }
-
-    fn transact(&self, topic: &str, options: &str, seconds: u64) -> anyhow::Result<Value> {
-        let (duration, count) = (self.session.seconds(seconds), self.session.scaled(RECORDS));
-        self.bench(&format!(
-            "transactions --topic {topic} --duration {duration} --count {count} {options}"
-        ))
     }
 }

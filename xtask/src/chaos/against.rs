@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, bail, ensure};
 
+use super::times;
 use super::verify_run::{Klamm, Outcome};
 use crate::columns::{columns, thousands};
 use crate::klamm_binary::Profile;
@@ -20,7 +21,7 @@ pub(crate) fn against_kafka(root: &Path, faults: u32, out: Option<PathBuf>) -> a
     let folder = out.unwrap_or_else(|| std::env::temp_dir().join(format!("klamm-chaos-{}", std::process::id())));
     let load = |cluster: &str| -> Vec<String> {
         let line = format!(
-            "--chaos {KINDS} --every 5s --rate 1000 --whole-within 3m --no-transactions {cluster} \
+            "--chaos {KINDS} --every 5s --rate 1000 --whole-within 3m {cluster} \
              --faults {faults} --seed {SEED}"
         );
         line.split(' ').map(str::to_owned).collect()
@@ -43,32 +44,26 @@ pub(crate) fn against_kafka(root: &Path, faults: u32, out: Option<PathBuf>) -> a
 }
 
 fn compared(kafka: &Outcome, own: &Outcome) -> String {
-    let mut rows = Vec::new();
-    for (name, outcome) in [("Apache Kafka", kafka), ("Klamm", own)] {
-        for kind in outcome.kinds() {
-            rows.push(vec![
-                name.to_owned(),
-                kind.name,
-                kind.faults.to_string(),
-                format!("{:.1} s", kind.median_gap_ms / 1e3),
-                format!("{:.1} s", kind.longest_gap_ms / 1e3),
-                format!("{:.1} s", kind.whole_after_s),
-                thousands(outcome.acknowledged()),
-                outcome.verdict().to_owned(),
-            ]);
+    let systems = [("Apache Kafka", kafka), ("Klamm", own)];
+    let mut table = times::head("fault");
+    for kind in KINDS.split(',') {
+        for (name, outcome) in systems {
+            let faults = outcome.each_fault().filter(|fault| fault["kinds"][0] == kind);
+            table += &times::rows(&format!("`{kind}`, {name}"), faults);
         }
     }
-    let headings = [
-        "",
-        "fault",
-        "times",
-        "median without a write",
-        "longest",
-        "recovered after, at most",
-        "acknowledged",
-        "verdict",
-    ];
-    columns(&headings, &rows)
+    let rows = systems.map(|(name, outcome)| {
+        vec![
+            name.to_owned(),
+            thousands(outcome.acknowledged()),
+            thousands(outcome.transactions()),
+            outcome.verdict().to_owned(),
+        ]
+    });
+    format!(
+        "{table}\n{}",
+        columns(&["", "acknowledged", "transactions", "verdict"], &rows)
+    )
 }
 
 /// Three nodes of Apache Kafka. They are stopped when this is dropped.

@@ -1,15 +1,16 @@
 //! Runs a chaos campaign, which is a series of `klamm verify` runs with different faults, and summarizes the results.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-use anyhow::{bail, ensure};
+use anyhow::{anyhow, bail, ensure};
 
 use super::plan::{PlannedRun, full, short};
-use super::verify_run::{Kind, Klamm, Outcome};
+use super::times;
+use super::verify_run::{Klamm, Outcome};
 use crate::columns::{columns, thousands};
 use crate::klamm_binary::Profile;
 
@@ -30,6 +31,10 @@ const SHARE_MEMBERS: &str = "3";
 pub(crate) struct Campaign {
     /// Runs the long campaign, which takes hours, instead of the short one.
     pub(crate) full: bool,
+    /// The share of each run's faults to inject.
+    pub(crate) percent: u32,
+    /// The number of runs at a time.
+    pub(crate) jobs: u32,
     /// The names of the runs to execute. If empty, all runs are executed.
     pub(crate) only: Vec<String>,
     /// The kinds of faults to leave out.
@@ -37,6 +42,9 @@ pub(crate) struct Campaign {
     /// The folder for the files of all runs. If `None`, only the files of failed runs are kept.
     pub(crate) out: Option<PathBuf>,
 }
+
+/// A finished run, with its duration in seconds.
+type Done<'a> = (&'a PlannedRun, Outcome, u64);
 
 /// Executes all runs of the campaign. A failed run doesn't stop the later runs.
 pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
@@ -72,29 +80,16 @@ pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
         bail!("there is no run {name}, only {}", names.join(", "));
     }
     runs.retain(|run| campaign.only.is_empty() || campaign.only.contains(&run.name));
+    for run in &mut runs {
+        run.shorten(campaign.percent);
+    }
     let folder = campaign
         .out
         .clone()
         .unwrap_or_else(|| std::env::temp_dir().join(format!("klamm-chaos-{}", std::process::id())));
-    let mut done = Vec::new();
-    for run in &runs {
-        // Flush the page cache first. Dirty pages of other programs, such as a compiler, could delay the nodes' syncs
-        // for more than 10 s. The nodes would then treat their disks as stalled and take them offline.
-        ensure!(Command::new("sync").status()?.success(), "sync failed");
-        let (out, began) = (folder.join(&run.name), Instant::now());
-        let mut outcome = klamm.verify(&arguments(run), &out)?;
-        // A run that injected fewer faults than planned was interrupted, so it doesn't count as passed.
-        outcome.passed &= outcome.faults() >= u64::from(run.faults);
-        // Require committed transactions. `klamm verify` skips its transactional clients if the cluster refuses
-        // transactions, but the campaign's clusters must support them.
-        outcome.passed &= outcome.transactions() > 0;
-        outcome.passed &= !run.share_group || outcome.accepted_in_share_group() > 0;
-        if outcome.passed && campaign.out.is_none() {
-            fs::remove_dir_all(&out)?;
-        }
-        done.push((run, outcome, began.elapsed().as_secs()));
-    }
-    eprint!("\n{}\n{}", by_run(&done), by_kind(&done));
+    flush_page_cache()?;
+    let done = in_parallel(&runs, campaign.jobs, |run| execute(&klamm, run, &folder, campaign))?;
+    eprint!("\n{}\n{}", by_run(&done), for_the_manual(&done));
     for line in &left_out {
         eprintln!("{line}");
     }
@@ -107,6 +102,54 @@ pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
         return Ok(());
     }
     bail!("chaos runs failed: their files are in {}", folder.display())
+}
+
+/// Works on `jobs` runs at a time. The results have the order of `runs`.
+fn in_parallel<'a>(
+    runs: &'a [PlannedRun],
+    jobs: u32,
+    work: impl Fn(&'a PlannedRun) -> anyhow::Result<Done<'a>> + Sync,
+) -> anyhow::Result<Vec<Done<'a>>> {
+    let next = AtomicUsize::new(0);
+    let job = || {
+        let own = std::iter::from_fn(|| runs.get(next.fetch_add(1, Ordering::Relaxed)));
+        own.map(&work).collect::<anyhow::Result<Vec<_>>>()
+    };
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..jobs).map(|_| scope.spawn(job)).collect();
+        let mut done: Vec<Done<'a>> = Vec::new();
+        for thread in threads {
+            done.extend(thread.join().map_err(|_| anyhow!("the thread of a run panicked"))??);
+        }
+        done.sort_by_key(|(run, _, _)| run.seed);
+        Ok(done)
+    })
+}
+
+fn execute<'a>(klamm: &Klamm, run: &'a PlannedRun, folder: &Path, campaign: &Campaign) -> anyhow::Result<Done<'a>> {
+    // Beside other runs, a flush would save the unsynced data that their power cuts must lose.
+    if campaign.jobs == 1 {
+        flush_page_cache()?;
+    }
+    let (out, began) = (folder.join(&run.name), Instant::now());
+    let mut outcome = klamm.verify(&arguments(run), &out)?;
+    // A run that injected fewer faults than planned was interrupted, so it doesn't count as passed.
+    outcome.passed &= outcome.faults() >= u64::from(run.faults);
+    // Require committed transactions. `klamm verify` skips its transactional clients if the cluster refuses
+    // transactions, but the campaign's clusters must support them.
+    outcome.passed &= outcome.transactions() > 0;
+    outcome.passed &= !run.share_group || outcome.accepted_in_share_group() > 0;
+    if outcome.passed && campaign.out.is_none() {
+        fs::remove_dir_all(&out)?;
+    }
+    Ok((run, outcome, began.elapsed().as_secs()))
+}
+
+/// Dirty pages of other programs, such as a compiler, could delay the nodes' syncs for more than 10 s. The nodes would
+/// then treat their disks as stalled and take them offline.
+fn flush_page_cache() -> anyhow::Result<()> {
+    ensure!(Command::new("sync").status()?.success(), "sync failed");
+    Ok(())
 }
 
 fn arguments(run: &PlannedRun) -> Vec<String> {
@@ -134,7 +177,7 @@ fn arguments(run: &PlannedRun) -> Vec<String> {
     arguments
 }
 
-fn by_run(done: &[(&PlannedRun, Outcome, u64)]) -> String {
+fn by_run(done: &[Done<'_>]) -> String {
     let rows: Vec<Vec<String>> = done
         .iter()
         .map(|(run, outcome, seconds)| {
@@ -165,35 +208,19 @@ fn by_run(done: &[(&PlannedRun, Outcome, u64)]) -> String {
     )
 }
 
-fn by_kind(done: &[(&PlannedRun, Outcome, u64)]) -> String {
-    let mut kinds: BTreeMap<String, (Vec<Kind>, bool)> = BTreeMap::new();
-    for (_, outcome, _) in done {
-        for kind in outcome.kinds() {
-            let entry = kinds.entry(kind.name.clone()).or_insert((Vec::new(), true));
-            entry.0.push(kind);
-            entry.1 &= outcome.passed;
-        }
+/// The table and the totals for `docs/reliability.md`.
+fn for_the_manual(done: &[Done<'_>]) -> String {
+    let mut table = times::head("run");
+    for (run, outcome, _) in done {
+        let verdict = if outcome.passed { "" } else { " FAILED" };
+        table += &times::rows(&format!("`{}`{verdict}", run.name), outcome.each_fault());
     }
-    let rows: Vec<Vec<String>> = kinds
-        .into_iter()
-        .map(|(name, (runs, passed))| {
-            let longest = runs.iter().map(|kind| kind.longest_gap_ms).fold(0.0, f64::max);
-            let whole = runs.iter().map(|kind| kind.whole_after_s).fold(0.0, f64::max);
-            vec![
-                name,
-                runs.iter().map(|kind| kind.faults).sum::<u64>().to_string(),
-                format!("{longest:.0} ms"),
-                format!("{whole:.1} s"),
-                if passed { "PASSED" } else { "in a run that failed" }.to_owned(),
-            ]
-        })
-        .collect();
-    let headings = [
-        "fault",
-        "times",
-        "longest without a write",
-        "recovered after, at most",
-        "verdict",
-    ];
-    columns(&headings, &rows)
+    let total = |count: fn(&Outcome) -> u64| thousands(done.iter().map(|(_, outcome, _)| count(outcome)).sum());
+    format!(
+        "{table}\n{} faults, {} acknowledged records, {} committed transactions, {} kills in open transactions\n",
+        total(Outcome::faults),
+        total(Outcome::acknowledged),
+        total(Outcome::transactions),
+        total(Outcome::kills_in_transactions),
+    )
 }

@@ -3,10 +3,12 @@
 //! - `plan`: computes the list of runs with their seeds, without any I/O.
 //! - `campaign`: executes the planned runs. `verify_run`: executes a single run.
 //! - `against`: applies the same load and faults to Apache Kafka and to Klamm.
+//! - `times`: the tables for `docs/reliability.md`.
 
 mod against;
 mod campaign;
 mod plan;
+mod times;
 mod verify_run;
 
 pub(crate) use against::against_kafka;

@@ -43,6 +43,14 @@ pub(super) struct PlannedRun {
     pub(super) seed: u64,
 }
 
+impl PlannedRun {
+    /// Keeps this share of the faults, but at least one for each kind, and one for each stage of a cutover.
+    pub(super) fn shorten(&mut self, percent: u32) {
+        let least = if self.mirror { 3 } else { self.kinds.len() as u32 };
+        self.faults = (self.faults * percent).div_ceil(100).max(least).min(self.faults);
+    }
+}
+
 /// The short campaign, of about five minutes. It contains each kind of fault at least once.
 pub(super) fn short(can: &[String]) -> Vec<PlannedRun> {
     let long = ["kill-again", "pause-long"];
@@ -165,6 +173,17 @@ mod tests {
                 .map(|run| run.seed)
         };
         assert_eq!(seed(short(&can)), seed(short(&kinds())));
+    }
+
+    #[test]
+    fn a_shortened_run_keeps_every_kind() {
+        let faults = |name: &str, percent| {
+            let mut run = full(&kinds()).into_iter().find(|run| run.name == name).unwrap();
+            run.shorten(percent);
+            run.faults
+        };
+        assert_eq!([100, 40].map(|percent| faults("kill", percent)), [200, 80]);
+        assert_eq!(["stop", SECURED, MIRROR].map(|name| faults(name, 1)), [1, 14, 3]);
     }
 
     #[test]

@@ -89,16 +89,6 @@ pub(super) struct Outcome {
     pub(super) summary: Value,
 }
 
-/// The results for all faults of a kind in a run.
-#[derive(Debug, Clone, PartialEq)]
-pub(super) struct Kind {
-    pub(super) name: String,
-    pub(super) faults: u64,
-    pub(super) median_gap_ms: f64,
-    pub(super) longest_gap_ms: f64,
-    pub(super) whole_after_s: f64,
-}
-
 impl Outcome {
     /// The verdict in one word.
     pub(super) fn verdict(&self) -> &'static str {
@@ -111,9 +101,7 @@ impl Outcome {
 
     /// The number of faults.
     pub(super) fn faults(&self) -> u64 {
-        self.summary["faults"]
-            .as_array()
-            .map_or(0, |faults| faults.len() as u64)
+        self.each_fault().count() as u64
     }
 
     pub(super) fn acknowledged(&self) -> u64 {
@@ -139,19 +127,8 @@ impl Outcome {
         self.summary["totals"]["transactions"][name].as_u64().unwrap_or(0)
     }
 
-    pub(super) fn kinds(&self) -> Vec<Kind> {
-        let kinds = self.summary["kinds"].as_array();
-        let number = |value: &Value| value.as_f64().unwrap_or(0.0);
-        kinds
-            .into_iter()
-            .flatten()
-            .map(|kind| Kind {
-                name: kind["kind"].as_str().unwrap_or_default().to_owned(),
-                faults: kind["faults"].as_u64().unwrap_or(0),
-                median_gap_ms: number(&kind["medianGapMs"]),
-                longest_gap_ms: number(&kind["longestGapMs"]),
-                whole_after_s: number(&kind["wholeAfterS"]),
-            })
-            .collect()
+    /// The results for each fault.
+    pub(super) fn each_fault(&self) -> impl Iterator<Item = &Value> {
+        self.summary["faults"].as_array().into_iter().flatten()
     }
 }

@@ -14,7 +14,7 @@ use metadata::proto::{Listener, MetadataPosition, RegisterBrokerRequest};
 use replicas::{
     BlockingPool, BrokerIdentity, BrokerSession, BrokerShared, ControllerClient, Fault, FaultSink, FoundLogs,
     ImageListener, LogManager, LogManagerError, MetadataPublisher, ReplicaFetchers, ReplicaManager, ReplicationServer,
-    SharedAddressWatch, report_isr_changes,
+    SharedAddressWatch, StallWatch, report_isr_changes,
 };
 use rpc::{Network, PeerAddress, PeerIdentity, PointService, ReplicationService, ShareService, TransactionService};
 use storage::FileSystem;
@@ -211,6 +211,7 @@ impl Broker {
         replicas.start_tasks(config, faults.clone(), queues.disk);
         tokio::spawn(Arc::clone(&controllers).compare_images());
         tokio::spawn(Arc::clone(&transaction_calls).replace_lost_markers());
+        tokio::spawn(StallWatch::new(Arc::clone(&replicas), Arc::clone(network), config).run());
         tokio::spawn(report_isr_changes(
             Arc::clone(&replicas),
             Arc::clone(&controllers),

@@ -1,6 +1,7 @@
 //! The input of every API handler: the broker's state, the request, and its connection.
 
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -137,6 +138,8 @@ pub struct ClientConnection {
     /// Locked by a Produce request while it waits for a check or for the transaction coordinator before appending. The
     /// connection reads no further request meanwhile, so appends stay in order (CONN-7).
     pub(crate) pending_append: tokio::sync::Mutex<()>,
+    /// Whether a stranded leader has refused a batch since the connection's last Metadata request (STALL-1).
+    pub(crate) is_sent_away: AtomicBool,
 }
 
 /// A client's software (KIP-511).
@@ -163,6 +166,7 @@ impl ClientConnection {
             software: OnceLock::new(),
             muted_until: Mutex::default(),
             pending_append: tokio::sync::Mutex::default(),
+            is_sent_away: AtomicBool::new(false),
         }
     }
 

@@ -1,6 +1,6 @@
 //! The pool for work that blocks on the disk. In the simulator the work runs on the calling task.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use tokio::sync::{Semaphore, watch};
 
@@ -8,6 +8,10 @@ use crate::logs::RecoveryThreads;
 
 /// Maximum blocking jobs that a pool runs at the same time. More concurrent jobs wouldn't make a disk faster.
 const POOL_JOBS: usize = 16;
+
+/// The cores that this process may use.
+pub(crate) static CORES: LazyLock<usize> =
+    LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
 
 /// Runs work that blocks on the disk, so that it doesn't stall the async runtime.
 #[derive(Debug, Clone)]
@@ -42,6 +46,14 @@ impl BlockingPool {
         match self {
             Self::Threads(_) => RecoveryThreads::PerDirectory(per_directory),
             Self::Inline | Self::Gated(_) => RecoveryThreads::Caller,
+        }
+    }
+
+    /// The cores that the broker can use. A pool without threads has one, so a simulation is the same on every machine.
+    pub(crate) fn cores(&self) -> usize {
+        match self {
+            Self::Threads(_) => *CORES,
+            Self::Inline | Self::Gated(_) => 1,
         }
     }
 

@@ -17,6 +17,7 @@ use crate::logging;
 use crate::metadata::{MetadataConfirmation, Peers, SessionLease};
 use crate::metrics::ReplicaMetrics;
 use crate::partition::Activity;
+use crate::replication::FollowerSigns;
 
 /// Capacity of the queue of partitions with an ISR change to send to the controller. If it overflows, the ISR reporter
 /// scans all partitions instead.
@@ -45,10 +46,14 @@ pub struct BrokerShared {
     pub any_full: AtomicBool,
     /// Reachability of the other brokers, as seen from here.
     pub peers: Peers,
+    /// The followers that have sent a message lately.
+    pub(crate) follower_signs: FollowerSigns,
     /// `replica.lag.time.max.ms`.
     pub lag_time_max_ms: i64,
     /// `klamm.bucket.copy`: the bucket gets the records of all topics.
     pub copies: bool,
+    /// Whether leaders send consumers to followers (`replica.selector.class`).
+    pub(crate) rack_aware_reads: bool,
     /// Whether an elected replica has ever waited for the bucket. Until then, no task searches all replicas for one.
     pub any_recovery: AtomicBool,
     /// Partitions whose ISR proposal waits to be sent.
@@ -129,8 +134,10 @@ impl BrokerShared {
             clock,
             image: ArcSwap::from_pointee(MetadataImage::new()),
             peers: Peers::default(),
+            follower_signs: FollowerSigns::default(),
             lag_time_max_ms: i64::try_from(config.replication.replica_lag_time_max.as_millis()).unwrap_or(i64::MAX),
             copies: config.bucket.as_ref().is_some_and(|bucket| bucket.copy),
+            rack_aware_reads: config.replication.rack_aware_reads,
             any_recovery: AtomicBool::new(false),
             proposals,
             proposals_overflowed: AtomicBool::new(false),

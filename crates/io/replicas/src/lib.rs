@@ -9,6 +9,7 @@ mod error_codes;
 mod fault;
 mod findings;
 mod healing;
+mod internal_topics;
 mod logging;
 mod logs;
 mod manager;
@@ -24,8 +25,9 @@ pub use clock::SystemClock;
 pub use error_codes::KafkaError;
 pub use fault::{Fault, FaultSink};
 pub use findings::Findings;
+pub use internal_topics::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, is_internal};
 pub use logs::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads};
-pub use manager::{FutureReplica, OFFSETS_TOPIC, ReplicaManager, RescueError, SHARE_STATE_TOPIC};
+pub use manager::{FutureReplica, ReplicaManager, RescueError};
 pub use metadata::MetadataConfirmation;
 pub use metadata::{
     Asker, BrokerIdentity, BrokerSession, ControllerClient, ControllerError, ImageListener, MetadataPublisher, Peers,
@@ -38,4 +40,4 @@ pub use partition::{
     ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges, RoleChange,
 };
 pub use partition::{RemoteRead, TierStatus};
-pub use replication::{ReplicaFetchers, ReplicationServer, report_isr_changes};
+pub use replication::{ReplicaFetchers, ReplicationServer, StallWatch, report_isr_changes};

@@ -91,12 +91,13 @@ pub trait Network: Debug + Send + Sync + 'static {
         deadline: Duration,
     ) -> Result<Link<BrokerToController, ControllerToBroker>, NetworkError>;
 
-    /// Opens a replication stream to a leader. Nearly caught-up replicas and lagging replicas use separate connections,
-    /// and `lane` selects the connection. `deadline` only limits the time to open the stream.
+    /// Opens a replication stream to a leader. Each `lane` of each `fetcher` has its own connection. `deadline` only
+    /// limits the time to open the stream.
     async fn replication(
         &self,
         to: &PeerAddress,
         lane: Lane,
+        fetcher: usize,
         deadline: Duration,
     ) -> Result<Link<FollowerToLeader, LeaderToFollower>, NetworkError>;
 
@@ -116,4 +117,8 @@ pub trait Network: Debug + Send + Sync + 'static {
 
     /// Tries to open a TCP connection to the address, to find out whether a process listens there.
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome;
+
+    /// Makes the next replication streams of a fetcher open new connections. Open streams keep theirs. A network
+    /// whose streams share no connections has nothing to do.
+    fn forget_connections(&self, _to: &PeerAddress, _fetcher: usize) {}
 }

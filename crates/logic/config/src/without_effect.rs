@@ -134,10 +134,7 @@ const INSTEAD: &[(&[&str], &str)] = &[
         ],
         QUORUM,
     ),
-    (
-        &["replica.fetch.", "replica.socket.", "num.replica.fetchers"],
-        REPLICATION,
-    ),
+    (&["replica.fetch.", "replica.socket."], REPLICATION),
     (
         &[
             "background.threads",

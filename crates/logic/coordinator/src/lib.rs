@@ -11,7 +11,7 @@
 //! The runtime owns one shard for each partition that its broker leads, and calls it like this:
 //!
 //! 1. **Load.** The runtime creates a shard, calls [`replay`] for every record in the log, and then calls
-//!    [`on_load_finished`]. Until then, the runtime itself responds with `COORDINATOR_LOAD_IN_PROGRESS`.
+//!    [`on_load_finished`]. Until then, the runtime holds requests, or responds with `COORDINATOR_LOAD_IN_PROGRESS`.
 //! 2. **Decide.** [`decide`], [`tick`] and the `on_…` methods return [`Effects`]: records to append and replies to
 //!    send.
 //! 3. **Append.** If `effects.records` isn't empty, the runtime appends them at once, in order, as the leader of the

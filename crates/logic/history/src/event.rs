@@ -177,6 +177,9 @@ pub enum Event {
         /// The kinds of fault that were injected, as named on the command line. There are several if faults overlap.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         kinds: Vec<String>,
+        /// The nodes that the fault hits. Histories of releases before 0.3 lack them.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        nodes: Vec<i32>,
     },
     /// A fault was undone: the process runs again, or the connection works again.
     FaultEnded {

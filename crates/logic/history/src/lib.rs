@@ -40,6 +40,7 @@
 mod answer;
 mod bits;
 mod checks;
+mod commit_waits;
 mod event;
 mod latency;
 mod ledger;

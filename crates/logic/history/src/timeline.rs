@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 
+use crate::commit_waits::{CommitWaits, Wait};
 use crate::event::{Entry, Event, ReaderKind, Records};
 use crate::latency::Latencies;
 
@@ -53,7 +54,7 @@ impl Gap {
 }
 
 /// A fault, from its injection until all replicas were in sync again.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Phase {
     /// The fault's number within the run, from 0.
     pub fault: u32,
@@ -61,12 +62,21 @@ pub struct Phase {
     pub name: String,
     /// The kinds of fault that were injected, as named on the command line.
     pub kinds: Vec<String>,
+    /// The nodes that the fault has hit, if the history names them.
+    pub nodes: Vec<i32>,
     /// When the fault was injected, in microseconds since the start of the test run.
     pub began_us: u64,
     /// When the fault was undone, for example by restarting the process.
     pub ended_us: Option<u64>,
     /// The time when all replicas were in sync again.
     pub whole_us: Option<u64>,
+    /// The longest wait of a record for its acknowledgement, among the waits that overlap the fault. Unlike a [`Gap`],
+    /// it doesn't end when another producer reaches the partition.
+    pub record_wait_us: Option<u64>,
+    /// The longest such wait of a group member for an offset commit.
+    pub offset_commit_wait_us: Option<u64>,
+    /// The longest such wait of a client for all requests of one transaction.
+    pub transaction_wait_us: Option<u64>,
 }
 
 /// One step of a cutover to a mirror.
@@ -93,6 +103,7 @@ pub struct Timeline {
     waiting: Vec<VecDeque<(u64, u64)>>,
     readers: Vec<ReaderKind>,
     gaps: Vec<Gap>,
+    commits: CommitWaits,
     faults: Vec<Phase>,
     moves: Vec<Move>,
     end_us: u64,
@@ -149,13 +160,32 @@ impl Timeline {
                     Some(ReaderKind::Final) | None => {}
                 }
             }
-            Event::FaultBegan { fault, name, kinds } => self.faults.push(Phase {
+            Event::Commit {
+                group,
+                began_us,
+                outcome,
+                ..
+            } => {
+                let wait = self.commits.on_commit(*group, *began_us, us, *outcome);
+                self.on_waited(wait, |phase| &mut phase.offset_commit_wait_us);
+            }
+            Event::Transaction(event) => {
+                if let Some(wait) = self.commits.on_transaction(us, event) {
+                    self.on_waited(wait, |phase| &mut phase.transaction_wait_us);
+                }
+            }
+            Event::FaultBegan {
+                fault,
+                name,
+                kinds,
+                nodes,
+            } => self.faults.push(Phase {
                 fault: *fault,
                 name: name.clone(),
                 kinds: kinds.clone(),
+                nodes: nodes.clone(),
                 began_us: us,
-                ended_us: None,
-                whole_us: None,
+                ..Phase::default()
             }),
             Event::FaultEnded { fault } => {
                 if let Some(phase) = self.faults.iter_mut().find(|phase| phase.fault == *fault) {
@@ -175,12 +205,10 @@ impl Timeline {
             Event::Assigned { .. }
             | Event::Foreign { .. }
             | Event::OutOfRange { .. }
-            | Event::Commit { .. }
             | Event::Committed { .. }
             | Event::End { .. }
             | Event::Stalled { .. }
             | Event::Violated { .. }
-            | Event::Transaction(_)
             | Event::Queue(_)
             | Event::Note { .. } => {}
         }
@@ -243,6 +271,15 @@ impl Timeline {
         touching.max_by_key(|gap| gap.us()).copied()
     }
 
+    /// Counts a wait for each fault from which the cluster hadn't recovered when the wait began.
+    fn on_waited(&mut self, wait: Wait, longest: fn(&mut Phase) -> &mut Option<u64>) {
+        let newest_first = self.faults.iter_mut().rev();
+        for phase in newest_first.take_while(|phase| phase.whole_us.is_none_or(|whole| wait.from_us <= whole)) {
+            let longest = longest(phase);
+            *longest = (*longest).max(Some(wait.us));
+        }
+    }
+
     fn on_sent(&mut self, us: u64, records: Records) {
         self.end_us = self.end_us.max(us);
         let count = u64::from(records.count);
@@ -266,7 +303,7 @@ impl Timeline {
             while let Some((burst_end, sent_us)) = lane.front().copied().filter(|_| from < end) {
                 let upto = burst_end.min(end);
                 if upto > from {
-                    took.push((us.saturating_sub(sent_us), upto - from));
+                    took.push((Wait::between(sent_us, us), upto - from));
                     from = upto;
                 }
                 if burst_end <= end {
@@ -274,9 +311,10 @@ impl Timeline {
                 }
             }
         }
-        for (took, count) in took {
-            self.latencies.add(took, count);
-            self.bucket(us).latencies.add(took, count);
+        for (wait, count) in took {
+            self.latencies.add(wait.us, count);
+            self.bucket(us).latencies.add(wait.us, count);
+            self.on_waited(wait, |phase| &mut phase.record_wait_us);
         }
         self.bucket(us).acked += count;
         let Some(state) = self.partitions.get_mut(partition as usize) else {
@@ -403,6 +441,7 @@ mod tests {
                     fault: 0,
                     name: "kill".into(),
                     kinds: vec!["kill".into()],
+                    nodes: vec![1],
                 },
             ),
             (9_200_000, Event::FaultEnded { fault: 0 }),
@@ -414,6 +453,40 @@ mod tests {
         let longest: Vec<Option<u64>> = timeline.longest_gaps().map(|gap| gap.map(|gap| gap.us())).collect();
         assert_eq!(longest, [None, Some(1_000_000)]);
         assert_eq!(timeline.gaps().len(), 1);
+    }
+
+    #[test]
+    fn a_fault_has_the_longest_waits_that_overlap_it() {
+        let commit = |began_us| Event::Commit {
+            group: 0,
+            partition: 0,
+            offset: 0,
+            began_us,
+            outcome: crate::CommitOutcome::Acked,
+        };
+        let began = Event::FaultBegan {
+            fault: 0,
+            name: String::new(),
+            kinds: Vec::new(),
+            nodes: vec![1],
+        };
+        let timeline = timeline(&[
+            (900, commit(0)),
+            (990, sent(0, 1)),
+            (1_000, began),
+            (1_010, commit(995)),
+            (1_020, acked(0, 1)),
+            (1_100, Event::Whole { fault: 0 }),
+            (1_150, commit(1_090)),
+            (2_000, commit(1_200)),
+        ]);
+        let phase = &timeline.faults()[0];
+        let waits = [
+            phase.record_wait_us,
+            phase.offset_commit_wait_us,
+            phase.transaction_wait_us,
+        ];
+        assert_eq!(waits, [Some(30), Some(60), None]);
     }
 
     #[test]

@@ -8,7 +8,7 @@
 //!   may start with any sequence if its state may have expired (PID-5). But its first batch may just have failed with a
 //!   retriable error while later batches were in flight. The later batches must not overtake the retry. So during a 5 s
 //!   window, that producer's batches with a sequence above 0 get a retriable error. The window starts at an election,
-//!   or when the partition refuses any batch for too few in-sync replicas or a full disk.
+//!   or when the partition refuses any batch for too few in-sync replicas, a full disk or a stranded leader.
 //! - ADM-5: in the same 5 s window, a batch that leaves a gap in the sequence numbers also gets a retriable error.
 //!   OUT_OF_ORDER_SEQUENCE_NUMBER would make librdkafka start a new producer epoch for all its partitions. librdkafka
 //!   would then write the unacknowledged batches of other partitions a second time.

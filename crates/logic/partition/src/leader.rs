@@ -30,8 +30,7 @@ use crate::isr::Isr;
 #[must_use]
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LeaderEffects {
-    /// The new high watermark, if it advanced. The broker completes the requests that wait for this offset, and sends
-    /// the new value to the followers.
+    /// The new high watermark, if it advanced. The broker completes the waiting requests, and informs the followers.
     pub high_watermark: Option<Offset>,
     /// An ISR change to send to the controller.
     pub isr_proposal: Option<IsrProposal>,
@@ -491,9 +490,10 @@ impl ReplicaProgress {
 
 #[path = "leader_full_members.rs"]
 mod full_members;
-
 #[path = "leader_idle.rs"]
 mod idle;
+#[path = "leader_unreachable.rs"]
+mod unreachable;
 
 #[cfg(test)]
 #[path = "leader_tests.rs"]

@@ -79,6 +79,27 @@ fn the_high_watermark_waits_for_every_member_of_the_isr() {
 }
 
 #[test]
+fn an_unreachable_member_leaves_only_if_it_is_awaited_and_min_isr_members_stay() {
+    let (two, three) = (BrokerId(2), BrokerId(3));
+    let nothing = LeaderEffects::default();
+    assert_eq!(leader(&[1, 2], 1).leave_unreachable_behind(&[two], &everyone), nothing);
+    let mut state = leader(&[1, 2, 3], 2);
+    assert_eq!(state.leave_unreachable_behind(&[two, three], &everyone), nothing);
+    let _ = state
+        .on_follow(&follow(2, 1, 10, 2), &log(10), &everyone, TimestampMs(1))
+        .unwrap();
+    assert_eq!(state.awaited().collect::<Vec<_>>(), [three]);
+    assert_eq!(state.leave_unreachable_behind(&[two], &everyone), nothing);
+    assert_eq!(state.leave_unreachable_behind(&[three], &nobody), nothing);
+
+    let effects = state.leave_unreachable_behind(&[three], &everyone);
+    let stay = [(BrokerId(1), BrokerEpoch(10)), (two, BrokerEpoch(20))];
+    assert_eq!(effects.isr_proposal.unwrap().new_isr, stay);
+    assert_eq!(state.high_watermark(), Offset(8), "the change isn't committed yet");
+    assert_eq!(state.leave_unreachable_behind(&[three], &everyone), nothing);
+}
+
+#[test]
 fn an_acknowledgement_of_another_follow_changes_nothing() {
     let mut state = leader(&[1, 2], 1);
     let _ = state

@@ -123,10 +123,10 @@ impl ClusterBuilder {
         self
     }
 
-    /// Starts the nodes and waits until all brokers are registered.
+    /// Starts the nodes and waits until all brokers are ready.
     ///
     /// # Errors
-    /// There is no binary, a node has exited, or not all brokers were registered within a minute. The message
+    /// There is no binary, a node has exited, or not all brokers were ready within a minute. The message
     /// contains the ends of the nodes' logs.
     pub fn start(&self) -> anyhow::Result<Cluster> {
         let binary = self.binary.clone().map_or_else(klamm_binary, Ok)?;

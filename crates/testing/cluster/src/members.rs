@@ -180,17 +180,23 @@ impl Cluster {
             .try_for_each(Node::start)
     }
 
-    /// Waits until `count` brokers are registered. All started nodes must keep running.
+    /// Waits until `count` brokers are listed in the metadata, and each of them is ready. Metadata lists a stopped
+    /// broker for a while, so only its own answer shows that it is back. All started nodes must keep running.
     ///
     /// # Errors
     /// Some brokers are missing after `seconds`, or a node has exited.
     pub fn wait_for_brokers(&mut self, count: usize, seconds: u64) -> anyhow::Result<()> {
-        let wait = wait_until(&format!("{count} brokers in the metadata"), seconds, || {
+        let wait = wait_until(&format!("{count} ready brokers in the metadata"), seconds, || {
             if let Some(ended) = self.ended_by_itself() {
                 return Ok(Some(Err(ended)));
             }
-            let brokers = self.metadata(None)?.brokers().len();
-            Ok((brokers == count).then_some(Ok(())))
+            let metadata = self.metadata(None)?;
+            let brokers = metadata.brokers();
+            ensure!(brokers.len() == count, "{} are listed", brokers.len());
+            for broker in brokers {
+                self.node(broker.id())?.ensure_ready()?;
+            }
+            Ok(Some(Ok(())))
         })?;
         wait.map_err(|ended| anyhow::anyhow!("{ended}"))
     }

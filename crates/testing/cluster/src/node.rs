@@ -184,10 +184,14 @@ impl Node {
     /// It isn't ready after `seconds`. The message contains the node's reasons.
     pub fn wait_until_ready(&self, seconds: u64) -> anyhow::Result<()> {
         wait_until(&format!("node {} to be ready", self.id), seconds, || {
-            let (status, body) = self.http_get("readyz")?;
-            ensure!(status == 200, "{body}");
-            Ok(Some(()))
+            self.ensure_ready().map(Some)
         })
+    }
+
+    pub(crate) fn ensure_ready(&self) -> anyhow::Result<()> {
+        let (status, body) = self.http_get("readyz").with_context(|| format!("node {}", self.id))?;
+        ensure!(status == 200, "node {}: {body}", self.id);
+        Ok(())
     }
 
     /// Waits until the process exits by itself. Returns its exit status.

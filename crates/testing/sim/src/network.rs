@@ -295,6 +295,7 @@ impl Network for SimNetwork {
         &self,
         to: &PeerAddress,
         _lane: Lane,
+        _fetcher: usize,
         deadline: Duration,
     ) -> Result<Link<FollowerToLeader, LeaderToFollower>, NetworkError> {
         let port = to.port;

@@ -236,6 +236,7 @@ fn server_config(boot: &Boot) -> Result<ServerConfig, String> {
          log.dirs=/data\n\
          default.replication.factor=3\n\
          min.insync.replicas=2\n\
+         num.replica.fetchers=2\n\
          replica.lag.time.max.ms=3000\n\
          leader.imbalance.check.interval.seconds=2\n\
          replica.high.watermark.checkpoint.interval.ms=700\n\

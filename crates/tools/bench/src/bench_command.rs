@@ -8,6 +8,7 @@ use super::consume::ConsumeArgs;
 use super::end_to_end::EndToEndArgs;
 use super::fan_out::FanOutArgs;
 use super::latency::LatencyArgs;
+use super::machine::MachineArgs;
 use super::produce::ProduceArgs;
 use super::queue::QueueArgs;
 use super::topics::TopicsArgs;
@@ -34,6 +35,8 @@ pub enum BenchCommand {
     Transactions(TransactionsArgs),
     /// Measure acknowledged records per second, while the members of a share group empty a topic.
     Queue(QueueArgs),
+    /// Measure this machine's limit without a cluster, copying batches over loopback, into files and back.
+    Machine(MachineArgs),
 }
 
 impl BenchCommand {
@@ -49,6 +52,7 @@ impl BenchCommand {
             Self::Topics(args) => args.run(),
             Self::Transactions(args) => args.run(),
             Self::Queue(args) => args.run(),
+            Self::Machine(args) => args.run(),
         }
     }
 }

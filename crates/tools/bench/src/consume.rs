@@ -13,6 +13,7 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Message as _;
 use serde::Serialize;
 
+use super::batches::fetch_and_discard;
 use super::produce::{PARTITIONS, SIZE, write_records};
 use super::reader::{Begin, POLL, assign, limits, reader};
 use super::target::{Session, Subject, Target};
@@ -40,6 +41,10 @@ pub struct ConsumeArgs {
     /// End after this number of consumed records [default: at the end of the topic]
     #[arg(short = 'n', long, value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
+    /// Find the brokers' limit: discard fetched batches without decoding their records. Whole batches are counted, also
+    /// aborted ones, and with their compressed size
+    #[arg(long)]
+    discard: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -49,8 +54,9 @@ pub struct ConsumeArgs {
 struct Consumed {
     #[serde(flatten)]
     subject: Subject,
+    discard: bool,
     interrupted: bool,
-    /// The total size of the consumed keys and values, in bytes.
+    /// The total size of the consumed keys and values in bytes, or with `--discard` of the batches.
     bytes: u64,
     #[serde(flatten)]
     throughput: Throughput,
@@ -64,10 +70,16 @@ impl ConsumeArgs {
             write_records(&mut session, self.records, self.size, &settings)?;
         }
         let consumer = reader(&session)?;
-        let (bytes, throughput) = self.read(&mut session, &consumer)?;
+        let (bytes, throughput) = if self.discard {
+            let limits = limits(&consumer, &session)?;
+            fetch_and_discard(&mut session, limits, self.count)?
+        } else {
+            self.read(&mut session, &consumer)?
+        };
         drop(consumer);
         let result = Consumed {
             subject: session.topic.subject("consume"),
+            discard: self.discard,
             interrupted: session.stop.requested(),
             bytes,
             throughput,

@@ -2,6 +2,7 @@
 //!
 //! * `produce`, `consume`, `latency`, `end_to_end`, `fan_out`, `connections`, `topics`, `transactions`, `queue`: one
 //!   benchmark each, with its options and its result.
+//! * `batches`: produce and consume without work for each record. `machine`: the same copies without a broker.
 //! * `target`: the shared options and the topic. Unless a topic is named, it is created for the run and deleted
 //!   afterwards.
 //! * `sender`: the producer and its delivery reports. `reader`: the consumer. `payloads`: the records.
@@ -9,6 +10,7 @@
 //!
 //! The measurement starts once the client is connected to every leader, so the client's startup time isn't measured.
 
+mod batches;
 mod bench_command;
 mod connections;
 mod consume;
@@ -17,6 +19,7 @@ mod enough;
 mod fan_out;
 mod latencies;
 mod latency;
+mod machine;
 mod payloads;
 mod produce;
 mod queue;

@@ -10,8 +10,9 @@ use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
 
+use super::batches::{PreparedBatch, send_prepared};
 use super::enough::EndConditions;
-use super::latencies::Percentiles;
+use super::latencies::{Latencies, Percentiles};
 use super::payloads::Payloads;
 use super::sender::Sender;
 use super::target::{Session, Subject, Target};
@@ -21,6 +22,8 @@ use super::throughput::Throughput;
 pub(super) const PARTITIONS: u32 = 12;
 /// The default size of a record.
 pub(super) const SIZE: u32 = 1024;
+/// The default size of a prepared batch.
+pub(super) const BATCH_SIZE: &str = "256KB";
 /// The number of records between two progress updates.
 const SHOW_EVERY: u64 = 1_024;
 /// The number of records between two reads of the clock. Reading the clock for each record would take a tenth of the
@@ -45,6 +48,17 @@ pub struct ProduceArgs {
     /// broker
     #[arg(long)]
     idempotence: bool,
+    /// Find the brokers' limit: encode and compress one batch, and send it again and again without librdkafka. Each
+    /// connection has five requests in flight, and --count is rounded up to whole batches
+    #[arg(long, conflicts_with_all = ["linger", "idempotence"])]
+    prepared: bool,
+    /// Size of the prepared batch before compression
+    #[arg(long, value_name = "SIZE", requires = "prepared", default_value = BATCH_SIZE)]
+    #[arg(value_parser = parse_record_size::<1, 1_000_000>)]
+    batch_size: u32,
+    /// Number of connections to each leader for prepared batches; at most one for each partition
+    #[arg(long, requires = "prepared", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
+    connections: u8,
     #[command(flatten)]
     target: Target,
 }
@@ -58,12 +72,21 @@ struct Produced {
     codec: String,
     linger_ms: u32,
     idempotence: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    prepared_batch: Option<BatchSize>,
     interrupted: bool,
     failed: u64,
     #[serde(flatten)]
     throughput: Throughput,
     /// The time from sending a record to its acknowledgement, including the wait in the client's queue.
     latency_ms: Option<Percentiles>,
+}
+
+#[derive(Debug, Serialize)]
+struct BatchSize {
+    records: u64,
+    /// The size after compression.
+    bytes: usize,
 }
 
 impl ProduceArgs {
@@ -78,25 +101,57 @@ impl ProduceArgs {
         let sender = Sender::new(&session, &settings)?;
         let mut payloads = Payloads::new(self.size as usize);
         sender.write_to_each(session.partitions()?, payloads.next(), &session.stop, |_| {})?;
+        if self.prepared {
+            drop(sender);
+            return self.run_prepared(&mut session);
+        }
         let began = sender.start_clock();
         fill(&mut session, &sender, &mut payloads, began, |sent, elapsed| {
             self.enough.done(sent, elapsed)
         })?;
         let delivered = sender.delivered(began);
-        let records = delivered.latencies.count();
         let result = Produced {
+            failed: delivered.failed,
+            ..self.result(
+                &session,
+                delivered.latencies.count(),
+                &delivered.latencies,
+                delivered.took,
+            )
+        };
+        self.target.output.write(&result, render)?;
+        delivered.check(&session.topic.name)
+    }
+
+    fn run_prepared(&self, session: &mut Session) -> Result<()> {
+        let batch = PreparedBatch::new(self.batch_size, self.size, &self.codec)?;
+        let size = BatchSize {
+            records: batch.records,
+            bytes: batch.bytes.len(),
+        };
+        let (latencies, took) = send_prepared(session, batch, self.connections.into(), self.enough)?;
+        let records = latencies.count() * size.records;
+        let result = Produced {
+            prepared_batch: Some(size),
+            linger_ms: 0,
+            ..self.result(session, records, &latencies, took)
+        };
+        self.target.output.write(&result, render)
+    }
+
+    fn result(&self, session: &Session, records: u64, latencies: &Latencies, took: Duration) -> Produced {
+        Produced {
             subject: session.topic.subject("produce"),
             record_bytes: self.size,
             codec: self.codec.clone(),
             linger_ms: self.linger,
             idempotence: self.idempotence,
+            prepared_batch: None,
             interrupted: session.stop.requested(),
-            failed: delivered.failed,
-            throughput: Throughput::of(records, records * u64::from(self.size), delivered.took),
-            latency_ms: delivered.latencies.percentiles(),
-        };
-        self.target.output.write(&result, render)?;
-        delivered.check(&session.topic.name)
+            failed: 0,
+            throughput: Throughput::of(records, records * u64::from(self.size), took),
+            latency_ms: latencies.percentiles(),
+        }
     }
 }
 

@@ -67,3 +67,55 @@ impl Clock {
         fs::read_to_string(format!("/proc/{pid}/maps")).is_ok_and(|maps| maps.contains(&*library))
     }
 }
+
+/// The shared memory and the semaphore that libfaketime creates for a process. A killed process doesn't remove them, so
+/// dropping this value does. Drop it as soon as the process is gone, because a later process can get the same id.
+#[derive(Debug)]
+pub(crate) struct ClockFiles([PathBuf; 2]);
+
+impl ClockFiles {
+    pub(crate) fn of(pid: u32) -> Self {
+        Self(["faketime_shm", "sem.faketime_sem"].map(|name| format!("/dev/shm/{name}_{pid}").into()))
+    }
+}
+
+impl Drop for ClockFiles {
+    fn drop(&mut self) {
+        for path in &self.0 {
+            // After an orderly exit, the files are already gone.
+            let _ = fs::remove_file(path);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read as _;
+    use std::process::{Command, Stdio};
+
+    use super::*;
+
+    #[test]
+    fn a_killed_process_leaves_nothing_in_shared_memory() {
+        let folder = tempfile::tempdir().unwrap();
+        let Ok(clock) = Clock::create(folder.path(), 1) else {
+            assert!(std::env::var_os("KLAMM_REQUIRE_FAULTS").is_none(), "no libfaketime");
+            return;
+        };
+        let mut command = Command::new("yes");
+        command.envs(clock.environment()).stdout(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        let files = ClockFiles::of(child.id());
+        // The library has started before the program writes.
+        child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+        assert!(clock.is_used_by(child.id()));
+        child.kill().unwrap();
+        child.wait().unwrap();
+        drop(files);
+        let suffix = format!("_{}", child.id());
+        for entry in fs::read_dir("/dev/shm").unwrap() {
+            let name = entry.unwrap().file_name().to_string_lossy().into_owned();
+            assert!(!(name.contains("faketime") && name.ends_with(&suffix)), "{name}");
+        }
+    }
+}

@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::Context;
 use rustix::process::Signal;
 
-use super::clock::Clock;
+use super::clock::{Clock, ClockFiles};
 use super::disks::{Directories, NodeDisks};
 use super::layout::{Layout, NodePlace};
 use super::server_process::ServerProcess;
@@ -65,6 +65,8 @@ pub struct NodeProcess {
     disks: Option<NodeDisks>,
     clock: Option<Clock>,
     process: ServerProcess,
+    /// Declared after `process`, so that the files are removed after the process is killed.
+    clock_files: Option<ClockFiles>,
     /// The binary for the node's first start. With `None`, the node runs the current process's executable.
     other_binary: Option<PathBuf>,
     swaps: u32,
@@ -131,6 +133,7 @@ impl NodeProcess {
             disks,
             clock,
             process: ServerProcess::new(format!("node {id}")),
+            clock_files: None,
             other_binary: options.other_binary.clone(),
             swaps: 0,
             trail: options.trail.clone(),
@@ -179,12 +182,17 @@ impl NodeProcess {
         // cleanly.
         command.process_group(0);
         self.process.start(&mut command, &self.log)?;
+        if self.clock.is_some() {
+            self.clock_files = self.process.pid().map(ClockFiles::of);
+        }
         self.process.pid().map_or(Ok(()), |pid| self.trail.note_process(pid))
     }
 
     /// Sends SIGKILL and waits until the process is gone.
     pub fn kill(&mut self) -> anyhow::Result<()> {
-        self.process.kill()
+        self.process.kill()?;
+        drop(self.clock_files.take());
+        Ok(())
     }
 
     /// Simulates a power cut: kills the process, even if it is paused with SIGSTOP, and discards the unsynced data on
@@ -277,7 +285,11 @@ impl NodeProcess {
 
     /// The exit status, if the process has exited.
     pub fn ended(&mut self) -> anyhow::Result<Option<ExitStatus>> {
-        self.process.exited()
+        let status = self.process.exited()?;
+        if status.is_some() {
+            drop(self.clock_files.take());
+        }
+        Ok(status)
     }
 
     /// Whether the process was started, and the caller has neither killed it nor collected its exit status since.

@@ -23,6 +23,7 @@ mod chaos;
 mod chaos_args;
 mod closing;
 mod consumers;
+mod fault_summary;
 mod final_reader;
 mod group_members;
 mod history_file;

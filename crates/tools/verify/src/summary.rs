@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use admin::output::{or_dash, table};
 use admin::progress::thousands;
-use history::{Gap, Move, Phase, Property, Timeline, Totals, Violations};
+use history::{Move, Property, Timeline, Totals, Violations};
 use serde::Serialize;
 
+use super::fault_summary::{FaultSummary, KindSummary, by_kind, fault, render_faults};
 use super::recorder::Recorded;
 
 /// The name of the file in the folder of `--out`.
@@ -83,37 +83,6 @@ pub(super) struct LatencySummary {
     pub(super) p99: f64,
     pub(super) p999: f64,
     pub(super) max: f64,
-}
-
-/// The results for all faults of a kind.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct KindSummary {
-    pub(super) kind: String,
-    pub(super) faults: usize,
-    /// The longest time, over these faults, from the end of a fault until all replicas were in sync.
-    pub(super) whole_after_s: Option<f64>,
-    /// The median, over these faults, of each fault's longest time without an acknowledgement.
-    pub(super) median_gap_ms: f64,
-    pub(super) longest_gap_ms: f64,
-}
-
-/// The results for one fault.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct FaultSummary {
-    pub(super) fault: u32,
-    pub(super) name: String,
-    pub(super) kinds: Vec<String>,
-    pub(super) began_s: f64,
-    /// The time between the start of the fault and its end.
-    pub(super) lasted_s: Option<f64>,
-    /// The time between the end of the fault and all replicas being in sync.
-    pub(super) whole_after_s: Option<f64>,
-    /// The longest period without an acknowledgement, among the periods that overlap the fault. `gap_partition` is the
-    /// partition in which it occurred.
-    pub(super) gap_ms: f64,
-    pub(super) gap_partition: Option<u32>,
 }
 
 /// The results for one step of the cutover.
@@ -222,7 +191,7 @@ impl Summary {
         lines.extend(self.cutover_lines());
         if !self.faults.is_empty() {
             lines.push(String::new());
-            lines.push(self.render_faults());
+            lines.push(render_faults(&self.faults, &self.kinds));
         }
         lines.push(String::new());
         for property in &self.properties {
@@ -303,55 +272,6 @@ impl Summary {
         };
         self.cutover.iter().map(line).collect()
     }
-
-    fn render_faults(&self) -> String {
-        let number = |value: Option<f64>| or_dash(value.map(|value| format!("{value:.1}")));
-        let rows = self.faults.iter().map(|fault| {
-            [
-                fault.fault.to_string(),
-                format!("{:.1}", fault.began_s),
-                fault.name.clone(),
-                number(fault.whole_after_s),
-                format!("{:.0}", fault.gap_ms),
-            ]
-        });
-        let faults = table(&["fault", "at s", "what", "recovered after s", "longest gap ms"], rows);
-        let rows = self.kinds.iter().map(|kind| {
-            [
-                kind.kind.clone(),
-                kind.faults.to_string(),
-                number(kind.whole_after_s),
-                format!("{:.0}", kind.median_gap_ms),
-                format!("{:.0}", kind.longest_gap_ms),
-            ]
-        });
-        let kinds = table(
-            &[
-                "kind",
-                "faults",
-                "recovered after s, at most",
-                "median gap ms",
-                "longest gap ms",
-            ],
-            rows,
-        );
-        format!("{faults}\n\n{kinds}")
-    }
-}
-
-fn fault(timeline: &Timeline, phase: &Phase) -> FaultSummary {
-    let gap: Option<Gap> = timeline.gap_of(phase);
-    let since = |from: u64, to: Option<u64>| to.map(|to| to.saturating_sub(from) as f64 / 1e6);
-    FaultSummary {
-        fault: phase.fault,
-        name: phase.name.clone(),
-        kinds: phase.kinds.clone(),
-        began_s: phase.began_us as f64 / 1e6,
-        lasted_s: since(phase.began_us, phase.ended_us),
-        whole_after_s: phase.ended_us.and_then(|ended| since(ended, phase.whole_us)),
-        gap_ms: gap.map_or(0.0, |gap| ms(gap.us())),
-        gap_partition: gap.map(|gap| gap.partition),
-    }
 }
 
 fn moved(timeline: &Timeline, step: &Move) -> MoveSummary {
@@ -362,27 +282,6 @@ fn moved(timeline: &Timeline, step: &Move) -> MoveSummary {
         lasted_s: step.ended_us.saturating_sub(step.began_us) as f64 / 1e6,
         gap_ms: gap.map_or(0.0, |gap| ms(gap.us())),
     }
-}
-
-fn by_kind(faults: &[FaultSummary]) -> Vec<KindSummary> {
-    let mut kinds: BTreeMap<&str, Vec<&FaultSummary>> = BTreeMap::new();
-    for fault in faults {
-        for kind in &fault.kinds {
-            kinds.entry(kind).or_default().push(fault);
-        }
-    }
-    let summary = |(kind, faults): (&str, Vec<&FaultSummary>)| {
-        let mut gaps: Vec<f64> = faults.iter().map(|fault| fault.gap_ms).collect();
-        gaps.sort_by(f64::total_cmp);
-        KindSummary {
-            kind: kind.to_owned(),
-            faults: faults.len(),
-            whole_after_s: faults.iter().filter_map(|fault| fault.whole_after_s).reduce(f64::max),
-            median_gap_ms: gaps.get(gaps.len() / 2).copied().unwrap_or(0.0),
-            longest_gap_ms: gaps.last().copied().unwrap_or(0.0),
-        }
-    };
-    kinds.into_iter().map(summary).collect()
 }
 
 fn verdict(violations: &Violations, totals: &Totals) -> String {
@@ -404,6 +303,6 @@ fn verdict(violations: &Violations, totals: &Totals) -> String {
     format!("FAILED: {}", broken.join(", "))
 }
 
-fn ms(us: u64) -> f64 {
+pub(super) fn ms(us: u64) -> f64 {
     us as f64 / 1e3
 }

@@ -28,6 +28,10 @@ pub(crate) enum ApiFault {
     /// (Kafka: `closeConnection`).
     #[error("a produce request with acks=0 failed: {0}")]
     UnacknowledgedFailure(String),
+    /// A stranded leader has sent the client away, and its metadata would send the client back (STALL-1). Without this
+    /// connection, the client asks another broker.
+    #[error("this broker reaches neither its followers nor an active controller, so the client must ask another one")]
+    Stranded,
 }
 
 pub(crate) fn decode<T: Request>(header: &RequestHeader, body: Bytes) -> Result<T, ApiFault> {

@@ -22,7 +22,6 @@ mod access;
 mod audit_log;
 mod controller_call;
 mod exchange;
-mod internal_topics;
 mod state;
 mod table;
 
@@ -37,6 +36,6 @@ pub(crate) mod secured_fixture;
 
 pub(crate) use exchange::{ApiFault, Handled, Handling};
 pub(crate) use groups::find_coordinator::ensure_offsets_topic;
-pub(crate) use internal_topics::is_internal;
+pub(crate) use replicas::is_internal;
 pub use state::ApiState;
 pub(crate) use table::{api_name, dispatch};

@@ -241,6 +241,17 @@ mod tests {
     }
 
     #[test]
+    fn the_manual_lists_each_api_with_its_versions() {
+        let page = std::fs::read_to_string("../../../docs/compatibility.md").unwrap();
+        let (_, section) = page.split_once("## APIs").unwrap();
+        let listed: Vec<_> = section.lines().filter(|line| line.starts_with('|')).skip(2).collect();
+        let expected: Vec<_> = served()
+            .map(|ServedApi { key, min, max }| format!("| {key} | {} | {min} | {max} |", api_name(key)))
+            .collect();
+        assert_eq!(listed, expected);
+    }
+
+    #[test]
     fn what_is_not_served_is_told_apart() {
         assert!(admit(ApiKey::Produce as i16, 3).is_ok());
         assert_eq!(

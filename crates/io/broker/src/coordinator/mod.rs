@@ -2,7 +2,7 @@
 //! coordinator's state for one such partition is called a shard.
 //!
 //! ```text
-//! apis/… → GroupCoordinator → CoordinatorRuntime (finds the shard) → ShardHandle (is the shard loaded?) → ShardTask
+//! apis/… → GroupCoordinator → CoordinatorRuntime (finds the shard) → ShardHandle (queues the request) → ShardTask
 //! ShardTask: decide → append to the partition → replay → hold the response until its records are committed
 //! ```
 //! - CO-1: a shard acts only in the leader epoch in which it was loaded. The shard ends when the partition's leader
@@ -11,6 +11,8 @@
 //!   decides further requests.
 //! - CO-3: every request gets one response: the shard's result, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE
 //!   at its deadline, or NOT_COORDINATOR when the leadership is over.
+//! - CO-4: requests wait for a short load in the shard's queue, which keeps their order. A request that is refused
+//!   because the load takes long has no effect.
 //!
 //! The crate `logic/coordinator` decides the requests. To add a kind of coordinator, implement `CoordinatorKind` in a
 //! new folder, as `group` does, and pass metadata images to its `CoordinatorRuntime`. A new group API needs no change
@@ -37,6 +39,6 @@ mod transaction;
 
 pub use group::GroupCoordinator;
 pub(crate) use group::{GroupRequest, ShareGroups, milliseconds};
-pub(crate) use replicas::{OFFSETS_TOPIC, SHARE_STATE_TOPIC};
+pub(crate) use replicas::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 pub(crate) use share_state::ShareCoordinator;
-pub(crate) use transaction::{TRANSACTIONS_TOPIC, TransactionCoordinator};
+pub(crate) use transaction::TransactionCoordinator;

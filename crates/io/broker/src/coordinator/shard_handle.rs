@@ -105,8 +105,8 @@ impl<Kind: CoordinatorKind> ShardHandle<Kind> {
         queue_timeout: Duration,
     ) -> Result<Response<Kind>, ErrorCode> {
         match self.state.phase() {
-            Phase::Active => {}
-            Phase::Loading => return Err(ErrorCode::CoordinatorLoadInProgress),
+            Phase::Loading if Kind::is_scrape(&request) => return Err(ErrorCode::CoordinatorLoadInProgress),
+            Phase::Loading | Phase::Active => {}
             Phase::Over => return Err(ErrorCode::NotCoordinator),
         }
         let (response, responded) = oneshot::channel();
@@ -120,10 +120,14 @@ impl<Kind: CoordinatorKind> ShardHandle<Kind> {
             Err(SendTimeoutError::Timeout(_)) => return Err(ErrorCode::CoordinatorNotAvailable),
             Err(SendTimeoutError::Closed(_)) => return Err(ErrorCode::NotCoordinator),
         }
-        // Drops the handle before waiting. The response may take as long as a rebalance, and the handle would keep the
+        // Drops the sender before waiting. The response may take as long as a rebalance, and the sender would keep the
         // shard's task alive meanwhile.
-        drop(self);
-        responded.await.map_err(|_| ErrorCode::NotCoordinator)
+        drop(self.operations);
+        responded.await.map_err(|_| match self.state.phase() {
+            // A shard that loads slowly drops its requests (CO-4).
+            Phase::Loading => ErrorCode::CoordinatorLoadInProgress,
+            Phase::Active | Phase::Over => ErrorCode::NotCoordinator,
+        })
     }
 
     /// Makes the shard remove its records about deleted topics. If the shard is still loading, it removes them once it

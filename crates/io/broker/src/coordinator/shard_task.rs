@@ -31,6 +31,9 @@ const QUEUED_OPERATIONS: usize = 1_024;
 const OPERATIONS_PER_STEP: usize = 64;
 /// Maximum tombstones in one batch. A tombstone is about 100 bytes, so the batch stays far below any size limit.
 const TOMBSTONES_PER_BATCH: usize = 4_000;
+/// Requests wait for a load until it has taken this long (CO-4). Most loads take milliseconds, while librdkafka pauses
+/// for up to 0.5 s after COORDINATOR_LOAD_IN_PROGRESS.
+const SHORT_LOAD: Duration = Duration::from_millis(500);
 /// Pause before the shard retries loading, after its log couldn't be read.
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 /// A shard that can't be loaded logs this at most once in this time.
@@ -126,7 +129,8 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         let began = Instant::now();
         let mut log_at = began;
         loop {
-            match load::<Kind>(self.partition, &*self.log, &mut self.shard).await {
+            let loading = load::<Kind>(self.partition, &*self.log, &mut self.shard);
+            match refuse_during(loading, &mut self.operations, began + SHORT_LOAD).await {
                 Ok(records) => {
                     let _pass = self.gate.pass().await;
                     self.on_loaded(records, began.elapsed());
@@ -140,7 +144,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
                         tracing::error!(topic, partition, %error, "loading the coordinator failed, retrying");
                     }
                     self.shard = self.kind.new_shard(self.leader_epoch);
-                    sleep(RELOAD_PAUSE).await;
+                    refuse_during(sleep(RELOAD_PAUSE), &mut self.operations, began).await;
                 }
             }
         }
@@ -399,5 +403,23 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             partition = self.partition.0,
             "unloaded the coordinator's state"
         );
+    }
+}
+
+/// Waits for `work`. From the time `from` on, it drops all queued operations, which refuses them.
+async fn refuse_during<T, Kind: CoordinatorKind>(
+    work: impl Future<Output = T>,
+    operations: &mut mpsc::Receiver<Operation<Kind>>,
+    from: Instant,
+) -> T {
+    let refuse = async {
+        sleep_until(from).await;
+        while operations.recv().await.is_some() {}
+        std::future::pending::<T>().await
+    };
+    tokio::select! {
+        biased;
+        output = work => output,
+        never = refuse => never,
     }
 }

@@ -10,7 +10,7 @@ use coordinator::transaction::{
 use metadata::features::{KafkaFeature, TRANSACTION_VERSION};
 use metadata::levels::Level;
 use metadata::{ImageDelta, MetadataImage};
-use replicas::{BrokerShared, ReplicaManager};
+use replicas::{BrokerShared, ReplicaManager, TRANSACTIONS_TOPIC};
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, ProducerIdAndEpoch, TopicPartition};
 
 use super::coordinator_kind::CoordinatorKind;
@@ -20,9 +20,6 @@ use super::shard_gate::ShardGate;
 use super::shard_metrics::LoadMetrics;
 use crate::metrics::TransactionMetrics;
 use crate::transactions::TransactionCalls;
-
-/// The topic that holds the transactional ids.
-pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// How long a response may wait for its `__transaction_state` record to be committed. This is long enough for a dead
 /// follower to be removed from the ISR.

@@ -15,15 +15,16 @@
 //!   Otherwise later batches would be appended before it (KAFKA-14920).
 //! - CONN-8: a client authenticates again only after all earlier requests were answered.
 
-use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::StreamExt;
 use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
 use login::Session;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{OwnedSemaphorePermit, watch};
@@ -124,6 +125,10 @@ impl Connection {
         let mut held: Option<WaitingRequest> = None;
         let mut closing: Option<End> = None;
         let mut last_active = Instant::now();
+        // Both outlive the requests, because setting either one takes a lock that all connections share.
+        let mut idle = pin!(sleep_until(last_active + self.settings.max_idle));
+        // The set polls its future only after that was woken.
+        let mut stop = FuturesUnordered::from_iter([stopped(&mut shutdown)]);
         loop {
             // The broker responds to all requests in flight before it closes the connection.
             if let Some(end) = closing.take_if(|_| in_flight.is_empty()) {
@@ -134,7 +139,7 @@ impl Connection {
             let is_appending = self.client.pending_append.try_lock().is_err();
             let may_read = open && !is_appending && held.is_none() && muted.is_none() && self.has_room(&in_flight);
             let taken = tokio::select! {
-                Some(done) = in_flight.next(), if !in_flight.is_empty() => {
+                done = in_flight.next(), if !in_flight.is_empty() => {
                     if let Err(end) = self.answer(&mut sink, done).await {
                         return end;
                     }
@@ -171,17 +176,21 @@ impl Connection {
                         continue;
                     }
                 },
-                () = sleep_until(muted.unwrap_or(last_active)), if muted.is_some() => {
+                () = async { sleep_until(muted.unwrap_or(last_active)).await }, if muted.is_some() => {
                     last_active = Instant::now();
                     continue;
                 }
                 () = async { drop(self.client.pending_append.lock().await) }, if is_appending => continue,
-                () = stopped(&mut shutdown), if open => {
+                _ = stop.next(), if open => {
                     closing = Some(End::Quiet("this node is stopping"));
                     continue;
                 }
-                () = sleep_until(last_active + self.settings.max_idle), if in_flight.is_empty() => {
-                    return End::Quiet("it was idle");
+                () = &mut idle, if in_flight.is_empty() => {
+                    if last_active.elapsed() >= self.settings.max_idle {
+                        return End::Quiet("it was idle");
+                    }
+                    idle.as_mut().reset(last_active + self.settings.max_idle);
+                    continue;
                 }
             };
             match taken {
@@ -249,17 +258,14 @@ impl Connection {
             body: frame,
             client: Arc::clone(&self.client),
         };
-        let mut work = self.dispatcher.dispatch(request);
+        let work = self.dispatcher.dispatch(request);
         let started = Started {
             api,
             started,
             bytes,
             is_fetch,
         };
-        match poll_fn(|context| Poll::Ready(work.as_mut().poll(context))).await {
-            Poll::Ready(handled) => in_flight.push_done(Done { started, handled }),
-            Poll::Pending => in_flight.push(started, work, room),
-        }
+        in_flight.start(started, work, room).await;
         Ok(())
     }
 

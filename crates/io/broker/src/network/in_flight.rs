@@ -1,8 +1,9 @@
 //! The requests in progress on one connection, in their order.
 
-use futures::StreamExt;
-use futures::future::{BoxFuture, Either, Ready, ready};
-use futures::stream::FuturesOrdered;
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::task::{Context, Poll};
+
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
@@ -28,38 +29,65 @@ pub(super) struct Done {
     pub(super) handled: Handled,
 }
 
-/// The queue of a connection's requests in progress.
+enum Progress {
+    /// The handler, and its share of the memory budget.
+    Running {
+        work: Handling,
+        _room: Option<OwnedSemaphorePermit>,
+    },
+    Finished(Handled),
+}
+
+impl Progress {
+    fn advance(&mut self, context: &mut Context<'_>) {
+        if let Self::Running { work, .. } = self
+            && let Poll::Ready(handled) = work.as_mut().poll(context)
+        {
+            *self = Self::Finished(handled);
+        }
+    }
+}
+
+/// The queue of a connection's requests in progress. It is short (CONN-3), so polling all handlers costs less than a
+/// waker for each.
 #[derive(Default)]
 pub(super) struct InFlight {
-    queue: FuturesOrdered<Either<Ready<Done>, BoxFuture<'static, Done>>>,
+    queue: VecDeque<(Started, Progress)>,
     bytes: usize,
     fetches: usize,
 }
 
 impl InFlight {
-    /// Adds a request that finished at its first poll.
-    pub(super) fn push_done(&mut self, done: Done) {
-        self.count(done.started);
-        self.queue.push_back(Either::Left(ready(done)));
-    }
-
-    /// Adds a request that isn't finished. Its share of the memory budget is freed when its handler returns.
-    pub(super) fn push(&mut self, started: Started, work: Handling, room: Option<OwnedSemaphorePermit>) {
-        self.count(started);
-        let rest = async move {
-            let handled = work.await;
-            drop(room);
-            Done { started, handled }
-        };
-        self.queue.push_back(Either::Right(Box::pin(rest)));
+    /// Adds a request, and polls its handler once. Its share of the memory budget is freed when the handler returns.
+    pub(super) async fn start(&mut self, started: Started, work: Handling, room: Option<OwnedSemaphorePermit>) {
+        let mut progress = Progress::Running { work, _room: room };
+        poll_fn(|context| {
+            progress.advance(context);
+            Poll::Ready(())
+        })
+        .await;
+        self.bytes += started.bytes;
+        self.fetches += usize::from(started.is_fetch);
+        self.queue.push_back((started, progress));
     }
 
     /// Waits for the next response in order. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Option<Done> {
-        let done = self.queue.next().await?;
-        self.bytes = self.bytes.saturating_sub(done.started.bytes);
-        self.fetches = self.fetches.saturating_sub(usize::from(done.started.is_fetch));
-        Some(done)
+    pub(super) async fn next(&mut self) -> Done {
+        poll_fn(|context| {
+            for (_, progress) in &mut self.queue {
+                progress.advance(context);
+            }
+            let first = self
+                .queue
+                .pop_front_if(|(_, progress)| matches!(progress, Progress::Finished(_)));
+            let Some((started, Progress::Finished(handled))) = first else {
+                return Poll::Pending;
+            };
+            self.bytes -= started.bytes;
+            self.fetches -= usize::from(started.is_fetch);
+            Poll::Ready(Done { started, handled })
+        })
+        .await
     }
 
     pub(super) fn len(&self) -> usize {
@@ -78,10 +106,5 @@ impl InFlight {
     /// Whether a Fetch is in progress.
     pub(super) fn has_fetch(&self) -> bool {
         self.fetches > 0
-    }
-
-    fn count(&mut self, started: Started) {
-        self.bytes += started.bytes;
-        self.fetches += usize::from(started.is_fetch);
     }
 }

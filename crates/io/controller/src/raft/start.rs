@@ -198,7 +198,8 @@ pub(super) fn check_history(log: &LogStore, snapshots: &Snapshots) -> Result<(),
     if newest < purged.index {
         return Err(QuorumError::Raft(format!(
             "the log begins after index {}, but no intact snapshot reaches that index (the newest ends at {newest}): \
-             empty the metadata log directory, so that the node joins as a new voter and copies the metadata",
+             empty the metadata log directory `__cluster_metadata-0`, so that the node joins as a new voter and \
+             copies the metadata",
             purged.index
         )));
     }

@@ -55,6 +55,7 @@ impl Network for OpenPorts {
         &self,
         to: &PeerAddress,
         _: Lane,
+        _: usize,
         _: Duration,
     ) -> Called<Link<FollowerToLeader, LeaderToFollower>> {
         nobody(to)

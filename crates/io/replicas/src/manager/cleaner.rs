@@ -16,7 +16,8 @@ use storage::{Cleaning, CleaningStep, LogError};
 use tokio::time::{Instant, sleep};
 use types::Offset;
 
-use super::{OFFSETS_TOPIC, ReplicaManager};
+use super::ReplicaManager;
+use crate::internal_topics::OFFSETS_TOPIC;
 use crate::logging::{self, Reminder};
 use crate::partition::Partition;
 use crate::replication::Throttle;

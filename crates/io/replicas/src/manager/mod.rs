@@ -24,5 +24,5 @@ mod tasks;
 mod tiered_recovery;
 
 pub use moves::FutureReplica;
-pub use replica_manager::{OFFSETS_TOPIC, ReplicaManager, SHARE_STATE_TOPIC};
+pub use replica_manager::ReplicaManager;
 pub use rescue::RescueError;

@@ -20,15 +20,11 @@ use super::creation::Settings;
 use super::moves::Moves;
 use crate::blocking::BlockingPool;
 use crate::broker_shared::BrokerShared;
+use crate::internal_topics::{OFFSETS_TOPIC, SHARE_STATE_TOPIC};
 use crate::logs::{FoundLog, LogManager};
 use crate::metadata::stored_configs::warn_of_ignored;
 use crate::partition::{Partition, PartitionSettings, resolve};
 use crate::replication::{ReplicaFetchers, Throttles};
-
-/// The topic that holds groups and their committed offsets.
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
-/// The topic that holds the state of share-partitions.
-pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
 
 /// An active segment of the offsets topic is rolled at this size, so that it can be compacted. With Kafka's default of
 /// 100 MiB, the topic's fifty partitions would occupy gigabytes, and a new coordinator would load them slowly.
@@ -259,6 +255,8 @@ impl ReplicaManager {
         self.throttles.configure(&configs);
         self.throttles.follow_moves(image, self.shared.local);
         self.cleaner.configure(&configs);
+        self.fetchers
+            .configure(&configs, self.pool().cores(), image.brokers().count());
         if !delta.topics_deleted.is_empty() {
             self.offline
                 .lock()

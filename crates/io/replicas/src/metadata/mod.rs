@@ -12,6 +12,7 @@ mod lease;
 mod peers;
 mod publisher;
 mod session;
+mod session_openings;
 mod shared_addresses;
 pub(crate) mod stored_configs;
 

@@ -8,6 +8,8 @@
 //! - PEER-1: a leader counts as *lost* for up to [`LOST_FOR`] after this broker's replication stream (connection) to it
 //!   broke or couldn't be opened. Metadata responses report its partitions as leaderless, so clients ask again after
 //!   0.1 s. If a response reported the dead leader, librdkafka would ask again only after 1 s.
+//!   A leader that had ignored a probe for [`HANGS_AFTER`] isn't lost. Its stream has timed out, so the controller has
+//!   had time to fence it. If it still leads, only the link between the two brokers is cut.
 //! - PEER-2: a fenced broker stays in the list of brokers for [`LISTED_FOR`]. If it vanished at once, librdkafka (2.10
 //!   and newer) would find the new leaders of its partitions 1 s later. A fenced broker that *hangs* (its stream is
 //!   open but silent) is removed at once, because its open connections would keep clients waiting.
@@ -76,7 +78,7 @@ pub struct Peers {
 struct Noticed {
     /// When the last probe was requested.
     asked_at: Option<Instant>,
-    /// The brokers whose replication stream broke or couldn't be opened, and since when.
+    /// The brokers whose replication stream broke or couldn't be opened, and until when they count as lost.
     lost: HashMap<BrokerId, Instant>,
     /// Fenced brokers, and since when.
     fenced: HashMap<BrokerId, Instant>,
@@ -93,6 +95,8 @@ struct Sign {
     heard: Instant,
     /// Sequence number of the newest liveness probe that the broker has answered.
     answered: u64,
+    /// When the first probe after the broker's last message was requested.
+    probed: Option<Instant>,
     /// Whether a Metadata request has timed out waiting for this broker since the broker's last message.
     in_vain: bool,
 }
@@ -101,7 +105,12 @@ impl Peers {
     /// Records that a replication stream to `broker` broke or couldn't be opened. Repeated calls keep the time of the
     /// first failure.
     pub fn on_lost(&self, broker: BrokerId) {
-        self.noticed.lock().lost.entry(broker).or_insert_with(Instant::now);
+        let mut noticed = self.noticed.lock();
+        let probed = noticed.signs.get(&broker).and_then(|sign| sign.probed);
+        let has_hung = probed.is_some_and(|probed| probed.elapsed() >= HANGS_AFTER);
+        let lost_for = if has_hung { Duration::ZERO } else { LOST_FOR };
+        noticed.lost.entry(broker).or_insert(Instant::now() + lost_for);
+        drop(noticed);
         self.note_progress();
     }
 
@@ -126,6 +135,7 @@ impl Peers {
         };
         let heard = std::mem::replace(&mut sign.heard, Instant::now());
         sign.in_vain = false;
+        sign.probed = None;
         let is_first = noticed.asked_at.is_some_and(|asked| heard < asked);
         drop(noticed);
         // Only a broker's first message after a liveness probe wakes the waiting Metadata requests.
@@ -145,6 +155,14 @@ impl Peers {
     /// A receiver that changes whenever the replication streams should send a liveness probe to their leaders.
     pub(crate) fn questions(&self) -> watch::Receiver<u64> {
         self.asked.subscribe()
+    }
+
+    fn note_probe(&self) {
+        let (mut noticed, now) = (self.noticed.lock(), Instant::now());
+        noticed.asked_at = Some(now);
+        for sign in noticed.signs.values_mut() {
+            sign.probed.get_or_insert(now);
+        }
     }
 
     fn note_progress(&self) {
@@ -178,7 +196,7 @@ impl Peers {
         if !silent(question) {
             return;
         }
-        self.noticed.lock().asked_at = Some(Instant::now());
+        self.note_probe();
         self.asked.send_modify(|count| {
             *count += 1;
             question = Some(*count);
@@ -207,7 +225,7 @@ impl Peers {
         let deadline = Instant::now() + REPLACED_WITHIN;
         let lost = || {
             let noticed = self.noticed.lock();
-            let recent = noticed.lost.iter().filter(|(_, since)| since.elapsed() < LOST_FOR);
+            let recent = noticed.lost.iter().filter(|(_, until)| Instant::now() < **until);
             let lost: Vec<BrokerId> = recent.map(|(broker, _)| *broker).collect();
             drop(noticed);
             lost.into_iter().any(&leads)
@@ -224,10 +242,12 @@ impl Peers {
             streams: 0,
             heard: now,
             answered: 0,
+            probed: None,
             in_vain: false,
         });
         sign.streams += 1;
         sign.heard = now;
+        sign.probed = None;
         sign.in_vain = false;
         drop(noticed);
         self.note_progress();
@@ -261,10 +281,7 @@ impl Peers {
     #[must_use]
     pub fn is_lost(&self, broker: BrokerId) -> bool {
         let noticed = self.noticed.lock();
-        noticed
-            .lost
-            .get(&broker)
-            .is_some_and(|since| since.elapsed() < LOST_FOR)
+        noticed.lost.get(&broker).is_some_and(|until| Instant::now() < *until)
     }
 
     /// Whether a fenced broker is still listed in Metadata (PEER-2).
@@ -440,6 +457,23 @@ mod tests {
         let began = Instant::now();
         peers.all_heard(Asker::New, began, |_| true).await;
         assert_eq!(began.elapsed(), Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_behind_a_cut_link_is_still_named_when_its_stream_times_out() {
+        for has_replied in [false, true] {
+            let peers = Peers::default();
+            peers.on_reached(PEER);
+            peers.all_heard(Asker::Known, Instant::now(), |_| true).await;
+            if has_replied {
+                peers.on_heard(PEER);
+            }
+            tokio::time::advance(HANGS_AFTER).await;
+            peers.on_lost(PEER);
+            peers.on_closed(PEER);
+            peers.on_lost(PEER);
+            assert_eq!(peers.is_lost(PEER), has_replied);
+        }
     }
 
     fn image(fenced: bool) -> MetadataImage {

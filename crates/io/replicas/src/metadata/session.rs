@@ -27,10 +27,9 @@ use super::applier::Applier;
 use super::controller_search::ControllerSearch;
 use super::lease::Renewals;
 use super::publisher::MetadataPublisher;
+use super::session_openings::SessionOpenings;
 use crate::logging;
 
-/// Timeout for connecting to a controller.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for a registration, for which the controller must commit a record to the metadata log.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for resuming a session at another controller. It is short, because that controller can answer at once.
@@ -101,11 +100,14 @@ pub struct BrokerSession {
     /// repeated.
     refused_addresses: BTreeSet<String>,
     search: ControllerSearch,
+    openings: SessionOpenings,
 }
 
 enum Ended {
     /// The stream broke or the active controller changed.
     Retry,
+    /// The controller hasn't accepted the stream yet.
+    Opening,
     /// The controller belongs to another cluster. If at least half of the controllers do, this broker has the wrong
     /// controller addresses or data, and exits.
     Stranger(String),
@@ -154,6 +156,7 @@ impl BrokerSession {
             duplicate_since: None,
             refused_addresses: BTreeSet::new(),
             search: ControllerSearch::default(),
+            openings: SessionOpenings::default(),
         }
     }
 
@@ -179,6 +182,7 @@ impl BrokerSession {
                         }
                     }
                     Ended::Retry if began.elapsed() > RETRY_PAUSE_MAX => pause = RETRY_PAUSE,
+                    Ended::Opening => pause = RETRY_PAUSE,
                     Ended::Retry => {}
                 }
             }
@@ -239,9 +243,10 @@ impl BrokerSession {
     }
 
     async fn session(&mut self, address: &PeerAddress) -> Ended {
-        let link = match self.network.session(address, OPEN_TIMEOUT).await {
-            Ok(link) => link,
-            Err(error) => {
+        let link = match self.openings.open(&self.network, address).await {
+            None => return Ended::Opening,
+            Some(Ok(link)) => link,
+            Some(Err(error)) => {
                 self.search.failed(address, error);
                 return Ended::Retry;
             }
@@ -286,6 +291,7 @@ impl BrokerSession {
             );
             return Ended::Stranger(message);
         }
+        self.openings = SessionOpenings::default();
         self.controllers.note_active(address);
         let epoch = BrokerEpoch(accepted.broker_epoch);
         self.publisher.shared().broker_epoch.store(epoch.0, Ordering::Release);

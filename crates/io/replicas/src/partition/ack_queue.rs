@@ -17,8 +17,13 @@ pub(crate) struct AckQueue {
 impl AckQueue {
     /// Marks a partition, identified by its replication session `follow`, as having a new offset to acknowledge.
     pub(crate) fn mark(&self, follow: FollowId) {
-        self.marked.lock().insert(follow);
+        self.add(follow);
         self.notify.notify_one();
+    }
+
+    /// Like [`Self::mark`], for the stream's own task. It needs no wake-up, because it drains the set after its writes.
+    pub(crate) fn add(&self, follow: FollowId) {
+        self.marked.lock().insert(follow);
     }
 
     /// Waits until a partition has a new offset to acknowledge.

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use storage::{Checkpoint, Log};
+use tokio::sync::Notify;
 use types::{Offset, TopicIdPartition};
 
 use super::partition::{Partition, Role, State};
@@ -22,6 +23,8 @@ use super::partition::{Partition, Role, State};
 pub(crate) struct Activity {
     /// The number of busy replicas of each partition. A removed replica may outlive the creation of its successor.
     busy: Mutex<BTreeMap<TopicIdPartition, u32>>,
+    /// Notified when a replica becomes busy.
+    became_busy: Notify,
     /// For each data directory and each kind of checkpoint: whether the file is outdated.
     outdated: Vec<[AtomicBool; Checkpoint::ALL.len()]>,
 }
@@ -32,6 +35,7 @@ impl Activity {
         let all = |_| Checkpoint::ALL.map(|_| AtomicBool::new(true));
         Self {
             busy: Mutex::default(),
+            became_busy: Notify::new(),
             outdated: (0..directories).map(all).collect(),
         }
     }
@@ -41,12 +45,21 @@ impl Activity {
         self.busy.lock().keys().copied().collect()
     }
 
+    /// Waits until a replica is busy. Only one task may wait.
+    pub(crate) async fn any_busy(&self) {
+        while self.busy.lock().is_empty() {
+            self.became_busy.notified().await;
+        }
+    }
+
     fn set_busy(&self, id: TopicIdPartition, is_busy: bool) {
         let mut busy = self.busy.lock();
         let count = busy.entry(id).or_default();
         *count = if is_busy { *count + 1 } else { count.saturating_sub(1) };
         if *count == 0 {
             busy.remove(&id);
+        } else {
+            self.became_busy.notify_one();
         }
     }
 

@@ -118,6 +118,12 @@ impl Partition {
         let now = self.shared.clock.now();
         let _writer = self.writer_or_offline().map_err(AppendError::Log)?;
         let mut state = self.lock();
+        // Coordinators name their epoch. They would unload their state after this refusal (STALL-1).
+        let is_produced = matches!(kind, BatchKind::Records(_)) && leader_epoch.is_none();
+        if is_produced && acks == Acks::All && self.is_stranded() {
+            state.refused_at = Some(now);
+            return Err(AppendError::NotLeader);
+        }
         let decision = state.decide_append(kind, batch, acks, leader_epoch, now);
         if let Err(AppendError::Refused(AdmissionRefusal::NotEnoughReplicas { .. })) = &decision {
             state.refused_at = Some(now);

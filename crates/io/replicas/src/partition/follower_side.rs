@@ -233,7 +233,15 @@ impl Partition {
         let is_following =
             |state: &State| matches!(&state.role, Role::Follower(follower) if follower.check_follow(follow_id).is_ok());
         match self.write_batches(&batches, now, state, is_following)? {
-            Written::Done(mut state) => state.finish_push(push, now),
+            Written::Done(mut state) => {
+                if !self.shared.rack_aware_reads {
+                    // No consumer is sent here. Cached batches would keep the stream from reusing its buffer, and use
+                    // the budget of the leaders' caches.
+                    let log_end = state.log.log_end_offset();
+                    state.log.release_tail_below(log_end);
+                }
+                state.finish_push(push, now)
+            }
             Written::Deposed => Err(PushError::NotFollower),
         }
     }

@@ -407,8 +407,7 @@ pub(super) fn bytes_from(log: &Log, offset: Offset) -> u64 {
     let log_end = log.log_end_offset();
     let mut bytes = 0_u64;
     let mut end = log_end;
-    let segments: Vec<_> = log.segments().collect();
-    for segment in segments.iter().rev() {
+    for segment in log.segments().rev() {
         let records = u64::try_from(end.0 - segment.base_offset.0).unwrap_or(0);
         if offset <= segment.base_offset {
             bytes = bytes.saturating_add(segment.size_bytes);

@@ -33,6 +33,7 @@ mod role;
 mod role_tests;
 #[cfg(test)]
 mod slow_disk_tests;
+mod stall;
 mod tiered;
 mod tiered_recovery;
 mod tiered_retention;

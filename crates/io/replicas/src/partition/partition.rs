@@ -26,6 +26,7 @@ use super::gauges::{ReplicaGauges, SharedGauges, StateGuard};
 use super::leader_side::FollowSlot;
 use super::partition_settings::PartitionSettings;
 use super::progress::FollowProgress;
+use super::stall::StallMark;
 use super::tiered::TierState;
 use super::wakes::{Waiter, Wakes};
 use crate::broker_shared::BrokerShared;
@@ -91,6 +92,8 @@ pub struct Partition {
     pub(super) turn: AtomicU64,
     /// The log can't be compacted, so the cleaner skips it.
     pub(super) uncleanable: AtomicBool,
+    /// Whether the followers are gone (STALL-1).
+    pub(super) stall: StallMark,
     /// The last compaction pass failed for lack of disk space.
     pub(super) cleaning_wants_room: AtomicBool,
     /// Notified on the leader when a follower's log start offset or the set of replicas changes.
@@ -259,6 +262,7 @@ impl Partition {
             behind: AtomicBool::new(false),
             turn: AtomicU64::new(0),
             uncleanable: AtomicBool::new(false),
+            stall: StallMark::default(),
             cleaning_wants_room: AtomicBool::new(false),
             log_starts: Notify::new(),
             removed: AtomicBool::new(false),

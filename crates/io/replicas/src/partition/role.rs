@@ -86,6 +86,9 @@ impl Partition {
                 RoleChange::Follows { unchanged, .. } => !unchanged,
                 RoleChange::Leaderless => false,
             };
+            if anew {
+                self.stall.on_new_role();
+            }
             // A new leader or follower schedules an fsync if the topic's flush settings require one. After a restart,
             // the log counts as synced only up to its last checkpoint. Without this fsync, the high watermark would
             // wait for the next periodic fsync.

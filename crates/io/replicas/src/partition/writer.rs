@@ -11,6 +11,7 @@
 //! its tasks to another thread (`block_in_place`), and so does every thread while the disk is slow. Otherwise reads and
 //! heartbeats would wait for the disk.
 
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
@@ -22,13 +23,13 @@ use types::TimestampMs;
 
 use super::gauges::StateGuard;
 use super::partition::{Partition, State};
+use crate::blocking::CORES;
 
 /// How often a wait for the writer lock checks whether the directory is offline.
 const PATIENCE: Duration = Duration::from_millis(100);
 /// Maximum number of async runtime threads that may be blocked in log writes at once. The runtime must have more
-/// threads than that.
-pub const REACTOR_WRITES: usize = 2;
-
+/// threads than that. It grows with the cores, because writes take a large share of a busy broker's time.
+pub static REACTOR_WRITES: LazyLock<usize> = LazyLock::new(|| (*CORES / 2).max(2));
 /// A write that takes longer than this marks the disk as slow. Even a large batch reaches the page cache in a tenth of
 /// this time.
 const SLOW: Duration = Duration::from_millis(5);
@@ -63,7 +64,7 @@ pub(super) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
 /// Writes an append's bytes (WRITER-3). Up to `REACTOR_WRITES` concurrent writers block their runtime thread, because
 /// `block_in_place` costs more than an ordinary write.
 fn write(pending: &PendingAppend, writing: &AtomicUsize, health: &DirectoryHealth) -> Result<(), LogError> {
-    let few = writing.fetch_add(1, Ordering::AcqRel) < REACTOR_WRITES;
+    let few = writing.fetch_add(1, Ordering::AcqRel) < *REACTOR_WRITES;
     let began = Instant::now();
     let written = if few && !health.is_slow() {
         pending.write()

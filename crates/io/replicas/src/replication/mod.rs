@@ -1,6 +1,6 @@
 //! Replication streams between brokers. They replace the Fetch requests of Kafka's followers.
 //!
-//! For each of its data directories, a follower's broker opens two streams to each leader's broker (`follower_side`).
+//! For each data directory and fetcher, a follower's broker opens two streams to each leader's broker (`follower_side`).
 //! The two streams are called lanes. The *tail* lane carries partitions that are nearly caught up, and the *catch-up*
 //! lane carries the others. The leader's broker serves both (`leader_side`). Each partition on a stream has a *follow*:
 //! a request for all records from an offset on. The leader pushes these records, and the follower acknowledges them.
@@ -18,5 +18,6 @@ mod move_throttle;
 mod throttle;
 
 pub use follower_side::ReplicaFetchers;
-pub use leader_side::{ReplicationServer, report_isr_changes};
+pub(crate) use leader_side::FollowerSigns;
+pub use leader_side::{ReplicationServer, StallWatch, report_isr_changes};
 pub(crate) use throttle::{Throttle, Throttles};

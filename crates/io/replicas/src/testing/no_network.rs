@@ -67,6 +67,7 @@ impl Network for NoNetwork {
         &self,
         to: &PeerAddress,
         _: Lane,
+        _: usize,
         _: Duration,
     ) -> Result<Link<FollowerToLeader, LeaderToFollower>, NetworkError> {
         nobody(to)

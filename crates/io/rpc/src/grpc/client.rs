@@ -39,14 +39,14 @@ enum Purpose {
     /// A broker's heartbeats and metadata. A connection runs on the runtime that opens it, so one that is shared with
     /// other calls could make heartbeats wait for the threads that serve clients.
     Session,
-    Tail,
-    CatchUp,
+    /// One lane of one fetcher.
+    Replication(Lane, usize),
     /// The calls of transactions and of share groups.
     Calls,
 }
 
-/// Maximum number of cached connections. It allows four connections to each of a thousand peers.
-const MAX_CHANNELS: usize = 4_096;
+/// Maximum number of cached connections. It allows five connections to each of a thousand peers.
+const MAX_CHANNELS: usize = 5_120;
 
 /// The connections to peers. They are opened at the first call, and again after a failure.
 #[derive(Debug, Clone, Default)]
@@ -87,7 +87,7 @@ impl GrpcNetwork {
             .keep_alive_while_idle(true);
         let login = match purpose {
             Purpose::Raft | Purpose::Control | Purpose::Session => self.to_controllers.clone(),
-            Purpose::Tail | Purpose::CatchUp | Purpose::Calls => self.to_brokers.clone(),
+            Purpose::Replication(..) | Purpose::Calls => self.to_brokers.clone(),
         };
         let channel = endpoint.connect_with_connector_lazy(Dialer {
             to: to.clone(),
@@ -219,12 +219,10 @@ impl Network for GrpcNetwork {
         &self,
         to: &PeerAddress,
         lane: Lane,
+        fetcher: usize,
         deadline: Duration,
     ) -> Result<Link<FollowerToLeader, LeaderToFollower>, NetworkError> {
-        let purpose = match lane {
-            Lane::Tail => Purpose::Tail,
-            Lane::CatchUp => Purpose::CatchUp,
-        };
+        let purpose = Purpose::Replication(lane, fetcher);
         let channel = self.channel(to, purpose)?;
         self.within(to, purpose, deadline, open_stream(channel)).await
     }
@@ -260,6 +258,11 @@ impl Network for GrpcNetwork {
         Ok(Link { tx, rx })
     }
 
+    fn forget_connections(&self, to: &PeerAddress, fetcher: usize) {
+        self.forget(to, Purpose::Replication(Lane::Tail, fetcher));
+        self.forget(to, Purpose::Replication(Lane::CatchUp, fetcher));
+    }
+
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome {
         let connect = async {
             let addresses = self.names.resolve(&to.host, to.port).await?;
@@ -270,5 +273,21 @@ impl Network for GrpcNetwork {
             Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused => DialOutcome::Refused,
             Ok(Err(_)) | Err(_) => DialOutcome::Silent,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn both_lanes_of_one_fetcher_are_forgotten() {
+        let (network, to) = (GrpcNetwork::default(), PeerAddress::new("127.0.0.1", 1));
+        for (lane, fetcher) in [(Lane::Tail, 0), (Lane::CatchUp, 0), (Lane::Tail, 1)] {
+            network.channel(&to, Purpose::Replication(lane, fetcher)).unwrap();
+        }
+        network.forget_connections(&to, 0);
+        let kept: Vec<Purpose> = network.channels.lock().keys().map(|(_, purpose)| *purpose).collect();
+        assert_eq!(kept, [Purpose::Replication(Lane::Tail, 1)]);
     }
 }

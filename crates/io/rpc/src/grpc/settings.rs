@@ -29,10 +29,10 @@ pub(super) const HEADER_LIST_BYTES: u32 = 16 << 10;
 pub(super) const PENDING_RESETS: usize = 20;
 /// A client must send the HTTP/2 preface within this time.
 pub(super) const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(5);
-/// Maximum number of connections from other nodes: four from each of a thousand nodes. Each connection can use memory
+/// Maximum number of connections from other nodes: five from each of a thousand nodes. Each connection can use memory
 /// for streams and flow-control windows. `max.connections` doesn't bound that memory, because it is meant for clients
 /// and is unlimited by default.
-pub(super) const NODE_CONNECTIONS: usize = 4_096;
+pub(super) const NODE_CONNECTIONS: usize = 5_120;
 /// The size limit for a request. Only requests with metadata log entries are large. A leader sends partition records in
 /// responses, not in requests.
 pub(super) const REQUEST_BYTES: usize = 16 << 20;

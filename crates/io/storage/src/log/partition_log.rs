@@ -176,7 +176,7 @@ impl Log {
     }
 
     /// The segments, oldest first.
-    pub fn segments(&self) -> impl Iterator<Item = SegmentInfo> + '_ {
+    pub fn segments(&self) -> impl DoubleEndedIterator<Item = SegmentInfo> + '_ {
         self.segments.infos()
     }
 

@@ -89,7 +89,7 @@ impl Segments {
         result
     }
 
-    pub(crate) fn infos(&self) -> impl Iterator<Item = SegmentInfo> + '_ {
+    pub(crate) fn infos(&self) -> impl DoubleEndedIterator<Item = SegmentInfo> + '_ {
         let closed = self.closed.iter().map(|segment| SegmentInfo {
             base_offset: segment.base_offset,
             size_bytes: segment.size_bytes,

@@ -14,8 +14,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "How often the controller checks for partitions without their preferred leader.";
     "min.insync.replicas": Int = "1", AtLeast(1); ClusterWide Acts;
         "The in-sync replicas that a write with acks=all needs.";
-    "num.replica.fetchers": Int = "1", AtLeast(1); ClusterWide Accepts;
-        "Threads with which a follower fetches from one leader. Klamm has streams for this.";
+    "num.replica.fetchers": Int = "1", AtLeast(1); ClusterWide Acts;
+        "Parallel streams from one leader. Klamm uses at least one for four cores, and at most 16, or 128 for all leaders. A change applies at a partition's next leader change.";
     "replica.fetch.backoff.ms": Int = "1000", AtLeast(0); ReadOnly Accepts;
         "The pause before a follower fetches again from a partition that failed.";
     "replica.fetch.max.bytes": Int = "1048576", AtLeast(0); ReadOnly Accepts;

@@ -155,6 +155,7 @@ impl Injector {
             fault: number,
             name: fault.name.clone(),
             kinds: fault.kinds.iter().copied().map(FaultKind::name).collect(),
+            nodes: fault.nodes.clone(),
         });
         let mut began = Instant::now();
         let (mut outcome, mut damaged) = (Ok(()), None);

@@ -10,7 +10,7 @@
 //!
 //! The addresses are reserved for tests (RFC 2544). Creating the network needs root, `ip`, `nsenter` and `iptables`.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, UdpSocket};
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
@@ -46,9 +46,7 @@ impl Network {
         let id = std::process::id();
         let network = Self {
             tag: format!("kv{id}"),
-            // Derive the subnet from the process id. 198.18.0.0/15 has 512 subnets, so concurrent tests rarely get the
-            // same one.
-            subnet: [198, 18 + u8::from(id % 2 == 1), (id / 2 % 256) as u8],
+            subnet: free_subnet(id, |address| UdpSocket::bind((address, 0)).is_ok()),
             nodes,
             trail: trail.clone(),
         };
@@ -180,6 +178,15 @@ impl Drop for Network {
     }
 }
 
+/// One of the 512 subnets of 198.18.0.0/15 in which this machine has no address yet. The search starts at the process
+/// id, so that runs which start at the same moment choose different subnets.
+fn free_subnet(process: u32, is_local: impl Fn(Ipv4Addr) -> bool) -> [u8; 3] {
+    let subnet = |number: u32| [198, 18 + u8::from(number % 2 == 1), (number / 2 % 256) as u8];
+    let mut subnets = (process..).take(512).map(subnet);
+    let free = subnets.find(|&[a, b, c]| !is_local(Ipv4Addr::new(a, b, c, OWN_HOST)));
+    free.unwrap_or(subnet(process))
+}
+
 /// The name of the bridge's port for a node.
 fn port(node: u8) -> String {
     format!("p{node}")
@@ -187,4 +194,16 @@ fn port(node: u8) -> String {
 
 fn ip(arguments: &[&str]) -> Result<()> {
     run_command(Command::new("ip").args(arguments))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_subnet_of_another_run_is_skipped() {
+        assert_eq!(free_subnet(516, |_| false), [198, 18, 2]);
+        let taken = Ipv4Addr::new(198, 18, 2, OWN_HOST);
+        assert_eq!(free_subnet(516, |address| address == taken), [198, 19, 2]);
+    }
 }

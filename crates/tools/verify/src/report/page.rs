@@ -10,6 +10,7 @@ use history::{Bucket, Timeline};
 use super::chart::{Curve, Scale, chart};
 use super::frame::escape;
 use super::gaps::gaps;
+use crate::fault_summary::WAIT_HEADINGS;
 use crate::summary::Summary;
 
 /// The name of the file in the folder of `--out`.
@@ -157,14 +158,16 @@ fn fault_table(html: &mut String, summary: &Summary) {
     if summary.faults.is_empty() {
         return;
     }
-    html.push_str(
+    let _ = writeln!(
+        html,
         "<h2>Faults</h2>\n<table>\n<tr><th>#<th>at s<th class=\"wide\">what<th>lasted s<th>recovered after s\
-         <th>longest gap ms<th>in partition</tr>\n",
+         <th>longest gap ms<th>in partition<th>{}</tr>",
+        WAIT_HEADINGS.join("<th>")
     );
     for fault in &summary.faults {
         let _ = writeln!(
             html,
-            "<tr><td>{}<td>{:.1}<td class=\"wide\">{}<td>{}<td>{}<td>{:.0}<td>{}</tr>",
+            "<tr><td>{}<td>{:.1}<td class=\"wide\">{}<td>{}<td>{}<td>{:.0}<td>{}<td>{}</tr>",
             fault.fault,
             fault.began_s,
             escape(&fault.name),
@@ -174,6 +177,7 @@ fn fault_table(html: &mut String, summary: &Summary) {
             fault
                 .gap_partition
                 .map_or_else(|| "–".to_owned(), |partition| partition.to_string()),
+            fault.waits.cells().join("<td>"),
         );
     }
     html.push_str("</table>\n");
@@ -184,20 +188,25 @@ fn kind_table(html: &mut String, summary: &Summary) {
     if summary.kinds.is_empty() {
         return;
     }
-    html.push_str(
-        "<h2>Kinds of faults</h2>\n<table>\n<tr><th class=\"wide\">kind<th>faults<th>recovered after s, at most\
-         <th>median gap ms<th>longest gap ms</tr>\n",
+    let _ = writeln!(
+        html,
+        "<h2>Kinds of faults</h2>\n<table>\n<tr><th class=\"wide\">kind<th>nodes<th>faults\
+         <th>recovered after s, at most<th>median gap ms<th>longest gap ms<th>{}</tr>",
+        WAIT_HEADINGS.join("<th>")
     );
     for kind in &summary.kinds {
-        let _ = writeln!(
-            html,
-            "<tr><td class=\"wide\">{}<td>{}<td>{}<td>{:.0}<td>{:.0}</tr>",
-            escape(&kind.kind),
-            kind.faults,
-            seconds(kind.whole_after_s),
-            kind.median_gap_ms,
-            kind.longest_gap_ms,
-        );
+        for (nodes, figures) in kind.rows() {
+            let _ = writeln!(
+                html,
+                "<tr><td class=\"wide\">{}<td>{nodes}<td>{}<td>{}<td>{:.0}<td>{:.0}<td>{}</tr>",
+                escape(&kind.kind),
+                figures.faults,
+                seconds(figures.whole_after_s),
+                figures.median_gap_ms,
+                figures.longest_gap_ms,
+                figures.waits.cells().join("<td>"),
+            );
+        }
     }
     html.push_str("</table>\n");
 }
@@ -256,6 +265,7 @@ mod tests {
                 fault: 0,
                 name,
                 kinds: vec!["kill".to_owned()],
+                nodes: vec![1],
             },
             Event::Acked {
                 records,

@@ -1,6 +1,7 @@
 //! FindCoordinator (10): the broker that leads the key's partition of `__consumer_offsets`, `__transaction_state` or
 //! `__share_group_state`. The first request creates the topic.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,8 +11,9 @@ use coordinator::share_state::SharePartitionKey;
 use metadata::MetadataImage;
 use metadata::features::serves_share_groups;
 use metadata::levels::Level;
-use tokio::time::timeout;
-use types::{ErrorCode, TopicName};
+use replicas::Asker;
+use tokio::time::{Instant, timeout};
+use types::{BrokerId, ErrorCode, PartitionIndex, TopicName};
 use wire::messages::find_coordinator_response::Coordinator;
 use wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 
@@ -67,12 +69,17 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     } else {
         std::slice::from_ref(&body.key)
     };
-    let image = if keys.iter().any(|key| permitted(key).is_ok()) {
+    let mut image = if keys.iter().any(|key| permitted(key).is_ok()) {
         image_for(&broker, kind).await
     } else {
         // A client without permission is refused here, before its request could create the coordinator's topic.
         Err(denied(ResourceType::Group))
     };
+    if let Ok((image, topic)) = &mut image {
+        let count = image.topic(topic).map_or(1, |topic| topic.partition_count());
+        let shards: BTreeSet<_> = keys.iter().map(|key| partition_for(key, count)).collect();
+        *image = image_after_failover(&broker, topic, &shards).await;
+    }
     let find = |key: &str| {
         let key = permitted(key)?;
         let (image, topic) = image.as_ref().map_err(Clone::clone)?;
@@ -92,6 +99,25 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .with_error_code(coordinator.error_code)
         .with_error_message(coordinator.error_message);
     respond(&header, &response)
+}
+
+/// Waits briefly until the leaders of `shards` have proved to be alive or were replaced, as Metadata does (PEER-3,
+/// PEER-4). Clients ask at the moment when their coordinator dies. librdkafka asks again only 0.5 s after an error, and
+/// 1 s after a response with the dead broker.
+async fn image_after_failover(
+    broker: &BrokerContext,
+    topic: &str,
+    shards: &BTreeSet<PartitionIndex>,
+) -> Arc<MetadataImage> {
+    let shared = &broker.shared;
+    let leads = |id: BrokerId| {
+        let image = shared.image.load();
+        let leader = |shard: PartitionIndex| image.topic(topic)?.partition(shard)?.leader;
+        shards.iter().any(|shard| leader(*shard) == Some(id))
+    };
+    shared.peers.all_heard(Asker::Known, Instant::now(), leads).await;
+    shared.peers.all_replaced(leads).await;
+    shared.image.load_full()
 }
 
 fn refusal(refused: ApiError) -> Coordinator {
@@ -193,4 +219,76 @@ fn coordinator_of(
         Some(coordinator)
     });
     found.ok_or_else(|| ApiError::new(ErrorCode::CoordinatorNotAvailable, "the coordinator is not available"))
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::proto::{self, MetadataRecord, PartitionChange};
+    use metadata::record::uuid_bytes;
+    use tokio::time::sleep;
+
+    use super::*;
+    use crate::apis::fixture::{LoneBroker, topic_id_of};
+
+    const PEER: BrokerId = BrokerId(2);
+    const MOMENT: Duration = Duration::from_millis(20);
+
+    /// Returns the coordinator's id, and how long the response took.
+    async fn find(lone: &LoneBroker, group: &str) -> (i32, Duration) {
+        let began = Instant::now();
+        let response = lone
+            .ask(3, &FindCoordinatorRequest::default().with_key(text(group)))
+            .await;
+        (response.node_id.0, began.elapsed())
+    }
+
+    async fn publish(lone: &LoneBroker, records: &[MetadataRecord]) {
+        let publisher = &lone.context().publisher;
+        publisher.publish(publisher.applied(), records).await.unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_notices_the_death_first_gets_the_next_coordinator() {
+        let lone = LoneBroker::with_topics(&[]).await;
+        let topic_id = uuid_bytes(topic_id_of(OFFSETS_TOPIC).0);
+        let topic = proto::Topic {
+            topic_id: topic_id.clone(),
+            name: OFFSETS_TOPIC.to_owned(),
+        };
+        let shard = proto::Partition {
+            topic_id: topic_id.clone(),
+            replicas: vec![2, 1],
+            isr: vec![2, 1],
+            leader: 2,
+            ..Default::default()
+        };
+        let election = PartitionChange {
+            topic_id,
+            leader: Some(1),
+            leader_epoch: 1,
+            partition_epoch: 1,
+            ..Default::default()
+        };
+        publish(&lone, &[topic.into(), shard.into()]).await;
+        let peers = &lone.context().shared.peers;
+        peers.on_reached(PEER);
+        let failover = async {
+            sleep(MOMENT).await;
+            peers.on_lost(PEER);
+            sleep(MOMENT).await;
+            publish(&lone, &[election.into()]).await;
+        };
+        assert_eq!(tokio::join!(find(&lone, "a"), failover).0, (1, 2 * MOMENT));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lost_coordinator_without_a_successor_delays_only_its_own_groups() {
+        let lone = LoneBroker::with_topics(&[OFFSETS_TOPIC]).await;
+        assert_eq!(find(&lone, "a").await, (PEER.0, Duration::ZERO));
+        lone.context().shared.peers.on_lost(PEER);
+        assert_eq!(find(&lone, "c").await, (1, Duration::ZERO));
+        let (coordinator, took) = find(&lone, "a").await;
+        assert_eq!(coordinator, -1);
+        assert!((MOMENT..Duration::from_secs(1)).contains(&took), "{took:?}");
+    }
 }

@@ -16,7 +16,7 @@ use wire::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, timeout, topic_name};
-use crate::apis::internal_topics::is_internal;
+use crate::apis::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// Kafka's `INVALID_LOW_WATERMARK`.

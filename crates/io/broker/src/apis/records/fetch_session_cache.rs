@@ -134,14 +134,10 @@ impl FetchSessionCache {
     /// Determines which partitions a fetch reads. For an incremental request, these are all partitions of its session,
     /// including those that the request omits.
     pub(crate) fn begin(&self, request: SessionRequest<'_>, now: Instant) -> Result<FetchContext, ErrorCode> {
-        let mut sessions = self.sessions.lock();
-        let own = sessions
-            .by_id
-            .get(&request.id)
-            .filter(|entry| entry.user == request.user);
+        let own = self.own_session(&request);
         if matches!(request.epoch, INITIAL_EPOCH | FINAL_EPOCH) {
             if own.is_some() {
-                sessions.remove(request.id);
+                self.sessions.lock().remove(request.id);
             }
             let kind = if request.epoch == FINAL_EPOCH {
                 Kind::Sessionless
@@ -156,8 +152,7 @@ impl FetchSessionCache {
                 kind,
             });
         }
-        let entry = own.ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        let shared = Arc::clone(&entry.session);
+        let shared = own.ok_or(ErrorCode::FetchSessionIdNotFound)?;
         let mut session = shared.lock();
         if session.epoch() != request.epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
@@ -168,6 +163,8 @@ impl FetchSessionCache {
         session.update(request.named, &request.forgotten);
         let partitions = session.partitions();
         drop(session);
+        // All consumers share this lock, so the work for each partition is done without it.
+        let mut sessions = self.sessions.lock();
         if partitions.is_empty() {
             sessions.remove(request.id);
             return Ok(FetchContext {
@@ -186,6 +183,16 @@ impl FetchSessionCache {
                 session: shared,
             },
         })
+    }
+
+    /// The session that the request names, if it belongs to the same user (SESSION-4).
+    fn own_session(&self, request: &SessionRequest<'_>) -> Option<Arc<Mutex<FetchSession>>> {
+        if request.id == NO_SESSION {
+            return None;
+        }
+        let sessions = self.sessions.lock();
+        let entry = sessions.by_id.get(&request.id)?;
+        (entry.user == request.user).then(|| Arc::clone(&entry.session))
     }
 
     /// Ends a fetch. Returns the session id for the response (0 for none), and removes unchanged partitions from

@@ -21,3 +21,5 @@ mod produce_outcome;
 pub(super) mod producer_ids;
 #[cfg(test)]
 mod read_committed_tests;
+#[cfg(test)]
+mod stranded_tests;

@@ -10,11 +10,11 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use access::{Operation, Resource};
 use bytes::Bytes;
-use futures::future::join_all;
 use metadata::{MetadataImage, TopicImage};
 use partition::{Acks, VerificationGuard};
 use records::{Batch, BatchError, Compression};
@@ -33,7 +33,7 @@ use super::produce_in_transaction::{FirstBatch, enlist, has_several_producers, p
 use super::produce_outcome::{ProducedPartition, Taken, Target};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, timeout, topic_id};
-use crate::apis::internal_topics::is_internal;
+use crate::apis::is_internal;
 use crate::clients::QuotaKind;
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -59,7 +59,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         mut topic_data,
         ..
     } = decode(&header, request.body)?;
-    let deadline = Instant::now() + timeout(timeout_ms).min(WAIT_MAX);
+    let arrived = Instant::now();
+    let deadline = arrived + timeout(timeout_ms).min(WAIT_MAX);
     let acks = Acks::from_wire(acks);
     let transactional_id = transactional_id.map(|id| id.to_string());
     let mut appender = BatchAppender {
@@ -111,18 +112,19 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             Some(failure) => Err(ApiFault::UnacknowledgedFailure(failure.message.clone())),
         };
     }
-    join_all(
-        topics
-            .iter_mut()
-            .flat_map(|topic| &mut topic.partitions)
-            .map(|part| part.commit(deadline)),
-    )
-    .await;
-
+    for topic in &mut topics {
+        for part in &mut topic.partitions {
+            part.commit(&broker.replicas, arrived..deadline).await;
+        }
+    }
     let mut leaders = NamedLeaders::default();
     let image = broker.shared.image.load();
     let mut name_leader = |part: &ProducedPartition| {
         let wrong = matches!(&part.outcome, Err(failure) if failure.error == ErrorCode::NotLeaderOrFollower);
+        if wrong && part.is_stranded(&broker.replicas) {
+            request.client.is_sent_away.store(true, Ordering::Relaxed);
+            return None;
+        }
         part.id
             .filter(|_| wrong && version >= CURRENT_LEADER_SINCE)
             .and_then(|id| leaders.name(&image, id, &request.client.listener))

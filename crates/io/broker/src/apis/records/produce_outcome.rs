@@ -1,8 +1,11 @@
 //! The state of one partition's batch in a Produce request, and the partition's part of the response.
 
+use std::ops::Range;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
-use replicas::{Appended, Partition};
+use replicas::{Appended, Partition, ReplicaManager};
 use tokio::time::{Instant, timeout_at};
 use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs, TopicIdPartition, TopicPartition};
 use wire::messages::produce_response::{BatchIndexAndErrorMessage, LeaderIdAndEpoch, PartitionProduceResponse};
@@ -14,6 +17,10 @@ use crate::apis::exchange::text;
 
 /// From this version on, the response lists the invalid records and their errors (KIP-467).
 pub(super) const RECORD_ERRORS_SINCE: i16 = 8;
+/// A batch that has waited this long for replication begins to check whether its leader is stranded (STALL-1).
+const FIRST_CHECK: Duration = Duration::from_millis(300);
+/// The interval of the further checks.
+const NEXT_CHECK: Duration = Duration::from_millis(100);
 
 /// One partition of the request, with the results so far.
 pub(super) struct ProducedPartition {
@@ -73,12 +80,27 @@ impl ProducedPartition {
         }
     }
 
-    /// Waits until the batch is committed, if the request has acks=all.
-    pub(super) async fn commit(&mut self, deadline: Instant) {
+    /// Whether this broker is the partition's stranded leader (STALL-1).
+    pub(super) fn is_stranded(&self, replicas: &ReplicaManager) -> bool {
+        let partition = self.id.and_then(|id| replicas.partition(id));
+        partition.is_some_and(|partition| partition.is_stranded())
+    }
+
+    /// Waits until the batch is committed, if the request has acks=all. On a stranded leader the wait times out early.
+    /// That error tells the producer that the batch may still be committed.
+    pub(super) async fn commit(&mut self, replicas: &ReplicaManager, waiting: Range<Instant>) {
         let Some(Taken::Appended(appended)) = self.taken.take() else {
             return;
         };
-        let failure = match timeout_at(deadline, appended.committed()).await {
+        let mut committed = pin!(appended.committed());
+        let (mut check, deadline) = (waiting.start + FIRST_CHECK, waiting.end);
+        let outcome = loop {
+            match timeout_at(check.min(deadline), &mut committed).await {
+                Err(_) if check < deadline && !self.is_stranded(replicas) => check = Instant::now() + NEXT_CHECK,
+                outcome => break outcome,
+            }
+        };
+        let failure = match outcome {
             Ok(Ok(())) => return,
             Ok(Err(error)) => Failure::new(error, "the leadership ended before the batch was committed"),
             Err(_) => Failure::new(ErrorCode::RequestTimedOut, "the batch was not replicated in time"),

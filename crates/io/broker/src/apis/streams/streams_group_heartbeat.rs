@@ -17,7 +17,7 @@ use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::apis::groups::group_answers::{ask, pick};
-use crate::apis::internal_topics::is_internal;
+use crate::apis::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
 use crate::coordinator::{GroupRequest, milliseconds};
 

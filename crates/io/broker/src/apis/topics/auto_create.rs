@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use types::{ErrorCode, TopicName};
 
 use crate::apis::controller_call::{ApiError, ask, error_code, mismatched};
-use crate::apis::internal_topics::is_internal;
+use crate::apis::is_internal;
 use crate::context::BrokerContext;
 use crate::coordinator::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use crate::own_topics::setting;

@@ -13,7 +13,7 @@ use wire::messages::{BrokerId, DescribeTopicPartitionsRequest, DescribeTopicPart
 
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name, wire_topic};
-use crate::apis::internal_topics::is_internal;
+use crate::apis::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// Configuration key for the maximum number of partitions in a response.

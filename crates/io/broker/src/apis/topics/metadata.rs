@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ::metadata::proto::{MutationClient, Origin};
@@ -22,8 +23,8 @@ use super::auto_create::create_topics;
 use super::metadata_cache::{BrokerStates, Format, MetadataCache};
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::controller_call::account_of;
-use crate::apis::exchange::{Handled, decode, respond, text, topic_id, topic_name, wire_topic};
-use crate::apis::internal_topics::is_internal;
+use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, topic_id, topic_name, wire_topic};
+use crate::apis::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, clients can request their authorized operations (KIP-430).
@@ -41,6 +42,9 @@ const SETTLED: Duration = Duration::from_secs(1);
 const STEPS_A_TURN: usize = 5_000;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+    if request.client.is_sent_away.swap(false, Ordering::Relaxed) && broker.shared.lease.is_over() {
+        return Err(ApiFault::Stranded);
+    }
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: MetadataRequest = decode(&header, request.body)?;

@@ -15,7 +15,7 @@ use wire::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use super::producer_call::{FENCED_SINCE, code_of};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
-use crate::apis::internal_topics::is_internal;
+use crate::apis::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, only Kafka's brokers send the request, for many transactions at once.

@@ -209,6 +209,68 @@ async fn the_next_leader_knows_every_commit_and_serves_only_when_all_are_committ
     assert_eq!(shard.committed_offset().await, Offset(9));
 }
 
+/// A shard that loads until the test commits its log. The log has a commit of offset 7.
+async fn loading_shard() -> Shard {
+    let log = Arc::<FakeLog>::default();
+    let first = Shard::start(&log);
+    first.active().await;
+    drop(first.commit(7).await);
+    log.depose();
+    first.task.await.unwrap();
+    log.elect();
+    Shard::start(&log)
+}
+
+async fn ask(shard: &Shard, request: GroupRequest) -> Result<GroupResponse, ErrorCode> {
+    let handle = shard.handle.clone();
+    handle.ask(request, Write::Records, Duration::from_secs(5)).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_wait_for_a_short_load_and_keep_their_order() {
+    let shard = loading_shard().await;
+    let replicate = async {
+        for _ in 0..2 {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            shard.log.commit_all();
+        }
+    };
+    let (first, second, scrape, ()) = futures::future::join4(
+        ask(&shard, commit(8)),
+        ask(&shard, commit(9)),
+        ask(&shard, GroupRequest::GroupProgress(())),
+        replicate,
+    )
+    .await;
+    assert_eq!([first.map(error_of), second.map(error_of)], [Ok(ErrorCode::None); 2]);
+    assert_eq!(scrape, Err(ErrorCode::CoordinatorLoadInProgress));
+    assert_eq!(shard.committed_offset().await, Offset(9));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_load_refuses_requests_and_never_applies_them() {
+    let shard = loading_shard().await;
+    let began = tokio::time::Instant::now();
+    for offset in [8, 9] {
+        assert_eq!(
+            ask(&shard, commit(offset)).await,
+            Err(ErrorCode::CoordinatorLoadInProgress)
+        );
+        assert_eq!(began.elapsed(), Duration::from_millis(500));
+    }
+    shard.log.commit_all();
+    shard.active().await;
+    assert_eq!(shard.committed_offset().await, Offset(7));
+    assert_eq!(shard.log.end(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leadership_that_ends_during_the_load_answers_the_waiting_requests() {
+    let shard = loading_shard().await;
+    let (answer, ()) = tokio::join!(ask(&shard, commit(8)), async { shard.log.depose() });
+    assert_eq!(answer, Err(ErrorCode::NotCoordinator));
+}
+
 #[tokio::test(start_paused = true)]
 async fn offsets_of_deleted_topics_are_forgotten() {
     let shard = Shard::start(&Arc::default());

@@ -54,7 +54,8 @@ impl SlotFile {
         if newest.is_none() && durable && length > SLOT_BYTES as u64 {
             return Err(invalid_data(format!(
                 "{}: both copies are damaged (offsets 0 and {SLOT_BYTES}), so this disk lost acknowledged \
-                 metadata: empty the metadata log directory, so that the node joins again as a new voter",
+                 metadata: empty the metadata log directory `__cluster_metadata-0`, so that the node joins again as a \
+                 new voter",
                 path.display()
             )));
         }

@@ -88,8 +88,8 @@ pub(super) fn load(files: &dyn FileSystem, directory: &Path, evidence: &Evidence
     })
 }
 
-const REMEDY: &str = "this disk lost acknowledged metadata: empty the metadata log directory, so that the node joins \
-                      the quorum as a new voter and copies the metadata from the others";
+const REMEDY: &str = "this disk lost acknowledged metadata: empty the metadata log directory `__cluster_metadata-0`, \
+                      so that the node joins the quorum as a new voter and copies the metadata from the others";
 
 impl Loader<'_> {
     fn damage(&self, segment: u64, offset: usize, what: &str) -> io::Error {

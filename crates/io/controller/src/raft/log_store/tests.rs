@@ -259,7 +259,9 @@ async fn a_log_that_is_shorter_than_what_was_committed_is_refused() {
     file.set_len(file.len().unwrap() - 5).unwrap();
     let error = disk.open().unwrap_err();
     assert!(
-        error.to_string().contains("empty the metadata log directory"),
+        error
+            .to_string()
+            .contains("empty the metadata log directory `__cluster_metadata-0`"),
         "{error}"
     );
 }

@@ -1,4 +1,4 @@
-//! The follower's end of one replication stream. Each log directory has two streams (lanes) to each leader broker: one
+//! The follower's end of one replication stream. Each `Route` has two streams (lanes) to its leader: one
 //! for nearly caught-up replicas, and one for replicas that are far behind.
 //!
 //! A task keeps the stream open while it has partitions to replicate. After the stream breaks, the task requests every
@@ -11,12 +11,15 @@ use std::time::Duration;
 
 use rpc::Link;
 use rpc::proto::follower_to_leader::Message as ToLeader;
+use rpc::proto::leader_to_follower::Message as FromLeader;
 use rpc::proto::{Ack, AckBatch, FollowPartition, FollowerToLeader, Lane, LeaderToFollower, Probe};
 use tokio::time::{Instant, sleep_until};
-use types::{BrokerId, FollowId, TopicIdPartition};
+use types::{FollowId, TopicIdPartition};
 
 use super::commands::{Commands, LaneCommand};
+use super::cut_watch::Step;
 use super::replica_fetchers::FetcherShared;
+use super::routes::Route;
 use super::to_leader::{Closed, ToLeaderTx, send, unfollow};
 use crate::partition::{AckQueue, FollowTurn, Partition, Setback};
 
@@ -50,7 +53,7 @@ struct Followed {
 #[derive(Debug)]
 pub(super) struct LaneTask {
     fetcher: Arc<FetcherShared>,
-    leader: BrokerId,
+    route: Route,
     lane: Lane,
     followed: HashMap<TopicIdPartition, Followed>,
     by_follow: HashMap<FollowId, TopicIdPartition>,
@@ -61,11 +64,15 @@ pub(super) struct LaneTask {
     questions: VecDeque<u64>,
 }
 
+fn is_probe_reply(message: &LeaderToFollower) -> bool {
+    matches!(message.message, Some(FromLeader::Probed(_)))
+}
+
 impl LaneTask {
-    pub(super) fn new(fetcher: Arc<FetcherShared>, leader: BrokerId, lane: Lane) -> Self {
+    pub(super) fn new(fetcher: Arc<FetcherShared>, route: Route, lane: Lane) -> Self {
         Self {
             fetcher,
-            leader,
+            route,
             lane,
             followed: HashMap::new(),
             by_follow: HashMap::new(),
@@ -89,10 +96,10 @@ impl LaneTask {
                 }
                 continue;
             }
-            match self.fetcher.open(self.leader, self.lane).await {
+            match self.fetcher.open(self.route, self.lane).await {
                 Some(link) => {
                     let opened = Instant::now();
-                    self.fetcher.shared.peers.on_reached(self.leader);
+                    self.fetcher.shared.peers.on_reached(self.route.leader);
                     let goes_on = matches!(self.serve(link, &mut commands).await, Err(Closed));
                     self.questions.clear();
                     if goes_on && !self.followed.is_empty() {
@@ -102,7 +109,7 @@ impl LaneTask {
                     if self.followed.is_empty() || opened.elapsed() >= REOPEN_PAUSE_MAX {
                         pause = REOPEN_PAUSE;
                     }
-                    self.fetcher.shared.peers.on_closed(self.leader);
+                    self.fetcher.shared.peers.on_closed(self.route.leader);
                     if !goes_on {
                         return;
                     }
@@ -130,8 +137,8 @@ impl LaneTask {
 
     /// Notes that there is no stream to the leader. `what` completes a sentence about the leader.
     fn on_lost(&self, what: &str) {
-        self.fetcher.shared.peers.on_lost(self.leader);
-        let setback = Setback::Shared(format!("the leader, broker {}, {what}", self.leader).into());
+        self.fetcher.shared.peers.on_lost(self.route.leader);
+        let setback = Setback::Shared(format!("the leader, broker {}, {what}", self.route.leader).into());
         for Followed { turn, .. } in self.followed.values() {
             turn.partition.on_setback(turn, setback.clone());
         }
@@ -165,6 +172,7 @@ impl LaneTask {
         let Link { tx, mut rx } = link;
         let acks = Arc::clone(&self.acks);
         let mut questions = self.fetcher.shared.peers.questions();
+        let mut cuts = self.fetcher.cut_watch(self.route.leader);
         let ids: Vec<TopicIdPartition> = self.followed.keys().copied().collect();
         for id in ids {
             self.follow(id, &tx).await?;
@@ -174,10 +182,12 @@ impl LaneTask {
             tokio::select! {
                 message = rx.recv() => {
                     let message = message.ok_or(Closed)?;
-                    self.fetcher.shared.peers.on_heard(self.leader);
+                    cuts.on_message(is_probe_reply(&message));
+                    self.fetcher.shared.peers.on_heard(self.route.leader);
                     self.handle(message, &tx).await?;
                     for _ in 1..ACK_EVERY {
                         let Some(message) = rx.try_recv() else { break };
+                        cuts.on_message(is_probe_reply(&message));
                         self.handle(message, &tx).await?;
                     }
                     self.send_acks(&tx).await?;
@@ -185,6 +195,16 @@ impl LaneTask {
                 Ok(()) = questions.changed() => {
                     let question = *questions.borrow_and_update();
                     self.questions.push_back(question);
+                    send(&tx, ToLeader::Probe(Probe {})).await?;
+                }
+                // A large batch may silence the catch-up lane for long, and must not start again.
+                step = cuts.next_step(!self.questions.is_empty()), if self.lane == Lane::Tail => {
+                    if step == Step::Reconnect {
+                        self.fetcher.reconnect(self.route);
+                        return Err(Closed);
+                    }
+                    // No Metadata request waits for probe number 0.
+                    self.questions.push_back(0);
                     send(&tx, ToLeader::Probe(Probe {})).await?;
                 }
                 () = acks.marked() => self.send_acks(&tx).await?,
@@ -301,7 +321,7 @@ impl LaneTask {
         let before = self.forget(id);
         let sent = unfollow(tx, before).await;
         if let Some(followed) = self.followed.remove(&id) {
-            self.fetcher.hand_over(self.leader, lane, followed.turn);
+            self.fetcher.hand_over(self.route, lane, followed.turn);
         }
         sent
     }

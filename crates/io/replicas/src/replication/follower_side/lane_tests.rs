@@ -4,7 +4,7 @@ use bytes::Bytes;
 use metadata::proto::FindingKind;
 use storage::testing::Operation;
 use tokio::time::sleep;
-use types::{Offset, PartitionIndex};
+use types::{BrokerId, Offset, PartitionIndex};
 
 use super::pair::Side;
 use super::*;

@@ -64,14 +64,14 @@ impl LaneTask {
                 let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
                 let reason = format!(
                     "the leader, broker {}, answers {code}: {}",
-                    self.leader, refused.message
+                    self.route.leader, refused.message
                 );
                 self.back_off(id, reason, tx).await
             }
             Some(FromLeader::Behind(behind)) => self.move_to(Lane::CatchUp, FollowId(behind.follow_id), tx).await,
             Some(FromLeader::Probed(_)) => {
                 if let Some(question) = self.questions.pop_front() {
-                    self.fetcher.shared.peers.on_answered(self.leader, question);
+                    self.fetcher.shared.peers.on_answered(self.route.leader, question);
                 }
                 Ok(())
             }
@@ -93,14 +93,14 @@ impl LaneTask {
                 if cut.repeats {
                     let reason = format!(
                         "the leader, broker {}, asks for one truncation after another",
-                        self.leader
+                        self.route.leader
                     );
                     return self.back_off(id, reason, tx).await;
                 }
                 self.follow(id, tx).await
             }
             Err(PushError::LeaderLacks(lost)) => {
-                let (leader, first, last) = (self.leader, lost.start, lost.end.0 - 1);
+                let (leader, first, last) = (self.route.leader, lost.start, lost.end.0 - 1);
                 let reason = format!("{LEADER_LACKED} (broker {leader}, offsets {first} to {last})");
                 let waits = format!("{reason}, and setting them aside takes time or lacks disk space");
                 self.fetcher.keep_lost_records(partition, lost.start, reason);
@@ -138,7 +138,7 @@ impl LaneTask {
             Err(error) => return self.on_failure(partition.id(), "takes no records", &error, tx).await,
         };
         if !push.records.is_empty() {
-            self.acks.mark(follow_id);
+            self.acks.add(follow_id);
             if let Some(wait) = self.fetcher.taken(&partition, push, written.log_end) {
                 return self.pause(partition.id(), wait, tx).await;
             }

@@ -2,9 +2,11 @@
 //! it appends the leader's records and acknowledges them.
 
 mod commands;
+mod cut_watch;
 mod lane;
 mod opening;
 mod replica_fetchers;
+mod routes;
 mod to_leader;
 
 pub use replica_fetchers::ReplicaFetchers;

@@ -1,15 +1,18 @@
 //! Opens a replication stream to another broker.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use rpc::proto::follower_to_leader::Message as ToLeader;
 use rpc::proto::leader_to_follower::Message as FromLeader;
 use rpc::proto::{FollowerToLeader, Lane, LeaderToFollower, ReplicationHello};
-use rpc::{Link, PUSHES_BYTES, PeerAddress};
+use rpc::{DialOutcome, Link, PUSHES_BYTES, PeerAddress};
 use tokio::time::timeout;
 use types::BrokerId;
 
+use super::cut_watch::{CutWatch, TICK};
 use super::replica_fetchers::FetcherShared;
+use super::routes::Route;
 use super::to_leader::send;
 use crate::logging;
 
@@ -17,10 +20,11 @@ use crate::logging;
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl FetcherShared {
-    /// Opens a stream, and waits until `leader` has accepted it.
-    pub(super) async fn open(&self, leader: BrokerId, lane: Lane) -> Option<Link<FollowerToLeader, LeaderToFollower>> {
+    /// Opens a stream, and waits until the leader has accepted it.
+    pub(super) async fn open(&self, route: Route, lane: Lane) -> Option<Link<FollowerToLeader, LeaderToFollower>> {
+        let Route { leader, fetcher, .. } = route;
         let address = self.address_of(leader)?;
-        let mut link = match self.network.replication(&address, lane, OPEN_TIMEOUT).await {
+        let mut link = match self.network.replication(&address, lane, fetcher, OPEN_TIMEOUT).await {
             Ok(link) => link,
             Err(error) => {
                 logging::debug!(%leader, %error, "a replication stream could not be opened");
@@ -35,6 +39,29 @@ impl FetcherShared {
         send(&link.tx, hello).await.ok()?;
         let reply = timeout(OPEN_TIMEOUT, link.rx.recv()).await.ok()??;
         matches!(reply.message, Some(FromLeader::Accepted(_))).then_some(link)
+    }
+
+    /// Creates the watch for a new stream to `leader`.
+    pub(super) fn cut_watch(&self, leader: BrokerId) -> CutWatch {
+        let (network, address) = (Arc::clone(&self.network), self.address_of(leader));
+        CutWatch::new(move || {
+            let (network, address) = (Arc::clone(&network), address.clone());
+            Box::pin(async move {
+                match address {
+                    Some(address) => network.dial(&address, TICK).await,
+                    None => DialOutcome::Refused,
+                }
+            })
+        })
+    }
+
+    /// Makes the next streams of the route use new connections (REPL-5).
+    pub(super) fn reconnect(&self, route: Route) {
+        let Route { leader, fetcher, .. } = route;
+        logging::info!(%leader, fetcher, "replacing the replication connection after a cut of the network");
+        if let Some(address) = self.address_of(leader) {
+            self.network.forget_connections(&address, fetcher);
+        }
     }
 
     fn address_of(&self, broker: BrokerId) -> Option<PeerAddress> {

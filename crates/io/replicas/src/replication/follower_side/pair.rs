@@ -12,7 +12,7 @@ use rpc::{PeerIdentity, ReplicationService};
 use storage::testing::MemoryFileSystem;
 use storage::{CleaningStep, CompactionConfig};
 use tokio::time::sleep;
-use types::{BrokerEpoch, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex};
+use types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex};
 
 use super::*;
 use crate::testing::{LoneReplicas, NoNetwork};
@@ -157,7 +157,7 @@ impl Side {
         let fetchers = ReplicaFetchers::new(Arc::clone(&self.lone.shared), network, identity.clone(), String::new());
         fetchers.belong_to(&self.lone.replicas);
         let first = fetchers.fetcher.next_follow_id();
-        let mut lane = LaneTask::new(Arc::clone(&fetchers.fetcher), BrokerId(2), Lane::Tail);
+        let mut lane = LaneTask::new(Arc::clone(&fetchers.fetcher), Route::first(BrokerId(2)), Lane::Tail);
         lane.take(LaneCommand::Follow(FollowTurn {
             partition: Arc::clone(&self.partition),
             leader_epoch,

@@ -1,5 +1,5 @@
-//! Assigns each follower replica of this broker to a replication stream. The stream depends on the leader's broker, the
-//! replica's data directory, and the replica's `Lane` (nearly caught up, or far behind).
+//! Assigns each follower replica of this broker to a replication stream. The stream depends on the replica's
+//! `Route`, and on its `Lane` (nearly caught up, or far behind).
 //!
 //! This module is the counterpart of Kafka's `ReplicaFetcherManager`.
 
@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use config::BrokerDefaults;
 use parking_lot::Mutex;
 use rpc::proto::{FollowerToLeader, Lane, LeaderToFollower, Push};
 use rpc::{Link, Network, PeerIdentity};
@@ -15,6 +16,7 @@ use types::{BrokerId, FollowId, LeaderEpoch, Offset, TopicIdPartition};
 
 use super::commands::{CommandSender, Commands, LaneCommand};
 use super::lane::LaneTask;
+use super::routes::{Route, Routes};
 use crate::broker_shared::BrokerShared;
 use crate::manager::ReplicaManager;
 use crate::partition::{FollowTurn, Partition};
@@ -30,9 +32,8 @@ pub(crate) struct FetcherShared {
     turns: AtomicU64,
     /// The async runtime for the tasks of the replication streams.
     runtime: tokio::runtime::Handle,
-    /// The command queue of each stream's task, by leader, lane (caught up or catching up) and data directory. Each
-    /// directory has its own tasks, so a hanging write delays only that directory's replicas.
-    lanes: Mutex<HashMap<(BrokerId, Lane, usize), CommandSender>>,
+    /// The command queue of each stream's task.
+    lanes: Mutex<HashMap<(Route, Lane), CommandSender>>,
     replicas: OnceLock<Weak<ReplicaManager>>,
 }
 
@@ -69,11 +70,11 @@ impl FetcherShared {
     }
 
     /// The command queue of a stream's task. The first call starts the task.
-    fn lane(self: &Arc<Self>, leader: BrokerId, lane: Lane, directory: usize) -> CommandSender {
+    fn lane(self: &Arc<Self>, route: Route, lane: Lane) -> CommandSender {
         let mut lanes = self.lanes.lock();
-        let tx = lanes.entry((leader, lane, directory)).or_insert_with(|| {
+        let tx = lanes.entry((route, lane)).or_insert_with(|| {
             let (tx, rx) = Commands::channel();
-            let task = LaneTask::new(Arc::clone(self), leader, lane);
+            let task = LaneTask::new(Arc::clone(self), route, lane);
             self.runtime.spawn(task.run(rx));
             tx
         });
@@ -82,9 +83,8 @@ impl FetcherShared {
 
     /// Moves a partition between the two streams to its leader: one is for replicas that are caught up, the other for
     /// lagging ones.
-    pub(crate) fn hand_over(self: &Arc<Self>, leader: BrokerId, lane: Lane, turn: FollowTurn) {
-        let tx = self.lane(leader, lane, turn.partition.directory());
-        tx.send(LaneCommand::Follow(turn));
+    pub(crate) fn hand_over(self: &Arc<Self>, route: Route, lane: Lane, turn: FollowTurn) {
+        self.lane(route, lane).send(LaneCommand::Follow(turn));
     }
 }
 
@@ -92,8 +92,7 @@ impl FetcherShared {
 #[derive(Debug)]
 pub struct ReplicaFetchers {
     pub(super) fetcher: Arc<FetcherShared>,
-    /// The leader of each followed partition, and the index of its data directory.
-    following: Mutex<HashMap<TopicIdPartition, (BrokerId, usize)>>,
+    following: Mutex<Routes>,
 }
 
 impl ReplicaFetchers {
@@ -121,13 +120,21 @@ impl ReplicaFetchers {
         });
         Self {
             fetcher,
-            following: Mutex::new(HashMap::new()),
+            following: Mutex::default(),
         }
     }
 
     /// Sets the replica manager. Call it once, before any partition is replicated.
     pub(crate) fn belong_to(&self, replicas: &Arc<ReplicaManager>) {
         let _ = self.fetcher.replicas.set(Arc::downgrade(replicas));
+    }
+
+    /// Applies `num.replica.fetchers`.
+    pub(crate) fn configure(&self, configs: &BrokerDefaults, cores: usize, brokers: usize) {
+        let fetchers = configs
+            .number("num.replica.fetchers")
+            .and_then(|count| usize::try_from(count).ok());
+        self.following.lock().configure(fetchers.unwrap_or(1), cores, brokers);
     }
 
     /// Starts to replicate the partition from `leader`, and stops replicating it from its previous leader.
@@ -140,20 +147,21 @@ impl ReplicaFetchers {
             number: self.fetcher.turns.fetch_add(1, Ordering::Relaxed),
         };
         partition.begin_turn(&turn);
-        let before = self.following.lock().insert(id, (leader, directory));
+        let topic = partition.topic().as_str();
+        let (route, before) = self.following.lock().assign(id, topic, leader, directory);
         if let Some(before) = before {
             // The partition may be on either of the two streams to its previous leader.
             self.command(before, Lane::CatchUp, LaneCommand::Unfollow(id));
-            if before != (leader, directory) {
+            if before != route {
                 self.command(before, Lane::Tail, LaneCommand::Unfollow(id));
             }
         }
-        self.command((leader, directory), Lane::Tail, LaneCommand::Follow(turn));
+        self.command(route, Lane::Tail, LaneCommand::Follow(turn));
     }
 
     /// Stops replicating the partition from its leader.
     pub fn unfollow(&self, id: TopicIdPartition) {
-        if let Some(before) = self.following.lock().remove(&id) {
+        if let Some(before) = self.following.lock().remove(id) {
             self.command(before, Lane::CatchUp, LaneCommand::Unfollow(id));
             self.command(before, Lane::Tail, LaneCommand::Unfollow(id));
         }
@@ -161,7 +169,7 @@ impl ReplicaFetchers {
 
     /// Opens a stream on which a damaged replica asks `peer` for copies of its records.
     pub(crate) async fn open_for_copies(&self, peer: BrokerId) -> Option<Link<FollowerToLeader, LeaderToFollower>> {
-        self.fetcher.open(peer, Lane::CatchUp).await
+        self.fetcher.open(Route::first(peer), Lane::CatchUp).await
     }
 
     /// Stops all replication, because the node shuts down.
@@ -170,11 +178,11 @@ impl ReplicaFetchers {
         self.fetcher.lanes.lock().clear();
     }
 
-    fn command(&self, (leader, directory): (BrokerId, usize), lane: Lane, command: LaneCommand) {
+    fn command(&self, route: Route, lane: Lane, command: LaneCommand) {
         let is_unfollow = matches!(command, LaneCommand::Unfollow(_));
-        if is_unfollow && !self.fetcher.lanes.lock().contains_key(&(leader, lane, directory)) {
+        if is_unfollow && !self.fetcher.lanes.lock().contains_key(&(route, lane)) {
             return;
         }
-        self.fetcher.lane(leader, lane, directory).send(command);
+        self.fetcher.lane(route, lane).send(command);
     }
 }

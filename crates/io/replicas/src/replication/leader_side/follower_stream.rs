@@ -318,8 +318,10 @@ impl ReplicationService for ReplicationServer {
             broker_epoch: self.replicas.shared().broker_epoch().0,
         };
         stream.reply(ToFollower::Accepted(accepted));
+        let sign = self.replicas.shared().follower_signs.of(peer.replica);
         let read = async {
             while let Some(message) = rx.recv().await {
+                sign.on_message();
                 let queued = stream.replies.lock().len();
                 if queued > REPLIES_MAX && queued > REPLIES_MAX + self.replicas.partition_count() {
                     logging::warn!(follower_id = %peer.replica,

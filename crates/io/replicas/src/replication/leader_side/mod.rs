@@ -2,10 +2,14 @@
 //! to the controller.
 
 mod cold_reads;
+mod follower_signs;
 mod follower_stream;
 mod follows;
 mod isr_reporter;
 mod ready_queue;
+mod stall_watch;
 
+pub(crate) use follower_signs::FollowerSigns;
 pub use follower_stream::ReplicationServer;
 pub use isr_reporter::report_isr_changes;
+pub use stall_watch::StallWatch;

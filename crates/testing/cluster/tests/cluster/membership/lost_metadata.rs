@@ -80,7 +80,6 @@ fn the_topics_of_an_emptied_controller_are_rescued_from_the_most_complete_logs()
     cluster.terminate(1).unwrap();
     run(&cluster, "topic delete orders");
     cluster.restart(1).unwrap();
-    // Metadata lists a stopped broker for a while, so only the broker's own answer shows that it is back.
     let log = cluster.node(1).unwrap().log_dir().join("orders-0");
     wait_until("the log to go", SECONDS, || Ok((!log.exists()).then_some(()))).unwrap();
     cluster.wait_for_brokers(2, SECONDS).unwrap();

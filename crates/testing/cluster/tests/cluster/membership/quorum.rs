@@ -301,6 +301,7 @@ fn a_quorum_whose_majority_is_lost_for_good_is_recovered_from_one_survivor() {
     );
     let said = run(&cluster, &accept);
     assert!(said.contains("node 2 is the only voter"), "{said}");
+    assert!(said.contains("Empty the directory `__cluster_metadata-0`"), "{said}");
     refused(&cluster, &accept, &["only voter already"]);
     cluster.restart(survivor).unwrap();
     wait_until("the survivor to lead", 60, || {

@@ -110,6 +110,49 @@ fn every_measurement_counts_what_it_did_and_leaves_no_topic_behind() {
 }
 
 #[test]
+fn prepared_and_discarded_batches_have_the_records_that_a_consumer_reads() {
+    let cluster = Cluster::start(3).unwrap();
+    cluster.create_topic(&TopicSpec::new("mine", 4, 3)).unwrap();
+    let run = |line: &str| bench(&cluster, &line.split(' ').collect::<Vec<_>>());
+    // A batch has 100 records, and the count is rounded up.
+    let load = "produce --topic mine --prepared --connections 2 --size 100 --batch-size 11000 --count 2950";
+    for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
+        check_produced(&run(&format!("{load} --codec {codec}")), 3_000, 100);
+    }
+    // Each run writes an additional record to each partition.
+    for reader in ["consume --topic mine", "consume --topic mine --discard"] {
+        assert_eq!(run(reader)["records"], 5 * 3_004, "{reader}");
+    }
+    let too_large = "bench produce --prepared --partitions 1 --topic-config max.message.bytes=5000";
+    let refused = cluster.klamm(&too_large.split(' ').collect::<Vec<_>>()).unwrap();
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(
+        !refused.status.success() && said.contains("MESSAGE_TOO_LARGE"),
+        "{said}"
+    );
+    wait_for_no_topics(&cluster);
+}
+
+#[test]
+fn the_machine_is_measured_without_a_cluster() {
+    let output = Command::new(klamm_binary().unwrap())
+        .args(["bench", "machine", "--bytes", "2MB", "--output", "json", "--dir"])
+        .arg(std::env::temp_dir())
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let result: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert!(
+        (2 << 20..3 << 20).contains(&result["bytes"].as_u64().unwrap()),
+        "{result}"
+    );
+    for speed in [&result["produce"], &result["consume"]] {
+        let bytes = number(&speed["mbPerSecond"]) * number(&speed["seconds"]) * 1e6;
+        assert!((bytes - number(&result["bytes"])).abs() < 1.0, "{result}");
+    }
+}
+
+#[test]
 fn transactions_of_both_protocols_commit_the_records_that_they_count() {
     let builder = ClusterBuilder::new(3).property("transaction.state.log.num.partitions", "3");
     let cluster = builder.start().unwrap();
