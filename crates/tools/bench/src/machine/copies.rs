@@ -26,8 +26,9 @@ pub(super) struct Replicas {
 
 impl Replicas {
     pub(super) fn create(directory: &Path, count: u32) -> Result<Self> {
-        let create =
-            || nameless_file(directory).with_context(|| format!("can't create a file in {}", directory.display()));
+        let create = || {
+            tempfile::tempfile_in(directory).with_context(|| format!("can't create a file in {}", directory.display()))
+        };
         Ok(Self {
             leader: create()?,
             followers: (1..count).map(|_| create()).collect::<Result<_>>()?,
@@ -104,13 +105,6 @@ fn send_file(file: &File, socket: TcpStream) -> io::Result<()> {
 fn send_file(mut file: &File, mut socket: TcpStream) -> io::Result<()> {
     io::Seek::rewind(&mut file)?;
     io::copy(&mut io::BufReader::with_capacity(1 << 20, file), &mut socket).map(drop)
-}
-
-fn nameless_file(directory: &Path) -> io::Result<File> {
-    let path = directory.join(format!("klamm-bench-{:x}", rand::random::<u64>()));
-    let file = File::create_new(&path)?;
-    std::fs::remove_file(&path)?;
-    Ok(file)
 }
 
 /// The sending and the receiving end of a new TCP connection.
