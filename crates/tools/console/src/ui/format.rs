@@ -65,7 +65,7 @@ pub(crate) fn short(number: f64) -> String {
     scaled(number, &["", " k", " M", " G", " T", " P", " E"])
 }
 
-/// The text of [`bytes`].
+/// The text of [`bytes()`].
 pub(crate) fn short_bytes(size: f64) -> String {
     scaled(size.round(), &[" B", " kB", " MB", " GB", " TB", " PB", " EB"])
 }
