@@ -141,6 +141,7 @@ impl Partition {
         }
         let mut wakes = state.leave_role();
         state.log.cap_removal_horizon();
+        state.log.check_recovered_epoch(registration.leader_epoch);
         if state.is_mirrored() {
             // The next batch has a lower epoch, the source's.
             state.log.forget_epochs_without_records();

@@ -6,6 +6,7 @@
 //!   damaged segments. So a restart forgets neither damage nor a cut that the controller doesn't know of yet.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use types::{Offset, TimestampMs};
 
@@ -35,6 +36,8 @@ pub(crate) struct KnownDamage {
     was_incomplete: bool,
     /// Whether the file `klamm.gaps` exists.
     pub(super) has_gaps: bool,
+    /// The offsets of the last batch that recovery has read, with the gap before it. No later batch confirms its epoch.
+    pub(super) last_recovered: Range<Offset>,
 }
 
 impl KnownDamage {
@@ -49,6 +52,7 @@ impl KnownDamage {
             found: BTreeMap::new(),
             was_incomplete: noted.is_some(),
             noted,
+            last_recovered: Range::default(),
             has_gaps: files.fs().exists(&files.directory().join(GAPS)).during("stat", &path)?,
         })
     }

@@ -147,6 +147,16 @@ impl EpochCache {
         }
     }
 
+    /// Replaces the latest entry, which came from a damaged header, by the likeliest epoch up to `current`: one that
+    /// differs in a single bit, or else the one before. After a wrong guess, followers copy the batch again.
+    pub(crate) fn replace_damaged(&mut self, damaged: EpochEntry, current: LeaderEpoch) {
+        self.truncate_from_end(damaged.start_offset);
+        let before = self.latest().map(|entry| entry.epoch);
+        let unflipped = (0..i32::BITS).map(|bit| LeaderEpoch(damaged.epoch.0 & !(1 << bit)));
+        let possible = unflipped.filter(|epoch| before <= Some(*epoch) && *epoch < current);
+        self.assign(possible.min().or(before).unwrap_or(current), damaged.start_offset);
+    }
+
     pub(crate) fn encode(&self) -> String {
         checkpoint_file::encode(self.entries.iter())
     }

@@ -137,6 +137,17 @@ impl Log {
         self.epochs.assign(epoch, start_offset);
     }
 
+    /// Compares the last batch with the partition's `current` leader epoch, which recovery didn't know. A batch that
+    /// alone has a higher epoch is damaged. The log records another epoch for it, so that every check finds it.
+    pub fn check_recovered_epoch(&mut self, current: LeaderEpoch) {
+        if let Some(latest) = self.epochs.latest()
+            && latest.epoch > current
+            && self.damage.last_recovered == (latest.start_offset..self.log_end_offset)
+        {
+            self.epochs.replace_damaged(latest, current);
+        }
+    }
+
     /// Removes epochs that start at the log end. Such an epoch has no records, because its leader was replaced before
     /// it appended any. A follower calls this before it compares its epochs with the current leader's, because that
     /// leader's log may lack such an epoch.

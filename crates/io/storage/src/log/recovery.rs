@@ -219,6 +219,7 @@ impl Log {
         }
         active.note_batch(self.files.fs(), &self.config, header)?;
         self.epochs.assign(header.leader_epoch, self.log_end_offset);
+        self.damage.last_recovered = self.log_end_offset..header.next_offset();
         self.log_end_offset = header.next_offset();
         Ok(true)
     }

@@ -139,6 +139,17 @@ fn a_replica_with_a_damaged_topic_id_is_not_elected() {
 }
 
 #[test]
+fn a_leader_repairs_the_epoch_of_its_only_batch_after_a_kill() {
+    keeps_the_promises(|world| {
+        world.create(&[1, 2, 3], PLAIN)?;
+        world.fill(1, 0)?;
+        world.stop_3_and_kill_the_others()?;
+        world.flip(0, 13, 4)?;
+        world.start_2_last()
+    });
+}
+
+#[test]
 fn a_replica_whose_directory_was_deleted_before_its_first_checkpoint_is_not_elected() {
     keeps_the_promises(|world| {
         world.create(&[1, 2, 3], PLAIN)?;

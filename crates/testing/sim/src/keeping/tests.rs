@@ -44,6 +44,7 @@ fn seeds_that_found_faults_keep_the_promises() {
         1936, // The search for aborted transactions believed a damaged base offset.
         2101, // A follower waited for records that its leader had deleted.
         2251, // A repair below the log start offset left a transaction open.
+        409,  // No follower could copy a leader's only batch, whose epoch was damaged.
         2442, // A log without any recorded epoch passed the check of its epochs.
         3219, // A leader that was handing over tried to change the voters without a pause.
         3793, // A restart dropped the aborted transaction of a damaged marker.

@@ -161,6 +161,34 @@ fn assert_equal(log: &Log, good: &Log, case: &str) {
 }
 
 #[test]
+fn a_new_leader_notices_an_epoch_above_its_own_in_the_last_batch() {
+    for epochs in [&[2][..], &[1, 2], &[2, 2]] {
+        let write = |log: &mut Log| {
+            for epoch in epochs {
+                fill(log, 1, *epoch);
+            }
+        };
+        let (good, last) = (whole(write), epochs.len() - 1);
+        for bit in [(12, 6), (13, 2), (15, 3)] {
+            let case = format!("{epochs:?}, {bit:?}");
+            let (_, mut log) = harmed(write, While::Killed, |disk| flip(disk, &good, last, bit));
+            log.check_recovered_epoch(LeaderEpoch(5));
+            assert_eq!(log.epochs(), good.epochs(), "{case}");
+            assert_eq!(failing_offsets(&log, &good, &case).len(), 3, "{case}");
+            heal(&mut log, Some(&good));
+            assert_equal(&log, &good, &case);
+        }
+    }
+}
+
+#[test]
+fn several_batches_with_an_epoch_above_the_leaders_are_not_damaged() {
+    let (_, mut log) = harmed(plain, While::Killed, |_| {});
+    log.check_recovered_epoch(LeaderEpoch(3));
+    assert_equal(&log, &whole(plain), "outdated metadata");
+}
+
+#[test]
 fn a_flipped_bit_is_never_read_and_is_repaired() {
     let good = whole(plain);
     // Bits of the base offset, length, leader epoch, magic byte, CRC, attributes, last offset delta, count and a record.
