@@ -140,10 +140,10 @@ impl Sums {
         }
         let promise = fields.next()?;
         if promise != "-" {
-            self.broken.push(format!(
-                "seed {seed} breaks {promise}: {}",
-                fields.next().unwrap_or_default()
-            ));
+            let broken = format!("seed {seed} breaks {promise}: {}", fields.next().unwrap_or_default());
+            // The summary repeats it, but may be half an hour away.
+            let _ = writeln!(io::stderr(), "\n{broken}");
+            self.broken.push(broken);
         }
         self.seeds += 1;
         self.virtual_ms += virtual_ms;

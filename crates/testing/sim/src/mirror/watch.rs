@@ -44,7 +44,9 @@ pub(super) struct Watch {
     starts: BTreeMap<Key, Offset>,
     /// The offset up to which each log is compared with its source.
     compared: BTreeMap<Key, Offset>,
-    /// Whether a mirror has a batch that no check has seen on the source yet.
+    /// Before a failback: the first offset where the source has other records, and their epoch.
+    forks: BTreeMap<Key, (Offset, LeaderEpoch)>,
+    /// Whether a mirror has a batch that no check has seen on the source yet, or a leftover.
     pub(super) is_behind: bool,
     /// Whether retention may delete any record of a partition that isn't mirrored.
     pub(super) has_retention: bool,
@@ -53,6 +55,14 @@ pub(super) struct Watch {
 impl Watch {
     pub(super) fn start(&self, site: Site, id: TopicIdPartition) -> Offset {
         self.starts.get(&(site, id)).copied().unwrap_or_default()
+    }
+
+    /// Whether the site wrote this batch before its failback, and the source starts after it. A log that ends exactly
+    /// where its source starts needs no cut, so such a batch stays until the log start follows.
+    fn is_leftover(&self, key: Key, source: Key, Batch { header, .. }: &Batch) -> bool {
+        let fork = self.forks.get(&key);
+        fork.is_some_and(|(offset, epoch)| header.base_offset >= *offset && header.leader_epoch < *epoch)
+            && header.next_offset() <= self.start(source.0, source.1)
     }
 }
 
@@ -174,7 +184,12 @@ impl Sites<'_> {
                     self.watch.is_behind = true;
                     break;
                 }
-                self.compare(source, place, compared, &batch)?;
+                if !self.watch.is_leftover(key, source, &batch) {
+                    self.compare(source, place, compared, &batch)?;
+                } else if self.watch.start(key.0, key.1) < batch.header.next_offset() {
+                    self.watch.is_behind = true;
+                    break;
+                }
             }
             compared = batch.header.next_offset();
         }
@@ -243,6 +258,7 @@ impl Sites<'_> {
             (self.end(source, place), stop_epoch.unwrap_or(partition.leader_epoch)),
             |batch| (batch.header.base_offset, batch.header.leader_epoch),
         );
+        self.watch.forks.insert((site, id), (offset, epoch));
         self.give_up(site, place, (offset, epoch));
         Some((offset, epoch))
     }

@@ -7,6 +7,7 @@ use super::script::{ROUNDS_MS, without_faults};
 use crate::mirror::chaos;
 use crate::mirror::crew::LATE;
 use crate::mirror::sites::{A, Outcome, play};
+use crate::run::run;
 use crate::tests::{assert_found, run_one_seed_twice, run_seeds};
 use crate::transactions::Place::Input;
 use crate::world::{Scenario, World};
@@ -33,6 +34,11 @@ fn mirrors_keep_their_promises_under_faults() {
             "no {kind}"
         );
     }
+}
+
+#[test]
+fn after_a_failback_a_log_that_ends_where_its_source_starts_loses_its_own_records() {
+    assert_eq!(run(Scenario::with_mirror(34), 0).violation, None);
 }
 
 #[test]
