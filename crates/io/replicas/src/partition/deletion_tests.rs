@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::PartitionRegistration;
-use partition::Acks;
+use partition::{Acks, FollowRequest};
 use records::{Batch, BatchBuilder, NewRecord};
 use storage::testing::{MemoryFileSystem, Operation};
 use storage::{CompactionConfig, LogConfig, read_text};
 use tokio::time::{advance, sleep};
-use types::{BrokerId, FollowId, LeaderEpoch, PartitionEpoch, PartitionIndex, TimestampMs};
+use types::{BrokerEpoch, BrokerId, FollowId, LeaderEpoch, PartitionEpoch, PartitionIndex, TimestampMs};
 
 use super::*;
 use crate::BlockingPool;
-use crate::partition::{AckQueue, FollowTurn};
+use crate::partition::{AckQueue, FollowReply, FollowTurn, PushStream};
 use crate::testing::LoneReplicas;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -131,6 +131,44 @@ async fn after_a_pause_only_a_full_disk_gets_what_was_due_before() {
     partition.health().note_full();
     let _ = lone.replicas.make_room(0);
     assert_eq!(log_start(&partition), 1);
+}
+
+#[derive(Debug)]
+struct IdleStream;
+
+impl PushStream for IdleStream {
+    fn mark_ready(&self, _follow: FollowId) {}
+    fn mark_moved(&self, _follow: FollowId) {}
+    fn freed(&self, _bytes: usize) {}
+}
+
+/// Before an unclean election, the follower has deleted other records at the offsets that the leader has now.
+#[tokio::test(start_paused = true)]
+async fn an_empty_follower_at_the_leaders_log_end_copies_the_log_before_it_joins_the_isr() {
+    let (_disk, _lone, partition) = leader().await;
+    let leader_epoch = LeaderEpoch(7);
+    partition.apply_registration(&PartitionRegistration {
+        leader: Some(BrokerId(1)),
+        leader_epoch,
+        partition_epoch: PartitionEpoch(7),
+        ..PartitionRegistration::new([1, 2, 3].map(BrokerId).into(), [1, 3].map(BrokerId).into())
+    });
+    let follow = |replica, offset| {
+        let request = FollowRequest {
+            replica: BrokerId(replica),
+            broker_epoch: BrokerEpoch(2),
+            follow_id: FollowId(1),
+            leader_epoch,
+            offset,
+            acknowledgeable_end: offset,
+            last_epoch: LeaderEpoch::NONE,
+        };
+        partition.on_follow(&request, (offset, Some(Offset::ZERO)), Arc::new(IdleStream), true)
+    };
+    assert!(matches!(follow(2, Offset(1)), FollowReply::Restart(restart) if restart.log_start_offset == 0));
+    assert!(matches!(follow(2, Offset(0)), FollowReply::Appends { .. }));
+    // A member of the ISR has deleted the same records, and its log end must not go back.
+    assert!(matches!(follow(3, Offset(1)), FollowReply::Appends { .. }));
 }
 
 #[tokio::test(start_paused = true)]

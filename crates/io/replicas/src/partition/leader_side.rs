@@ -8,10 +8,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use metadata::PartitionRegistration;
 use partition::{FollowAnswer, FollowRefusal, FollowRequest, FollowerAck, LeaderOffsets, is_too_old};
 use rpc::proto::{Ack, FollowRestart, FollowTruncate, Push};
 use storage::{CachedRead, FileRead, Log, LogError, PreparedRead, ReadOutcome, ReadRequest};
-use types::{BrokerId, FollowId, Offset};
+use types::{BrokerId, FollowId, LeaderEpoch, Offset};
 
 use super::partition::{LogEpochs, Partition, Role, State};
 use super::push_stream::PushStream;
@@ -107,6 +108,17 @@ pub(crate) struct ColdRead {
 }
 
 impl Partition {
+    /// Whether a follower outside the ISR and the ELR has an empty log that starts after this one (OLD-3). An unclean
+    /// election or a mirror's forced stop can leave such a log, even at or above the high watermark. It would pass for
+    /// one that has deleted the records which producers have written since.
+    fn may_have_skipped_ahead(&self, state: &State, request: &FollowRequest) -> bool {
+        let is_ahead = request.last_epoch == LeaderEpoch::NONE && request.offset > state.restart_offset();
+        let is_out = |known: &Arc<PartitionRegistration>| !known.elr.contains(&request.replica);
+        is_ahead
+            && matches!(&state.role, Role::Leader(leader) if !leader.isr().counts(request.replica))
+            && self.shared.image.load().partition(self.id).is_some_and(is_out)
+    }
+
     /// Handles a follower's request to replicate, which came over `stream`. `log_start` and `horizon` are the
     /// follower's log start offset and removal horizon.
     pub(crate) fn on_follow(

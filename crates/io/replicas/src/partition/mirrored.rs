@@ -3,13 +3,11 @@
 //! MIR-2: until the stop, only the mirror writes to the topic. Brokers never write to the source. Every call here names
 //! the leader epoch for which it was decided, and a stop raises that epoch.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
+use metadata::Mirroring;
 use metadata::proto::MirrorState;
-use metadata::{Mirroring, PartitionRegistration};
 use partition::producer_state::ProducerEntry;
-use partition::{AdmissionRefusal, FollowRequest, FollowerState, LeaderState};
+use partition::{AdmissionRefusal, FollowerState, LeaderState};
 use records::{BatchHeader, Tail, batches};
 use storage::ReadOutcome;
 use types::{EpochEnd, LeaderEpoch, Offset};
@@ -181,17 +179,6 @@ impl Partition {
             Err(error) => self.report_fault(&error),
         }
         self.checkpoint_log_start(&state);
-    }
-
-    /// Whether a follower's empty log may have been restarted at its source's log start, just before a forced stop. It
-    /// would pass for a log that has deleted the records which producers have written since.
-    pub(super) fn may_have_skipped_ahead(&self, state: &State, request: &FollowRequest) -> bool {
-        let is_ahead = request.last_epoch == LeaderEpoch::NONE && request.offset > state.restart_offset();
-        let is_out = |known: &Arc<PartitionRegistration>| !known.elr.contains(&request.replica);
-        is_ahead
-            && state.mirroring.stop_epoch().is_some()
-            && matches!(&state.role, Role::Leader(leader) if !leader.isr().counts(request.replica))
-            && self.shared.image.load().partition(self.id).is_some_and(is_out)
     }
 
     /// Cuts a log that ends at `log_end`, and resigns. The caller must write the directory's checkpoints, and then ask the
