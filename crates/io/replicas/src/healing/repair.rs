@@ -232,6 +232,8 @@ impl<'a> Repair<'a> {
             }
             let (own, copy) = self.up_to_peers_end(peer, wanted.clone(), (own, copy)).await;
             let refused = match (own.accepts(&offer_of(&copy), is_leader, from), within(&copy, from..end)) {
+                // The recorded epoch may be a guess, in which this peer has records that were never committed.
+                (Ok(()), Ok(found)) if !is_leader && found.batches.iter().any(|it| remains.contradict(it)) => None,
                 (Ok(()), Ok(found)) => return Ok(found),
                 (Ok(()), Err(Some(start))) if self.partition.is_lost_start(damage) => {
                     return Err(Unrepaired::StartsEarlier(start));

@@ -147,14 +147,15 @@ impl EpochCache {
         }
     }
 
-    /// Replaces the latest entry, which came from a damaged header, by the likeliest epoch up to `current`: one that
-    /// differs in a single bit, or else the one before. After a wrong guess, followers copy the batch again.
+    /// Replaces the latest entry, which came from a damaged header, by the likeliest epoch up to `current`: the only one
+    /// that differs in a single bit, or else the one before. After a wrong guess, followers copy the batch again.
     pub(crate) fn replace_damaged(&mut self, damaged: EpochEntry, current: LeaderEpoch) {
         self.truncate_from_end(damaged.start_offset);
         let before = self.latest().map(|entry| entry.epoch);
         let unflipped = (0..i32::BITS).map(|bit| LeaderEpoch(damaged.epoch.0 & !(1 << bit)));
-        let possible = unflipped.filter(|epoch| before <= Some(*epoch) && *epoch < current);
-        self.assign(possible.min().or(before).unwrap_or(current), damaged.start_offset);
+        let mut possible = unflipped.filter(|epoch| before <= Some(*epoch) && *epoch < current);
+        let only = possible.next().filter(|_| possible.next().is_none());
+        self.assign(only.or(before).unwrap_or(current), damaged.start_offset);
     }
 
     pub(crate) fn encode(&self) -> String {
@@ -206,6 +207,17 @@ mod tests {
         assert_eq!(cache.end_offset_for(LeaderEpoch(9), Offset(40)), end(4, 40));
         assert_eq!(cache.end_offset_for(LeaderEpoch(0), Offset(40)), end(0, 0));
         assert_eq!(EpochCache::default().end_offset_for(LeaderEpoch(0), Offset(40)), None);
+    }
+
+    #[test]
+    fn a_damaged_epoch_becomes_an_unrecorded_one_only_if_no_other_is_as_likely() {
+        for (damaged, expected) in [(6 + 64, 6), (7, 1), (64 + 128, 1)] {
+            let mut cache = EpochCache::default();
+            cache.assign(LeaderEpoch(1), Offset(0));
+            cache.assign(LeaderEpoch(damaged), Offset(10));
+            cache.replace_damaged(cache.latest().unwrap(), LeaderEpoch(7));
+            assert_eq!(cache.epoch_at(Offset(10)), Some(LeaderEpoch(expected)), "{damaged}");
+        }
     }
 
     #[test]

@@ -142,7 +142,8 @@ impl Log {
     pub fn check_recovered_epoch(&mut self, current: LeaderEpoch) {
         if let Some(latest) = self.epochs.latest()
             && latest.epoch > current
-            && self.damage.last_recovered == (latest.start_offset..self.log_end_offset)
+            && self.damage.last_recovered.contains(&latest.start_offset)
+            && self.damage.last_recovered.end == self.log_end_offset
         {
             self.epochs.replace_damaged(latest, current);
         }

@@ -416,6 +416,13 @@ pub struct Remains {
 }
 
 impl Remains {
+    /// Whether the damaged batches have the right CRC, and `copy` is none of them.
+    #[must_use]
+    pub fn contradict(&self, copy: &Batch) -> bool {
+        let salvaged = self.salvaged.as_ref();
+        salvaged.is_some_and(|own| own.iter().all(|own| own.header.crc != copy.header.crc))
+    }
+
     /// Whether `copy` is provably all that is damaged. It has the same CRC, or the same bytes after the CRC, and no batch
     /// is missing behind it.
     #[must_use]

@@ -175,6 +175,12 @@ fn a_new_leader_notices_an_epoch_above_its_own_in_the_last_batch() {
             log.check_recovered_epoch(LeaderEpoch(5));
             assert_eq!(log.epochs(), good.epochs(), "{case}");
             assert_eq!(failing_offsets(&log, &good, &case).len(), 3, "{case}");
+            let damage = scrub(&mut log).remove(0);
+            let remains = log.check_segment(damage.segment).unwrap().remains(&damage).unwrap();
+            let other = BatchBuilder::new().with(NewRecord::new(NOW, "other", "record"));
+            let copies = [read_all(&good, Offset(0), 5000).remove(last), other.finish().unwrap()];
+            let refused = copies.map(|copy| remains.contradict(&Batch::parse(&copy).unwrap()));
+            assert_eq!(refused, [false, true], "{case}");
             heal(&mut log, Some(&good));
             assert_equal(&log, &good, &case);
         }
