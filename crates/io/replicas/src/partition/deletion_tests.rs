@@ -13,7 +13,8 @@ use types::{BrokerEpoch, BrokerId, FollowId, LeaderEpoch, PartitionEpoch, Partit
 
 use super::*;
 use crate::BlockingPool;
-use crate::partition::{AckQueue, FollowReply, FollowTurn, PushStream};
+use crate::partition::push_stream::NoStream;
+use crate::partition::{AckQueue, FollowReply, FollowTurn};
 use crate::testing::LoneReplicas;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -133,15 +134,6 @@ async fn after_a_pause_only_a_full_disk_gets_what_was_due_before() {
     assert_eq!(log_start(&partition), 1);
 }
 
-#[derive(Debug)]
-struct IdleStream;
-
-impl PushStream for IdleStream {
-    fn mark_ready(&self, _follow: FollowId) {}
-    fn mark_moved(&self, _follow: FollowId) {}
-    fn freed(&self, _bytes: usize) {}
-}
-
 /// Before an unclean election, the follower has deleted other records at the offsets that the leader has now.
 #[tokio::test(start_paused = true)]
 async fn an_empty_follower_at_the_leaders_log_end_copies_the_log_before_it_joins_the_isr() {
@@ -163,7 +155,7 @@ async fn an_empty_follower_at_the_leaders_log_end_copies_the_log_before_it_joins
             acknowledgeable_end: offset,
             last_epoch: LeaderEpoch::NONE,
         };
-        partition.on_follow(&request, (offset, Some(Offset::ZERO)), Arc::new(IdleStream), true)
+        partition.on_follow(&request, (offset, Some(Offset::ZERO)), Arc::new(NoStream), true)
     };
     assert!(matches!(follow(2, Offset(1)), FollowReply::Restart(restart) if restart.log_start_offset == 0));
     assert!(matches!(follow(2, Offset(0)), FollowReply::Appends { .. }));

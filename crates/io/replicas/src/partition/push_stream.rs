@@ -18,3 +18,15 @@ pub(crate) trait PushStream: Debug + Send + Sync {
     /// ends (REPL-1).
     fn freed(&self, bytes: usize);
 }
+
+/// A stream that sends nothing.
+#[cfg(test)]
+#[derive(Debug)]
+pub(super) struct NoStream;
+
+#[cfg(test)]
+impl PushStream for NoStream {
+    fn mark_ready(&self, _: FollowId) {}
+    fn mark_moved(&self, _: FollowId) {}
+    fn freed(&self, _: usize) {}
+}

@@ -3,17 +3,8 @@ use types::{BrokerEpoch, BrokerId, FollowId, PartitionEpoch, PartitionIndex};
 
 use super::*;
 use crate::partition::leader_side::FollowReply;
-use crate::partition::push_stream::PushStream;
+use crate::partition::push_stream::NoStream;
 use crate::testing::LoneReplicas;
-
-#[derive(Debug)]
-struct NoStream;
-
-impl PushStream for NoStream {
-    fn mark_ready(&self, _: FollowId) {}
-    fn mark_moved(&self, _: FollowId) {}
-    fn freed(&self, _: usize) {}
-}
 
 #[tokio::test]
 async fn a_leader_with_a_gap_tells_a_restarting_follower_to_keep_its_records() {
