@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!   Compare ── the last batch is the source's ──> Follow
-//!      ^          out of range, from both ──────> Locate ── the source starts above the log end ──> Skip ──> Restart
+//!      ^   └───── it is compacted there ────────> Confirm ── its epoch reaches the log end ──> Follow
+//!      │          out of range, from all ───────> Locate ── the source starts above the log end ──> Skip ──> Restart
 //!      └── a problem with the source, or another leader there
 //! ```
 //!
@@ -85,6 +86,9 @@ pub enum Answer {
 enum Phase {
     /// Reads the last batch again. The time is that of the first answer that ended before it.
     Compare(Option<TimestampMs>),
+    /// The source has a gap in place of the last batch, and then a later epoch. A fetch from the log end shows whether
+    /// the removed records had the batch's epoch.
+    Confirm,
     Follow,
     Locate,
     /// Fetches from the source's log start, which is at or above the log end.
@@ -150,7 +154,7 @@ impl Following {
             _ if now < self.retry_at => Step::Wait,
             Phase::Locate => Step::FindLogStart,
             Phase::Follow if has_moved && now >= self.next_lookup => Step::FindLogStart,
-            Phase::Compare(_) | Phase::Follow | Phase::Skip(_) | Phase::Restart(_) => {
+            Phase::Compare(_) | Phase::Confirm | Phase::Follow | Phase::Skip(_) | Phase::Restart(_) => {
                 self.position(log, source_epoch).map_or(Step::Wait, Step::Fetch)
             }
         }
@@ -160,7 +164,7 @@ impl Following {
         let last_epoch = log.last_epoch.filter(|_| !log.is_empty());
         let (offset, last_epoch) = match self.phase {
             Phase::Compare(_) if !log.is_empty() => (log.end.plus(-1), last_epoch),
-            Phase::Compare(_) | Phase::Follow => (log.end, last_epoch),
+            Phase::Compare(_) | Phase::Confirm | Phase::Follow => (log.end, last_epoch),
             Phase::Skip(start) => (start, None),
             Phase::Locate | Phase::Restart(_) => return None,
         };
@@ -230,7 +234,13 @@ impl Following {
                 self.complete_at = self
                     .complete_at
                     .max(Some(own.max_timestamp).filter(|at| *at <= now).unwrap_or_default());
+                if first.leader_epoch > own.leader_epoch {
+                    self.phase = Phase::Confirm;
+                    return Ok(Vec::new());
+                }
             }
+            // The source has other records at offsets that this empty log has deleted.
+            Phase::Compare(_) if self.has_diverged && source.start < log.start => return Err(Problem::Diverged),
             Phase::Skip(start) if source.start < start => return Err(Problem::Refused(ErrorCode::OffsetOutOfRange)),
             // The response had no room for this partition.
             Phase::Skip(start) if first.is_none() && source.end > start => return Ok(batches),
@@ -242,7 +252,7 @@ impl Following {
                     return Ok(Vec::new());
                 }
             }
-            Phase::Compare(_) | Phase::Follow | Phase::Locate | Phase::Restart(_) => {}
+            Phase::Compare(_) | Phase::Confirm | Phase::Follow | Phase::Locate | Phase::Restart(_) => {}
         }
         self.check_continues(log, &batches, compaction, now)?;
         self.gaps.hold_back(log.end, &mut batches, compaction.is_some());
@@ -358,7 +368,7 @@ impl Following {
     pub fn restart(&self) -> Option<Offset> {
         match self.phase {
             Phase::Restart(offset) => Some(offset),
-            Phase::Compare(_) | Phase::Follow | Phase::Locate | Phase::Skip(_) => None,
+            Phase::Compare(_) | Phase::Confirm | Phase::Follow | Phase::Locate | Phase::Skip(_) => None,
         }
     }
 

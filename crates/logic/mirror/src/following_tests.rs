@@ -234,3 +234,26 @@ fn the_log_start_follows_while_the_disk_is_full() {
     copying.list_start(15);
     assert_eq!(copying.following.deleted_below(), Some(Offset(15)));
 }
+
+/// The fetch of the last offset only shows that the source has the epoch up to the offset before.
+#[test]
+fn a_last_batch_that_the_source_lacks_counts_only_if_its_epoch_reaches_the_log_end() {
+    let later = records(0, 40, &[batch_of(30, 6, "v")]);
+    for (second, end) in [(Answer::Diverging, 20), (later.clone(), 40)] {
+        let mut copying = Copying::new();
+        copying.compaction = Some(Compaction {
+            delete_retention_ms: DAY_MS,
+        });
+        copying.following.compare_again();
+        assert_eq!(copying.answer(later.clone()), 20);
+        assert!(!copying.following.is_following());
+        let at_end = Position {
+            offset: Offset(20),
+            last_epoch: Some(LeaderEpoch(5)),
+            source_epoch: SOURCE_EPOCH,
+        };
+        assert_eq!(copying.next(), Step::Fetch(at_end));
+        assert_eq!(copying.answer(second), end);
+        assert_eq!(copying.following.has_diverged(), end == 20);
+    }
+}

@@ -41,6 +41,7 @@ pub(super) async fn start(asked: &Asked<'_>, call: StartMirror) -> Result<Mirror
     let setup = mirror.setup(broker).await?;
     // The ACLs come first, so that a new topic is never without them.
     reply.findings.extend(copy_acls(broker, &setup).await?);
+    plan.await_cuts(&reply.cuts);
     plan.apply(broker, &setup.record, asked.origin.clone()).await?;
     reply.findings.append(&mut plan.findings);
     reply.topics = started(&plan);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use metadata::MetadataImage;
 use metadata::proto::change_mirror_request::Change;
-use metadata::proto::{CopiedTopic, CopyTopics, Mirror, MirrorFinding, Origin};
+use metadata::proto::{CopiedTopic, CopyTopics, Mirror, MirrorCut, MirrorFinding, Origin};
 use mirror::finding::{blocking, note, waiting};
 use mirror::{Pattern, SourceMetadata, SourceTopic, Standing, config_changes};
 use types::{ErrorCode, TopicName};
@@ -112,6 +112,7 @@ impl TopicPlan {
                     replication_factor: factor.try_into().unwrap_or(1),
                     configs: changes.set,
                     removed_configs: changes.removed,
+                    diverged: Vec::new(),
                 };
                 plan.topics.push((copied, standing));
             }
@@ -126,6 +127,18 @@ impl TopicPlan {
                 }),
         );
         Ok(plan)
+    }
+
+    /// Lets the partitions with a cut begin as diverged. A leader can't always see that itself, and would follow the
+    /// source before the cut reaches it.
+    pub(in crate::mirrors) fn await_cuts(&mut self, cuts: &[MirrorCut]) {
+        let mut partitions: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+        for cut in cuts {
+            partitions.entry(&cut.topic).or_default().push(cut.partition);
+        }
+        for (topic, _) in &mut self.topics {
+            topic.diverged = partitions.remove(topic.name.as_str()).unwrap_or_default();
+        }
     }
 
     /// Has the controller make the changes. A topic that it refuses leaves the plan, and becomes a finding.

@@ -2,6 +2,8 @@
 //!
 //! A topic that exists, and that the mirror hasn't created, is taken only at the operator's request.
 
+use std::collections::BTreeSet;
+
 use thiserror::Error;
 use types::{TopicId, TopicName};
 
@@ -120,6 +122,9 @@ fn update(
             records.push(
                 MirrorTopic {
                     is_adopted: true,
+                    diverged: BTreeSet::from_iter(copied.diverged.iter().copied())
+                        .into_iter()
+                        .collect(),
                     ..started(topic.id, mirror, copied, context)
                 }
                 .into(),

@@ -120,6 +120,22 @@ fn a_failback_copies_the_records_at_offsets_that_this_cluster_had_deleted() {
     script!(2, |sites| fail_back(sites, 61, 30));
 }
 
+/// No batch shows the difference, and the source has a batch that begins at the log end.
+#[test]
+fn a_failback_copies_an_empty_log_anew_that_ends_beyond_the_common_records() {
+    script!(2, |sites| {
+        sites.begin(&[])?.force(sites)?;
+        sites.write(A, Input, 1)?;
+        sites.delete(A, 40)?.unwrap();
+        sites.write(B, Input, 2)?;
+        // The cut reaches the leader long after its first fetch.
+        let leader = sites.worlds[A].leader_of(0).unwrap();
+        sites.worlds[A].inflict(Fault::Slow(leader % 3 + 1, 30, FOR_LONG_MS))?;
+        Operator::create(sites, B, A)?.start_with_truncation(sites)?;
+        sites.expect(A, 0..50)
+    });
+}
+
 /// Some disks of B fill up. `is_full` gets a broker and the leader. Then A deletes 12 MB.
 fn fill_up(sites: &mut Sites<'_>, is_full: fn(NodeId, NodeId) -> bool) -> Outcome {
     sites.begin(&[])?;
