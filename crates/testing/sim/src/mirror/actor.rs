@@ -25,6 +25,7 @@ use super::journal::{Journal, Response};
 use super::sites::NAMES;
 use crate::clients::{COMMIT_MS, CREATE_MS, Clients, deletion};
 use crate::dialer::Site;
+use crate::epochs::Exchange;
 use crate::fabric::NodeId;
 use crate::transactions::{Place, Router, Target, without_aborted};
 
@@ -246,21 +247,34 @@ impl Actor {
             .with_group_id(GroupId(group.into()))
             .with_topics(Some(vec![topic]));
         let floor = self.journal.lock().commits(self.site, group, place).acked;
-        let sent = self
-            .router
-            .ask(Target::OtherGroup(group), 7, &request, |it| match it.error_code {
-                0 => Some(it.topics.first()?.partitions.first()?.error_code),
-                code => Some(code),
-            });
-        let offset =
-            Some(Offset(sent.await.ok()?.topics[0].partitions[0].committed_offset)).filter(|offset| offset.0 >= 0);
+        let (exchange, response) = loop {
+            let sent_ms = self.router.client.clients.now_ms();
+            let attempt = self
+                .router
+                .attempt(Target::OtherGroup(group), 7, &request, |it| match it.error_code {
+                    0 => Some(it.topics.first()?.partitions.first()?.error_code),
+                    code => Some(code),
+                });
+            if let Some((node, response)) = attempt.await {
+                let ended_ms = self.router.client.clients.now_ms();
+                break (
+                    Exchange {
+                        node,
+                        sent_ms,
+                        ended_ms,
+                    },
+                    response.ok()?,
+                );
+            }
+        };
+        let offset = Some(Offset(response.topics[0].partitions[0].committed_offset)).filter(|offset| offset.0 >= 0);
         let furthest = self.journal.lock().furthest(group, place);
         let commits = self.journal.lock().commits(self.site, group, place).clone();
-        if !commits.allows(floor, offset) || offset > furthest {
-            self.odd(
-                "MIR-5",
-                format!("{group} is at {offset:?} of {place:?}, outside of {floor:?} to {furthest:?}"),
-            );
+        let why = || format!("{group} is at {offset:?} of {place:?}, outside of {floor:?} to {furthest:?}");
+        if offset > furthest {
+            self.odd("MIR-5", why());
+        } else if !commits.allows(floor, offset) {
+            self.note(place, Response::OlderOffset(exchange, why()));
         }
         if let Some(offset) = offset.filter(|offset| !commits.sent.contains(offset)) {
             self.note(

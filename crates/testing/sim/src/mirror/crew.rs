@@ -1,5 +1,7 @@
 //! The clients that run until the operator ends them.
 
+use std::ops::Range;
+
 use rand::Rng;
 use tokio::task::AbortHandle;
 use types::{ErrorCode, Offset};
@@ -59,7 +61,7 @@ impl Sites<'_> {
         let mut readers = Vec::new();
         for place in Place::ALL {
             let end = self.end(site, place);
-            readers.extend((1..=3).map(|node| self.actor(site).read_replica(node, place, end)));
+            readers.extend((1..=3).map(|node| self.actor(site).read_replica(node, place, Offset::ZERO..end)));
         }
         self.perform(site, |_| futures::future::join_all(readers)).map(drop)
     }
@@ -127,9 +129,9 @@ impl Actor {
         }
     }
 
-    pub(crate) async fn read_replica(mut self, node: i32, place: Place, end: Offset) {
-        let mut from = Offset::ZERO;
-        while from < end {
+    pub(crate) async fn read_replica(mut self, node: i32, place: Place, offsets: Range<Offset>) {
+        let mut from = offsets.start;
+        while from < offsets.end {
             match self.read(node, place, from).await {
                 Some(next) if next > from => from = next,
                 Some(_) | None => self.router.client.back_off().await,

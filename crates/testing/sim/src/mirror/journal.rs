@@ -9,8 +9,11 @@ use super::sites::{NAMES, Outcome, Sites, ensure};
 use super::watch::{Written, records_of};
 use crate::clients::values_of;
 use crate::dialer::Site;
+use crate::epochs::Exchange;
 use crate::run::Counts;
 use crate::transactions::Place;
+use crate::view::{OFFSETS_TOPIC, partitions_of};
+use crate::world::LOOK_EVERY_MS;
 
 /// A response about a partition.
 #[derive(Debug)]
@@ -25,6 +28,8 @@ pub(crate) enum Response {
     },
     /// A group's offset that no client has committed in this site, and the time when it was fetched.
     MirroredOffset(Offset, u64),
+    /// A group's offset below its last commit, which only a deposed coordinator may report (GRP-1).
+    OlderOffset(Exchange, String),
 }
 
 impl Response {
@@ -108,15 +113,25 @@ impl Sites<'_> {
                 (Response::MirroredOffset(offset, at_ms), _) if self.has_seen_all(site, place, *at_ms) => {
                     ensure(*offset <= end, "MIR-5", why)?
                 }
+                (Response::OlderOffset(exchange, why), _) if self.now_ms() > exchange.ended_ms + LOOK_EVERY_MS => {
+                    ensure(self.may_be_deposed(site, *exchange), "MIR-5", || why.clone())?
+                }
                 _ => self.journal.lock().unjudged.push((site, place, response)),
             }
         }
         Ok(())
     }
 
+    /// Whether another node may have been the group coordinator when this one answered.
+    fn may_be_deposed(&self, site: Site, exchange: Exchange) -> bool {
+        let epochs = self.worlds[site].clients.epochs.lock();
+        let coordinators = partitions_of(&self.image(site), OFFSETS_TOPIC);
+        coordinators.iter().any(|id| !epochs.was_newest(*id, exchange))
+    }
+
     /// Whether the invariants have read a leader of the partition since `at_ms`.
     fn has_seen_all(&self, site: Site, place: Place, at_ms: u64) -> bool {
-        self.now_ms() > at_ms + crate::world::LOOK_EVERY_MS
+        self.now_ms() > at_ms + LOOK_EVERY_MS
             && self.worlds[site].invariants.committed().saw_everything()
             && self.replicas(site, place).any(|replica| replica.is_leader)
     }

@@ -217,12 +217,12 @@ impl Operator {
             ensure(common.is_empty(), "MIR-9", || {
                 format!("{cut:?}, but both sites have {common:?}")
             })?;
-            // A log without a record left is copied anew.
-            if cut.offset <= starts[0].0 {
-                sites.give_up(self.site, place, (Offset::ZERO, epoch));
-            }
+            sites.watch.cuts.insert((self.site, place), (Offset(cut.offset), epoch));
+            sites.give_up_if_passed(self.site, place);
         }
-        self.call(sites, start(false, plan.cuts)).map(drop)
+        self.call(sites, start(false, plan.cuts))?;
+        sites.watch.cuts.clear();
+        Ok(())
     }
 
     /// A planned stop. The source's `clients` are dropped after `load_ms`, unless faults stall them and the stop succeeds.
@@ -366,6 +366,7 @@ impl Operator {
         for place in Place::ALL {
             let end = sites.end(self.site, place);
             sites.wait("MIR-8", "the mirrored transactions have ended", |sites| {
+                let end = end.min(sites.end(self.site, place));
                 end == Offset::ZERO || sites.replicas(self.site, place).any(|it| it.last_stable_offset >= end)
             })?;
         }

@@ -46,6 +46,8 @@ pub(super) struct Watch {
     compared: BTreeMap<Key, Offset>,
     /// Before a failback: the first offset where the source has other records, and their epoch.
     forks: BTreeMap<Key, (Offset, LeaderEpoch)>,
+    /// The cuts of a running `start --truncate`, with the source's epoch there.
+    pub(super) cuts: BTreeMap<(Site, Place), (Offset, LeaderEpoch)>,
     /// Whether a mirror has a batch that no check has seen on the source yet, or a leftover.
     pub(super) is_behind: bool,
     /// Whether retention may delete any record of a partition that isn't mirrored.
@@ -150,6 +152,13 @@ impl Sites<'_> {
             allowed = allowed.max(self.end(site, place));
             self.journal.lock().deleted.insert((site, place), allowed);
         }
+        // A forced stop undoes a restart at the source's log start that the leader has missed.
+        let below = self.replicas(site, place).filter(|it| it.log_end < start).count();
+        let topic = self.image(site).mirror_topic(id.topic_id).cloned();
+        let is_forced = topic.is_some_and(|topic| topic.is_stopped() && topic.stop_offsets.is_empty());
+        if is_forced && below == self.worlds[site].hosts.len() {
+            start = Offset::ZERO;
+        }
         for replica in self.replicas(site, place) {
             ensure(replica.log_start <= allowed, "MIR-9", || {
                 format!(
@@ -160,6 +169,7 @@ impl Sites<'_> {
             start = start.max(replica.log_start);
         }
         self.watch.starts.insert((site, id), start);
+        self.give_up_if_passed(site, place);
         self.worlds[site].invariants.allow_deletion(id, allowed);
         self.worlds[site].invariants.allow_restart(id, of_source);
         Ok(())
@@ -261,6 +271,17 @@ impl Sites<'_> {
         self.watch.forks.insert((site, id), (offset, epoch));
         self.give_up(site, place, (offset, epoch));
         Some((offset, epoch))
+    }
+
+    /// A log without a record below its cut is copied anew. Retention may pass the cut after the operator has seen it.
+    pub(super) fn give_up_if_passed(&mut self, site: Site, place: Place) {
+        let Some(&(cut, epoch)) = self.watch.cuts.get(&(site, place)) else {
+            return;
+        };
+        if cut <= self.start(site, place) {
+            self.watch.cuts.remove(&(site, place));
+            self.give_up(site, place, (Offset::ZERO, epoch));
+        }
     }
 
     /// Lets a partition replace its records from `offset` on. A replica has done that when it has a batch of `epoch`.

@@ -51,9 +51,17 @@ impl World {
     pub(super) fn read_all_replicas(&mut self) -> Outcome {
         let mut readers = Vec::new();
         for place in Place::ALL {
-            let end = self.invariants.committed().end(self.id_of(place));
-            for node in self.registration_of(place).iter().flat_map(|it| it.isr.iter()) {
-                readers.push(self.actor().read_replica(node.0, place, end));
+            let id = self.id_of(place);
+            let end = self.invariants.committed().end(id);
+            let Some(registration) = self.registration_of(place) else {
+                continue;
+            };
+            for node in registration.isr.iter() {
+                // A follower may start after its leader: its retention works on other segments, and an unclean leader
+                // may have missed a deletion.
+                let is_leader = registration.leader == Some(*node);
+                let from = if is_leader { Offset::ZERO } else { self.deletable(id) };
+                readers.push(self.actor().read_replica(node.0, place, from..end));
             }
         }
         self.perform("the read of all replicas", futures::future::join_all(readers))

@@ -49,7 +49,10 @@ impl World {
             {
                 let (kept, epoch) = (kept.max(self.tiered_end(place)), LeaderEpoch(known.leader_epoch.0 + 1));
                 self.note(format_args!("{place:?} must keep the records below {kept}"));
-                self.invariants.allow_truncation(self.id_of(place), kept, epoch);
+                let id = self.id_of(place);
+                let end = self.invariants.committed().end(id);
+                self.tiering.seen.given_up.insert(id, kept..end);
+                self.invariants.allow_truncation(id, kept, epoch);
                 places.push(place);
             }
         }
@@ -70,6 +73,7 @@ impl World {
         self.run_for(100)?;
         self.restart_others(heir, true)?;
         self.calm_down()?;
+        self.tiering.seen.given_up.clear();
         self.hire_readers();
         self.wait_for_uploads()
     }

@@ -1,6 +1,7 @@
 //! Checks the replicas and the clients' responses: TIER-1, TIER-2 and TIER-3.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use tier::proto::Point;
 use types::{Offset, TimestampMs, TopicIdPartition};
@@ -22,6 +23,8 @@ const PROBE_EVERY_MS: u64 = 200;
 pub(super) struct Seen {
     /// The offset below which a client or retention may have deleted each partition's records.
     deletable: BTreeMap<TopicIdPartition, Offset>,
+    /// During an unclean election: the committed offsets that each partition gives up.
+    pub(super) given_up: BTreeMap<TopicIdPartition, Range<Offset>>,
     /// The highest tiered end of each partition in this cluster.
     pub(super) tiered: BTreeMap<TopicIdPartition, Offset>,
     /// The version of each partition's last checked mark.
@@ -115,9 +118,24 @@ impl World {
     fn check_starts(&self, replica: &ReplicaView) -> Outcome {
         let deletable = self.deletable(replica.id);
         let tiered = self.tiering.seen.tiered.get(&replica.id).copied().unwrap_or_default();
-        ensure(replica.log_start <= deletable.max(tiered), "TIER-1", || {
-            format!("records are tiered below {tiered} and deletable below {deletable}, but more are gone: {replica:?}")
-        })?;
+        // Retention may reach records that were given up, before their follower truncates them.
+        let has_retention = self.tiering.plan.retention != Retention::Endless && !replica.is_compacted;
+        let given_up = self
+            .tiering
+            .seen
+            .given_up
+            .get(&replica.id)
+            .filter(|_| has_retention && !replica.is_leader);
+        let has_expired = given_up.is_some_and(|offsets| offsets.contains(&replica.log_start.plus(-1)));
+        ensure(
+            replica.log_start <= deletable.max(tiered) || has_expired,
+            "TIER-1",
+            || {
+                format!(
+                    "records are tiered below {tiered} and deletable below {deletable}, but more are gone: {replica:?}"
+                )
+            },
+        )?;
         // A follower may restart at the tiered end before it has the mark.
         ensure(
             !replica.is_leader || replica.first_offset <= deletable,
