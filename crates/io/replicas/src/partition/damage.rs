@@ -9,7 +9,8 @@ use rpc::proto::{ReadCopy, RecordsCopy};
 use storage::{Damage, Log, LogError, Remains, RepairedSegment, SegmentCheck, SegmentRepair};
 use types::{BrokerId, LeaderEpoch, Offset};
 
-use super::partition::{Partition, Role};
+use super::partition::{Partition, Role, State};
+use super::wakes::Wakes;
 use crate::blocking::BlockingPool;
 use crate::healing::DamageReports;
 use crate::logging;
@@ -149,8 +150,15 @@ impl Partition {
 
     /// Replaces a segment with its repaired version. Returns false if the log has changed meanwhile. Blocks on the disk.
     pub(crate) fn install_repaired(&self, repaired: RepairedSegment) -> Result<bool, LogError> {
-        let now = self.shared.clock.now();
-        let installed = self.with_log(|log| log.install_repaired(&repaired, now));
+        let (now, mut wakes) = (self.shared.clock.now(), Wakes::default());
+        let installed = self.with_state(|state| {
+            // The later requests fail too, because a producer takes their success for that of its earlier ones (REPAIR-5).
+            if !repaired.skipped_from(state.high_watermark()).is_empty() {
+                wakes.ended = state.waiters.take_all();
+            }
+            state.log.install_repaired(&repaired, now)
+        });
+        self.run(wakes);
         if !matches!(installed, Ok(Some(true))) {
             repaired.abandon();
         }
@@ -207,9 +215,13 @@ impl Partition {
 
     /// Changes the log's files. Returns `None` if the replica was removed, because its paths may belong to a new topic.
     fn with_log<T>(&self, change: impl FnOnce(&mut Log) -> Result<T, LogError>) -> Result<Option<T>, LogError> {
+        self.with_state(|state| change(&mut state.log))
+    }
+
+    fn with_state<T>(&self, change: impl FnOnce(&mut State) -> Result<T, LogError>) -> Result<Option<T>, LogError> {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();
-        (!state.retired).then(|| change(&mut state.log)).transpose()
+        (!state.retired).then(|| change(&mut state)).transpose()
     }
 }
 

@@ -11,6 +11,8 @@ mod activity;
 mod append;
 mod cleaning;
 mod damage;
+#[cfg(test)]
+mod damage_tests;
 mod deletion;
 mod flush;
 mod follower_side;

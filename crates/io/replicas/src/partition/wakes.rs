@@ -21,7 +21,7 @@ pub(crate) type Waiter = oneshot::Sender<WaitResult>;
 pub(crate) struct Wakes {
     /// Produce requests whose records are committed.
     pub(crate) released: Vec<Waiter>,
-    /// Produce requests that fail because this broker is no longer the leader.
+    /// Produce requests that fail because this broker is no longer the leader, or has skipped uncommitted records.
     pub(crate) ended: Vec<Waiter>,
     /// Fetch requests that wait for records.
     pub(crate) readers: Vec<Weak<Notify>>,

@@ -10,6 +10,8 @@
 //!
 //! A replay that meets damaged batches leaves incomplete states. They get no snapshot, and are replayed after the repair.
 
+use std::ops::RangeBounds;
+
 use bytes::Bytes;
 use partition::producer_state::{CompletedTransaction, ProducerStates, decode_snapshot, encode_snapshot};
 use partition::{UnreplicatedTransactions, is_snapshot_usable};
@@ -151,7 +153,7 @@ impl LogProducers {
         self.unreplicated = UnreplicatedTransactions::default();
         (self.incomplete_from, self.undecided_from) = (None, None);
         self.high_watermark = Offset::ZERO;
-        remove_snapshots_below(files, Offset(i64::MAX))
+        remove_snapshots(files, ..)
     }
 
     /// Loads the newest usable snapshot at or below `at_most` and returns its offset. Removes damaged snapshots. Also
@@ -214,12 +216,12 @@ pub(crate) fn prune_snapshots(files: &LogFiles, high_watermark: Offset) -> Resul
     Ok(())
 }
 
-/// Removes the snapshots below `end`.
-pub(crate) fn remove_snapshots_below(files: &LogFiles, end: Offset) -> Result<(), LogError> {
+/// Removes the snapshots at these offsets.
+pub(crate) fn remove_snapshots(files: &LogFiles, range: impl RangeBounds<Offset>) -> Result<(), LogError> {
     let offsets = snapshot_offsets(&files.names()?);
     offsets
         .into_iter()
-        .filter(|offset| *offset < end)
+        .filter(|offset| range.contains(offset))
         .try_for_each(|offset| files.remove(&files.path(offset, SNAPSHOT)))
 }
 

@@ -8,6 +8,8 @@
 //!   `segment.bytes`.
 //! - REPAIR-4: a replacement may belong to an aborted transaction that no index lists. Compaction has dropped the entry
 //!   with the records, or a replay has missed the transaction. The indexes from there on are then rebuilt.
+//! - REPAIR-5: a producer's skipped batch that wasn't committed isn't acknowledged. The producer states and their
+//!   snapshots forget it, so that its retry isn't taken for a duplicate.
 
 use std::ops::Range;
 
@@ -20,9 +22,10 @@ use crate::file_system::OpenMode;
 use crate::log::compaction::cleaned_group::{CleanedGroup, Replaced};
 use crate::log::damage::{SegmentCheck, keep_bytes};
 use crate::log::durability::LogVersion;
+use crate::log::producers::remove_snapshots;
 use crate::log::{EpochEntry, Log, partition_metadata};
 use crate::log_config::LogConfig;
-use crate::log_error::{LogError, StorageContext};
+use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::segment::checked_scan::{Damage, LARGE_BATCH_BYTES, Piece, are_missing};
 use crate::segment::salvage::{as_one_batch, salvage};
 use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment, aborted_transactions};
@@ -66,6 +69,8 @@ pub struct SegmentRepair {
     reached: EpochEntry,
     /// The offsets of the replacements whose leader epoch the log doesn't know yet.
     epochs: Vec<(Range<Offset>, LeaderEpoch)>,
+    /// The offsets that were given up, ascending.
+    skipped: Vec<Range<Offset>>,
 }
 
 /// A repaired segment that is ready to be installed.
@@ -76,6 +81,7 @@ pub struct RepairedSegment {
     /// The offset after the new segment's last batch.
     end: Offset,
     epochs: Vec<(Range<Offset>, LeaderEpoch)>,
+    skipped: Vec<Range<Offset>>,
     doubts_aborts: bool,
 }
 
@@ -133,6 +139,7 @@ impl Log {
                 start_offset: base_offset,
             },
             epochs: Vec::new(),
+            skipped: Vec::new(),
         })
     }
 
@@ -146,8 +153,15 @@ impl Log {
         if repaired.doubts_aborts {
             self.doubt_aborts_from(base_offset)?;
         }
+        let uncommitted = repaired.skipped_from(self.producers.high_watermark());
+        if let Some(first) = uncommitted.first() {
+            remove_snapshots(&self.files, first.start.next()..)?;
+        }
         if !self.install_cleaned(group)?.0 {
             return Ok(false);
+        }
+        for offsets in &uncommitted {
+            self.producers.states_mut().forget_batches(offsets);
         }
         self.on_replaced(base_offset);
         self.files.suspects().retry_damaged();
@@ -165,6 +179,9 @@ impl Log {
             .is_some_and(|(_, end)| are_missing(repaired.end..end))
         {
             self.insert_empty_segment(repaired.end, now)?;
+        }
+        if !uncommitted.is_empty() {
+            ignore_passing(self.write_producer_snapshot())?;
         }
         Ok(true)
     }
@@ -270,6 +287,7 @@ impl SegmentRepair {
         let files = self.source.files.clone();
         keep_bytes(&files, self.source.scan()?, damage)?;
         let lost = self.reached()..damage.offsets.end;
+        self.skipped.push(lost.clone());
         let aborts = aborted_transactions::within(&self.aborted, lost.clone()).iter();
         let mut markers: Vec<_> = aborts
             .map(|entry| (entry.last_offset, entry.producer_id, false))
@@ -312,6 +330,7 @@ impl SegmentRepair {
             end: self.reached(),
             doubts_aborts: self.doubts_aborts(),
             epochs: self.epochs,
+            skipped: self.skipped,
             group: CleanedGroup {
                 files: self.source.files,
                 version: self.version,
@@ -399,6 +418,13 @@ impl SegmentRepair {
 }
 
 impl RepairedSegment {
+    /// The offsets from `first` on that were given up.
+    #[must_use]
+    pub fn skipped_from(&self, first: Offset) -> Vec<Range<Offset>> {
+        let skipped = self.skipped.iter().map(|offsets| offsets.start.max(first)..offsets.end);
+        skipped.filter(|offsets| !offsets.is_empty()).collect()
+    }
+
     /// Removes the new files.
     pub fn abandon(self) {
         self.group.abandon();

@@ -140,6 +140,13 @@ impl ProducerEntry {
         }
     }
 
+    /// Keeps only the batches for which `keeps` holds.
+    pub(super) fn retain(&mut self, keeps: impl Fn(&BatchMetadata) -> bool) {
+        let kept: Vec<BatchMetadata> = self.batches().copied().filter(keeps).collect();
+        (self.last, self.earlier) = (NO_BATCH, None);
+        kept.into_iter().for_each(|batch| self.push(batch));
+    }
+
     /// Adds the batch from `row`, a later entry of the same producer in a snapshot file. The file has one entry for
     /// each retained batch.
     pub(super) fn push_row(&mut self, row: &Self) {

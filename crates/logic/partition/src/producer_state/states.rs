@@ -1,6 +1,7 @@
 //! The states of all producers of one partition.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use records::{BatchHeader, EndTransactionMarker};
 use types::{Offset, ProducerId, TimestampMs};
@@ -196,6 +197,13 @@ impl ProducerStates {
             });
         }
         earlier
+    }
+
+    /// Forgets the batches at these offsets, because the log has lost them. A retry of one isn't a duplicate any more.
+    pub fn forget_batches(&mut self, offsets: &Range<Offset>) {
+        for known in self.producers.values_mut() {
+            known.entry.retain(|batch| !offsets.contains(&batch.last_offset));
+        }
     }
 
     /// Removes all producers, also those with open transactions, before a snapshot is loaded.

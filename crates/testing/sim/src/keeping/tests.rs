@@ -51,6 +51,7 @@ fn seeds_that_found_faults_keep_the_promises() {
         3987, // A follower didn't retry a truncation after the repair.
         534,  // The first batch of a log kept its damaged leader epoch.
         584,  // After a kill, segments that DeleteRecords had removed counted as missing.
+        925,  // A retry was acknowledged although its batch had been skipped.
     ] {
         assert_kept(seed, &run(Scenario::with_keeping(seed), 60));
     }
