@@ -19,6 +19,8 @@ use crate::transactions::{Router, Target};
 const REBALANCE_MS: u16 = 1_500;
 /// After these errors a member joins anew. Any other error ends a real stream thread, and fails the run.
 const FENCED: &[ErrorCode] = &[ErrorCode::UnknownMemberId, ErrorCode::FencedMemberEpoch];
+/// The errors for a member that leaves before it has joined. The group may not exist yet.
+const NOT_JOINED: &[ErrorCode] = &[ErrorCode::UnknownMemberId, ErrorCode::GroupIdNotFound];
 
 struct Member {
     thread: Thread,
@@ -70,6 +72,9 @@ impl Member {
             return;
         }
         let leave = self.request(-1);
+        if self.epoch == 0 {
+            self.router = self.router.expecting(NOT_JOINED);
+        }
         let sent = self
             .router
             .ask(Target::Group, self.version, &leave, |it| Some(it.error_code));
