@@ -223,6 +223,14 @@ impl NodeDisks {
         }
     }
 
+    /// Syncs all disks.
+    pub fn sync(&self) -> Result<()> {
+        for disk in std::iter::once(&self.data).chain(&self.metadata) {
+            rustix::fs::syncfs(fs::File::open(&disk.place)?)?;
+        }
+        Ok(())
+    }
+
     /// Cuts the power of all disks.
     pub fn cut_power(&mut self) -> Result<()> {
         self.cuts += 1;

@@ -242,7 +242,9 @@ impl NodeProcess {
     /// Restores the node's directories from the copy that `NodeProcess::copy` made. The node must be stopped.
     pub fn restore(&self) -> anyhow::Result<()> {
         self.process.ensure_stopped()?;
-        self.directories.restore()
+        self.directories.restore()?;
+        // A later power cut would otherwise empty files that the node had synced long before the copy.
+        self.disks.as_ref().map_or(Ok(()), NodeDisks::sync)
     }
 
     /// The node's disks, if it has separate ones.

@@ -1,14 +1,14 @@
 //! One instance of a transactional producer. It writes its requests and their responses to the run's history.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use history::{Decision, RecordId, TransactionEvent, TransactionId};
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
-use rdkafka::error::KafkaResult;
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::DeliveryResult;
 use rdkafka::producer::{BaseRecord, NoCustomPartitioner, Producer as _, ProducerContext, ThreadedProducer};
 
@@ -108,7 +108,16 @@ impl Instance {
         let (offsets, group) = (reader.offsets()?, reader.group()?);
         self.recorder
             .transaction(TransactionEvent::OffsetsSent(id, reader.positions()));
-        self.timed(|producer| producer.send_offsets_to_transaction(&offsets, &group, CALL_TIMEOUT))
+        // librdkafka 2.12 doesn't apply the timeout while it waits for the group's coordinator, and can wait for ever.
+        let (producer, (answer, answered)) = (self.producer.clone(), mpsc::channel());
+        std::thread::Builder::new()
+            .spawn(move || answer.send(producer.send_offsets_to_transaction(&offsets, &group, CALL_TIMEOUT)))?;
+        let timed_out = KafkaError::Global(RDKafkaErrorCode::OperationTimedOut);
+        self.timed(|_| {
+            answered
+                .recv_timeout(CALL_TIMEOUT + SLOW_CALL)
+                .unwrap_or(Err(timed_out))
+        })
     }
 
     pub(super) fn end(&mut self, id: TransactionId, decision: Decision) -> Result<()> {
