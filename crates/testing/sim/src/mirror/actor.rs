@@ -25,7 +25,6 @@ use super::journal::{Journal, Response};
 use super::sites::NAMES;
 use crate::clients::{COMMIT_MS, CREATE_MS, Clients, deletion};
 use crate::dialer::Site;
-use crate::epochs::Exchange;
 use crate::fabric::NodeId;
 use crate::transactions::{Place, Router, Target, without_aborted};
 
@@ -248,23 +247,14 @@ impl Actor {
             .with_topics(Some(vec![topic]));
         let floor = self.journal.lock().commits(self.site, group, place).acked;
         let (exchange, response) = loop {
-            let sent_ms = self.router.client.clients.now_ms();
             let attempt = self
                 .router
                 .attempt(Target::OtherGroup(group), 7, &request, |it| match it.error_code {
                     0 => Some(it.topics.first()?.partitions.first()?.error_code),
                     code => Some(code),
                 });
-            if let Some((node, response)) = attempt.await {
-                let ended_ms = self.router.client.clients.now_ms();
-                break (
-                    Exchange {
-                        node,
-                        sent_ms,
-                        ended_ms,
-                    },
-                    response.ok()?,
-                );
+            if let Some((exchange, response)) = attempt.await {
+                break (exchange, response.ok()?);
             }
         };
         let offset = Some(Offset(response.topics[0].partitions[0].committed_offset)).filter(|offset| offset.0 >= 0);

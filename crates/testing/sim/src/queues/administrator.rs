@@ -14,7 +14,6 @@ use wire::messages::{AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsReq
 use super::course::LETTERS;
 use super::ledger::{Alteration, Conduct, Described, SharedQueue};
 use crate::clients::{Clients, GROUP, TOPIC, configuration, deletion};
-use crate::epochs::Exchange;
 use crate::transactions::{Router, Target};
 
 const ANSWER: Duration = Duration::from_millis(1_500);
@@ -66,25 +65,19 @@ impl Administrator {
         let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
         loop {
             self.router.client.rest(100..300).await;
-            let sent_ms = self.now_ms();
             let sent = self
                 .router
                 .attempt(Target::Group, 1, &request, |it| Some(it.groups.first()?.error_code));
-            let Some((node, Ok(response))) = sent.await else {
+            let Some((exchange, Ok(response))) = sent.await else {
                 continue;
             };
-            let ended_ms = self.now_ms();
             let topics = response.groups.iter().flat_map(|group| &group.topics);
             let partitions = topics.flat_map(|topic| &topic.partitions);
             let known = partitions.filter(|it| it.error_code == 0 && it.start_offset >= 0);
             self.queue.lock().described.extend(known.map(|it| Described {
                 position: (it.partition_index, Offset(it.start_offset)),
                 lag: it.lag,
-                exchange: Exchange {
-                    node,
-                    sent_ms,
-                    ended_ms,
-                },
+                exchange,
             }));
         }
     }

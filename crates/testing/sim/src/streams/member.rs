@@ -82,8 +82,8 @@ impl Member {
     }
 
     async fn heartbeat(&mut self) {
-        let sent_ms = self.now_ms();
-        if let Some((tasks, _)) = self.pending.take_if(|(_, due_ms)| *due_ms <= sent_ms) {
+        let now_ms = self.now_ms();
+        if let Some((tasks, _)) = self.pending.take_if(|(_, due_ms)| *due_ms <= now_ms) {
             self.hold(&tasks);
         }
         let mut request = self.request(self.epoch);
@@ -103,16 +103,8 @@ impl Member {
             .router
             .attempt(Target::Group, self.version, &request, |it| Some(it.error_code));
         match sent.await {
-            Some((node, Ok(response))) => {
-                let ended_ms = self.now_ms();
-                self.on_response(
-                    &response,
-                    Exchange {
-                        node,
-                        sent_ms,
-                        ended_ms,
-                    },
-                );
+            Some((exchange, Ok(response))) => {
+                self.on_response(&response, exchange);
                 if !self.must_report {
                     let interval = u64::from(response.heartbeat_interval_ms.unsigned_abs());
                     self.router.client.rest(interval..interval + 10).await;

@@ -12,6 +12,7 @@ use wire::protocol::{Encodable, Request};
 
 use super::ledger::{Ledger, Place};
 use crate::clients::{Client, Clients, GROUP};
+use crate::epochs::Exchange;
 use crate::fabric::NodeId;
 
 /// The request timeout. It is shorter than many faults, so clients retry and brokers receive delayed duplicates of
@@ -94,28 +95,35 @@ impl Router {
         }
     }
 
-    /// Sends a request once, and returns the node and its final answer. If the request must be repeated, waits for a
-    /// moment and returns `None`.
+    /// Sends a request once, and returns the exchange and its final answer. If the request must be repeated, waits for
+    /// a moment and returns `None`.
     pub(crate) async fn attempt<R: Request + Encodable>(
         &mut self,
         target: Target,
         version: i16,
         request: &R,
         code_of: fn(&R::Response) -> Option<i16>,
-    ) -> Option<(NodeId, Result<R::Response, ErrorCode>)> {
+    ) -> Option<(Exchange, Result<R::Response, ErrorCode>)> {
+        let sent_ms = self.client.clients.now_ms();
         if let Some(node) = self.find(target).await {
             if let Ok(response) = self.client.call(node, version, request, ANSWER).await {
                 let code = ErrorCode::from_code(code_of(&response).unwrap_or(-1));
                 tracing::debug!(now = ?self.client.clients.network.now(), ?target, node, api = R::KEY, version, %code, "response");
+                let ended_ms = self.client.clients.now_ms();
+                let exchange = Exchange {
+                    node,
+                    sent_ms,
+                    ended_ms,
+                };
                 match code {
-                    ErrorCode::None => return Some((node, Ok(response))),
+                    ErrorCode::None => return Some((exchange, Ok(response))),
                     ErrorCode::ProducerFenced
                     | ErrorCode::InvalidProducerEpoch
                     | ErrorCode::InvalidTxnState
                     | ErrorCode::TransactionAbortable
                     | ErrorCode::OutOfOrderSequenceNumber
-                    | ErrorCode::UnstableOffsetCommit => return Some((node, Err(code))),
-                    _ if self.expected.contains(&code) => return Some((node, Err(code))),
+                    | ErrorCode::UnstableOffsetCommit => return Some((exchange, Err(code))),
+                    _ if self.expected.contains(&code) => return Some((exchange, Err(code))),
                     ErrorCode::ConcurrentTransactions
                     | ErrorCode::CoordinatorLoadInProgress
                     | ErrorCode::CoordinatorNotAvailable
