@@ -42,9 +42,19 @@ struct Skipped {
 
 impl SkipArgs {
     pub(crate) async fn run(self) -> Result<()> {
+        let mut skipped = Vec::new();
+        let result = self.skip_everywhere(&mut skipped).await;
+        // What was skipped before an error stays skipped, so the operator must see it.
+        if result.is_ok() || !skipped.is_empty() {
+            self.report(&skipped)?;
+        }
+        result
+    }
+
+    async fn skip_everywhere(&self, skipped: &mut Vec<Skipped>) -> Result<()> {
         let mut brokers = Brokers::reach(&self.connection).await?;
         let (topic, partition) = self.partition.clone();
-        let (mut skipped, mut has_damage) = (Vec::new(), false);
+        let mut has_damage = false;
         for broker in brokers.ids() {
             let request = all_log_dirs().with_unknown_tagged_field(FINDINGS_TAG, "".into());
             let response = match brokers.call(broker, &request).await {
@@ -59,12 +69,17 @@ impl SkipArgs {
             };
             if findings_in(&response).iter().any(is_damage) {
                 has_damage = true;
-                skipped.extend(self.skip_on(&mut brokers, broker).await?);
+                self.skip_on(&mut brokers, broker, skipped).await?;
             }
         }
         if !has_damage {
             bail!("no broker knows of damaged records in {topic}-{partition}");
         }
+        Ok(())
+    }
+
+    fn report(&self, skipped: &[Skipped]) -> Result<()> {
+        let (topic, partition) = &self.partition;
         self.output.write(&skipped, |skipped| {
             let lines = skipped.iter().map(|skipped| {
                 format!(
@@ -79,7 +94,7 @@ impl SkipArgs {
         })
     }
 
-    async fn skip_on(&self, brokers: &mut Brokers, broker: i32) -> Result<Vec<Skipped>> {
+    async fn skip_on(&self, brokers: &mut Brokers, broker: i32, skipped: &mut Vec<Skipped>) -> Result<()> {
         let (topic, partition) = self.partition.clone();
         let call = SkipDamageRequest {
             topic,
@@ -91,18 +106,18 @@ impl SkipArgs {
         let response = brokers.call(broker, &request).await?;
         let reply = response.unknown_tagged_fields.get(&SKIP_DAMAGE_TAG).cloned();
         let reply = SkipDamageResponse::decode(reply.context("the broker can't skip damaged records")?)?;
+        skipped.extend(reply.skipped.into_iter().map(|finding| Skipped {
+            broker,
+            first_offset: finding.start_offset,
+            last_offset: finding.end_offset - 1,
+            path: finding.path,
+        }));
         let code = i16::try_from(reply.error_code).unwrap_or(-1);
         accepted(
             &format!("skipping records on broker {broker}"),
             code,
             Some(&reply.error_message),
         )?;
-        let skipped = reply.skipped.into_iter().map(|finding| Skipped {
-            broker,
-            first_offset: finding.start_offset,
-            last_offset: finding.end_offset - 1,
-            path: finding.path,
-        });
-        Ok(skipped.collect())
+        Ok(())
     }
 }
