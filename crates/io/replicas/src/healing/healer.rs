@@ -127,7 +127,10 @@ impl Patient {
         let copies_all = match why {
             Unrepaired::CompactedApart { is_leader } => *is_leader,
             Unrepaired::Diverged | Unrepaired::DeletedOnLeader => self.failures >= DIVERGED_ATTEMPTS,
-            Unrepaired::NoCopy { .. } | Unrepaired::StartsEarlier(_) | Unrepaired::Failed(_) => false,
+            Unrepaired::NoCopy { .. }
+            | Unrepaired::StartsEarlier(_)
+            | Unrepaired::CoordinatorAwaits
+            | Unrepaired::Failed(_) => false,
         };
         if copies_all && repair.leader_is_whole().await {
             replicas.step_back(&self.partition, true).await;

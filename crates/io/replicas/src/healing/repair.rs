@@ -41,6 +41,8 @@ pub(super) enum Unrepaired {
     Diverged,
     #[error("the leader has deleted these records")]
     DeletedOnLeader,
+    #[error("the running coordinator would still acknowledge these records: restart this broker first")]
+    CoordinatorAwaits,
     #[error("the repair has failed: {0}")]
     Failed(String),
 }
@@ -172,23 +174,28 @@ impl<'a> Repair<'a> {
                     Ok(Replacement { batches, end }) => {
                         self.with(repair, move |repair| repair.fill(&batches, end)).await?
                     }
-                    Err(why) if self.gives_up(&why) => {
+                    Err(why) if !self.gives_up(&why) => return Err(self.abandon(repair, why).await),
+                    Err(_) if self.partition.coordinator_awaits(damage.offsets.end) => {
+                        return Err(self.abandon(repair, Unrepaired::CoordinatorAwaits).await);
+                    }
+                    Err(_) => {
                         self.skipped.push(from..damage.offsets.end);
                         let (damage, now) = (damage.clone(), self.replicas.shared().clock.now());
                         self.with(repair, move |repair| repair.skip(&damage, now)).await?
                     }
-                    Err(why) => {
-                        let _ = self
-                            .with(repair, |repair| {
-                                repair.remove_files();
-                                Ok(())
-                            })
-                            .await;
-                        return Err(why);
-                    }
                 };
             }
         }
+    }
+
+    /// Removes the new files of `repair`, and returns `why`.
+    async fn abandon(&mut self, repair: SegmentRepair, why: Unrepaired) -> Unrepaired {
+        let remove = |repair: &mut SegmentRepair| {
+            repair.remove_files();
+            Ok(())
+        };
+        let _ = self.with(repair, remove).await;
+        why
     }
 
     fn gives_up(&self, why: &Unrepaired) -> bool {
@@ -198,6 +205,15 @@ impl<'a> Repair<'a> {
             (Some(_), Unrepaired::DeletedOnLeader) => true,
             _ => false,
         }
+    }
+
+    /// Whether the other replica has skipped a record that this broker's coordinator waits for.
+    fn skips_awaited(&self, found: &Replacement) -> bool {
+        let last = found
+            .batches
+            .iter()
+            .rfind(|batch| SegmentRepair::is_filler(&batch.header));
+        last.is_some_and(|filler| self.partition.coordinator_awaits(filler.header.next_offset()))
     }
 
     /// Finds batches for `damage` from offset `from` on.
@@ -234,6 +250,7 @@ impl<'a> Repair<'a> {
             let refused = match (own.accepts(&offer_of(&copy), is_leader, from), within(&copy, from..end)) {
                 // The recorded epoch may be a guess, in which this peer has records that were never committed.
                 (Ok(()), Ok(found)) if !is_leader && found.batches.iter().any(|it| remains.contradict(it)) => None,
+                (Ok(()), Ok(found)) if self.skips_awaited(&found) => Some(Unrepaired::CoordinatorAwaits),
                 (Ok(()), Ok(found)) => return Ok(found),
                 (Ok(()), Err(Some(start))) if self.partition.is_lost_start(damage) => {
                     return Err(Unrepaired::StartsEarlier(start));

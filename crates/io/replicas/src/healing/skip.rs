@@ -33,6 +33,7 @@ impl ReplicaManager {
             if let Err(why) = repair.segment(segment).await {
                 let (code, advice) = match why {
                     Unrepaired::NoCopy { .. } => (ErrorCode::ReplicaNotAvailable, ": start them, or add --force"),
+                    Unrepaired::CoordinatorAwaits => (ErrorCode::PolicyViolation, ""),
                     _ => (ErrorCode::KafkaStorageError, ""),
                 };
                 response = SkipDamageResponse {

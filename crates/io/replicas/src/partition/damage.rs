@@ -13,6 +13,7 @@ use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 use crate::blocking::BlockingPool;
 use crate::healing::DamageReports;
+use crate::internal_topics::is_internal;
 use crate::logging;
 
 /// Bytes of records in one reply to a replica that repairs itself. A single larger batch may exceed it.
@@ -113,6 +114,16 @@ impl Partition {
     pub(crate) fn is_lost_start(&self, damage: &Damage) -> bool {
         let first = self.lock().log.segments().next();
         first.is_some_and(|first| first.base_offset == damage.segment && first.size_bytes == 0)
+    }
+
+    /// Whether the running coordinator has written the record before `end`, and waits for its commit. After a skip, the
+    /// high watermark would pass it, and the coordinator would acknowledge a record that no log has (REPAIR-5).
+    pub(crate) fn coordinator_awaits(&self, end: Offset) -> bool {
+        let state = self.lock();
+        let Role::Leader(leader) = &state.role else {
+            return false;
+        };
+        is_internal(self.topic.as_str()) && end > leader.epoch_start().max(state.high_watermark())
     }
 
     /// Moves the log start offset past records that are missing at the start of every replica. Blocks on the disk.

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use metadata::proto::{FindingKind, SkipDamageRequest};
 use rand::Rng;
 use storage::FileSystem;
+use tokio::sync::oneshot;
 use types::BrokerId;
 
 use super::damage::metadata_directory;
@@ -70,9 +71,12 @@ impl World {
     /// Runs `klamm log skip` for damage of which no replica has a good copy. Only records that were never acknowledged can
     /// be in this state, so the later checks still miss no record.
     fn skip_last_copies(&mut self) -> Result<(), Violation> {
+        let asks_for_restart = |text: &str| text.contains("restart this broker");
         for node in 1..=self.scenario.nodes {
             let findings = self.findings(node).into_iter();
-            for finding in findings.filter(|finding| finding.reason == "no replica has a good copy") {
+            for finding in
+                findings.filter(|it| it.reason == "no replica has a good copy" || asks_for_restart(&it.reason))
+            {
                 let running = self.hosts[&node].running.as_ref();
                 let Some(running) = running else { continue };
                 let Some(context) = running.parts.lock().context.clone() else {
@@ -84,10 +88,17 @@ impl World {
                     ..SkipDamageRequest::default()
                 };
                 self.note(format_args!("node {node} skips damage: {request:?}"));
-                let skip = async move { context.replicas.skip_damage(&request).await };
+                let (reply, mut replied) = oneshot::channel();
+                let skip = async move { reply.send(context.replicas.skip_damage(&request).await) };
                 running.scope.inside(|| drop(tokio::spawn(skip)));
                 *self.faults.entry("skipped damage").or_default() += 1;
                 self.run_for(CHECK_EVERY_MS)?;
+                if replied
+                    .try_recv()
+                    .is_ok_and(|reply| asks_for_restart(&reply.error_message))
+                {
+                    self.shut_down(node, 20)?;
+                }
             }
         }
         Ok(())

@@ -198,15 +198,18 @@ fn several_batches_with_an_epoch_above_the_leaders_are_not_damaged() {
 fn no_producer_snapshot_brings_back_a_skipped_batch_that_was_not_committed() {
     let write = |log: &mut Log| write(log, &[Entry::Put(7, 1)]);
     let good = whole(write);
-    let (disk, mut log) = harmed(write, While::Running, |disk| flip(disk, &good, 0, (65, 0)));
-    log.on_high_watermark(Offset::ZERO);
     let batches = |log: &Log| log.producers().entries().flat_map(|entry| entry.batches()).count();
-    assert_eq!(batches(&log), 1);
-    heal(&mut log, None);
-    assert_eq!(
-        batches(&open(&disk, &small_segments(), unclean(log.log_end_offset()))),
-        0
-    );
+    // The first replica skips the batch, and the second copies from the first.
+    let mut other = None;
+    for replica in 1..=2 {
+        let (disk, mut log) = harmed(write, While::Running, |disk| flip(disk, &good, 0, (65, 0)));
+        log.on_high_watermark(Offset::ZERO);
+        assert_eq!(batches(&log), 1);
+        heal(&mut log, other.as_ref());
+        let reopened = open(&disk, &small_segments(), unclean(log.log_end_offset()));
+        assert_eq!([&log, &reopened].map(batches), [0, 0], "replica {replica}");
+        other = Some(reopened);
+    }
 }
 
 #[test]

@@ -6,8 +6,12 @@ use std::path::{Path, PathBuf};
 
 use cluster::replicas::{Batch, batches_below};
 use cluster::{Cluster, ClusterBuilder, TopicSpec, read_all, wait_until};
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
+use rdkafka::{Offset, TopicPartitionList};
 
 const TOPIC: &str = "t";
+const OFFSETS: &str = "__consumer_offsets";
+const COMMITTED_PARTITIONS: i32 = 36;
 const RECORDS: i64 = 400;
 
 /// A cluster with one partition of several segments on all nodes.
@@ -132,4 +136,87 @@ fn the_last_copy_is_kept_and_named_until_an_operator_skips_it() {
     assert_eq!(kept.len(), lost.bytes.len());
     let is_well = || Ok(cluster.klamm(&["cluster", "describe"])?.status.success().then_some(()));
     wait_until("a cluster that needs no care", 30, is_well).unwrap();
+}
+
+/// Starts a controller and three brokers. The group coordinator is on the second broker, and commits only with both others.
+fn with_one_coordinator() -> (Cluster, [i32; 4]) {
+    let builder = ClusterBuilder::separate(1, 3)
+        .property("klamm.log.scrub.interval.ms", "200")
+        .property("auto.leader.rebalance.enable", "false")
+        .property("offset.metadata.max.bytes", "30000")
+        .property("message.max.bytes", "2000000")
+        .property("broker.session.timeout.ms", "60000");
+    let cluster = builder.start().unwrap();
+    let mut nodes: Vec<_> = cluster.nodes().iter().collect();
+    nodes.sort_by_key(|node| (node.is_broker(), node.id()));
+    let ids @ [_, first, second, third] = std::array::from_fn(|index| nodes[index].id());
+    let create = format!(
+        "kafka-topics --bootstrap-server {} --create --topic {OFFSETS} --replica-assignment {second}:{first}:{third} \
+         --config min.insync.replicas=3",
+        cluster.bootstrap()
+    );
+    let created = cluster.klamm(&create.split(' ').collect::<Vec<_>>()).unwrap();
+    assert!(created.status.success(), "{created:?}");
+    cluster
+        .create_topic(&TopicSpec::new(TOPIC, COMMITTED_PARTITIONS, 1))
+        .unwrap();
+    (cluster, ids)
+}
+
+#[test]
+fn a_running_coordinator_does_not_copy_a_followers_skip_of_its_waiting_commit() {
+    let (mut cluster, [controller, follower, leader, behind]) = with_one_coordinator();
+    let consumer: BaseConsumer = cluster.client().set("group.id", "g").create().unwrap();
+    let commit = |offset, mode| {
+        let mut list = TopicPartitionList::new();
+        // A batch of over 1 MiB doesn't stay in the leader's memory, from which it could be repaired.
+        for partition in 0..COMMITTED_PARTITIONS {
+            let mut entry = list.add_partition(TOPIC, partition);
+            entry.set_offset(Offset::Offset(offset))?;
+            entry.set_metadata("m".repeat(30_000));
+        }
+        Ok(Some(consumer.commit(&list, mode)?))
+    };
+    wait_until("the first commit", 60, || commit(1, CommitMode::Sync)).unwrap();
+    let logs = [leader, follower]
+        .map(|node| segments(&cluster.node(node).unwrap().replica_directory(&format!("{OFFSETS}-0"))).remove(0));
+    let size = || fs::metadata(&logs[1]).unwrap().len();
+    let in_next_batch = size() + 1000;
+    cluster.pause(behind).unwrap();
+    commit(2, CommitMode::Async).unwrap();
+    wait_until("the follower's copy", 60, || Ok((size() > in_next_batch).then_some(()))).unwrap();
+    cluster.kill9(behind).unwrap();
+    cluster.wait_for_brokers(2, 60).unwrap();
+
+    // The follower must report its damage first, or it would become the leader.
+    cluster.pause(leader).unwrap();
+    for log in &logs {
+        flip(log, in_next_batch, 0);
+    }
+    cluster
+        .node(controller)
+        .unwrap()
+        .wait_for_log("has a damaged or missing log", 60)
+        .unwrap();
+    cluster.resume(leader).unwrap();
+    wait_until("the damage on both replicas", 60, || {
+        let text = String::from_utf8(cluster.klamm(&["cluster", "describe"])?.stdout)?;
+        Ok((text.matches(&format!("of {OFFSETS}-0")).count() >= 2).then_some(()))
+    })
+    .unwrap();
+
+    let skip = cluster
+        .klamm(&["log", "skip", &format!("{OFFSETS}/0"), "--force"])
+        .unwrap();
+    let [printed, error] = [&skip.stdout, &skip.stderr].map(|text| String::from_utf8_lossy(text));
+    assert!(printed.contains(&format!("Broker {follower} keeps")), "{skip:?}");
+    // The leader also steps back, so the follower may have taken over before the command reached it.
+    let is_refused = !skip.status.success() && error.contains("restart this broker");
+    let is_safe = || Ok((is_refused || cluster.leader(OFFSETS, 0)? != leader).then_some(()));
+    wait_until(&format!("a refusal or a new coordinator after {skip:?}"), 30, is_safe).unwrap();
+
+    cluster.terminate(leader).unwrap();
+    cluster.start_all().unwrap();
+    cluster.wait_for_isr(OFFSETS, 3, 60).unwrap();
+    wait_until("a commit after the restart", 60, || commit(3, CommitMode::Sync)).unwrap();
 }
