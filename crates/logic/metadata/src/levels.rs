@@ -30,6 +30,10 @@ const LEVELS: &[(&str, &str)] = &[
         "0.3",
         "a list of deleted topics, the check for lost metadata, the rescue of logs that were set aside, share groups, streams groups, mirrors, the bucket and the balancer",
     ),
+    (
+        "0.4",
+        "failover from silent and slow paths between hosts, and pins for reassigned partitions",
+    ),
 ];
 
 /// A version number for the formats that nodes write: metadata records, calls between nodes and files on disk.
@@ -55,6 +59,8 @@ impl Level {
     pub const BUCKET: Self = Self(3);
     /// From this level on, brokers have modes, and the controller moves replicas.
     pub const BALANCE: Self = Self(3);
+    /// From this level on, the metadata holds what a cluster on separate hosts needs (promises REACH and TIME).
+    pub const HOSTS: Self = Self(4);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

@@ -256,7 +256,10 @@ fn an_upgraded_cluster_moves_nothing_until_its_operator_says_so() {
         test.cluster.topic(name, &[1]);
     }
     assert_eq!(test.send(call(Describe, 0)), ErrorCode::UnsupportedVersion);
-    test.cluster.image.replay(&ClusterLevel { level: 3 }.into()).unwrap();
+    test.cluster
+        .image
+        .replay(&ClusterLevel { level: Level::NEWEST.0 }.into())
+        .unwrap();
     test.cluster.start(2, false);
     test.cluster.now = TimestampMs(60 * MINUTE);
     assert_eq!((test.round().step, test.status().policy.as_str()), (None, "leaders"));

@@ -136,7 +136,7 @@ fn upgrade(builder: ClusterBuilder, archive: &str) {
     }
 
     let finished = run(&cluster, "cluster upgrade finish --yes");
-    assert_eq!(finished, ["The upgrade is finished. The cluster is at level 3."]);
+    assert_eq!(finished, ["The upgrade is finished. The cluster is at level 4."]);
     cluster.terminate(1).unwrap();
     start(&mut cluster, &answers);
     repeat_last_batch(&cluster);
