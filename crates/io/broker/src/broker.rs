@@ -374,6 +374,7 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
         metadata::inter_broker_feature(&environment.inter_broker_listener),
     ];
     features.extend(environment.bucket.is_some().then(metadata::control::bucket_feature));
+    features.extend(logs.ignores_case().then(metadata::control::ignores_case_feature));
     let config = &environment.config;
     features.extend(metadata::balance::log_dir_features(&config.defaults, &config.log_dirs));
     RegisterBrokerRequest {

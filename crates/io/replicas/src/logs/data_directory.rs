@@ -186,11 +186,15 @@ pub(super) fn load(
         ..LoadedDirectory::default()
     };
     last_end.kept_writes = !loaded.synced_only;
+    let read = |checkpoint| {
+        let entries = directory.read_checkpoint(checkpoint);
+        entries.map(|entries| listing.respell(directory, by_partition(entries)))
+    };
     let checkpoints = Checkpoints {
-        recovery: by_partition(directory.read_checkpoint(Checkpoint::RecoveryPoint)?),
-        high_watermarks: by_partition(directory.read_checkpoint(Checkpoint::HighWatermark)?),
-        log_starts: by_partition(directory.read_checkpoint(Checkpoint::LogStartOffset)?),
-        cleaned: by_partition(directory.read_checkpoint(Checkpoint::Cleaner)?),
+        recovery: read(Checkpoint::RecoveryPoint)?,
+        high_watermarks: read(Checkpoint::HighWatermark)?,
+        log_starts: read(Checkpoint::LogStartOffset)?,
+        cleaned: read(Checkpoint::Cleaner)?,
     };
     let irregular = listing.irregular(directory)?;
     let mut places: Vec<_> = listing.regular.iter().collect();
@@ -218,6 +222,7 @@ pub(super) fn load(
         let Some(OpenedPlace { id, remembered, log }) = found else {
             continue;
         };
+        directory.hold_name(&place.partition, id.topic_id);
         let Some(log) = log else {
             recovered.extend(remembered.entry(Checkpoint::RecoveryPoint));
             // Nothing shows yet whether the log is complete.

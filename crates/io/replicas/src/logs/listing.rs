@@ -1,7 +1,10 @@
 //! The partition directories that startup finds in a data directory. All steps of the startup share one listing,
 //! because it reads a file of each partition.
 
+use std::collections::{HashMap, HashSet};
+
 use storage::{DirectoryError, LogDirectory, PartitionDirectory};
+use types::{Offset, TopicName, TopicPartition};
 
 use super::on_threads;
 
@@ -34,6 +37,27 @@ impl Listing {
             }
         }
         Ok(listing)
+    }
+
+    /// Gives a checkpoint's entries the listed names, for a disk that lists all names in lower case. A log without its
+    /// entries would bring deleted records back, and recovery would cut it at a gap that compaction has left.
+    pub(super) fn respell(
+        &self,
+        directory: &LogDirectory,
+        mut offsets: HashMap<TopicPartition, Offset>,
+    ) -> HashMap<TopicPartition, Offset> {
+        if !directory.ignores_case() {
+            return offsets;
+        }
+        let regular = self.regular.iter().map(|place| place.partition.to_string());
+        let listed: HashSet<String> = regular.chain(self.irregular.iter().cloned()).collect();
+        let is_lowered = |name: String| !listed.contains(&name) && listed.contains(&name.to_ascii_lowercase());
+        let lowered: Vec<_> = offsets.extract_if(|name, _| is_lowered(name.to_string())).collect();
+        for (mut name, offset) in lowered {
+            name.topic = TopicName::new(&name.topic.as_str().to_ascii_lowercase());
+            offsets.entry(name).or_insert(offset);
+        }
+        offsets
     }
 
     /// The directories that lacked a topic id or were marked as moved, as they are now.

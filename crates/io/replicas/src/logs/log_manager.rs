@@ -116,6 +116,7 @@ impl LogManager {
             directories,
         };
         logs.check_usable()?;
+        logs.check_distinct()?;
         Ok(logs)
     }
 
@@ -301,6 +302,7 @@ impl LogManager {
         now: TimestampMs,
     ) -> Result<Log, LogManagerError> {
         let directory = self.open_directory(at)?;
+        self.check_name(at, partition, id.topic_id)?;
         let (input, cleaned) = self.input_of(at, id, now);
         let path = directory.partition_path(partition);
         if !self.is_unopened(at, id) {
@@ -310,6 +312,7 @@ impl LogManager {
         if let Some(cleaned) = cleaned {
             log.set_first_dirty_offset(cleaned);
         }
+        directory.hold_name(partition, id.topic_id);
         self.on_opened(at, id, partition);
         Ok(log)
     }

@@ -21,6 +21,14 @@ pub enum LogManagerError {
         /// The log's directory.
         path: PathBuf,
     },
+    /// The name of a new log leads to the log of another topic (CASE-1 of `storage`).
+    #[error(
+        "{path} has the log of another topic, because this disk ignores case. Move one of the topics to another broker"
+    )]
+    SharedName {
+        /// The log's directory.
+        path: PathBuf,
+    },
     /// The directory belongs to another node.
     #[error(
         "{path} belongs to node {found}, but this is node {ours}. Give each node its own log.dirs, or set \
@@ -70,6 +78,7 @@ impl LogManagerError {
                 | DirectoryError::Invalid { path, .. },
             )
             | Self::Occupied { path }
+            | Self::SharedName { path }
             | Self::OtherNode { path, .. }
             | Self::OtherCluster { path, .. }
             | Self::Unusable { path, .. } => Some(path),
@@ -90,7 +99,11 @@ impl LogManagerError {
         match self {
             Self::Directory(error) => error.is_full(),
             Self::Log(error) => error.is_full(),
-            Self::Occupied { .. } | Self::OtherNode { .. } | Self::OtherCluster { .. } | Self::Unusable { .. } => false,
+            Self::Occupied { .. }
+            | Self::SharedName { .. }
+            | Self::OtherNode { .. }
+            | Self::OtherCluster { .. }
+            | Self::Unusable { .. } => false,
         }
     }
 }

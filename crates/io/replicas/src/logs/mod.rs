@@ -13,6 +13,7 @@ mod recovery_threads;
 mod rescue;
 mod seen_metadata;
 mod set_aside;
+mod shared_names;
 mod unclaimed;
 mod unmounted;
 mod unopened;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use storage::{DirectoryError, FileSystem, LogDirectory, PartitionDirectory};
-use types::{TopicPartition, Uuid};
+use types::{TopicId, TopicPartition, Uuid};
 
 use super::listing::Listing;
 use super::{LogManager, LogManagerError};
@@ -34,9 +34,10 @@ impl LogManager {
         &self,
         at: usize,
         partition: &TopicPartition,
-        unique: Uuid,
+        topic_id: TopicId,
     ) -> Result<(Arc<dyn FileSystem>, PathBuf), LogManagerError> {
         let directory = self.open_directory(at)?;
+        self.check_name(at, partition, topic_id)?;
         let file_system = directory.shared_file_system();
         let place = directory.partition_path(partition);
         // A power cut may have left the directory of a new log here, without its topic id.
@@ -46,7 +47,7 @@ impl LogManager {
         if file_system.exists(&place).unwrap_or(true) {
             return Err(LogManagerError::Occupied { path: place });
         }
-        Ok((file_system, directory.future_path(partition, unique)?))
+        Ok((file_system, directory.future_path(partition, topic_id.0)?))
     }
 
     /// The file system and path for a copy of a log within its own directory. The next startup deletes the copy, as it
@@ -72,8 +73,16 @@ impl LogManager {
     ///
     /// # Errors
     /// A disk error. The future replica's directory then keeps its old name.
-    pub fn adopt(&self, at: usize, copy: &Path, partition: &TopicPartition) -> Result<PathBuf, LogManagerError> {
-        let adopted = self.open_directory(at)?.adopt(copy, partition)?;
+    pub fn adopt(
+        &self,
+        at: usize,
+        copy: &Path,
+        partition: &TopicPartition,
+        topic_id: TopicId,
+    ) -> Result<PathBuf, LogManagerError> {
+        let directory = self.open_directory(at)?;
+        let adopted = directory.adopt(copy, partition)?;
+        directory.hold_name(partition, topic_id);
         self.take_place(at);
         Ok(adopted)
     }

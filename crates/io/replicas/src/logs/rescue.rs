@@ -94,19 +94,22 @@ impl LogManager {
         (id, partition): (TopicIdPartition, &TopicPartition),
         now: TimestampMs,
     ) -> Result<(), LogManagerError> {
+        // The removal of an unopened log renames the directory of its name, so that name must be its own.
+        self.check_name(at, partition, id.topic_id)?;
+        self.clear_place(at, partition, None)?;
         let unopened = UnopenedLog {
             partition: partition.clone(),
             input: self.input_for(at, log, now)?,
             cleaned: None,
             is_open: false,
         };
+        self.open_directory(at)?.hold_name(partition, id.topic_id);
         self.unopened.lock().insert((id, at), unopened);
         Ok(())
     }
 
     /// Gives a claimed log the partition's directory name. The checkpoint files must have its offsets.
     pub(crate) fn restore(&self, at: usize, log: &Path, partition: &TopicPartition) -> Result<(), LogManagerError> {
-        self.clear_place(at, partition, None)?;
         self.open_directory(at)?.restore(log, partition)?;
         self.forget_set_aside(log);
         Ok(())

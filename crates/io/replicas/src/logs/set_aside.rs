@@ -51,6 +51,7 @@ impl LogManager {
             }
         }
         let directory = self.open_directory(at)?;
+        notes.iter().for_each(|note| directory.release_name(&note.partition));
         let with_path = |note: SetAsideNote| (directory.partition_path(&note.partition), note);
         self.set_paths_aside(at, notes.into_iter().map(with_path).collect())?;
         if awaited {

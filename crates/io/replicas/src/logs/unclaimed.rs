@@ -52,6 +52,9 @@ impl LogManager {
         }
         let path = directory.partition_path(partition);
         let found = directory.topic_id_in(&path)?;
+        if found.is_none() && directory.is_foreign(&path)? {
+            return Err(LogManagerError::Occupied { path });
+        }
         if directory.segment_bytes(&path)? > 0 {
             let note = SetAsideNote::new(partition.clone(), found, "a new log needed the name of its directory");
             return self.set_paths_aside(at, vec![(path, note)]);

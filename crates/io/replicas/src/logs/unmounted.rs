@@ -28,6 +28,10 @@ impl LogManager {
             (other, one)
         };
         self.forget(left.directory);
+        if let Ok(directory) = self.open_directory(left.directory) {
+            let (topic, partition) = (left.topic.clone(), id.partition);
+            directory.release_name(&types::TopicPartition { topic, partition });
+        }
         logging::warn!(
             ignored_path = %left.log.directory().display(),
             ignored_leader_epoch = left.log.latest_epoch().map(|epoch| epoch.0),

@@ -313,7 +313,7 @@ impl ReplicaManager {
         let begin = {
             let name = name.clone();
             move || {
-                let (file_system, path) = logs.future(to, &name, partition.id().topic_id.0)?;
+                let (file_system, path) = logs.future(to, &name, partition.id().topic_id)?;
                 Ok::<_, LogManagerError>(partition.begin_copy(file_system, path)?)
             }
         };
@@ -441,12 +441,18 @@ impl Adoption for Takeover {
     }
 
     fn announce(&self) -> Result<(), LogManagerError> {
+        // Another topic may have taken the name during the copy.
+        let topic_id = self.moving.partition.id().topic_id;
+        self.replicas.logs.check_name(self.moving.to, &self.name, topic_id)?;
         self.replicas
             .write_checkpoints_with(self.moving.to, Some(&self.moving.partition), &Checkpoint::ALL)
     }
 
     fn rename(&self, copy: &LogCopy) -> Result<PathBuf, LogManagerError> {
-        self.replicas.logs.adopt(self.moving.to, copy.directory(), &self.name)
+        let topic_id = self.moving.partition.id().topic_id;
+        self.replicas
+            .logs
+            .adopt(self.moving.to, copy.directory(), &self.name, topic_id)
     }
 
     fn sync(&self) -> Result<(), LogManagerError> {

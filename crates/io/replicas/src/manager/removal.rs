@@ -85,12 +85,21 @@ impl ReplicaManager {
     /// Removes the logs from startup whose name belongs to a topic with another id (RM-1). Call it before the replicas
     /// in `ids` are created, because a new log needs the directory name of the old one.
     pub(super) async fn remove_replaced(self: &Arc<Self>, image: &MetadataImage, ids: &BTreeSet<TopicIdPartition>) {
+        let ignores_case = self.logs.ignores_case();
         let fate = |log: StoredLog<'_>| {
-            let topic_id = image
-                .topic(log.topic.as_str())
-                .map_or(log.id.topic_id, |topic| topic.id);
-            let new = TopicIdPartition { topic_id, ..log.id };
-            if new != log.id && self.is_assigned(image, new) && ids.contains(&new) {
+            let replaces = |topic_id| {
+                let new = TopicIdPartition { topic_id, ..log.id };
+                new != log.id && self.is_assigned(image, new) && ids.contains(&new)
+            };
+            let name = log.topic.as_str();
+            let is_replaced = if ignores_case && !self.is_assigned(image, log.id) {
+                image
+                    .topics()
+                    .any(|topic| topic.name.as_str().eq_ignore_ascii_case(name) && replaces(topic.id))
+            } else {
+                image.topic(name).is_some_and(|topic| replaces(topic.id))
+            };
+            if is_replaced {
                 fate_of(image, self.shared.local, log)
             } else {
                 LogFate::Served

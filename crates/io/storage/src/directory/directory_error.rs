@@ -12,7 +12,8 @@ use crate::guarded_file_system::is_process_limit;
 pub enum DirectoryError {
     /// Another process, or another entry of `log.dirs`, uses the directory.
     #[error(
-        "{path} is in use: another process holds its lock file. Stop that process, or give this node another directory"
+        "{path} is in use: another process holds its lock file. Stop that process, or give this node another directory. \
+         Two entries of log.dirs that lead to one directory also cause this"
     )]
     Locked {
         /// The directory.

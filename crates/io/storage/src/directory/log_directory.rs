@@ -10,6 +10,7 @@ use types::{TopicPartition, Uuid};
 use crate::atomic_file::{create_dir_durably, ignore_not_found, write_beside};
 use crate::descriptors::waiting_for_descriptors;
 use crate::directory::directory_error::DirectoryContext;
+use crate::directory::shared_names::NameHolders;
 use crate::directory::{DirectoryError, PartitionDirectory, partition_directory};
 use crate::directory_health::DirectoryHealth;
 use crate::file_names::{LEFT, PARTITION_METADATA};
@@ -30,6 +31,7 @@ pub struct LogDirectory {
     pub(super) unguarded: Arc<dyn FileSystem>,
     path: PathBuf,
     health: Arc<DirectoryHealth>,
+    pub(super) holders: NameHolders,
     _lock: Box<dyn FileLock>,
 }
 
@@ -76,6 +78,7 @@ impl LogDirectory {
         let guarded: Arc<dyn FileSystem> =
             Arc::new(GuardedFileSystem::new(Arc::clone(&file_system), Arc::clone(&health)));
         Ok(Self {
+            holders: NameHolders::probe(&*file_system, path, LOCK_FILE_NAME)?,
             waiting: waiting_for_descriptors(Arc::clone(&guarded)),
             unguarded: waiting_for_descriptors(file_system),
             file_system: guarded,
@@ -241,6 +244,7 @@ impl LogDirectory {
     }
 
     fn rename_away(&self, partition: &TopicPartition, unique: Uuid) -> RetiredPartition {
+        self.release_name(partition);
         let from = self.partition_path(partition);
         let path = self.free_name(partition, unique, partition_directory::retired_name)?;
         match self.file_system.rename(&from, &path) {

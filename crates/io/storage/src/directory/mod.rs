@@ -11,6 +11,7 @@ mod meta_properties;
 mod partition_directory;
 mod seen_metadata;
 mod set_aside;
+mod shared_names;
 #[cfg(test)]
 mod tests;
 

@@ -28,7 +28,9 @@ pub struct PartitionDirectory {
 /// Parses a directory name of the form `<topic>-<partition>`.
 pub(crate) fn parse(name: &str) -> Option<TopicPartition> {
     let (topic, partition) = name.rsplit_once('-')?;
-    if partition.is_empty() || !partition.bytes().all(|byte| byte.is_ascii_digit()) {
+    // A directory `a-00` would be loaded as partition 0, whose removal renames `a-0`.
+    let is_padded = partition.len() > 1 && partition.starts_with('0');
+    if is_padded || partition.is_empty() || !partition.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
     let topic = TopicName::new(topic);

@@ -121,3 +121,30 @@ fn the_longest_rescued_log_leads_in_a_higher_epoch() {
     assert_eq!(cluster.partition(id).leader, Some(BrokerId(2)));
     assert!(cluster.partition(id).leader_epoch > LeaderEpoch(9));
 }
+
+#[test]
+fn names_that_differ_in_case_collide_only_beside_a_disk_that_ignores_case() {
+    let mut cluster = Cluster::with_brokers(1, 1);
+    let create = |cluster: &mut Cluster, names: &[&str]| {
+        let item = |name: &&str| proto::CreateTopicItem {
+            name: (*name).to_owned(),
+            partitions: 1,
+            replication_factor: 1,
+            ..Default::default()
+        };
+        cluster.request(Request::CreateTopics(proto::CreateTopicsRequest {
+            topics: names.iter().map(item).collect(),
+            ..Default::default()
+        }));
+        names.iter().filter(|name| cluster.image.topic(name).is_some()).count()
+    };
+    assert_eq!(create(&mut cluster, &["a", "A", "b"]), 3);
+    let mut registration = cluster.registration(2);
+    registration.features.push(crate::control::ignores_case_feature());
+    cluster.request(Request::RegisterBroker(registration));
+    assert_eq!(
+        create(&mut cluster, &["B", "__Consumer_offsets", "__CLUSTER_METADATA"]),
+        0
+    );
+    assert_eq!(create(&mut cluster, &["C", "c"]), 1);
+}

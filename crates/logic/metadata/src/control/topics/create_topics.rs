@@ -164,6 +164,7 @@ pub(in crate::control) struct EarlierTopics {
     budget: Budget,
     /// The topics' names with each `.` replaced by `_`, to find topics whose metric names would collide.
     collision_names: BTreeSet<String>,
+    names: Vec<String>,
 }
 
 fn create(
@@ -202,6 +203,7 @@ fn create(
             .map(|(key, value)| config_record(&resource, key, Some(value))),
     );
     records.extend(partition_records(image, topic_id, 0, assignments)?);
+    earlier.names.push(item.name.clone());
     earlier.collision_names.insert(item.name.replace('.', "_"));
     let response = CreateTopicResult {
         name: item.name.clone(),
@@ -223,6 +225,7 @@ pub(in crate::control) fn check_name(
     if image.topic(name.as_str()).is_some() {
         return Err(CreateTopicError::Exists(name.as_str().to_owned()));
     }
+    super::letter_case::check(image, name.as_str(), &earlier.names)?;
     let colliding = image.colliding_topic(name).map(|topic| topic.name.as_str().to_owned());
     let in_request = earlier.collision_names.get(&name.as_str().replace('.', "_")).cloned();
     match colliding.or(in_request) {

@@ -5,6 +5,7 @@ pub(crate) mod coordinator_topics;
 pub(crate) mod create_partitions;
 pub(crate) mod create_topics;
 pub(crate) mod delete_topics;
+pub(crate) mod letter_case;
 pub(crate) mod mutation_quota;
 pub(crate) mod placement;
 pub(crate) mod rescue_topic;
