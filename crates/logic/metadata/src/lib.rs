@@ -29,7 +29,7 @@ pub use image::{
     USER, security_protocol_code,
 };
 pub use inter_broker::inter_broker_feature;
-pub use log_fate::{LEADER_LACKED, LogFate, StoredLog, TOPIC_REPLACED, fate_of};
+pub use log_fate::{LEADER_LACKED, LogFate, MOVE_UNCHECKED, StoredLog, TOPIC_REPLACED, fate_of, was_copied};
 pub use proto::DelegationToken;
 pub use record::ReplayError;
 pub use safe_to_stop::{PartitionRisk, QuorumRisk, StopPartition, StopRisks, StopVoter, risks_of_stopping};

@@ -6,7 +6,7 @@
 
 use types::{BrokerId, LeaderEpoch, TopicIdPartition, TopicName};
 
-use crate::image::MetadataImage;
+use crate::image::{MetadataImage, PartitionRegistration};
 use crate::levels::Level;
 
 /// The reason for setting aside the logs of a topic that a running broker has served. A rescue recognises them by it.
@@ -15,6 +15,10 @@ pub const TOPIC_REPLACED: &str = "its topic was replaced in a rescue, or left th
 /// How the reason begins for setting aside records that a follower had and its leader lacked. Such a log may be only the
 /// end of a replica, so a rescue prefers the others.
 pub const LEADER_LACKED: &str = "the leader lacked committed records";
+
+/// The reason for setting aside a log that the broker deletes by itself, once the remaining replicas have read theirs.
+pub const MOVE_UNCHECKED: &str =
+    "its replica has moved, and it is deleted once the other replicas have checked their copies";
 
 /// A log on a broker's disk.
 #[derive(Debug, Clone, Copy)]
@@ -36,6 +40,8 @@ pub enum LogFate {
     Served,
     /// The log is deleted.
     Deleted,
+    /// The replica has moved. The log is deleted if the remaining replicas have its records (MOVED-1 of `partition`).
+    Moved,
     /// The log is set aside for this reason.
     SetAside(&'static str),
 }
@@ -48,7 +54,7 @@ pub fn fate_of(image: &MetadataImage, broker: BrokerId, log: StoredLog<'_>) -> L
     let reason = match image.partition(log.id) {
         Some(partition) if partition.replicas.contains(&broker) => return LogFate::Served,
         // A replica is removed only when its move is finished or cancelled, and that raises the leader epoch.
-        Some(partition) if Some(partition.leader_epoch) > log.last_epoch => return LogFate::Deleted,
+        Some(partition) if Some(partition.leader_epoch) > log.last_epoch => return LogFate::Moved,
         Some(_) => "the partition belongs to other brokers, but the log is newer than that assignment",
         None if image.was_deleted(log.id.topic_id) => return LogFate::Deleted,
         None if image.topic_by_id(log.id.topic_id).is_some() => "the topic has no such partition",
@@ -63,4 +69,12 @@ pub fn fate_of(image: &MetadataImage, broker: BrokerId, log: StoredLog<'_>) -> L
     } else {
         LogFate::SetAside(reason)
     }
+}
+
+/// Whether the move that has removed `broker` proves a good copy of its log. A new member of the ISR has just received
+/// and checked every record.
+#[must_use]
+pub fn was_copied(broker: BrokerId, before: &PartitionRegistration, after: &PartitionRegistration) -> bool {
+    let is_new = |id: &BrokerId| before.adding.contains(id) || !before.replicas.contains(id);
+    before.isr.contains(&broker) && after.isr.iter().any(is_new)
 }

@@ -17,5 +17,6 @@ mod scrub;
 mod skip;
 mod tasks;
 
+pub(crate) use peer_copies::PeerCopies;
 pub(crate) use reports::DamageReports;
 pub(crate) use tasks::start;

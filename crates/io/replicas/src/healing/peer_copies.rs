@@ -20,7 +20,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The streams to the other replicas, for one attempt to repair.
 #[derive(Debug)]
-pub(super) struct PeerCopies<'a> {
+pub(crate) struct PeerCopies<'a> {
     replicas: &'a ReplicaManager,
     id: TopicIdPartition,
     /// `None` for a broker that has failed to answer. It isn't asked again.
@@ -44,12 +44,17 @@ impl ReplicaManager {
 }
 
 impl<'a> PeerCopies<'a> {
-    pub(super) fn new(replicas: &'a ReplicaManager, id: TopicIdPartition) -> Self {
+    pub(crate) fn new(replicas: &'a ReplicaManager, id: TopicIdPartition) -> Self {
         Self {
             replicas,
             id,
             links: BTreeMap::new(),
         }
+    }
+
+    /// Uses the same streams for another partition.
+    pub(crate) fn turn_to(&mut self, id: TopicIdPartition) {
+        self.id = id;
     }
 
     /// The partition's leader, if it is another broker.
@@ -81,26 +86,30 @@ impl<'a> PeerCopies<'a> {
         release.is_some_and(|release| release.newest >= Level::KEEP_AND_HEAL)
     }
 
-    /// Reads the first records of `offsets` from `peer`. `None` if it doesn't answer, or hasn't opened its log.
-    pub(super) async fn ask(
+    /// Reads the first records of `offsets` from `peer`, which may be this broker. `None` if it doesn't answer, or
+    /// hasn't opened its log.
+    pub(crate) async fn ask(
         &mut self,
         peer: BrokerId,
         offsets: Range<Offset>,
         check_only: bool,
     ) -> Option<RecordsCopy> {
-        let mut link = match self.links.insert(peer, None) {
-            Some(link) => link?,
-            None if self.can_answer(peer) => self.replicas.fetchers().open_for_copies(peer).await?,
-            None => return None,
-        };
-        let question = Question::ReadCopy(ReadCopy {
+        let request = ReadCopy {
             topic_id: self.id.topic_id.0.as_bytes().to_vec().into(),
             partition: self.id.partition.0,
             start_offset: offsets.start.0,
             end_offset: offsets.end.0,
             check_only,
-        });
-        let message = Some(question);
+        };
+        if peer == self.replicas.shared().local {
+            return Some(self.replicas.read_copy(peer, &request).await).filter(|copy| copy.has_log);
+        }
+        let mut link = match self.links.insert(peer, None) {
+            Some(link) => link?,
+            None if self.can_answer(peer) => self.replicas.fetchers().open_for_copies(peer).await?,
+            None => return None,
+        };
+        let message = Some(Question::ReadCopy(request));
         link.tx.send(FollowerToLeader { message }).await.ok()?;
         let Answer::Copy(copy) = timeout(ANSWER_TIMEOUT, link.rx.recv()).await.ok()??.message? else {
             return None;

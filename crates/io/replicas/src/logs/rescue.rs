@@ -73,8 +73,11 @@ impl LogManager {
     /// Reserves a set-aside log for the topic with this id (RESCUE-2).
     pub(crate) fn claim(&self, at: usize, mut log: SetAsideLog, topic_id: TopicId) -> Result<(), LogManagerError> {
         log.note.rescue_id = Some(topic_id);
+        if log.note.moved.take().is_some() {
+            "its replica has moved, and a rescue has claimed it".clone_into(&mut log.note.reason);
+        }
         self.open_directory(at)?.relabel(&log, topic_id)?;
-        self.set_aside.lock().logs.insert(log.path.clone(), (at, log));
+        self.note_set_aside(at, vec![log]);
         Ok(())
     }
 

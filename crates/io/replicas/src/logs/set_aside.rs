@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use storage::{CheckpointedOffsets, SetAsideLog, SetAsideNote};
-use types::{TopicIdPartition, TopicName, TopicPartition};
+use storage::{CheckpointedOffsets, DirectoryRemoval, SetAsideLog, SetAsideNote};
+use types::{TopicId, TopicIdPartition, TopicName, TopicPartition};
 
 use super::{FoundLog, LogManager, LogManagerError};
 use crate::logging;
@@ -69,6 +69,8 @@ impl LogManager {
         let sync = logs.len() <= SYNCED_NOTES_MAX;
         let (mut done, mut failure) = (Vec::new(), None);
         for (path, note) in logs {
+            // A reassignment must not wait for syncs. A log that loses its note stays until the operator discards it.
+            let sync = sync && note.moved.is_none();
             match directory.set_aside(&path, note, sync) {
                 Ok(log) => done.push(log),
                 Err(error) => failure = Some(error),
@@ -78,6 +80,50 @@ impl LogManager {
         self.note_set_aside(at, done);
         directory.sync_names()?;
         failure.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    /// Whether the partition's log may have files with damaged bytes. Blocks on the disk.
+    pub(crate) fn may_have_damaged_bytes(&self, at: usize, partition: &TopicPartition) -> bool {
+        let Ok(directory) = self.open_directory(at) else {
+            return true;
+        };
+        directory
+            .has_damaged_bytes(&directory.partition_path(partition))
+            .unwrap_or(true)
+    }
+
+    /// Leaves the log of a moved replica to the operator. Blocks on the disk.
+    pub(crate) fn keep_moved(
+        &self,
+        at: usize,
+        mut log: SetAsideLog,
+        topic_id: TopicId,
+        reason: &str,
+    ) -> Result<(), LogManagerError> {
+        (log.note.moved, log.note.reason) = (None, reason.to_owned());
+        self.open_directory(at)?.relabel(&log, topic_id)?;
+        warn_of(std::slice::from_ref(&log));
+        self.note_set_aside(at, vec![log]);
+        Ok(())
+    }
+
+    /// Gives up the records of a moved replica. Its files with damaged bytes stay aside. Blocks on the disk.
+    pub(crate) fn retire_moved(
+        &self,
+        at: usize,
+        mut log: SetAsideLog,
+        topic_id: TopicId,
+    ) -> Result<Option<DirectoryRemoval>, LogManagerError> {
+        let directory = self.open_directory(at)?;
+        if directory.has_damaged_bytes(&log.path)? {
+            directory.keep_only_damaged_bytes(&log.path)?;
+            (log.size_bytes, log.note.offsets) = (0, None);
+            let reason = "its replica has moved, and only its .damaged files are left";
+            return self.keep_moved(at, log, topic_id, reason).map(|()| None);
+        }
+        let removal = directory.retire_set_aside(&log)?;
+        self.forget_set_aside(&log.path);
+        Ok(removal)
     }
 
     /// Finds the logs that earlier processes have set aside.
@@ -90,7 +136,7 @@ impl LogManager {
         })
     }
 
-    fn note_set_aside(&self, at: usize, logs: Vec<SetAsideLog>) {
+    pub(super) fn note_set_aside(&self, at: usize, logs: Vec<SetAsideLog>) {
         let mut all = self.set_aside.lock();
         all.changed |= !logs.is_empty();
         let by_path = logs.into_iter().map(|log| (log.path.clone(), (at, log)));
@@ -131,7 +177,7 @@ impl LogManager {
 /// Logs one warning for each topic and reason.
 fn warn_of(logs: &[SetAsideLog]) {
     let mut groups: BTreeMap<(&TopicName, &str), Vec<&SetAsideLog>> = BTreeMap::new();
-    for log in logs {
+    for log in logs.iter().filter(|log| log.note.moved.is_none()) {
         let key = (&log.note.partition.topic, log.note.reason.as_str());
         groups.entry(key).or_default().push(log);
     }

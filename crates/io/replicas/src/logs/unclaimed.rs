@@ -55,7 +55,7 @@ impl LogManager {
         if found.is_none() && directory.is_foreign(&path)? {
             return Err(LogManagerError::Occupied { path });
         }
-        if directory.segment_bytes(&path)? > 0 {
+        if directory.segment_bytes(&path)? > 0 || directory.has_damaged_bytes(&path)? {
             let note = SetAsideNote::new(partition.clone(), found, "a new log needed the name of its directory");
             return self.set_paths_aside(at, vec![(path, note)]);
         }

@@ -60,7 +60,7 @@ impl ReplicaManager {
                     leaving.push((*id, topic.clone()));
                 }
             }
-            self.remove(leaving).await;
+            self.remove(image, leaving).await;
             if ids.len() == MADE_AT_ONCE {
                 // A failed broker changes every partition. Heartbeats and requests must not wait for all of them.
                 tokio::task::yield_now().await;

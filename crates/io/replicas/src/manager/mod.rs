@@ -12,6 +12,7 @@ mod lost_logs;
 mod lost_records;
 mod maintenance;
 mod missing_logs;
+mod moved_logs;
 mod moves;
 mod removal;
 mod replica_manager;

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::{ImageDelta, LogFate, MetadataImage, StoredLog, TOPIC_REPLACED, fate_of};
+use metadata::levels::Level;
+use metadata::{ImageDelta, LogFate, MOVE_UNCHECKED, MetadataImage, StoredLog, TOPIC_REPLACED, fate_of, was_copied};
+use partition::MovedLog;
 use storage::{DirectoryRemoval, SetAsideNote};
 use tokio::time::{Instant, sleep_until};
-use types::{Offset, TopicIdPartition, TopicName, TopicPartition};
+use types::{LeaderEpoch, Offset, TopicIdPartition, TopicName, TopicPartition};
 
 use super::ReplicaManager;
 use super::set_aside::note_of;
@@ -31,10 +33,27 @@ struct Retiring {
 type ByDirectory = BTreeMap<usize, Vec<Retiring>>;
 
 impl ReplicaManager {
-    /// Removes these replicas, which have moved to other brokers. Returns after their directories have been renamed for
-    /// deletion.
-    pub(super) async fn remove(self: &Arc<Self>, leaving: Vec<(TopicIdPartition, TopicName)>) {
-        let retiring = self.end_replicas(leaving, |_| None);
+    /// Removes these replicas, which have moved to other brokers. Returns after their directories have been renamed.
+    pub(super) async fn remove(self: &Arc<Self>, image: &MetadataImage, leaving: Vec<(TopicIdPartition, TopicName)>) {
+        let applied = self.applied.lock().clone();
+        let retiring = self.end_replicas(leaving, |partition| {
+            let (id, status) = (partition.id(), partition.status());
+            let change = applied
+                .as_ref()
+                .and_then(|it| it.partition(id))
+                .zip(image.partition(id));
+            let is_copied = change.is_some_and(|(before, after)| was_copied(self.shared.local, before, after));
+            let moved = MovedLog {
+                committed: status.high_watermark,
+                epoch: partition.copy_offer(status.high_watermark).epoch_before_end,
+                // No offset of a copied log is left to check.
+                end: if is_copied { Offset::ZERO } else { status.log_end_offset },
+            };
+            Some(SetAsideNote {
+                moved: Some(moved),
+                ..note_of(partition, MOVE_UNCHECKED)
+            })
+        });
         self.retire_directories(retiring).await;
     }
 
@@ -143,7 +162,11 @@ impl ReplicaManager {
         self.add_found(&mut retiring, &fate, delay);
         self.add_unopened(&mut retiring, &fate);
         let mut deleted: BTreeMap<&TopicName, Vec<i32>> = BTreeMap::new();
-        for Retiring { name, .. } in retiring.values().flatten().filter(|log| log.note.is_none()) {
+        for Retiring { name, .. } in retiring
+            .values()
+            .flatten()
+            .filter(|log| log.note.as_ref().is_none_or(|note| note.moved.is_some()))
+        {
             deleted.entry(&name.topic).or_default().push(name.partition.0);
         }
         for (topic, partitions) in deleted {
@@ -169,13 +192,20 @@ impl ReplicaManager {
         let is_unwanted = |id: &TopicIdPartition, found: &mut FoundLog| fate(*id, found) != LogFate::Served;
         let unwanted: Vec<_> = self.found.lock().extract_if(is_unwanted).collect();
         for (id, found) in unwanted {
-            let (name, reason) = (name_of(id, found.topic.clone()), reason_of(fate(id, &found)));
+            let (name, fate) = (name_of(id, found.topic.clone()), fate(id, &found));
+            let end = found.log.log_end_offset();
+            let committed = found.high_watermark.min(end);
+            let epoch = found.log.epoch_at(committed.plus(-1)).unwrap_or(LeaderEpoch::NONE);
+            let moved = (fate == LogFate::Moved).then_some(MovedLog { committed, epoch, end });
             retiring.entry(found.directory).or_default().push(Retiring {
                 id,
                 delay: delay(&name.topic),
                 name,
                 ending: None,
-                note: reason.map(|reason| found.into_note(id, reason)),
+                note: reason_of(fate).map(|reason| SetAsideNote {
+                    moved,
+                    ..found.into_note(id, reason)
+                }),
             });
         }
     }
@@ -197,7 +227,12 @@ impl ReplicaManager {
             self.logs.take_place(directory);
             let offsets = self.logs.offsets_of_unopened(directory, id);
             let note = |reason| SetAsideNote::new(name.clone(), Some(id.topic_id), reason).with_offsets(offsets);
-            let note = reason_of(fate).map(note);
+            let moved = (fate == LogFate::Moved).then_some(MovedLog {
+                committed: offsets.high_watermark,
+                epoch: LeaderEpoch::NONE,
+                end: Offset(i64::MAX),
+            });
+            let note = reason_of(fate).map(|reason| SetAsideNote { moved, ..note(reason) });
             retiring.entry(directory).or_default().push(Retiring {
                 id,
                 name,
@@ -218,12 +253,13 @@ impl ReplicaManager {
         let mut all_aside = true;
         for (directory, retiring) in retiring {
             let (mut kept, mut deleted) = (Vec::new(), Vec::new());
+            let spare = self.spare_logs(directory, &retiring).await;
             for mut log in retiring {
                 #[cfg(feature = "bugs")]
                 if bugs::is_planted(bugs::Bug::DeleteUnknownLogs) {
                     log.note = None;
                 }
-                match log.note.take() {
+                match log.note.take().filter(|_| !spare.contains(&log.id)) {
                     Some(note) => kept.push((note, log.ending)),
                     None => deleted.push(log),
                 }
@@ -236,6 +272,26 @@ impl ReplicaManager {
             }
         }
         all_aside
+    }
+
+    /// The logs of moved replicas that have neither offsets to check nor files with damaged bytes.
+    async fn spare_logs(&self, directory: usize, retiring: &[Retiring]) -> BTreeSet<TopicIdPartition> {
+        // Release 0.2 answers no check.
+        let can_check = self.shared.image.load().level() >= Level::KEEP_AND_HEAL;
+        let needs_no_check = |log: &Retiring| {
+            let note = log.note.as_ref()?;
+            (note.moved?.end <= note.offsets?.log_start_offset || !can_check).then(|| (log.id, log.name.clone()))
+        };
+        let mut spare: Vec<_> = retiring.iter().filter_map(needs_no_check).collect();
+        if spare.is_empty() {
+            return BTreeSet::new();
+        }
+        let logs = Arc::clone(&self.logs);
+        let listed = self.pool_of(directory).run(move || {
+            spare.retain(|(_, name)| !logs.may_have_damaged_bytes(directory, name));
+            spare.into_iter().map(|(id, _)| id).collect()
+        });
+        self.unless_offline(directory, listed).await.unwrap_or_default()
     }
 
     async fn delete_directories(self: &Arc<Self>, directory: usize, retiring: Vec<Retiring>) {
@@ -301,6 +357,7 @@ impl ReplicaManager {
 fn reason_of(fate: LogFate) -> Option<&'static str> {
     match fate {
         LogFate::SetAside(reason) => Some(reason),
+        LogFate::Moved => Some(MOVE_UNCHECKED),
         LogFate::Served | LogFate::Deleted => None,
     }
 }

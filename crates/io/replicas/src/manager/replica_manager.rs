@@ -70,6 +70,10 @@ pub struct ReplicaManager {
     pub(super) seen: watch::Sender<Option<SeenMetadata>>,
     /// Held during an operator's call about set-aside logs.
     pub(super) rescuing: tokio::sync::Mutex<()>,
+    /// The last image that was applied completely.
+    pub(super) applied: Mutex<Option<Arc<MetadataImage>>>,
+    /// Wakes the task of `moved_logs`.
+    pub(super) has_set_aside: tokio::sync::Notify,
     pub(crate) throttles: Throttles,
     pub(crate) cleaner: CleanerSettings,
 }
@@ -111,6 +115,8 @@ impl ReplicaManager {
             moves: Moves::default(),
             seen: watch::Sender::new(None),
             rescuing: tokio::sync::Mutex::default(),
+            applied: Mutex::default(),
+            has_set_aside: tokio::sync::Notify::new(),
             throttles: Throttles::default(),
             cleaner: CleanerSettings::default(),
         });
@@ -279,6 +285,7 @@ impl ReplicaManager {
                 .for_each(|partition| partition.on_brokers_changed());
         }
         self.remove_strays(image).await;
+        *self.applied.lock() = Some(Arc::clone(image));
     }
 
     /// Gives the replicas their new settings.

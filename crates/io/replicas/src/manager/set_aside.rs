@@ -58,6 +58,7 @@ impl ReplicaManager {
         // A checkpoint that was written meanwhile may still list an unopened log.
         self.note_removal(directory);
         self.report_set_aside();
+        self.has_set_aside.notify_one();
         if let Some(Err(error)) = &done {
             logging::warn!(%error, effect = "the log stays where it is", "failed to set a log aside");
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use config::ServerConfig;
 
-use super::{ReplicaManager, cleaner, directory_watch, maintenance};
+use super::{ReplicaManager, cleaner, directory_watch, maintenance, moved_logs};
 use crate::broker_shared::DiskQueues;
 use crate::fault::FaultSink;
 use crate::healing;
@@ -15,6 +15,7 @@ impl ReplicaManager {
         directory_watch::start(self, faults);
         cleaner::start(self, config);
         healing::start(self, config);
+        tokio::spawn(moved_logs::run(Arc::clone(self)));
         maintenance::start(self, config, queues.flushes, queues.deletions);
     }
 }

@@ -11,7 +11,7 @@ use crate::atomic_file::{create_dir_durably, ignore_not_found, write_beside};
 use crate::descriptors::waiting_for_descriptors;
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::shared_names::NameHolders;
-use crate::directory::{DirectoryError, PartitionDirectory, partition_directory};
+use crate::directory::{DirectoryError, PartitionDirectory, SetAsideLog, partition_directory};
 use crate::directory_health::DirectoryHealth;
 use crate::file_names::{LEFT, PARTITION_METADATA};
 use crate::file_system::{FileLock, FileSystem};
@@ -234,23 +234,33 @@ impl LogDirectory {
         &self,
         partitions: &[(&TopicPartition, Uuid)],
     ) -> Result<Vec<RetiredPartition>, DirectoryError> {
-        let retired = partitions
-            .iter()
-            .map(|(partition, unique)| self.rename_away(partition, *unique));
+        let retired = partitions.iter().map(|(partition, unique)| {
+            self.release_name(partition);
+            self.rename_away(&self.partition_path(partition), partition, *unique)
+        });
         let retired = retired.collect();
         // Sync before any file is removed. Otherwise a power cut could restore the old name with some files missing.
         self.sync_names()?;
         Ok(retired)
     }
 
-    fn rename_away(&self, partition: &TopicPartition, unique: Uuid) -> RetiredPartition {
-        self.release_name(partition);
-        let from = self.partition_path(partition);
+    /// As [`Self::retire_partitions`], for one set-aside log.
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be renamed or synced.
+    pub fn retire_set_aside(&self, log: &SetAsideLog) -> RetiredPartition {
+        let unique = log.note.topic_id.map_or(Uuid::nil(), |id| id.0);
+        let removal = self.rename_away(&log.path, &log.note.partition, unique)?;
+        self.sync_names()?;
+        Ok(removal)
+    }
+
+    fn rename_away(&self, from: &Path, partition: &TopicPartition, unique: Uuid) -> RetiredPartition {
         let path = self.free_name(partition, unique, partition_directory::retired_name)?;
-        match self.file_system.rename(&from, &path) {
+        match self.file_system.rename(from, &path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             renamed => {
-                renamed.during("rename", &from)?;
+                renamed.during("rename", from)?;
                 Ok(Some(DirectoryRemoval {
                     file_system: Arc::clone(&self.file_system),
                     path,
@@ -294,7 +304,7 @@ impl LogDirectory {
     }
 
     /// Filters `partitions`, keeping those that have no `-delete` or `-future` directory in this log directory. See
-    /// [`leftovers`](Self::leftovers).
+    /// [`leftovers`](Self::leftovers). The log of a moved replica that waits for its deletion counts as one, too.
     ///
     /// # Errors
     /// `Storage` if the directory can't be listed.
@@ -309,6 +319,14 @@ impl LogDirectory {
         partitions.retain(|partition| {
             !retired.contains(&without_id(&partition_directory::retired_name(partition, Uuid::nil())))
         });
+        if !partitions.is_empty() {
+            let moved = self
+                .set_aside_logs()?
+                .into_iter()
+                .filter(|log| log.note.moved.is_some());
+            let moved: HashSet<_> = moved.map(|log| log.note.partition).collect();
+            partitions.retain(|partition| !moved.contains(partition));
+        }
         Ok(partitions)
     }
 

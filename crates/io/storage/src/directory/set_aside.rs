@@ -8,12 +8,13 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use types::{Offset, TopicId, TopicName, TopicPartition, Uuid};
+use partition::MovedLog;
+use types::{LeaderEpoch, Offset, TopicId, TopicName, TopicPartition, Uuid};
 
 use crate::atomic_file::{ignore_not_found, read_text_leniently, write_file_atomically};
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, LogDirectory, PartitionDirectory, partition_directory};
-use crate::file_names::{LEFT, LOG, PARTITION_METADATA, parse_segment_file};
+use crate::file_names::{DAMAGED_BYTES, LEFT, LOG, PARTITION_METADATA, parse_segment_file};
 use crate::file_system::OpenMode;
 use crate::log::{read_topic_id, topic_id_text};
 
@@ -43,6 +44,8 @@ pub struct SetAsideNote {
     pub offsets: Option<CheckpointedOffsets>,
     /// The id of the topic that a rescue creates from this log.
     pub rescue_id: Option<TopicId>,
+    /// Set while the log only waits for the remaining replicas to check their copies (MOVED-1 of `partition`).
+    pub moved: Option<MovedLog>,
 }
 
 /// A log that is set aside.
@@ -66,6 +69,7 @@ impl SetAsideNote {
             reason: reason.replace(['\r', '\n'], " "),
             offsets: None,
             rescue_id: None,
+            moved: None,
         }
     }
 
@@ -89,6 +93,11 @@ impl SetAsideNote {
             lines.push(format!("log.start.offset={}", offsets.log_start_offset));
             lines.push(format!("high.watermark={}", offsets.high_watermark));
         }
+        if let Some(moved) = self.moved {
+            lines.push(format!("moved.committed={}", moved.committed));
+            lines.push(format!("moved.epoch={}", moved.epoch.0));
+            lines.push(format!("moved.end={}", moved.end));
+        }
         with_checksum(&(lines.join("\n") + "\n"))
     }
 
@@ -103,6 +112,13 @@ impl SetAsideNote {
                 high_watermark: offset("high.watermark")?,
             })
         };
+        let moved = || {
+            Some(MovedLog {
+                committed: offset("moved.committed")?,
+                epoch: LeaderEpoch(value("moved.epoch")?.parse().ok()?),
+                end: offset("moved.end")?,
+            })
+        };
         Some(Self {
             partition: TopicPartition {
                 topic: TopicName::new(value("topic")?),
@@ -111,6 +127,7 @@ impl SetAsideNote {
             topic_id: value("topic.id").and_then(TopicId::parse),
             reason: value("reason")?.to_owned(),
             offsets: offsets(),
+            moved: moved(),
             rescue_id: value("rescue.id").and_then(TopicId::parse),
         })
     }
@@ -236,6 +253,35 @@ impl LogDirectory {
         let path = self.adopt(log, partition)?;
         self.sync_names()?;
         remove(path.join(NOTE))
+    }
+
+    /// Whether a log's directory has files with damaged bytes, which only the operator deletes (REPAIR-1).
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be listed.
+    pub fn has_damaged_bytes(&self, log: &Path) -> Result<bool, DirectoryError> {
+        let names = match self.file_system().read_dir(log) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+            names => names.during("list", log)?,
+        };
+        Ok(names
+            .iter()
+            .any(|name| parse_segment_file(name, DAMAGED_BYTES).is_some()))
+    }
+
+    /// Deletes a set-aside log's records, but keeps its files with damaged bytes.
+    ///
+    /// # Errors
+    /// `Storage` if a file can't be removed.
+    pub fn keep_only_damaged_bytes(&self, log: &Path) -> Result<(), DirectoryError> {
+        for name in self.file_system().read_dir(log).during("list", log)? {
+            if parse_segment_file(&name, DAMAGED_BYTES).is_none()
+                && ![NOTE, PARTITION_METADATA].contains(&name.as_str())
+            {
+                self.file_system().remove_file(&log.join(name)).during("remove", log)?;
+            }
+        }
+        Ok(())
     }
 
     /// Deletes a set-aside log.

@@ -43,7 +43,7 @@ fn a_log_is_deleted_only_on_proof() {
     assert!(matches!(fate(&MetadataImage::new(), 2, id, 0), LogFate::SetAside(_)));
 
     cluster.reassign("t", Some(&[1]));
-    assert_eq!(fate(&cluster.image, 2, id, 0), LogFate::Deleted);
+    assert_eq!(fate(&cluster.image, 2, id, 0), LogFate::Moved);
     assert!(matches!(fate(&cluster.image, 2, id, 5), LogFate::SetAside(_)));
 
     let before = cluster.image.clone();
