@@ -4,8 +4,14 @@
 //!   there (FOL-1).
 //! - HEAL-3: neither replica may have removed a tombstone or a marker from the damaged offsets on. Otherwise the records
 //!   of one could outlive their tombstone or abort marker in the other.
+//! - HEAL-4: if no replica is whole, the logs are spliced in spite of HEAL-3. Each side must have dropped the records
+//!   that the other side's removed tombstones hid. No transaction may lose its marker at either seam.
 
-use types::{LeaderEpoch, Offset};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use records::BatchHeader;
+use types::{LeaderEpoch, Offset, ProducerId};
 
 /// What one replica knows about a damaged range of offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,6 +22,8 @@ pub struct CopyOffer {
     pub epoch_at_end: LeaderEpoch,
     /// The offset after the highest tombstone or marker that compaction has removed.
     pub removal_horizon: Offset,
+    /// The log has no record that a tombstone below this offset hides. The removal horizon alone may be a guess.
+    pub compacted_below: Offset,
 }
 
 /// Why another replica's records can't replace the damaged ones.
@@ -36,6 +44,18 @@ impl CopyOffer {
             epoch_before_end: there.epoch_before_end,
             ..self
         }
+    }
+
+    /// Whether no deleted key returns if this replica takes `offsets` from `other` (HEAL-4). `is_dense` says that the copy
+    /// has a record at each of them.
+    #[must_use]
+    pub fn keeps_keys_deleted(&self, other: &Self, offsets: Range<Offset>, is_dense: bool) -> bool {
+        let (own, theirs) = (self.removal_horizon, other.removal_horizon);
+        let copy_is_clean = own <= offsets.start || own <= other.compacted_below;
+        // Above its horizon, this log may get uncompacted records from another part of the same repair.
+        let log_is_clean =
+            theirs <= offsets.start || is_dense || theirs.min(offsets.end) <= own.min(self.compacted_below);
+        own == theirs || (copy_is_clean && log_is_clean)
     }
 
     /// Checks whether the replica with this offer may take the records from offset `from` on from `other`.
@@ -59,6 +79,36 @@ impl CopyOffer {
     }
 }
 
+/// The transactions that have a batch, but no marker, among the batches seen so far (HEAL-4).
+#[derive(Debug, Clone, Default)]
+pub struct Unmarked(BTreeMap<ProducerId, Offset>);
+
+impl Unmarked {
+    /// Notes the next batch.
+    pub fn note(&mut self, header: &BatchHeader) {
+        if !self.ends_with(header) && !header.is_control() && header.is_transactional() {
+            self.0.insert(header.producer_id, header.base_offset);
+        }
+    }
+
+    /// Whether the batch is the marker of one of the transactions, which is then dropped.
+    pub fn ends_with(&mut self, header: &BatchHeader) -> bool {
+        header.is_control() && self.0.remove(&header.producer_id).is_some()
+    }
+
+    /// The base offset of each transaction's last batch.
+    #[must_use]
+    pub fn last_batches(&self) -> Vec<Offset> {
+        self.0.values().copied().collect()
+    }
+
+    /// Whether all transactions have their markers.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -68,6 +118,7 @@ mod tests {
             epoch_before_end: LeaderEpoch(before),
             epoch_at_end: LeaderEpoch(at),
             removal_horizon: Offset(horizon),
+            compacted_below: Offset::ZERO,
         }
     }
 
@@ -86,6 +137,26 @@ mod tests {
             assert_eq!(own.accepts(&other, false, Offset(10)), expected, "{own:?} {other:?}");
         }
         assert_eq!(offer(2, 3, 0).accepts(&offer(2, 4, 0), true, Offset(10)), Ok(()));
+    }
+
+    #[test]
+    fn a_splice_needs_each_side_compacted_past_the_tombstones_that_the_other_lacks() {
+        let log = |(horizon, compacted)| CopyOffer {
+            compacted_below: Offset(compacted),
+            ..offer(2, 2, horizon)
+        };
+        for (own, other, is_dense, expected) in [
+            ((50, 0), (50, 0), false, true),
+            ((50, 60), (0, 50), false, true),
+            ((50, 60), (0, 49), true, false),
+            ((20, 60), (50, 60), false, true),
+            ((19, 60), (50, 60), false, false),
+            ((0, 0), (50, 60), true, true),
+            ((50, 0), (15, 60), false, false),
+        ] {
+            let keeps = log(own).keeps_keys_deleted(&log(other), Offset(10)..Offset(20), is_dense);
+            assert_eq!(keeps, expected, "{own:?} {other:?}");
+        }
     }
 
     #[test]

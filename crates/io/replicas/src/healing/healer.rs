@@ -98,6 +98,8 @@ impl Patient {
             replicas.step_back(&partition, true).await;
         }
         let mut repair = Repair::new(replicas, &partition);
+        // A copy of the leader's whole log needs fewer assumptions, so it gets the first attempts.
+        repair.may_splice = self.failures >= DIVERGED_ATTEMPTS;
         let mut unrepaired = Vec::new();
         for segment in damage.chunk_by(|one, next| one.segment == next.segment) {
             unrepaired.extend(repair.segment(segment).await.err());

@@ -2,7 +2,7 @@
 //!
 //! `partition::repair` decides whether another replica's records may be used (HEAL-2, HEAL-3). A batch that is provably
 //! the damaged one itself is always used. If compaction rules out a copy, the replica copies the whole log, after the
-//! leader has checked all of its own.
+//! leader has checked all of its own. If the leader is damaged too, the logs are spliced (HEAL-4).
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use thiserror::Error;
 use types::{BrokerId, LeaderEpoch, Offset};
 
 use super::peer_copies::PeerCopies;
+use super::seams::{Seams, Sides};
 use crate::logging;
 use crate::manager::ReplicaManager;
 use crate::partition::Partition;
@@ -87,6 +88,9 @@ pub(super) struct Repair<'a> {
     pub(super) skipped: Vec<Range<Offset>>,
     /// The first offset from which a replica has records again, if none has the wanted ones.
     peers_start: Offset,
+    /// Whether HEAL-4 applies.
+    pub(super) may_splice: bool,
+    seams: Seams,
 }
 
 impl<'a> Repair<'a> {
@@ -98,6 +102,8 @@ impl<'a> Repair<'a> {
             skips: None,
             skipped: Vec::new(),
             peers_start: Offset::ZERO,
+            may_splice: true,
+            seams: Seams::default(),
         }
     }
 
@@ -247,7 +253,26 @@ impl<'a> Repair<'a> {
                 continue;
             }
             let (own, copy) = self.up_to_peers_end(peer, wanted.clone(), (own, copy)).await;
-            let refused = match (own.accepts(&offer_of(&copy), is_leader, from), within(&copy, from..end)) {
+            let (other, found) = (offer_of(&copy), within(&copy, from..end));
+            let mut accepted = own.accepts(&other, is_leader, from);
+            if let (Err(CopyRefusal::CompactedApart), Ok(found), true) = (accepted, &found, self.may_splice) {
+                let local = self.replicas.shared().local;
+                let sides = Sides {
+                    local,
+                    peer,
+                    own,
+                    other,
+                    damage: damage.offsets.clone(),
+                };
+                if self
+                    .seams
+                    .hold(&mut self.copies, &sides, from..found.end, &found.batches)
+                    .await
+                {
+                    accepted = Ok(());
+                }
+            }
+            let refused = match (accepted, found) {
                 // The recorded epoch may be a guess, in which this peer has records that were never committed.
                 (Ok(()), Ok(found)) if !is_leader && found.batches.iter().any(|it| remains.contradict(it)) => None,
                 (Ok(()), Ok(found)) if self.skips_awaited(&found) => Some(Unrepaired::CoordinatorAwaits),
@@ -378,6 +403,7 @@ fn offer_of(copy: &RecordsCopy) -> CopyOffer {
         epoch_before_end: LeaderEpoch(copy.epoch_before_end),
         epoch_at_end: LeaderEpoch(copy.epoch_at_end),
         removal_horizon: Offset(copy.removal_horizon),
+        compacted_below: Offset(copy.compacted_below),
     }
 }
 

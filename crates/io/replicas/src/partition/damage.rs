@@ -214,6 +214,7 @@ impl Partition {
             epoch_before_end: offer.epoch_before_end.0,
             epoch_at_end: offer.epoch_at_end.0,
             removal_horizon: offer.removal_horizon.0,
+            compacted_below: offer.compacted_below.0,
             readable_from: readable_from(log, from).0,
             uncounted_in_epoch: match &state.role {
                 Role::Leader(leader) if !leader.isr().counts(asker) && !is_eligible => {
@@ -259,5 +260,6 @@ fn offer(log: &Log, end: Offset) -> CopyOffer {
         epoch_before_end: epoch_at(end.plus(-1)).unwrap_or(LeaderEpoch::NONE),
         epoch_at_end: epoch_at(end).unwrap_or(LeaderEpoch::NONE),
         removal_horizon: log.removal_horizon(),
+        compacted_below: log.compacted_below(),
     }
 }

@@ -95,7 +95,7 @@ impl Log {
         self.check_not_poisoned()?;
         self.restore_directory()?;
         // The replacement may be less compacted than the lost records were.
-        self.cleaner.on_truncated(damage.offsets.start);
+        self.cleaner.on_repair(damage.offsets.start, self.removal_horizon());
         if damage.segment == self.segments.active().base_offset {
             self.roll(now)?;
         }

@@ -64,6 +64,12 @@ impl Log {
         self.cleaner.horizon.offset
     }
 
+    /// The log has no record that a tombstone below this offset hides.
+    #[must_use]
+    pub fn compacted_below(&self) -> Offset {
+        self.cleaner.compacted_below()
+    }
+
     /// Sets the removal horizon. Returns the task that makes it durable, or `None` if it is durable already.
     pub fn set_removal_horizon(&mut self, offset: Offset) -> Option<HorizonWrite> {
         let horizon = &mut self.cleaner.horizon;
