@@ -16,8 +16,10 @@ use config::ServerConfig;
 use controller::Controller;
 use controller::raft::MetadataQuorum;
 use http_server::HttpListener;
-use login::{FailedLogins, LoginMetrics};
+use login::NodeSecurity;
+use metadata::proto::FindingKind;
 use metadata::{MetadataImage, StopPartition, StopRisks, StopVoter, risks_of_stopping};
+use rpc::Certificates as _;
 use rpc::proto::QuorumStatusReply;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
@@ -40,20 +42,20 @@ pub(crate) struct NodeHealth {
     config: Arc<ServerConfig>,
     broker: OnceLock<Arc<BrokerContext>>,
     controller: OnceLock<Arc<Controller>>,
-    failed_logins: FailedLogins,
+    security: Arc<NodeSecurity>,
     /// The state that the metrics keep between scrapes. A scrape holds this lock throughout, so concurrent scrapes run
     /// one at a time and occupy only one core.
     metrics: Arc<Mutex<NodeMetrics>>,
 }
 
 impl NodeHealth {
-    pub(crate) fn new(config: Arc<ServerConfig>, logins: LoginMetrics, failed_logins: FailedLogins) -> Arc<Self> {
+    pub(crate) fn new(config: Arc<ServerConfig>, security: Arc<NodeSecurity>) -> Arc<Self> {
         Arc::new(Self {
             config,
             broker: OnceLock::new(),
             controller: OnceLock::new(),
-            failed_logins,
-            metrics: Arc::new(Mutex::new(NodeMetrics::new(logins))),
+            metrics: Arc::new(Mutex::new(NodeMetrics::new(security.metrics.clone()))),
+            security,
         })
     }
 
@@ -258,7 +260,7 @@ async fn ready(State(health): State<Arc<NodeHealth>>, uri: Uri) -> impl IntoResp
     let in_sync = parameters.any(|parameter| parameter.split('=').next() == Some("in-sync"));
     // A failed login alone leaves the node ready, or one wrong peer would make all other nodes unready. It counts once
     // it may keep a replica out of its ISR.
-    let failed = health.failed_logins.lines(Instant::now());
+    let failed = health.security.failed_logins.lines(Instant::now());
     if (in_sync || !failed.is_empty())
         && let Some(broker) = health.broker.get()
     {
@@ -279,6 +281,14 @@ async fn ready(State(health): State<Arc<NodeHealth>>, uri: Uri) -> impl IntoResp
 }
 
 async fn safe_to_stop(State(health): State<Arc<NodeHealth>>) -> impl IntoResponse {
+    let certificates = health.security.findings();
+    if let Some(refused) = certificates
+        .iter()
+        .find(|it| it.kind() == FindingKind::CertificateRefused)
+    {
+        let text = format!("not safe to stop: the node couldn't join again: {}\n", refused.reason);
+        return (StatusCode::SERVICE_UNAVAILABLE, text);
+    }
     match health.risks().await {
         Ok(risks) if risks.is_safe() => (StatusCode::OK, "safe to stop\n".to_owned()),
         Ok(risks) => (StatusCode::SERVICE_UNAVAILABLE, explain(&risks)),

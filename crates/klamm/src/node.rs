@@ -26,11 +26,7 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
     let config = Arc::new(config);
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let security = Arc::new(NodeSecurity::start(&config, &clock).await?);
-    let health = NodeHealth::new(
-        Arc::clone(&config),
-        security.metrics.clone(),
-        security.failed_logins.clone(),
-    );
+    let health = NodeHealth::new(Arc::clone(&config), Arc::clone(&security));
     let shares = FileShares::of_process();
     if let Some(endpoint) = &config.http_listener {
         let bound = bind(endpoint, &config.listeners, config.network.listen_backlog).await;

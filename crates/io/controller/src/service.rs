@@ -230,6 +230,7 @@ impl ControllerService for Controller {
         self.identity.check_cluster(call.header.as_ref())?;
         Ok(QuorumStatusReply {
             digest: self.digest_at(call.digest_offset).await,
+            certificates: self.identity.certificate_findings(),
             ..self.describe_quorum()
         })
     }

@@ -16,6 +16,7 @@
 
 mod credentials;
 mod exchange;
+mod expiry;
 mod failed_logins;
 mod failure;
 mod greeting;

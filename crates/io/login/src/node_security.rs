@@ -38,6 +38,8 @@ pub struct NodeSecurity {
     /// The TLS servers and clients that use each listener's keystore and truststore, by the listener's name.
     pub(crate) stores: BTreeMap<String, Stores>,
     pub(crate) followed: Mutex<Followed>,
+    /// `None` in the default, which has no certificates.
+    pub(crate) clock: Option<Arc<dyn Clock>>,
     listeners: BTreeMap<String, Arc<SecuredListener>>,
 }
 
@@ -64,7 +66,10 @@ impl NodeSecurity {
     /// # Errors
     /// The first setting that can't be used.
     pub async fn start(config: &ServerConfig, clock: &Arc<dyn Clock>) -> Result<Self, SecurityError> {
-        let mut node = Self::default();
+        let mut node = Self {
+            clock: Some(Arc::clone(clock)),
+            ..Self::default()
+        };
         let security = &config.security;
         for (name, listener) in &security.listeners {
             node.add_listener(config, name, listener, clock).await?;

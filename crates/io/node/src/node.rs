@@ -41,6 +41,7 @@ impl<P: Ports> Node<P> {
         let named = directories::named_cluster(&config, files)?;
         let known = config.cluster_id.clone().or_else(|| named.id().cloned());
         let identity = PeerIdentity::new(config.node_id, known).with_release(environment.release.clone());
+        let identity = identity.with_certificates(environment.security.clone());
         let mut node = Self {
             ports,
             controller: None,

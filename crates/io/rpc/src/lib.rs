@@ -33,7 +33,7 @@ pub use grpc::{GrpcNetwork, GrpcServer, NodeLogin, PUSHES_BYTES, Permission};
 pub use image_check::ImageCheck;
 pub use link::{Link, LinkReceiver};
 pub use network::{DialOutcome, Network, NetworkError};
-pub use peer::{PeerIdentity, PeerRefusal};
+pub use peer::{Certificates, PeerIdentity, PeerRefusal};
 pub use releases::controller_releases;
 pub use services::{
     CallRefused, ControllerService, PointService, RaftService, ReplicationService, Services, ShareService,

@@ -7,6 +7,7 @@
 use std::sync::{Arc, OnceLock};
 
 use metadata::levels::{LevelMismatch, Release};
+use metadata::proto::Finding;
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, ClusterId};
 
@@ -16,12 +17,19 @@ use crate::proto::PeerHeader;
 /// releases ignore it, and instead compare the format levels (data format versions) that they support.
 const PROTOCOL_VERSION: u32 = 2;
 
+/// A node's certificates.
+pub trait Certificates: std::fmt::Debug + Send + Sync {
+    /// The certificates that have expired, or expire soon.
+    fn findings(&self) -> Vec<Finding>;
+}
+
 /// The identity of this node for its peers. The cluster id is set once and never changes.
 #[derive(Debug, Clone)]
 pub struct PeerIdentity {
     node_id: BrokerId,
     release: Arc<Release>,
     cluster_id: Arc<OnceLock<ClusterId>>,
+    certificates: Option<Arc<dyn Certificates>>,
 }
 
 /// Why the call of a peer is refused.
@@ -56,6 +64,7 @@ impl PeerIdentity {
         Self {
             node_id,
             release: Arc::new(Release::current()),
+            certificates: None,
             cluster_id: Arc::new(cluster_id.map(OnceLock::from).unwrap_or_default()),
         }
     }
@@ -67,6 +76,21 @@ impl PeerIdentity {
             release: Arc::new(release),
             ..self
         }
+    }
+
+    /// Returns this identity with the node's certificates.
+    #[must_use]
+    pub fn with_certificates(self, certificates: Arc<dyn Certificates>) -> Self {
+        Self {
+            certificates: Some(certificates),
+            ..self
+        }
+    }
+
+    /// See [`Certificates::findings`].
+    #[must_use]
+    pub fn certificate_findings(&self) -> Vec<Finding> {
+        self.certificates.as_ref().map(|it| it.findings()).unwrap_or_default()
     }
 
     /// This node's release.

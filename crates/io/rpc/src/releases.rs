@@ -33,18 +33,20 @@ pub async fn controller_releases(
 }
 
 async fn ask(network: &dyn Network, identity: &PeerIdentity, node_id: i32, address: PeerAddress) -> NodeRelease {
-    let release = if node_id == identity.node_id().0 {
-        Some(identity.release().clone())
+    let answer = if node_id == identity.node_id().0 {
+        Some((identity.release().clone(), identity.certificate_findings()))
     } else {
         let call = QuorumStatusCall {
             header: Some(identity.header(BrokerEpoch::NONE)),
             digest_offset: None,
         };
         let reply = network.quorum_status(&address, call, DEADLINE).await.ok();
-        reply.map(|reply| Release::from_message(reply.release.as_ref()))
+        reply.map(|reply| (Release::from_message(reply.release.as_ref()), reply.certificates))
     };
+    let (release, certificates) = answer.unzip();
     NodeRelease {
         node_id,
         release: release.as_ref().map(Release::to_message),
+        certificates: certificates.unwrap_or_default(),
     }
 }

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use crate::handshake::{self, Lane, NODE_ALPN, ServerVerifier};
 use crate::reload::Reloadable;
 use crate::setup::Setup;
-use crate::{HandshakeError, Stream, TlsError};
+use crate::{Expiry, HandshakeError, Stream, TlsError};
 
 /// Opens TLS connections. It doesn't resume TLS sessions, because its connections are long-lived.
 #[derive(Debug)]
@@ -58,6 +58,12 @@ impl Client {
             Ok(tls) => Ok(Stream::encrypted(tls)),
             Err(error) => Err(verifier.refusal().unwrap_or(error)),
         }
+    }
+
+    /// The certificates that are outside their dates at `now_ms`, or expire soon.
+    #[must_use]
+    pub fn expiry(&self, now_ms: i64) -> Option<Expiry> {
+        self.setup.current().expiry(now_ms)
     }
 
     /// Reloads the keystore and truststore if they have changed, like [`crate::Server::refresh`].

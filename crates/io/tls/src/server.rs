@@ -12,7 +12,7 @@ use crate::handshake::{self, ClientVerifier, Hello, Lane, NODE_ALPN};
 use crate::reload::Reloadable;
 use crate::setup::Setup;
 use crate::stores::Sources;
-use crate::{HandshakeError, Stream, TlsError};
+use crate::{Expiry, HandshakeError, Stream, TlsError};
 
 /// Accepts the TLS connections of one listener.
 #[derive(Debug)]
@@ -109,6 +109,12 @@ impl Server {
     #[must_use]
     pub fn expires_at(&self) -> i64 {
         self.0.current().keystore.expires_at()
+    }
+
+    /// The certificates that are outside their dates at `now_ms`, or expire soon.
+    #[must_use]
+    pub fn expiry(&self, now_ms: i64) -> Option<Expiry> {
+        self.0.current().expiry(now_ms)
     }
 
     /// Warnings about unsupported protocols and cipher suites, and about certificates that are invalid or expire soon.

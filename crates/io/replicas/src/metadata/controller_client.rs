@@ -189,6 +189,7 @@ impl ControllerClient {
         let brokers = image.brokers().map(|broker| NodeRelease {
             node_id: broker.id.0,
             release: Some(Release::from_features(&broker.features).to_message()),
+            certificates: Vec::new(),
         });
         ClusterVersions {
             level: image.level().0,

@@ -71,7 +71,8 @@ impl Keystore {
             .unwrap_or(i64::MAX)
     }
 
-    pub(crate) fn warnings(&self, now: UnixTime) -> Vec<String> {
+    /// The certificates that are outside their dates, or expire soon.
+    pub(crate) fn date_problems(&self, now: UnixTime) -> Vec<String> {
         let problem = |certificate: Certificate<'_>| {
             let is_soon = certificate.expires_at().unsigned_abs() < now.as_secs() + WARNING_SECONDS;
             let soon = is_soon.then(|| {
@@ -82,9 +83,12 @@ impl Keystore {
             });
             certificate.check_dates(now).err().or(soon)
         };
-        self.chains()
-            .flat_map(parsed)
-            .filter_map(problem)
+        self.chains().flat_map(parsed).filter_map(problem).collect()
+    }
+
+    pub(crate) fn warnings(&self, now: UnixTime) -> Vec<String> {
+        self.date_problems(now)
+            .into_iter()
             .chain(
                 self.left_out
                     .iter()

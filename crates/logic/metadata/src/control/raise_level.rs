@@ -22,7 +22,7 @@ pub(super) fn raise_level(
         ));
     }
     let mut obstacles = Vec::new();
-    for NodeRelease { node_id, release } in controllers {
+    for NodeRelease { node_id, release, .. } in controllers {
         match release {
             None => obstacles.push(format!("controller {node_id} doesn't answer")),
             Some(release) if Level(release.newest_level) < level => {

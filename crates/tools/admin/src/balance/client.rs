@@ -58,6 +58,11 @@ impl BalanceClient {
         })
     }
 
+    /// The settings for a connection to any broker.
+    pub fn connection(&self) -> &Connection {
+        &self.any_broker
+    }
+
     /// Sends a call. A cluster without a balancer gives the error [`NoBalancer`].
     pub async fn call(&mut self, request: &DescribeClusterRequest) -> Result<BalanceStatus> {
         self.ask(async |broker| {

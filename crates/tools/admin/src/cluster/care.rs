@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::bucket::care_for_bucket;
+use super::certificates::care_for_certificates;
 use super::damaged_records::damaged_records;
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
 use super::set_aside::care_for_set_aside;
@@ -46,6 +47,8 @@ pub enum CareKind {
     NodeLoginFailed,
     /// Several brokers advertise one address.
     AddressShared,
+    /// A node's certificate has expired, or expires within 14 days.
+    CertificateExpires,
     /// A log directory has failed.
     LogDirOffline,
     /// A log directory has no free space.
@@ -95,6 +98,7 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
     care.extend(advisor.shared_addresses());
     care.extend(cluster.nodes.iter().flat_map(|node| advisor.log_dirs(node)));
     for node in &cluster.nodes {
+        care.extend(care_for_certificates(node));
         care.extend(damaged_records(node.id, &node.findings, bootstrap));
         care.extend(stuck_replicas(node.id, &node.findings, bootstrap));
     }

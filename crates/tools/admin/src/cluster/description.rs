@@ -15,6 +15,7 @@ use wire::{Client, ClientError, FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
 
 use super::bucket::BucketHealth;
 use super::care::{Care, needs_care};
+use super::certificates::add_controller_certificates;
 use super::failed_mirrors::failed_mirrors;
 use super::findings::{failed_logins_in, report_in};
 use crate::balance::{BalanceStatus, NoBalancer, describe_request, status_in};
@@ -205,6 +206,7 @@ impl ClusterDescription {
             description.note("the state of the partitions is unknown", &error);
         }
         description.add_log_dirs(connection).await;
+        add_controller_certificates(&mut cluster, &mut description.nodes).await;
         description.add_balance(connection).await;
         description.bucket = BucketHealth::of(&description.nodes);
         description.needs_care = needs_care(&description, &connection.bootstrap());
@@ -286,7 +288,7 @@ impl ClusterDescription {
 
     /// Requests the log directories of all unfenced brokers in parallel, at the addresses that they advertise to
     /// clients. An unresponsive broker doesn't delay the others.
-    async fn add_log_dirs(&mut self, connection: &Connection) {
+    pub(super) async fn add_log_dirs(&mut self, connection: &Connection) {
         let mut answers = JoinSet::new();
         for node in self.nodes.iter().filter(|node| node.fenced == Some(false)) {
             let (id, address, timeout) = (node.id, node.address.clone().unwrap_or_default(), connection.timeout());

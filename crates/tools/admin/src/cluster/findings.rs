@@ -1,11 +1,32 @@
 //! Reads what brokers have found in their logs, and which of their logins to other nodes fail.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
+use anyhow::Result;
 use metadata::proto::{Finding, FindingKind, Findings, Message};
 use serde::Serialize;
 use wire::messages::DescribeLogDirsResponse;
 use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG};
+
+use super::description::{NodeDescription, describe_brokers};
+use crate::connection::{Cluster, Connection};
+
+/// A broker that hangs delays a check before another command by at most this time.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+
+/// The `wanted` brokers with their findings. A broker that is down, or doesn't tell them, has no log directories.
+pub async fn ask_findings(
+    connection: &Connection,
+    cluster: &mut Cluster,
+    wanted: impl Fn(i32) -> bool,
+) -> Result<Vec<NodeDescription>> {
+    let mut description = describe_brokers(cluster).await?;
+    description.nodes.retain(|node| wanted(node.id));
+    let hasty = connection.redirected(connection.bootstrap(), connection.timeout().min(ANSWER_WITHIN));
+    description.add_log_dirs(&hasty).await;
+    Ok(description.nodes)
+}
 
 /// The findings in a broker's response. Apache Kafka and releases before 0.3 send none.
 pub fn findings_in(response: &DescribeLogDirsResponse) -> Vec<Finding> {

@@ -2,6 +2,7 @@
 
 mod bucket;
 mod care;
+mod certificates;
 mod damaged_records;
 mod description;
 mod failed_mirrors;
@@ -17,6 +18,6 @@ pub use description::{
     ClusterDescription, LogDirHealth, LogDirState, NodeDescription, PartitionHealth, QuorumPlace, QuorumState,
     describe_brokers, inspection_request, is_leaderless,
 };
-pub use findings::{AsideLog, distinct, findings_in};
+pub use findings::{AsideLog, ask_findings, distinct, findings_in};
 pub use safe_to_stop::{AtRisk, Majority, StopCheck, Verdict};
 pub use versions::{NodeVersion, Versions};

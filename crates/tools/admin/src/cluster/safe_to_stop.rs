@@ -1,12 +1,18 @@
 //! Checks whether a node can be stopped. Every partition must keep its min ISR, and the metadata quorum its majority
-//! (STOP-1).
+//! (STOP-1). The node must also be able to connect again, so no certificate between nodes may have expired.
 
 use std::collections::BTreeMap;
 
+use metadata::proto::FindingKind;
 use metadata::{StopPartition, StopRisks, StopVoter, risks_of_stopping};
 use serde::Serialize;
 use types::BrokerId;
 
+use super::certificates::{add_controller_certificates, certificate_lines};
+use super::description::NodeDescription;
+use super::findings::ask_findings;
+use crate::connection::{Cluster, Connection};
+use crate::printable::printable;
 use crate::quorum::QuorumReplica;
 use crate::topics::TopicDescription;
 
@@ -22,6 +28,12 @@ pub struct Verdict {
     pub partitions: Vec<AtRisk>,
     /// The voters of the metadata quorum. `None` unless stopping the node would leave the quorum without a majority.
     pub quorum: Option<Majority>,
+    /// The expired certificates, of any node, that would keep this node from joining again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub refused_certificates: Vec<String>,
+    /// Other certificates that expire, and nodes whose certificates are unknown.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// A partition that would refuse writes with `acks=all`.
@@ -52,6 +64,8 @@ pub struct StopCheck<'a> {
     /// The topic, number, ISR and min ISR of each partition.
     isrs: Vec<(&'a str, i32, Vec<BrokerId>, usize)>,
     voters: Vec<StopVoter>,
+    refused_certificates: Vec<String>,
+    warnings: Vec<String>,
 }
 
 impl<'a> StopCheck<'a> {
@@ -68,7 +82,46 @@ impl<'a> StopCheck<'a> {
         Self {
             isrs: isrs.collect(),
             voters: voters.map(QuorumReplica::as_voter).collect(),
+            refused_certificates: Vec::new(),
+            warnings: Vec::new(),
         }
+    }
+
+    /// Adds what these nodes have found in their certificates.
+    #[must_use]
+    pub fn with_certificates(mut self, nodes: &[NodeDescription]) -> Self {
+        for node in nodes {
+            self.refused_certificates
+                .extend(certificate_lines(node, FindingKind::CertificateRefused));
+            self.warnings
+                .extend(certificate_lines(node, FindingKind::CertificateExpires));
+            // A broker can't be asked through a listener whose certificate has expired.
+            if let Some(reason) = node.unreachable.as_ref().filter(|it| it.contains(" expired on ")) {
+                self.refused_certificates
+                    .push(format!("node {}: {}", node.id, printable(reason)));
+            }
+        }
+        self
+    }
+
+    /// Asks the brokers and the voters about their certificates.
+    pub async fn ask_certificates(mut self, connection: &Connection, cluster: &mut Cluster) -> anyhow::Result<Self> {
+        let mut nodes = ask_findings(connection, cluster, |_| true).await?;
+        for id in self.voters.iter().map(|voter| voter.node.0) {
+            if nodes.iter().all(|node| node.id != id) {
+                nodes.push(NodeDescription {
+                    id,
+                    ..NodeDescription::default()
+                });
+            }
+        }
+        let told = add_controller_certificates(cluster, &mut nodes).await;
+        let silent = nodes
+            .iter()
+            .filter(|node| node.fenced != Some(true) && node.log_dirs.is_empty() && !told.contains(&node.id));
+        self.warnings
+            .extend(silent.map(|node| format!("node {} didn't say whether it has certificates that expire", node.id)));
+        Ok(self.with_certificates(&nodes))
     }
 
     /// What would be at risk if this node alone stopped.
@@ -79,15 +132,17 @@ impl<'a> StopCheck<'a> {
             isr,
             min_isr: *min_isr,
         });
-        Verdict::of(node, risks_of_stopping(BrokerId(node), partitions, &self.voters))
+        Verdict::of(node, risks_of_stopping(BrokerId(node), partitions, &self.voters), self)
     }
 }
 
 impl Verdict {
-    fn of(node: i32, risks: StopRisks) -> Self {
+    fn of(node: i32, risks: StopRisks, check: &StopCheck<'_>) -> Self {
         Self {
             node,
-            safe: risks.is_safe(),
+            safe: risks.is_safe() && check.refused_certificates.is_empty(),
+            refused_certificates: check.refused_certificates.clone(),
+            warnings: check.warnings.clone(),
             partitions: risks
                 .partitions
                 .into_iter()

@@ -143,7 +143,7 @@ impl Versions {
     }
 }
 
-fn versions_request() -> DescribeQuorumRequest {
+pub(super) fn versions_request() -> DescribeQuorumRequest {
     quorum_request().with_unknown_tagged_field(VERSIONS_TAG, "".into())
 }
 

@@ -48,6 +48,7 @@ impl SafeToStopArgs {
             None => known.iter().copied().collect(),
         };
         let check = StopCheck::new(&topics, &min_isr, &quorum.replicas);
+        let check = check.ask_certificates(&self.connection, &mut cluster).await?;
         let verdicts: Vec<Verdict> = nodes.into_iter().map(|node| check.verdict(node)).collect();
         match (self.node, verdicts.as_slice()) {
             (Some(_), [one]) => self.output.write(one, render)?,
@@ -67,7 +68,7 @@ impl SafeToStopArgs {
 
 pub(super) fn render(verdict: &Verdict) -> String {
     if verdict.safe {
-        return format!("node {} is safe to stop", verdict.node);
+        return format!("node {} is safe to stop{}", verdict.node, certificates(verdict));
     }
     let mut lines = vec![format!("node {} is not safe to stop:", verdict.node)];
     if let Some(quorum) = &verdict.quorum {
@@ -86,7 +87,18 @@ pub(super) fn render(verdict: &Verdict) -> String {
     if more > 0 {
         lines.push(format!("  and {more} more partitions: see --output json"));
     }
-    lines.join("\n")
+    lines.join("\n") + &certificates(verdict)
+}
+
+/// The lines about certificates, each after a line feed. They are the same for all nodes.
+fn certificates(verdict: &Verdict) -> String {
+    let refused = verdict
+        .refused_certificates
+        .iter()
+        .map(|line| format!("\n  nodes can't connect again after a restart: {line}"));
+    refused
+        .chain(verdict.warnings.iter().map(|line| format!("\n  warning: {line}")))
+        .collect()
 }
 
 fn render_all(verdicts: &[Verdict]) -> String {
@@ -99,4 +111,5 @@ fn render_all(verdicts: &[Verdict]) -> String {
         ]
     });
     table(&["node", "safe", "partitions at risk", "majority"], rows)
+        + &verdicts.first().map(certificates).unwrap_or_default()
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use metadata::proto::{Findings, Message};
+use rpc::Certificates as _;
 use tokio::time::Instant;
 use types::{ErrorCode, TopicName};
 use wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -28,7 +29,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         mark_cordoned(&mut response.results[at], header.api_version);
     }
     if body.unknown_tagged_fields.contains_key(&FINDINGS_TAG) {
-        let findings = broker.replicas.shared().findings.all();
+        let findings = [broker.replicas.shared().findings.all(), broker.security.findings()].concat();
         let bucket = bucket_progress(&broker);
         let encoded = Findings { findings, bucket }.encode_to_vec();
         response.unknown_tagged_fields.insert(FINDINGS_TAG, encoded.into());

@@ -21,6 +21,7 @@ pub(super) fn raise(cluster: &mut Cluster, level: i32, controller: Option<Releas
         }],
         validate_only: false,
         controllers: vec![NodeRelease {
+            certificates: Vec::new(),
             node_id: 9,
             release: controller.as_ref().map(Release::to_message),
         }],

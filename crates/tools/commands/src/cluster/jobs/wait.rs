@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use admin::balance::{BalanceClient, BalanceStatus, BrokerBalance, Job, describe_request, is_passing, status_in};
 use admin::cluster::StopCheck;
-use admin::connection::Cluster;
+use admin::connection::{Cluster, Connection};
 use admin::duration::deadline_in;
 use admin::mirrors::counted;
 use admin::output::note;
@@ -41,10 +41,14 @@ pub(super) async fn wait_for(
 ) -> Result<bool> {
     let deadline = within.and_then(deadline_in);
     let mut display = Display::begin(status);
+    let connection = client.connection().clone();
     let mut pause = PAUSE_FIRST;
     note("The controller has the job. Ctrl-C stops only the waiting.");
     loop {
-        let state = match client.ask_once(async |broker| poll(broker, job).await).await {
+        let state = match client
+            .ask_once(async |broker| poll(&connection, broker, job).await)
+            .await
+        {
             Ok((state, newest)) => {
                 *status = newest;
                 state
@@ -71,10 +75,10 @@ pub(super) async fn wait_for(
     }
 }
 
-async fn poll(cluster: &mut Cluster, job: Job) -> Result<(State, BalanceStatus)> {
+async fn poll(connection: &Connection, cluster: &mut Cluster, job: Job) -> Result<(State, BalanceStatus)> {
     let status = status_in(&cluster.call(&describe_request()).await?)?;
     let state = match (job, state_of(job, &status)) {
-        (Job::Maintenance(id), State::Done) => readiness_to_stop(cluster, id, &status).await?,
+        (Job::Maintenance(id), State::Done) => readiness_to_stop(connection, cluster, id, &status).await?,
         // The result lists the partitions from this broker's metadata, which lags behind the controller's.
         (Job::Drain { broker, .. }, State::Done) if is_listed(cluster, broker).await? => State::Open(Vec::new()),
         (_, state) => state,
@@ -99,11 +103,17 @@ fn state_of(job: Job, status: &BalanceStatus) -> State {
 }
 
 /// A broker in maintenance is ready when it is safe to stop, and leads nothing that another broker could lead.
-async fn readiness_to_stop(cluster: &mut Cluster, id: i32, status: &BalanceStatus) -> Result<State> {
+async fn readiness_to_stop(
+    connection: &Connection,
+    cluster: &mut Cluster,
+    id: i32,
+    status: &BalanceStatus,
+) -> Result<State> {
     let topics = describe_topics(cluster, &[]).await?;
     let min_isr = min_isr_of(cluster, &topics).await?;
     let quorum = describe_quorum(cluster).await?;
-    let verdict = StopCheck::new(&topics, &min_isr, &quorum.replicas).verdict(id);
+    let check = StopCheck::new(&topics, &min_isr, &quorum.replicas);
+    let verdict = check.ask_certificates(connection, cluster).await?.verdict(id);
     if !verdict.safe {
         return Ok(State::Open(vec![format!(
             "waits, because {}",

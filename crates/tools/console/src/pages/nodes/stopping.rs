@@ -27,7 +27,10 @@ pub(super) fn check(snapshot: &Snapshot) -> Option<Answer<StopCheck<'_>>> {
                 .topics()
                 .iter()
                 .all(|topic| min_isrs.contains_key(&topic.topic));
-            is_complete.then(|| Ok(StopCheck::new(snapshot.topics(), min_isrs, &quorum.replicas)))
+            is_complete.then(|| {
+                Ok(StopCheck::new(snapshot.topics(), min_isrs, &quorum.replicas)
+                    .with_certificates(&snapshot.description().nodes))
+            })
         }
     }
 }
@@ -85,7 +88,11 @@ fn risks(verdict: &Verdict) -> Vec<String> {
             quorum.needed
         )
     });
-    partitions.into_iter().chain(quorum).collect()
+    let certificate = verdict
+        .refused_certificates
+        .first()
+        .map(|line| format!("Nodes can't connect again after a restart: {line}."));
+    partitions.into_iter().chain(quorum).chain(certificate).collect()
 }
 
 #[cfg(test)]

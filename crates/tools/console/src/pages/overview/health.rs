@@ -140,6 +140,7 @@ fn tone(kind: CareKind) -> Tone {
         CareKind::BrokerDown
         | CareKind::NodeLoginFailed
         | CareKind::LogSetAside
+        | CareKind::CertificateExpires
         | CareKind::ReplicaStuck
         | CareKind::DrainStuck
         | CareKind::MirrorFailed

@@ -1,0 +1,112 @@
+//! The nodes' certificates that have expired, or expire soon.
+
+use metadata::levels::Level;
+use metadata::proto::{ClusterVersions, Finding, FindingKind, Message as _};
+use wire::VERSIONS_TAG;
+
+use super::care::{Care, CareKind};
+use super::description::NodeDescription;
+use super::versions::versions_request;
+use crate::connection::Cluster;
+use crate::printable::printable;
+
+/// Adds the findings of controllers that clients can't ask, through a broker. Returns the controllers that have told theirs.
+pub(super) async fn add_controller_certificates(cluster: &mut Cluster, nodes: &mut [NodeDescription]) -> Vec<i32> {
+    let mut told = Vec::new();
+    if nodes.iter().all(|node| node.fenced.is_some()) {
+        return told;
+    }
+    let response = cluster.call(&versions_request()).await.ok();
+    let versions =
+        response.and_then(|it| ClusterVersions::decode(it.unknown_tagged_fields.get(&VERSIONS_TAG)?.clone()).ok());
+    for controller in versions.unwrap_or_default().controllers {
+        let node = nodes
+            .iter_mut()
+            .find(|node| node.id == controller.node_id && node.fenced.is_none());
+        if let Some(node) = node.filter(|_| {
+            controller
+                .release
+                .is_some_and(|it| Level(it.newest_level) >= Level::HOSTS)
+        }) {
+            node.findings = controller.certificates;
+            told.push(node.id);
+        }
+    }
+    told
+}
+
+/// One line for each keystore with findings of this kind. Listeners often share a keystore.
+pub(super) fn certificate_lines(node: &NodeDescription, kind: FindingKind) -> Vec<String> {
+    let findings: Vec<&Finding> = node.findings.iter().filter(|it| it.kind() == kind).collect();
+    let line = |same: &[&Finding]| {
+        let listeners: Vec<&str> = same.iter().map(|it| it.path.as_str()).collect();
+        let line = format!(
+            "node {}, listener {}: {}",
+            node.id,
+            listeners.join(", "),
+            same.first()?.reason
+        );
+        Some(printable(&line).into_owned())
+    };
+    findings
+        .chunk_by(|one, next| one.reason == next.reason)
+        .filter_map(line)
+        .collect()
+}
+
+pub(super) fn care_for_certificates(node: &NodeDescription) -> Vec<Care> {
+    let kinds = [
+        (
+            FindingKind::CertificateRefused,
+            "; stop no node before that, because nodes refuse this certificate",
+        ),
+        (FindingKind::CertificateExpires, ""),
+    ];
+    let care = kinds.into_iter().flat_map(|(kind, warning)| {
+        certificate_lines(node, kind).into_iter().map(move |problem| Care {
+            kind: CareKind::CertificateExpires,
+            problem,
+            next: format!("replace the keystore's file, which the node reloads without a restart{warning}"),
+        })
+    });
+    care.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::cluster::{ClusterDescription, StopCheck, needs_care};
+
+    #[test]
+    fn every_expiry_is_named_and_a_refused_certificate_makes_each_stop_unsafe() {
+        for (kind, safe) in [
+            (FindingKind::CertificateExpires, true),
+            (FindingKind::CertificateRefused, false),
+        ] {
+            let finding = |listener: &str| Finding {
+                kind: kind.into(),
+                path: listener.to_owned(),
+                reason: "why".to_owned(),
+                ..Finding::default()
+            };
+            let nodes = vec![NodeDescription {
+                id: 1,
+                findings: vec![finding("A"), finding("B")],
+                ..NodeDescription::default()
+            }];
+            let verdict = StopCheck::new(&[], &BTreeMap::new(), &[])
+                .with_certificates(&nodes)
+                .verdict(2);
+            assert_eq!(verdict.safe, safe);
+            let line = "node 1, listener A, B: why";
+            assert_eq!([verdict.refused_certificates, verdict.warnings].concat(), [line]);
+            let cluster = ClusterDescription {
+                nodes,
+                ..ClusterDescription::default()
+            };
+            assert_eq!(needs_care(&cluster, "b")[0].problem, line);
+        }
+    }
+}
