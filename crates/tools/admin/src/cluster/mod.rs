@@ -7,6 +7,7 @@ mod damaged_records;
 mod description;
 mod failed_mirrors;
 mod findings;
+mod left_behind;
 mod safe_to_stop;
 mod set_aside;
 mod stuck_replicas;
@@ -19,5 +20,6 @@ pub use description::{
     describe_brokers, inspection_request, is_leaderless,
 };
 pub use findings::{AsideLog, ask_findings, distinct, findings_in};
+pub use left_behind::LeftBehind;
 pub use safe_to_stop::{AtRisk, Majority, StopCheck, Verdict};
 pub use versions::{NodeVersion, Versions};

@@ -3,6 +3,7 @@
 mod drain_plan;
 mod elections;
 mod factor_plan;
+mod last_copies;
 mod log_dirs;
 mod moves;
 mod partition_metadata;

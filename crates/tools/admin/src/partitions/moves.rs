@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Error, Result, anyhow};
 use wire::messages::AlterPartitionReassignmentsRequest;
 
+use super::last_copies;
 use super::partition_metadata::replicas_of;
 use super::reassignments::{alter_reassignments, list_reassignments};
 use crate::brokers::{Brokers, metadata_request};
@@ -60,11 +61,12 @@ pub struct Moved {
 pub async fn carry_out(connection: &Connection, brokers: &mut Brokers, moves: Moves<'_>) -> Result<Moved> {
     let targets = moves.targets;
     let mut progress = Progress::begin();
-    let mut refused = BTreeMap::new();
+    let mut refused = last_copies::refusals(connection, targets).await.unwrap_or_default();
+    refused.retain(|place, _| !moves.begun.contains(place));
     let mut waiting: Vec<&TopicPartition> = targets
         .keys()
         .rev()
-        .filter(|place| !moves.begun.contains(*place))
+        .filter(|place| !moves.begun.contains(*place) && !refused.contains_key(*place))
         .collect();
     let mut under_way = UnderWay::new(targets, moves.begun);
     let mut factor_may_change = moves.factor_may_change;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use admin::brokers::Brokers;
+use admin::cluster::LeftBehind;
 use admin::connection::Connection;
 use admin::duration::deadline_in;
 use admin::groups::TopicPartition;
@@ -67,6 +68,10 @@ impl CommandDrain {
         }
         let (drained, mut failures) = self.drain(self.dry_run).await?;
         self.output.write(&drained, render)?;
+        let left = LeftBehind::ask(&self.connection, &mut self.connection.connect().await?, self.broker).await;
+        if let Some(warning) = left.unwrap_or_else(|_| LeftBehind::of(self.broker, &[])).warning() {
+            note(&warning);
+        }
         if !drained.remaining.is_empty() && !self.dry_run {
             failures.push(format!(
                 "broker {} still has {} replicas: {}; started moves continue, run this command again for the others",

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
-use admin::cluster::{AsideLog, distinct};
+use admin::cluster::{AsideLog, describe_brokers, distinct};
 use admin::connection::Connection;
-use admin::output::{Output, join_ids, table};
+use admin::output::{Output, join_ids, note, table};
 use anyhow::Result;
 use clap::Args;
 
@@ -25,6 +25,10 @@ pub struct ListArgs {
 impl ListArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let mut logs = aside_logs(&mut Brokers::reach(&self.connection).await?).await?;
+        let brokers = describe_brokers(&mut self.connection.connect().await?).await?.nodes;
+        for down in brokers.iter().filter(|node| node.fenced == Some(true)) {
+            note(&format!("note: broker {} is down, so its logs aren't listed", down.id));
+        }
         logs.retain(|log| self.topic.as_ref().is_none_or(|topic| *topic == log.topic));
         logs.sort_by(|a, b| (&a.topic, a.partition, a.broker).cmp(&(&b.topic, b.partition, b.broker)));
         self.output.write(&logs, |logs| match &self.topic {

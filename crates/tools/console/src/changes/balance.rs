@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use admin::balance::{BalanceStatus, Job, describe_request, status_in};
+use admin::cluster::LeftBehind;
 use maud::{Markup, Render as _, html};
 use wire::messages::DescribeClusterRequest;
 
@@ -67,6 +68,13 @@ async fn plan(visit: &Visit, form: &Form<'_>, job: Job) -> Result<Plan, Hold> {
     };
     let plan = viewer.recent(&format!("plan of {job:?}"), form.max_age(), load).await?;
     if let Some(obstacle) = job.obstacle(&plan) {
+        return Err(Hold::Invalid(capitalized(&obstacle)));
+    }
+    if let Job::Drain {
+        broker, remove: true, ..
+    } = job
+        && let Some(obstacle) = LeftBehind::of(broker, &visit.snapshot().await?.description().nodes).obstacle()
+    {
         return Err(Hold::Invalid(capitalized(&obstacle)));
     }
     let apply = async move {

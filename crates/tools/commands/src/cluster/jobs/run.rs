@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use admin::balance::{BalanceClient, BalanceStatus, Job, describe_request, is_passing};
 use admin::brokers::metadata_request;
+use admin::cluster::LeftBehind;
 use admin::connection::Cluster;
 use admin::groups::TopicPartition;
+use admin::output::note;
 use admin::partitions::replicas_of;
 use admin::stop_signal::StopSignal;
 use anyhow::{Result, bail, ensure};
@@ -53,6 +55,7 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
     if let Some(obstacle) = job.obstacle(&plan) {
         bail!("{obstacle}\nnothing was changed");
     }
+    let mut warning = check_left_behind(&mut client, job, "nothing was changed").await?;
     let listed = job
         .broker()
         .filter(|_| matches!(job, Job::Drain { .. }) && output.is_json());
@@ -82,6 +85,14 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
         }
         None => None,
     };
+    if done {
+        warning = check_left_behind(
+            &mut client,
+            job,
+            "Its replicas have moved. Don't stop it yet: that unregisters it",
+        )
+        .await?;
+    }
     let report = Report {
         broker: job.broker(),
         dry_run: *dry_run,
@@ -90,11 +101,29 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
         balance: Some(status),
     };
     output.write(&report, |report| text::report(job, report))?;
+    if let Some(warning) = warning {
+        note(&warning);
+    }
     ensure!(
         done || *dry_run || wait.no_wait,
         "the work isn't done within the given time"
     );
     Ok(())
+}
+
+/// The warning about a drained broker's set-aside logs. They are an error for `--remove`, whose text ends with `state`.
+async fn check_left_behind(client: &mut BalanceClient, job: Job, state: &str) -> Result<Option<String>> {
+    let Job::Drain { broker, remove, .. } = job else {
+        return Ok(None);
+    };
+    let connection = client.connection().clone();
+    let left = client
+        .ask(async |cluster| LeftBehind::ask(&connection, cluster, broker).await)
+        .await?;
+    match left.obstacle().filter(|_| remove) {
+        Some(obstacle) => bail!("{obstacle}\n{state}"),
+        None => Ok(left.warning()),
+    }
 }
 
 /// Starts the job. Returns whether it is done, and the last status.

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use admin::balance::{BalanceClient, BalanceStatus, BrokerBalance, Job, describe_request, is_passing, status_in};
-use admin::cluster::StopCheck;
+use admin::cluster::{LeftBehind, StopCheck};
 use admin::connection::{Cluster, Connection};
 use admin::duration::deadline_in;
 use admin::mirrors::counted;
@@ -81,6 +81,13 @@ async fn poll(connection: &Connection, cluster: &mut Cluster, job: Job) -> Resul
         (Job::Maintenance(id), State::Done) => readiness_to_stop(connection, cluster, id, &status).await?,
         // The result lists the partitions from this broker's metadata, which lags behind the controller's.
         (Job::Drain { broker, .. }, State::Done) if is_listed(cluster, broker).await? => State::Open(Vec::new()),
+        (Job::Drain { broker, .. }, State::Done)
+            if LeftBehind::ask(connection, cluster, broker).await?.is_unsettled =>
+        {
+            State::Open(vec![format!(
+                "waits for broker {broker} to give up the logs of its moved replicas"
+            )])
+        }
         (_, state) => state,
     };
     Ok((state, status))
