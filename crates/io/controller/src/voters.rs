@@ -44,6 +44,7 @@ impl Controller {
             not_active: self.active_term().is_none().then(|| self.not_active()),
             release: Some(self.identity.release().to_message()),
             digest: None,
+            certificates: Vec::new(),
             level: image.cluster_id().map(|_| image.level().0),
         }
     }

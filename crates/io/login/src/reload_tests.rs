@@ -6,8 +6,8 @@ use config::security::{Secret, Setting, Store, TlsConfig};
 use config::{Properties, ServerConfig};
 use futures::FutureExt as _;
 use metadata::MetadataImage;
-use metadata::proto::{Config, ConfigResourceType};
-use rpc::Permission;
+use metadata::proto::{Config, ConfigResourceType, FindingKind};
+use rpc::{Certificates as _, Permission};
 use tempfile::TempDir;
 use tls::Authority;
 use tokio::io::AsyncWriteExt as _;
@@ -29,11 +29,11 @@ ssl.truststore.location=FILES/old.ca
 ";
 
 #[derive(Debug)]
-struct StoppedClock;
+struct StoppedClock(i64);
 
 impl Clock for StoppedClock {
     fn now(&self) -> TimestampMs {
-        TimestampMs(0)
+        TimestampMs(self.0)
     }
 }
 
@@ -58,7 +58,7 @@ impl Node {
         });
         let text = SETTINGS.replace("FILES", &files.path().display().to_string());
         let config = ServerConfig::from_properties(&Properties::parse(&text)).unwrap().0;
-        let clock: Arc<dyn Clock> = Arc::new(StoppedClock);
+        let clock: Arc<dyn Clock> = Arc::new(StoppedClock(0));
         let security = NodeSecurity::start(&config, &clock).await.unwrap();
         Self {
             files,
@@ -154,4 +154,18 @@ async fn a_dynamic_store_that_is_gone_fails_the_start() {
         .security
         .start_with_current_metadata(&node.config, &node.metadata("gone"));
     assert!(started.unwrap_err().to_string().contains("gone.key"));
+}
+
+#[tokio::test]
+async fn a_certificate_is_reported_for_two_weeks_before_nodes_refuse_it() {
+    let mut security = Node::start().await.security;
+    let expiry = security.stores["C"].server.as_ref().unwrap().expires_at();
+    for (days, kind) in [
+        (-15, None),
+        (-13, Some(FindingKind::CertificateExpires)),
+        (1, Some(FindingKind::CertificateRefused)),
+    ] {
+        security.clock = Some(Arc::new(StoppedClock((expiry + days * 86_400) * 1000)));
+        assert_eq!(security.findings().first().map(|it| it.kind()), kind);
+    }
 }

@@ -159,7 +159,7 @@ mod tests {
         let builder = match log.as_bytes()[offset as usize] {
             b't' => BatchBuilder::new()
                 .producer(id, epoch, 0)
-                .transactional()
+                .transactional(true)
                 .with(NewRecord::new(now, "k", "v")),
             b'm' => BatchBuilder::end_transaction(id, epoch, marker, now),
             _ => return None,

@@ -73,7 +73,7 @@ async fn plan(visit: &Visit, form: &Form<'_>, job: Job) -> Result<Plan, Hold> {
     if let Job::Drain {
         broker, remove: true, ..
     } = job
-        && let Some(obstacle) = LeftBehind::of(broker, &visit.snapshot().await?.description().nodes).obstacle()
+        && let Some(obstacle) = LeftBehind::of(broker, &viewer.sampler.latest().await?.description().nodes).obstacle()
     {
         return Err(Hold::Invalid(capitalized(&obstacle)));
     }

@@ -34,11 +34,11 @@ fn filled(nodes: usize, scrub_interval_ms: &str) -> Cluster {
     cluster
 }
 
-fn folder(cluster: &mut Cluster, node: i32) -> PathBuf {
+pub(super) fn folder(cluster: &mut Cluster, node: i32) -> PathBuf {
     cluster.node(node).unwrap().replica_directory("t-0")
 }
 
-fn segments(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn segments(folder: &Path) -> Vec<PathBuf> {
     let mut paths: Vec<PathBuf> = fs::read_dir(folder)
         .unwrap()
         .map(|entry| entry.unwrap().path())
@@ -48,14 +48,14 @@ fn segments(folder: &Path) -> Vec<PathBuf> {
     paths
 }
 
-fn flip(path: &Path, position: u64, bit: u8) {
+pub(super) fn flip(path: &Path, position: u64, bit: u8) {
     let file = OpenOptions::new().read(true).write(true).open(path).unwrap();
     let mut byte = [0];
     file.read_exact_at(&mut byte, position).unwrap();
     file.write_all_at(&[byte[0] ^ (1 << bit)], position).unwrap();
 }
 
-fn offsets(cluster: &Cluster) -> Vec<i64> {
+pub(super) fn offsets(cluster: &Cluster) -> Vec<i64> {
     let read = read_all(cluster, TOPIC, 60).unwrap();
     read.iter().map(|record| record.offset).collect()
 }
@@ -69,7 +69,7 @@ fn wait_until_healed(cluster: &mut Cluster, good: &[Batch]) {
     cluster.wait_for_isr(TOPIC, 3, 60).unwrap();
 }
 
-fn stop_all(cluster: &mut Cluster) {
+pub(super) fn stop_all(cluster: &mut Cluster) {
     (1..=3).rev().for_each(|node| cluster.terminate(node).unwrap());
 }
 

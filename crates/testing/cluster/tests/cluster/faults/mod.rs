@@ -4,6 +4,7 @@ mod damage;
 mod disk;
 mod groups;
 mod kills;
+mod last_copy;
 mod min_isr;
 mod open_files;
 mod queue_leaders;
