@@ -13,11 +13,11 @@ const DEFAULT_INTERVAL: Duration = Duration::from_secs(3_600);
 
 impl Controller {
     /// Removes expired tokens periodically while this controller is active. A failed write is retried after the next
-    /// interval.
+    /// interval. So is a check while the clocks of the nodes leave the time in doubt.
     pub(crate) async fn remove_expired_tokens(&self) {
         loop {
-            let now = self.config.clock.now();
-            if self.image().delegation_tokens().any(|token| token.is_expired(now)) {
+            let time = self.config.clock.time();
+            if time.is_certain() && self.image().delegation_tokens().any(|token| token.is_expired(time.now)) {
                 let _ = self
                     .submit(Request::RemoveExpiredTokens(RemoveExpiredTokensRequest {}))
                     .await;

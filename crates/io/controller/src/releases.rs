@@ -41,6 +41,7 @@ impl Controller {
             let mut statuses = Vec::from_iter(self.ask_active(LEVEL_DEADLINE).await.ok());
             for voter in configured {
                 let call = QuorumStatusCall {
+                    clocks: None,
                     header: Some(self.identity.header(BrokerEpoch::NONE)),
                     digest_offset: None,
                 };

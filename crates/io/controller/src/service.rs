@@ -87,6 +87,12 @@ impl Controller {
         &self.quorum
     }
 
+    /// The node's wall clock.
+    #[must_use]
+    pub fn clock(&self) -> &Arc<dyn types::Clock> {
+        &self.config.clock
+    }
+
     /// Totals of this controller's commits, for metrics.
     #[must_use]
     pub fn write_totals(&self) -> WriteTotals {

@@ -38,6 +38,7 @@ impl Controller {
         QuorumStatusReply {
             leader_id: status.leader.map_or(-1, |leader| leader.0),
             term: status.term,
+            clocks: None,
             high_watermark: end(status.commit_index),
             voters: status.voters.iter().map(member).collect(),
             observers,
@@ -72,6 +73,7 @@ impl Controller {
         let address = elsewhere.address(self.quorum.listener_name());
         let address = address.ok_or("the metadata quorum has no leader")?;
         let call = QuorumStatusCall {
+            clocks: None,
             header: Some(self.identity.header(BrokerEpoch::NONE)),
             digest_offset: digest_offset.map(|offset| offset.0),
         };

@@ -13,6 +13,7 @@ use rpc::{PeerIdentity, Services};
 use storage::FileSystem;
 
 use crate::addresses::{controller_listeners, voters};
+use crate::clock::{ClusterClock, WithClocks};
 use crate::directories::{self, METADATA_LOG, NamedCluster};
 use crate::environment::NodeEnvironment;
 use crate::error::NodeError;
@@ -27,6 +28,7 @@ pub(crate) async fn start<P: Ports>(
     ports: &Arc<P>,
     identity: &PeerIdentity,
     named: NamedCluster,
+    clock: &Arc<ClusterClock>,
 ) -> Result<Arc<Controller>, NodeError> {
     let listeners = &config.listeners.controller;
     let advertised = controller_listeners(config, &environment.host_name);
@@ -72,13 +74,13 @@ pub(crate) async fn start<P: Ports>(
     environment.security.start_with_stored_metadata(config, &stored);
     let controller_config = controller_config(config, environment);
     let (network, identity, ports) = (Arc::clone(network), identity.clone(), Arc::clone(ports));
-    let started = quorum.clone();
+    let (started, clock) = (quorum.clone(), Arc::clone(clock));
     let serving = quorum.runtime().spawn(async move {
         tokio::spawn(learn_cluster(started.clone(), identity.clone()));
         let controller = Controller::start(started, identity, network, controller_config);
         let services = Services {
             raft: Some(Arc::clone(&controller) as _),
-            controller: Some(Arc::clone(&controller) as _),
+            controller: Some(Arc::new(WithClocks(Arc::clone(&controller), clock))),
             ..Services::default()
         };
         ports.serve_controller(bound, &controller, services)?;

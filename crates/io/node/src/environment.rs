@@ -29,7 +29,7 @@ pub struct NodeEnvironment {
     pub security: Arc<NodeSecurity>,
     /// The file system that holds the node's logs and metadata.
     pub file_system: Arc<dyn FileSystem>,
-    /// The wall clock. Deadlines use the runtime's timer instead.
+    /// The machine's wall clock. [`crate::Node::start`] replaces it by a clock that the other nodes correct.
     pub clock: Arc<dyn Clock>,
     /// Where ids and random choices come from.
     pub entropy: Entropy,

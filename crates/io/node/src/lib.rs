@@ -8,6 +8,7 @@
 
 mod addresses;
 mod broker_role;
+mod clock;
 mod controller_role;
 mod directories;
 mod directory_refusal;

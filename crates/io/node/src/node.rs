@@ -12,6 +12,7 @@ use tokio::time::sleep;
 
 use crate::addresses::voters;
 use crate::broker_role::BrokerRole;
+use crate::clock::{ClusterClock, Comparison};
 use crate::environment::NodeEnvironment;
 use crate::error::{NodeError, NodeFault};
 use crate::ports::Ports;
@@ -33,9 +34,11 @@ impl<P: Ports> Node<P> {
     /// When a directory or a listener can't be used, or no controller registers the broker in time.
     pub async fn start(
         config: Arc<ServerConfig>,
-        environment: NodeEnvironment,
+        mut environment: NodeEnvironment,
         ports: Arc<P>,
     ) -> Result<Self, NodeError> {
+        let clock = ClusterClock::new(config.node_id, environment.clock);
+        environment.clock = Arc::clone(&clock) as _;
         let files = environment.file_system.as_ref();
         directories::check_not_empty(&config, files)?;
         let named = directories::named_cluster(&config, files)?;
@@ -49,9 +52,11 @@ impl<P: Ports> Node<P> {
             broker: None,
         };
         if config.roles.controller {
-            let started = controller_role::start(&config, &environment, &node.ports, &identity, named).await?;
+            let started = controller_role::start(&config, &environment, &node.ports, &identity, named, &clock).await?;
             node.controller = Some(started);
         }
+        let (network, controller) = (Arc::clone(&environment.network), node.controller.clone());
+        Comparison::start(clock, Arc::clone(&config), network, identity.clone(), controller);
         if config.roles.broker {
             let quorum = node.controller.as_deref().map(Controller::quorum);
             // The broker's session runs on the quorum's runtime, if any, so that client load can't delay its

@@ -37,6 +37,7 @@ async fn ask(network: &dyn Network, identity: &PeerIdentity, node_id: i32, addre
         Some((identity.release().clone(), identity.certificate_findings()))
     } else {
         let call = QuorumStatusCall {
+            clocks: None,
             header: Some(identity.header(BrokerEpoch::NONE)),
             digest_offset: None,
         };

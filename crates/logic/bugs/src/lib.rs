@@ -70,6 +70,10 @@ pub enum Bug {
     TrustSegmentBytes,
     /// A broker deletes a log that the metadata doesn't know, instead of setting it aside.
     DeleteUnknownLogs,
+    /// A node deletes and aborts by its machine's clock alone.
+    ExpiryByOwnClock,
+    /// A node stores the times of its machine's clock, although the other clocks differ.
+    StoredTimesByOwnClock,
     /// A leader that loads a share-partition takes the offsets between its stored ranges for finished.
     ShareHolesForgotten,
     /// A share-partition takes an acknowledgement from a member that doesn't hold the record.

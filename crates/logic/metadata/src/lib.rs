@@ -9,6 +9,7 @@
 
 mod advertised;
 pub mod balance;
+pub mod cluster_time;
 pub mod control;
 mod delta;
 pub mod features;

@@ -12,7 +12,7 @@ mod topic;
 mod transaction;
 
 pub use checksum::{crc32c, crc32c_append};
-pub use clock::Clock;
+pub use clock::{Clock, WallTime};
 pub use error_code::ErrorCode;
 pub use ids::{
     BootId, BrokerEpoch, BrokerId, ClientInstanceId, ClusterId, DirectoryId, FollowId, LeaderEpoch, MetadataOffset,

@@ -1,7 +1,7 @@
 //! Starts and ends the tasks of each mirror, as the metadata changes.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::Mutex;
@@ -9,7 +9,7 @@ use replicas::ImageListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use types::{BrokerId, TimestampMs};
+use types::{BrokerId, Clock, TimestampMs};
 
 use super::aborts::{Aborts, abort_open_transactions};
 use super::connections::Connections;
@@ -28,7 +28,9 @@ pub(crate) struct Mirrors {
     pub(super) images: watch::Sender<Arc<MetadataImage>>,
     pub(super) aborts: Aborts,
     running: Mutex<BTreeMap<String, Arc<Running>>>,
-    started: (Instant, TimestampMs),
+    clock: Arc<dyn Clock>,
+    /// The first reading of the clock. At the broker's start, the clock isn't compared with the others yet.
+    started: OnceLock<(Instant, TimestampMs)>,
 }
 
 impl Mirrors {
@@ -40,7 +42,8 @@ impl Mirrors {
             images: watch::Sender::default(),
             aborts: Aborts::default(),
             running: Mutex::default(),
-            started: (Instant::now(), environment.clock.now()),
+            clock: Arc::clone(&environment.clock),
+            started: OnceLock::new(),
         })
     }
 
@@ -65,7 +68,7 @@ impl Mirrors {
 
     /// The time, without the jumps of the wall clock.
     pub(super) fn now(&self) -> TimestampMs {
-        let (instant, time) = self.started;
+        let (instant, time) = *self.started.get_or_init(|| (Instant::now(), self.clock.now()));
         time.plus_ms(i64::try_from(instant.elapsed().as_millis()).unwrap_or(i64::MAX))
     }
 }

@@ -78,12 +78,17 @@ pub(crate) fn start(
             (Checkpoint::LogStartOffset, log.log_start_offset_checkpoint_interval),
         ];
         tokio::spawn(write_checkpoints(Arc::clone(replicas), at, checkpoints.to_vec()));
+        let loaded = Instant::now();
         blocking_every(
             at,
             log.producer_id_expiration_check_interval,
             replicas,
             move |replicas, _| {
                 let expiration_ms = replicas.producer_id_expiration_ms();
+                // Loading gave the producers the time of a clock that wasn't compared yet, and may have been behind.
+                if loaded.elapsed() < Duration::from_millis(expiration_ms.unsigned_abs()) {
+                    return;
+                }
                 for partition in replicas.partitions_in(at) {
                     partition.expire_producers(expiration_ms);
                 }

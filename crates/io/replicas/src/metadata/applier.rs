@@ -2,12 +2,14 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use metadata::MetadataImage;
 use metadata::proto::MetadataChunk;
 use metadata::record::decode_record;
 use tokio::sync::{mpsc, watch};
+use tokio::time::{sleep, timeout};
 use types::MetadataOffset;
 
 use super::publisher::{MetadataPublisher, PublishError};
@@ -16,6 +18,9 @@ use crate::logging;
 /// Maximum number of metadata chunks that wait to be applied. While the queue is full, the controller session stops
 /// reading from the controller.
 const QUEUE_DEPTH: usize = 256;
+/// The longest wait of the first metadata for a second clock. The only other nodes may be down.
+const CLOCK_WAIT: Duration = Duration::from_millis(1_500);
+const CLOCK_POLL: Duration = Duration::from_millis(5);
 /// From this number of records on, a snapshot is replayed on a blocking thread. A million records take about a second.
 const LARGE_SNAPSHOT: usize = 10_000;
 
@@ -45,7 +50,17 @@ async fn apply(
     misfits: watch::Sender<u64>,
 ) {
     let mut snapshot: Option<Vec<Bytes>> = None;
+    let mut is_first = true;
     while let Some(chunk) = chunks.recv().await {
+        if std::mem::take(&mut is_first) {
+            // Metadata gives the broker its roles, in which it stores times. The machine's clock may be wrong from boot.
+            let compared = async {
+                while !publisher.shared().clock.time().is_certain() {
+                    sleep(CLOCK_POLL).await;
+                }
+            };
+            let _ = timeout(CLOCK_WAIT, compared).await;
+        }
         let offset = MetadataOffset(chunk.base_offset);
         if !chunk.snapshot {
             snapshot = None;

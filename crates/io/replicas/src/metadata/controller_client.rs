@@ -219,6 +219,7 @@ impl ControllerClient {
     ) -> Result<QuorumStatusReply, ControllerError> {
         let attempt = |address: PeerAddress, left: Duration| async move {
             let call = QuorumStatusCall {
+                clocks: None,
                 digest_offset: digest_offset.map(|offset| offset.0),
                 header: Some(self.identity.header(self.shared.broker_epoch())),
             };

@@ -75,7 +75,18 @@ impl Partition {
         checkpointed: Offset,
         key_bytes_max: usize,
     ) -> Result<Option<Cleaning>, LogError> {
-        let now = self.shared.clock.now();
+        let (time, settings) = (self.shared.clock.time(), self.settings());
+        // While the time is in doubt, compaction removes nothing that depends on an age (WALL-3).
+        if !time.is_certain()
+            && settings
+                .log
+                .compaction
+                .as_ref()
+                .is_some_and(|rules| rules.min_lag_ms > 0)
+        {
+            return Ok(None);
+        }
+        let now = time.now;
         let ages = self.lock().log.ages_for_cleaning(now);
         if let Some(ages) = ages {
             ages.run().inspect_err(|error| self.report_fault(error))?;
@@ -85,7 +96,7 @@ impl Partition {
             return Ok(None);
         }
         let input = CleaningInput {
-            all_in_sync: self.is_isr_full(),
+            all_in_sync: self.is_isr_full() && time.is_certain(),
             now,
             high_watermark: state.high_watermark(),
             checkpointed: checkpointed.min(self.cleanable_end(&state)),

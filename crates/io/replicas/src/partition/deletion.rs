@@ -164,7 +164,7 @@ impl Partition {
 
     /// Expires the state of producers that have written nothing for `expiration_ms` (`producer.id.expiration.ms`).
     pub fn expire_producers(&self, expiration_ms: i64) {
-        let now = self.shared.clock.now();
+        let now = self.shared.clock.time().agreed;
         let mut state = self.lock();
         if !state.retired {
             state.log.producers_mut().expire(now, expiration_ms);
@@ -201,7 +201,7 @@ impl Partition {
 
     /// Notes the present moment for [`Partition::apply_retention`], which uses it once the metadata is confirmed.
     pub fn note_retention_point(&self) {
-        let now = self.shared.clock.now();
+        let now = self.shared.clock.time().agreed;
         let mut state = self.lock();
         let point = state.log.retention_point(now, state.high_watermark());
         state.retention.confirmed(&self.shared.confirmation);

@@ -101,6 +101,53 @@ async fn an_isolated_broker_applies_no_old_setting() {
     }
 }
 
+/// A clock that is a year ahead of the agreed time.
+#[derive(Debug)]
+struct Disputed;
+
+impl types::Clock for Disputed {
+    fn now(&self) -> TimestampMs {
+        self.time().now
+    }
+
+    fn time(&self) -> types::WallTime {
+        types::WallTime {
+            now: WRITTEN.plus_ms(365 * 86_400_000),
+            agreed: WRITTEN,
+        }
+    }
+}
+
+const WRITTEN: TimestampMs = TimestampMs(1_700_000_000_000);
+
+#[tokio::test(start_paused = true)]
+async fn while_the_time_is_in_doubt_only_limits_without_an_age_apply() {
+    for (setting, min_lag_ms, deletes) in [(0, 0, false), (1, 0, true), (2, 0, true), (2, 1_000, false)] {
+        let (image, disk) = (crate::testing::image(&["a"]), Arc::new(MemoryFileSystem::new()));
+        let lone = LoneReplicas::with_clock(image, &["/one"], disk, BlockingPool::Inline, Arc::new(Disputed)).await;
+        let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+        configure(&partition, OLD_SETTINGS[setting]);
+        configure(&partition, |log| {
+            log.segment_bytes = 1;
+            log.compaction
+                .iter_mut()
+                .for_each(|rules| rules.min_lag_ms = min_lag_ms);
+        });
+        for _ in 0..5 {
+            let batch = BatchBuilder::new()
+                .with(NewRecord::new(WRITTEN, "k", "v"))
+                .finish()
+                .unwrap();
+            partition
+                .append(Batch::parse(&batch).unwrap(), Acks::All, None)
+                .unwrap();
+        }
+        let size = partition.status().size_bytes;
+        with_controller(&lone, 400).await;
+        assert_eq!(partition.status().size_bytes < size, deletes, "setting {setting}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn retention_ignores_what_happened_after_the_confirmed_moment() {
     let limits: [fn(&mut LogConfig); 2] = [

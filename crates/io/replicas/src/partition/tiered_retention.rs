@@ -85,7 +85,7 @@ impl Partition {
                     .find(|base| base.0 >= mark.tiered_end)
                     .map_or(0, |base| bytes_from(&state.log, base));
                 let bytes_max = limits.bytes.map(|limit| limit.saturating_sub(above));
-                manifest.retained_start(mark, limits.cutoff(self.shared.clock.now()), bytes_max)
+                manifest.retained_start(mark, limits.cutoff(self.shared.clock.time().agreed), bytes_max)
             }
             None => local,
         };
@@ -96,7 +96,7 @@ impl Partition {
 
     /// The offset after the local segments that exceed `limits`.
     pub(super) fn expired_end(&self, limits: Retention) -> Result<Offset, LogError> {
-        let now = self.shared.clock.now();
+        let now = self.shared.clock.time().agreed;
         let ages = self.lock().log.ages_for(limits, now);
         if let Some(ages) = ages {
             ages.run().inspect_err(|error| self.report_fault(error))?;

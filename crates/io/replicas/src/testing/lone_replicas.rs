@@ -52,6 +52,17 @@ impl LoneReplicas {
         file_system: Arc<dyn FileSystem>,
         pool: BlockingPool,
     ) -> Self {
+        Self::with_clock(image, paths, file_system, pool, Arc::new(SystemClock)).await
+    }
+
+    /// As [`Self::with_image`], with the caller's clock.
+    pub(crate) async fn with_clock(
+        image: MetadataImage,
+        paths: &[&str],
+        file_system: Arc<dyn FileSystem>,
+        pool: BlockingPool,
+        clock: Arc<dyn Clock>,
+    ) -> Self {
         let config = lone_config(paths);
         let (node, metadata) = (config.node_id, Some(config.metadata_log_dir.as_path()));
         let mut ids = 0;
@@ -65,7 +76,7 @@ impl LoneReplicas {
             .load(&BootId("boot".to_owned()), SystemClock.now(), threads)
             .unwrap();
 
-        let (shared, queues) = BrokerShared::new(&config, Arc::new(SystemClock));
+        let (shared, queues) = BrokerShared::new(&config, clock);
         let network: Arc<dyn Network> = Arc::new(NoNetwork::default());
         let identity = PeerIdentity::new(node, None);
         let fetchers = ReplicaFetchers::new(

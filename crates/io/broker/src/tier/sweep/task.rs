@@ -103,11 +103,14 @@ async fn list(worker: &Worker) -> Result<Listing, Failure> {
             objects.insert(object.name, object.modified);
         }
     }
+    let now = *objects.get(&snapshot).ok_or(BucketError::Missing(snapshot))?;
+    // The bucket's clock may be that of one node's machine, so an object must be old by the cluster's time, too.
+    let ahead_ms = now.since(worker.context.shared.clock.time().agreed);
     let mut listing = Listing {
-        now: *objects.get(&snapshot).ok_or(BucketError::Missing(snapshot))?,
+        now,
         objects,
         swept: Vec::new(),
-        keep: worker.tier.config.keep,
+        keep: worker.tier.config.keep + Duration::from_millis(ahead_ms.unsigned_abs()),
     };
     if listing.is_adoption_valid(&state.generation) {
         let adoption: Adoption = bucket::load(bucket, &adoption_name(&state.generation)).await?;
