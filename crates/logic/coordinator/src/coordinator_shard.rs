@@ -5,7 +5,7 @@ use std::fmt::Debug;
 
 use types::{ErrorCode, Offset, ProducerId, TimestampMs};
 
-use crate::{CoordinatorRecord, CoordinatorResponse, Effects, RecordError, Reply, ReplyToken};
+use crate::{CoordinatorRecord, CoordinatorResponse, Effects, RecordError, Reply, ReplyToken, WallShift};
 
 /// The effects that a shard's methods return: records to append and replies to send.
 pub type ShardEffects<Shard> = Effects<<Shard as CoordinatorShard>::Response, <Shard as CoordinatorShard>::Undo>;
@@ -51,6 +51,10 @@ pub trait CoordinatorShard: Debug + Send + 'static {
 
     /// Applies the marker that ends the producer's transaction.
     fn replay_marker(&mut self, _producer: ProducerId, _committed: bool, _offset: Offset) {}
+
+    /// Sets the relation of `now` to the wall clock for the following calls. A shard in which nothing expires by a
+    /// stored time needn't implement it.
+    fn set_wall_shift(&mut self, _wall: WallShift) {}
 
     /// Called when the whole log has been replayed. From now on the shard accepts requests.
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self>;

@@ -69,9 +69,11 @@ mod partition_for;
 mod pattern;
 pub mod share_state;
 pub mod transaction;
+mod wall_shift;
 
 pub use coordinator_shard::{CoordinatorShard, ShardEffects};
 pub use effects::{CoordinatorRecord, CoordinatorResponse, Effects, Reply, ReplyToken, Wait, refused_replies};
 pub use encoding::RecordError;
 pub use group::*;
 pub use partition_for::partition_for;
+pub use wall_shift::WallShift;

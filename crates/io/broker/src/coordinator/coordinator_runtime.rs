@@ -198,7 +198,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         let reads = self.replicas.reads_of(partition.directory()).clone();
         let log = PartitionLog::new(partition, leader_epoch, reads);
         let images = Arc::clone(self.replicas.shared());
-        let clock = ShardClock::new(&*self.replicas.shared().clock);
+        let clock = ShardClock::new(Arc::clone(&self.replicas.shared().clock));
         let (task, handle) = ShardTask::new(
             Arc::clone(&self.kind),
             id.partition,

@@ -151,6 +151,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
     }
 
     fn on_loaded(&mut self, records: u64, took: Duration) {
+        self.shard.set_wall_shift(self.clock.shift());
         self.image.update(self.images.image());
         let effects = self
             .shard
@@ -187,10 +188,15 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         self.on_high_watermark(offsets.high_watermark);
         drop(pass);
         let timer = self.shard.next_deadline().map(|at| self.clock.instant(at));
-        let wake_at = [timer, self.held.next_deadline(), self.removal_at]
-            .into_iter()
-            .flatten()
-            .min();
+        let wake_at = [
+            timer,
+            self.held.next_deadline(),
+            self.removal_at,
+            self.clock.recheck_at(),
+        ]
+        .into_iter()
+        .flatten()
+        .min();
         let log = Arc::clone(&self.log);
         let state = Arc::clone(&self.state);
         let mut has_deleted_topics = false;
@@ -213,6 +219,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             break None;
         };
         let _pass = self.gate.pass().await;
+        self.shard.set_wall_shift(self.clock.shift());
         if has_deleted_topics {
             self.remove_deleted_topics();
         }
@@ -362,7 +369,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         records: &[CoordinatorRecord],
         transaction: Option<InTransaction>,
     ) -> Result<Batch, records::BatchError> {
-        let timestamp = self.clock.now();
+        let timestamp = self.clock.stored();
         let mut builder = BatchBuilder::new();
         if let Some(InTransaction { producer, .. }) = transaction {
             builder = builder

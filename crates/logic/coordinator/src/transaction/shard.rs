@@ -13,7 +13,8 @@ use super::{
 };
 use crate::effects::append_error_for_clients;
 use crate::{
-    CoordinatorRecord, CoordinatorShard, Effects, RecordError, Reply, ReplyToken, ShardEffects, refused_replies,
+    CoordinatorRecord, CoordinatorShard, Effects, RecordError, Reply, ReplyToken, ShardEffects, WallShift,
+    refused_replies,
 };
 
 /// The longest time that a request waits for markers to be written (TXCO-4). It is far below clients' request timeout.
@@ -46,6 +47,7 @@ pub trait TransactionCluster {
 #[derive(Debug, Clone)]
 pub struct TransactionShard {
     pub(super) config: TransactionConfig,
+    pub(super) wall: WallShift,
     pub(super) coordinator_epoch: LeaderEpoch,
     pub(super) entries: BTreeMap<Arc<str>, Entry>,
     pub(super) timers: BTreeSet<(TimestampMs, Arc<str>)>,
@@ -69,6 +71,8 @@ pub(super) struct Entry {
     pub(super) last_raise: Option<(ProducerIdAndEpoch, ProducerIdAndEpoch)>,
     pub(super) waiting: VecDeque<Waiting>,
     pub(super) due: Option<TimestampMs>,
+    /// When the open transaction began, by the time of the timers. No jump of the wall clock changes it.
+    pub(super) began: TimestampMs,
 }
 
 impl Entry {
@@ -101,14 +105,17 @@ pub(super) struct Waiting {
 /// The context of one call to the shard: the time, the level of `transaction.version`, and the effects so far.
 pub(super) struct Step {
     pub(super) now: TimestampMs,
+    /// The time for records.
+    stored: TimestampMs,
     pub(super) effects: ShardEffects<TransactionShard>,
     feature_level: u16,
 }
 
 impl Step {
-    fn new(now: TimestampMs, cluster: &dyn TransactionCluster) -> Self {
+    fn new(now: TimestampMs, wall: WallShift, cluster: &dyn TransactionCluster) -> Self {
         Self {
             now,
+            stored: wall.stored(now),
             effects: Effects::default(),
             feature_level: cluster.transaction_version(),
         }
@@ -127,7 +134,7 @@ impl Step {
     }
 
     pub(super) fn write(&mut self, id: &str, mut metadata: TransactionMetadata) {
-        metadata.updated = self.now;
+        metadata.updated = self.stored;
         self.effects
             .records
             .push(record(id, Some(metadata.encode(self.feature_level))));
@@ -140,6 +147,7 @@ impl TransactionShard {
     pub fn new(config: TransactionConfig, coordinator_epoch: LeaderEpoch) -> Self {
         Self {
             config,
+            wall: WallShift::default(),
             coordinator_epoch,
             entries: BTreeMap::new(),
             timers: BTreeSet::new(),
@@ -177,9 +185,9 @@ impl TransactionShard {
         let entry = self.entries.get_mut(id);
         let decided = match entry.as_deref() {
             Some(entry) if entry.metadata.producer.id < self.first_producer_id => {
-                decide_restored(request, entry, step.now)
+                decide_restored(request, entry, step.stored)
             }
-            entry => decide(request, entry, step.now),
+            entry => decide(request, entry, step.stored),
         };
         match decided.unwrap_or_else(|error| Decision::Respond(TransactionResponse::Refused(error))) {
             Decision::Respond(response) => {
@@ -242,9 +250,11 @@ impl CoordinatorShard for TransactionShard {
         self.last_offset = Some(offset);
         let Some(id) = decode_key(key)? else { return Ok(()) };
         let metadata = value.map(TransactionMetadata::decode).transpose()?;
+        let mut began = None;
         let (id, last_raise, waiting) = match self.entries.remove_entry(id) {
             Some((id, before)) => {
                 self.unsent.remove(&before.offset);
+                began = (before.metadata.state == TransactionState::Ongoing).then_some(before.began);
                 if let Some(due) = before.due {
                     self.timers.remove(&(due, Arc::clone(&id)));
                 }
@@ -259,6 +269,7 @@ impl CoordinatorShard for TransactionShard {
         self.entries.insert(
             Arc::clone(&id),
             Entry {
+                began: began.unwrap_or(metadata.started.plus_ms(-self.wall.stored_ms)),
                 metadata,
                 offset,
                 last_raise,
@@ -270,22 +281,28 @@ impl CoordinatorShard for TransactionShard {
         Ok(())
     }
 
+    fn set_wall_shift(&mut self, wall: WallShift) {
+        if std::mem::replace(&mut self.wall, wall).agreed_ms != wall.agreed_ms {
+            for id in self.entries.keys().cloned().collect::<Vec<_>>() {
+                self.schedule(&id);
+            }
+        }
+    }
+
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self> {
         self.first_producer_id = cluster.first_producer_id();
         #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::PrepareNotResumed) {
             self.unsent.clear();
         }
-        // Reset any transaction start time that is in the future to `now`. Such a time comes from a previous
-        // coordinator whose clock was ahead, and would delay the transaction timeout.
         let mut corrected = Vec::new();
-        for (id, entry) in self
-            .entries
-            .iter_mut()
-            .filter(|(_, entry)| entry.metadata.started > now)
-        {
-            entry.metadata.started = now;
-            corrected.push(Arc::clone(id));
+        for (id, entry) in &mut self.entries {
+            // A start in the future comes from a clock that was ahead, and must not delay the transaction timeout.
+            entry.metadata.started = entry.metadata.started.min(self.wall.stored(now));
+            if entry.metadata.state == TransactionState::Ongoing {
+                entry.began = entry.metadata.started.plus_ms(-self.wall.agreed_ms).min(now);
+                corrected.push(Arc::clone(id));
+            }
         }
         let entries = self.entries.iter();
         let restored = entries.filter(|(_, entry)| entry.metadata.producer.id < self.first_producer_id);
@@ -303,7 +320,7 @@ impl CoordinatorShard for TransactionShard {
         request: TransactionRequest,
         cluster: &Self::Cluster,
     ) -> ShardEffects<Self> {
-        let mut step = Step::new(now, cluster);
+        let mut step = Step::new(now, self.wall, cluster);
         match request {
             TransactionRequest::Producer(request) => self.admit(token, request, &mut step),
             TransactionRequest::MarkerWritten(job, partition) => {
@@ -317,13 +334,13 @@ impl CoordinatorShard for TransactionShard {
                     .reply_committed(token, self.find_result(producer, &partition));
             }
             TransactionRequest::Describe(id) => step.effects.reply_committed(token, self.describe(&id)),
-            TransactionRequest::List(filters) => step.effects.reply_committed(token, self.list(&filters, now)),
+            TransactionRequest::List(filters) => step.effects.reply_committed(token, self.list(&filters, step.stored)),
         }
         step.effects
     }
 
     fn tick(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self> {
-        let mut step = Step::new(now, cluster);
+        let mut step = Step::new(now, self.wall, cluster);
         self.run_timers(&mut step);
         step.effects
     }

@@ -13,7 +13,7 @@ use types::{
 use super::TransactionResponse::{Done, Found, Refused};
 use super::TransactionState::*;
 use super::*;
-use crate::{CoordinatorRecord, CoordinatorShard, ReplyToken, ShardEffects};
+use crate::{CoordinatorRecord, CoordinatorShard, ReplyToken, ShardEffects, WallShift};
 
 const CONFIG: TransactionConfig = TransactionConfig {
     id_expiration_ms: 100_000,
@@ -328,4 +328,51 @@ fn a_producer_from_before_the_restore_can_only_initialise_again() {
     let mut driver = restored(driver);
     driver.advance(0);
     assert_eq!(driver.state(), Some(Ongoing));
+}
+
+const HOUR_AHEAD: WallShift = WallShift {
+    stored_ms: 3_600_000,
+    agreed_ms: 3_600_000,
+};
+
+fn assert_next_record_after(driver: &mut Driver, ms: i64) {
+    let written = driver.log.len();
+    driver.advance(ms - 1);
+    assert_eq!(driver.log.len(), written);
+    driver.advance(1);
+    assert!(driver.log.len() > written);
+}
+
+#[test]
+fn a_jump_of_the_wall_clock_does_not_move_a_timeout() {
+    let mut driver = Driver::with(Empty, 0);
+    driver.add(at(0));
+    driver.shard.set_wall_shift(HOUR_AHEAD);
+    assert_next_record_after(&mut driver, 5_000);
+}
+
+#[test]
+fn a_transaction_that_begins_after_a_correction_of_the_clock_keeps_its_timeout_through_a_restart() {
+    let mut driver = Driver::with(Empty, 0);
+    driver.shard.set_wall_shift(HOUR_AHEAD);
+    driver.add(at(0));
+    let mut next = Driver::load(driver.log.clone());
+    assert_next_record_after(&mut driver, 5_000);
+    next.now = TimestampMs(3_601_000);
+    let _ = next.shard.on_load_finished(next.now, &Newest);
+    assert_next_record_after(&mut next, 4_000);
+}
+
+#[test]
+fn transactions_and_ids_expire_by_the_agreed_time() {
+    for (state, ms) in [(Ongoing, 5_000), (Empty, CONFIG.id_expiration_ms)] {
+        let mut driver = Driver::with(state, 0);
+        driver.now = TimestampMs(3_600_000);
+        driver.shard.set_wall_shift(WallShift {
+            stored_ms: 0,
+            agreed_ms: -3_600_000,
+        });
+        let _ = driver.shard.on_load_finished(driver.now, &Newest);
+        assert_next_record_after(&mut driver, ms);
+    }
 }

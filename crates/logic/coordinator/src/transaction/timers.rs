@@ -21,7 +21,8 @@ impl TransactionShard {
     /// Sets the timer of a transactional id. Call it after every change of the id's entry.
     pub(super) fn schedule(&mut self, id: &Arc<str>) {
         let Some(entry) = self.entries.get_mut(id) else { return };
-        let due = entry.next_work(self.config.id_expiration_ms, self.first_producer_id);
+        let id_expiration_ms = self.config.id_expiration_ms.saturating_sub(self.wall.agreed_ms);
+        let due = entry.next_work(id_expiration_ms, self.first_producer_id);
         if let Some(before) = std::mem::replace(&mut entry.due, due) {
             self.timers.remove(&(before, Arc::clone(id)));
         }
@@ -78,7 +79,7 @@ impl Entry {
             Some(AT_ONCE)
         } else if metadata.state == TransactionState::Ongoing {
             // A timeout of `i32::MAX` stands for a two-phase commit, which never times out (KIP-939).
-            (metadata.timeout_ms < i32::MAX).then(|| metadata.started.plus_ms(metadata.timeout_ms.into()))
+            (metadata.timeout_ms < i32::MAX).then(|| self.began.plus_ms(metadata.timeout_ms.into()))
         } else {
             Some(metadata.updated.plus_ms(id_expiration_ms))
         }

@@ -18,11 +18,11 @@ use crate::coordinator::shard_log::ShardLog;
 use crate::coordinator::shard_task::ShardTask;
 
 #[derive(Debug)]
-struct FixedClock;
+struct RuntimeClock(tokio::time::Instant);
 
-impl Clock for FixedClock {
+impl Clock for RuntimeClock {
     fn now(&self) -> TimestampMs {
-        TimestampMs(1_000_000)
+        TimestampMs(1_000_000 + self.0.elapsed().as_millis() as i64)
     }
 }
 
@@ -58,7 +58,7 @@ impl<Kind: CoordinatorKind> LedShard<Kind> {
             LeaderEpoch(leader_epoch),
             Arc::clone(log) as Arc<dyn ShardLog>,
             Arc::new(Topics(topics)),
-            ShardClock::new(&FixedClock),
+            ShardClock::new(Arc::new(RuntimeClock(tokio::time::Instant::now()))),
         );
         let gate = ShardGate::default();
         Self {

@@ -10,7 +10,7 @@ use types::{ErrorCode, Offset, TimestampMs};
 use super::timers::JoinTimer;
 use super::{ClassicGroup, Due, GroupState, Member};
 use crate::group::record::GroupMetadata;
-use crate::{GroupConfig, GroupEffects, JoinGroupResponse, JoinProtocol, ReplyToken, SyncGroupResponse};
+use crate::{GroupConfig, GroupEffects, JoinGroupResponse, JoinProtocol, ReplyToken, SyncGroupResponse, WallShift};
 
 /// How long a new member may wait for its first JoinGroup response, as in Kafka. It can't send heartbeats until then.
 pub(crate) const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1000;
@@ -21,14 +21,17 @@ pub(crate) const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1000;
 pub(crate) struct Turn {
     pub(crate) config: GroupConfig,
     pub(crate) now: TimestampMs,
+    /// The time for records.
+    stored: TimestampMs,
     pub(crate) effects: GroupEffects,
 }
 
 impl Turn {
-    pub(crate) fn new(config: GroupConfig, now: TimestampMs) -> Self {
+    pub(crate) fn new(config: GroupConfig, now: TimestampMs, wall: WallShift) -> Self {
         Self {
             config,
             now,
+            stored: wall.stored(now),
             effects: GroupEffects::default(),
         }
     }
@@ -149,7 +152,7 @@ impl ClassicGroup {
         self.pending_sync.clear();
         self.sync_deadline = None;
         let initial = self.state == GroupState::Empty;
-        self.transition_to(GroupState::PreparingRebalance, turn.now);
+        self.transition_to(GroupState::PreparingRebalance, turn.stored);
         if initial {
             let delay_ms = i64::from(turn.config.initial_rebalance_delay_ms.max(0));
             let remaining_ms = (self.rebalance_timeout_ms() - delay_ms).max(0);
@@ -266,11 +269,11 @@ impl ClassicGroup {
         self.protocol = self.select_protocol();
         self.subscribed_topics = self.compute_subscribed_topics();
         if self.members.is_empty() {
-            self.transition_to(GroupState::Empty, turn.now);
+            self.transition_to(GroupState::Empty, turn.stored);
             turn.effects.records.push(self.to_record(|_, _| Bytes::new()));
             return;
         }
-        self.transition_to(GroupState::CompletingRebalance, turn.now);
+        self.transition_to(GroupState::CompletingRebalance, turn.stored);
         let responses: Vec<_> = self
             .members
             .keys()
@@ -323,7 +326,7 @@ impl ClassicGroup {
         self.assignment_at = None;
         self.commit_deadline = None;
         self.reply_to_syncs(turn, ErrorCode::None);
-        self.transition_to(GroupState::Stable, turn.now);
+        self.transition_to(GroupState::Stable, turn.stored);
     }
 
     /// Discards this generation's assignment, and answers all waiting SyncGroup requests with `error`.

@@ -27,7 +27,7 @@ use crate::group::record::{CommittedOffset, GroupMetadata};
 use crate::group::share::UsedEpochs;
 use crate::group::streams::StreamsMemory;
 use crate::group::timers::MemberTimers;
-use crate::{GroupConfig, GroupEffects};
+use crate::{GroupConfig, GroupEffects, WallShift};
 
 /// The committed offsets of a group.
 pub(crate) type GroupOffsets = BTreeMap<TopicName, BTreeMap<PartitionIndex, CommittedOffset>>;
@@ -37,6 +37,7 @@ pub(crate) type GroupOffsets = BTreeMap<TopicName, BTreeMap<PartitionIndex, Comm
 #[derive(Debug)]
 pub struct GroupShard {
     pub(super) config: GroupConfig,
+    pub(super) wall: WallShift,
     /// The last metadata record of each classic group.
     pub(super) metadata: BTreeMap<GroupId, GroupMetadata>,
     pub(super) offsets: BTreeMap<GroupId, GroupOffsets>,
@@ -72,6 +73,7 @@ impl GroupShard {
     pub fn new(config: GroupConfig) -> Self {
         Self {
             config,
+            wall: WallShift::default(),
             metadata: BTreeMap::new(),
             offsets: BTreeMap::new(),
             pending_offsets: PendingOffsets::default(),
@@ -129,7 +131,7 @@ impl GroupShard {
     }
 
     pub(super) fn turn(&self, now: TimestampMs) -> Turn {
-        Turn::new(self.config, now)
+        Turn::new(self.config, now, self.wall)
     }
 
     /// Finishes an operation on a group. Removes the group if it is unused, and schedules its next timer check.

@@ -9,7 +9,7 @@ use crate::encoding::RecordError;
 use crate::group::classic::ClassicGroup;
 use crate::{
     ClusterView, CoordinatorRecord, CoordinatorShard, GroupEffects, GroupRequest, GroupResponse, GroupState,
-    GroupUndo as Undo, Reply, ReplyToken,
+    GroupUndo as Undo, Reply, ReplyToken, WallShift,
 };
 
 /// The minimum delay before the next check for expired offsets, after an append to the log has failed.
@@ -43,6 +43,10 @@ impl CoordinatorShard for GroupShard {
         self.complete_transaction(producer, committed);
     }
 
+    fn set_wall_shift(&mut self, wall: WallShift) {
+        self.wall = wall;
+    }
+
     /// Starts the timers once the coordinator has loaded its partition of `__consumer_offsets`. Every member gets a
     /// full session timeout.
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &dyn ClusterView) -> GroupEffects {
@@ -66,7 +70,8 @@ impl CoordinatorShard for GroupShard {
         }
         for id in self.offsets.keys().chain(self.pending_offsets.group_ids()) {
             if !self.groups.contains(id) {
-                self.groups.insert_classic(ClassicGroup::new(id.clone(), now));
+                self.groups
+                    .insert_classic(ClassicGroup::new(id.clone(), self.wall.stored(now)));
             }
         }
         for id in self.groups.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>() {

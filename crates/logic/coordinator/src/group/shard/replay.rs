@@ -168,7 +168,8 @@ impl GroupShard {
         let is_free = !self.groups.contains(group_id) || self.groups.classic(group_id).is_some_and(vacant);
         if self.active && !record.members.is_empty() && is_free {
             // A consumer group was just converted to a classic group. Its members must join again.
-            let mut turn = self.turn(record.current_state_timestamp.unwrap_or_default());
+            let stored = record.current_state_timestamp.unwrap_or_default();
+            let mut turn = self.turn(stored.plus_ms(-self.wall.stored_ms));
             let mut group = ClassicGroup::from_record(id.clone(), &record, turn.now);
             group.prepare_rebalance(&mut turn);
             debug_assert!(turn.effects.is_empty(), "the group has no waiting members yet");

@@ -159,7 +159,7 @@ impl GroupShard {
                 return turn.effects;
             }
             let id: Arc<str> = Arc::from(group_id.as_str());
-            self.groups.insert_classic(ClassicGroup::new(id, now));
+            self.groups.insert_classic(ClassicGroup::new(id, self.wall.stored(now)));
         }
         if let Some(group) = self.groups.classic_mut(group_id.as_str()) {
             if !accepts(group, &request.member_id, turn.config.max_size) {

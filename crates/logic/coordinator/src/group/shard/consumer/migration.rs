@@ -98,7 +98,7 @@ impl GroupShard {
         if !self.config.consumer_downgrade || members.is_empty() || members.len() > max_size || !all_classic {
             return;
         }
-        let mut group = ClassicGroup::new(draft.group.id.clone(), now);
+        let mut group = ClassicGroup::new(draft.group.id.clone(), self.wall.stored(now));
         group.protocol_type = Some(CONSUMER.to_owned());
         group.generation = draft.group.epoch.epoch;
         for (member_id, member) in members {

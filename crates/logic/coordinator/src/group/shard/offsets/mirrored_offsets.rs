@@ -206,7 +206,7 @@ impl GroupShard {
                 // Java's consumer waits for ever if this epoch is above the partition's (MIR-4).
                 leader_epoch: LeaderEpoch::NONE,
                 metadata: source.metadata.clone(),
-                commit_timestamp: now,
+                commit_timestamp: self.wall.stored(now),
                 expire_timestamp: None,
                 topic_id: Some(topic.id),
                 mirror: Some(MirrorMark::Copied(topic.start)),
@@ -295,7 +295,7 @@ impl GroupShard {
                 && cluster.mirrored_topic(name).is_none()
                 && !self.pending_offsets.contains(group_id, name, partition);
             is_due.then(|| CommittedOffset {
-                commit_timestamp: now,
+                commit_timestamp: self.wall.stored(now),
                 mirror: Some(MirrorMark::Released),
                 ..held.clone()
             })

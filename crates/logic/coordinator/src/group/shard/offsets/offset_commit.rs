@@ -121,7 +121,8 @@ impl GroupShard {
         cluster: &dyn ClusterView,
     ) -> (GroupEffects, OffsetCommitResponse) {
         let mut effects = GroupEffects::default();
-        let expire_timestamp = (request.retention_time_ms != -1).then(|| now.plus_ms(request.retention_time_ms));
+        let expire_timestamp =
+            (request.retention_time_ms != -1).then(|| self.wall.stored(now).plus_ms(request.retention_time_ms));
         let mut partitions = Vec::with_capacity(request.offsets.len());
         for OffsetToCommit {
             topic,
@@ -151,7 +152,7 @@ impl GroupShard {
                         leader_epoch
                     },
                     metadata,
-                    commit_timestamp: now,
+                    commit_timestamp: self.wall.stored(now),
                     expire_timestamp,
                     topic_id: topic_id.or(mirrored.map(|topic| topic.id)),
                     mirror: mirrored.map(|topic| MirrorMark::Committed(topic.start)),

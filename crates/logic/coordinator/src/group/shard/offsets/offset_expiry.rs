@@ -56,7 +56,7 @@ impl GroupShard {
                 |topic: &TopicName| group.needs_offsets_of(topic) || cluster.mirrored_topic(topic).is_some();
             let is_expired = |committed: &CommittedOffset| {
                 let since = retention_start(group, committed);
-                since.is_some_and(|since| self.is_expired(committed, since, now))
+                since.is_some_and(|since| self.is_expired(committed, since, self.wall.agreed(now)))
             };
             if !self.expire_offsets_of(id, limit, records, is_needed, is_expired) || !group.is_empty() {
                 continue;
