@@ -14,6 +14,7 @@ mod checkpoint_file;
 mod descriptors;
 mod directory;
 mod directory_health;
+mod file_age;
 mod file_names;
 mod file_system;
 mod guarded_file_system;

@@ -19,6 +19,7 @@ use bytes::Bytes;
 use records::BatchHeader;
 use types::{Offset, TimestampMs};
 
+use crate::file_age::keep_young;
 use crate::file_names::CHECKSUMS;
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log::Log;
@@ -57,12 +58,19 @@ impl PendingAppend {
             }
         };
         write_batches(&**file, self.position, &self.batches).during("write", &self.path)?;
+        if lacks_timestamps(&self.headers) {
+            keep_young(&*self.file_system, &self.path, self.now);
+        }
         if !file.may_stay_open() {
             file.sync_data().during("sync", &self.path)?;
             let _ = self.synced.set(());
         }
         Ok(())
     }
+}
+
+fn lacks_timestamps(headers: &[BatchHeader]) -> bool {
+    headers.iter().any(|header| header.largest_timestamp().0 < 0)
 }
 
 /// The result of [`Log::begin_append`].
@@ -200,6 +208,9 @@ impl Log {
                 self.replace_empty_active(first.base_offset, now)?;
             }
             self.write_group(batches)?;
+            if lacks_timestamps(headers) {
+                keep_young(self.files.fs(), self.segments.active().path(), now);
+            }
             self.note_batches(headers, batches, now)?;
             start += count;
         }

@@ -16,6 +16,7 @@
 use records::{BATCH_HEADER_BYTES, BatchHeader};
 use types::{LeaderEpoch, Offset};
 
+use crate::file_age::keep_young;
 use crate::file_names::LOG;
 use crate::log::Log;
 use crate::log::damage::keep_bytes;
@@ -171,6 +172,9 @@ impl Log {
             let intact = self.scan_active(rules, input)?;
             if input.distrusts_cache {
                 self.write_again(from)?;
+            }
+            if let Some(changed) = changed {
+                keep_young(self.files.fs(), &path, changed);
             }
             if !intact {
                 self.remove_segments(bases.get(at + 1..).unwrap_or_default())?;

@@ -110,6 +110,21 @@ fn an_active_segment_is_as_old_as_its_last_append() {
     assert_eq!(retire(&mut log, 4 * HOUR + 1), 1);
 }
 
+#[test]
+fn a_machines_clock_that_is_behind_does_not_age_records_without_timestamps() {
+    let disk = MemoryFileSystem::new();
+    let config = LogConfig {
+        retention_ms: Some(HOUR),
+        ..LogConfig::default()
+    };
+    let mut log = open(&disk, &config, unclean(Offset(0)));
+    disk.set_clock(TimestampMs(HOUR));
+    log.append(&[without_timestamps(0)], TimestampMs(9 * HOUR)).unwrap();
+    let mut log = reopened(log, &disk, &config, 9 * HOUR);
+    assert_eq!(retire(&mut log, 10 * HOUR), 0);
+    assert_eq!(retire(&mut log, 10 * HOUR + 1), 1);
+}
+
 /// Retention may delete segments while a look-up runs.
 #[test]
 fn a_look_up_finds_nothing_in_a_deleted_active_segment() {
