@@ -120,6 +120,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} {{ $labels.directory }}: by its trend, the disk is full within 24 h"
           action: "Find the growing topic in `kafka_log_log_size`. Shorten its retention, or enlarge the volume."
+      - alert: KlammClockDiffers
+        expr: klamm_clock_offset_seconds != 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: its clock differs from those of the other nodes"
+          action: "Repair the time synchronisation of the machine. The node needs no restart."
+      - alert: KlammClockInDoubt
+        expr: klamm_clock_in_doubt > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: no second clock confirms its time, so deletion by age is late"
+          action: "Run `klamm cluster describe`. Start the nodes that are down, or correct the wrong clock."
       - alert: KlammMetadataImageDiffers
         expr: klamm_metadata_image_differs > 0
         for: 1m

@@ -66,6 +66,10 @@ impl NodeMetrics {
         };
         let image_differs = broker.is_some_and(|broker| broker.controllers.image_differs())
             || controller.is_some_and(|controller| controller.image_differs());
+        let clock = broker
+            .map(|broker| &broker.shared.clock)
+            .or(controller.map(|controller| controller.clock()));
+        let mut differences = clock.into_iter().flat_map(|clock| clock.differences());
         let controller = controller.map(|controller| ControllerSnapshot::of(controller));
         if let Some(controller) = &controller {
             quorum_gauges::register(controller, &mut registry);
@@ -73,6 +77,8 @@ impl NodeMetrics {
         registry.register_collector(Box::new(Scrape {
             options,
             image_differs,
+            clock_ahead_ms: differences.find_map(|(node, ms)| (node == config.node_id).then_some(ms)),
+            is_time_in_doubt: clock.is_none_or(|clock| !clock.time().is_certain()),
             broker: snapshot,
             broker_state: config.roles.broker.then(|| broker_state(broker) as u8),
             controller,

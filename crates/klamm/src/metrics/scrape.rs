@@ -55,6 +55,9 @@ pub(super) struct Scrape {
     pub(super) options: ScrapeOptions,
     /// Whether this node's metadata differs from the active controller's at the same offset of the metadata log.
     pub(super) image_differs: bool,
+    /// How far this node's clock is ahead of the others, if it differs.
+    pub(super) clock_ahead_ms: Option<i64>,
+    pub(super) is_time_in_doubt: bool,
     pub(super) broker: Option<BrokerSnapshot>,
     /// Kafka's `BrokerState`.
     pub(super) broker_state: Option<u8>,

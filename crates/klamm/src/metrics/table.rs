@@ -73,6 +73,18 @@ const OWN: &[Row] = &[
         Process(|scrape| Some(f64::from(scrape.image_differs))),
     ),
     Row(
+        "klamm_clock_offset_seconds",
+        Gauge,
+        "How far this node's wall clock is ahead of the other nodes' clocks. 0 while it differs by at most 2 s",
+        Process(|scrape| Some(scrape.clock_ahead_ms.unwrap_or(0) as f64 / 1_000.0)),
+    ),
+    Row(
+        "klamm_clock_in_doubt",
+        Gauge,
+        "1 while no second clock confirms this node's time. Deletion by age is then late or waits",
+        Process(|scrape| Some(f64::from(scrape.is_time_in_doubt))),
+    ),
+    Row(
         "klamm_log_directory_size_bytes",
         Gauge,
         "Size of the data directory's volume",

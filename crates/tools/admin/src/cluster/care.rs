@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::bucket::care_for_bucket;
 use super::certificates::care_for_certificates;
+use super::clocks::care_for_clocks;
 use super::damaged_records::damaged_records;
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
 use super::set_aside::care_for_set_aside;
@@ -69,6 +70,10 @@ pub enum CareKind {
     BucketFails,
     /// The copy is on, and there is no recent restore point.
     RestorePointLate,
+    /// A node's wall clock differs from those of the other nodes.
+    ClockDiffers,
+    /// A node knows no second clock, although the cluster has one.
+    ClockUncompared,
     /// A voter doesn't answer.
     VoterSilent,
     /// A voter isn't caught up.
@@ -103,6 +108,7 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
         care.extend(stuck_replicas(node.id, &node.findings, bootstrap));
     }
     care.extend(care_for_bucket(&cluster.nodes));
+    care.extend(care_for_clocks(cluster.nodes.iter().flat_map(|node| &node.findings)));
     care.extend(care_for_set_aside(cluster, bootstrap));
     if let QuorumState::Led { voters, observers } = &cluster.quorum {
         care.extend(advisor.voters(voters));

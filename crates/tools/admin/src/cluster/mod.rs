@@ -3,6 +3,7 @@
 mod bucket;
 mod care;
 mod certificates;
+mod clocks;
 mod damaged_records;
 mod description;
 mod failed_mirrors;

@@ -29,7 +29,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         mark_cordoned(&mut response.results[at], header.api_version);
     }
     if body.unknown_tagged_fields.contains_key(&FINDINGS_TAG) {
-        let findings = [broker.replicas.shared().findings.all(), broker.security.findings()].concat();
+        let mut findings = [broker.replicas.shared().findings.all(), broker.security.findings()].concat();
+        findings.extend(broker.shared.clock_findings());
         let bucket = bucket_progress(&broker);
         let encoded = Findings { findings, bucket }.encode_to_vec();
         response.unknown_tagged_fields.insert(FINDINGS_TAG, encoded.into());

@@ -146,6 +146,8 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::MirrorFailed
         | CareKind::BucketFails
         | CareKind::RestorePointLate
+        | CareKind::ClockDiffers
+        | CareKind::ClockUncompared
         | CareKind::VoterSilent
         | CareKind::VoterBehind
         | CareKind::VotersEven
