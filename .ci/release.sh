@@ -63,6 +63,7 @@ section_queues() {
   use_shipped_binary
   check '2,000 seeds with a share group' cargo xtask sim --release --queues --seeds 2000
   check '2,000 seeds with a streams group' cargo xtask sim --release --streams --seeds 2000
+  check '2,000 seeds with a wrong clock' cargo xtask sim --release --clocks --seeds 2000
   check 'chaos run: 100 kills under a share group' cargo xtask chaos --full --only queue
 }
 

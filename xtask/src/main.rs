@@ -81,6 +81,9 @@ enum Command {
         /// Run a streams group
         #[arg(long)]
         streams: bool,
+        /// Make one node's wall clock wrong
+        #[arg(long)]
+        clocks: bool,
         /// Run two clusters, of which one mirrors the other
         #[arg(long)]
         mirror: bool,
@@ -182,6 +185,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             transactions,
             queues,
             streams,
+            clocks,
             mirror,
             bucket,
             balance,
@@ -197,6 +201,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--transactions", transactions),
                 ("--queues", queues),
                 ("--streams", streams),
+                ("--clocks", clocks),
                 ("--mirror", mirror),
                 ("--bucket", bucket),
                 ("--balance", balance),

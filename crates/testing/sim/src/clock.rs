@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 use types::{Clock, TimestampMs};
 
+use crate::fabric::NodeId;
 use crate::world::World;
 
 /// A node's wall clock is wrong by less than this.
@@ -68,6 +69,17 @@ impl World {
     /// The time on a wall clock without skew.
     pub(crate) fn wall_time(&self) -> TimestampMs {
         TimestampMs(wall_time(self.now_ms).0 + self.jumped_ms)
+    }
+
+    /// Makes one host's wall clock wrong by `error_ms`, also for its later processes.
+    pub(crate) fn set_clock(&mut self, node: NodeId, error_ms: i64) {
+        self.note(format_args!("the clock of node {node} is {error_ms} ms ahead"));
+        self.count_event("jump of one clock");
+        let Some(host) = self.hosts.get_mut(&node) else { return };
+        let jump_ms = error_ms - std::mem::replace(&mut host.clock_error_ms, error_ms);
+        if let Some(running) = &host.running {
+            running.scope.clock().skew_ms.fetch_add(jump_ms, Ordering::Relaxed);
+        }
     }
 
     /// Sets all wall clocks ahead. Timers don't notice it.

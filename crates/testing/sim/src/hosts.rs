@@ -29,6 +29,8 @@ pub(crate) struct Host {
     pub(crate) has_broker: bool,
     /// Changes with each power cut.
     pub(crate) boot_id: u64,
+    /// How far the host's wall clock is ahead, beside its small skew.
+    pub(crate) clock_error_ms: i64,
     /// The number of processes that the host has started.
     pub(crate) lives: u64,
     pub(crate) running: Option<Node>,
@@ -141,6 +143,7 @@ impl World {
                 Workload::Keeping => self.keeping.settings(),
                 Workload::Queues => queues::settings(),
                 Workload::Streams => streams::SETTINGS.to_owned(),
+                Workload::Clocks => crate::wrong_clocks::SETTINGS.to_owned(),
                 Workload::Mirror => mirror::SETTINGS.to_owned(),
                 Workload::Bucket => self.tiering.settings(),
                 Workload::Balance => self.balancing.settings(node),
@@ -150,7 +153,7 @@ impl World {
             has_broker: host.has_broker,
         };
         host.ailing = host.heals_at.is_some() || has_damaged_identity;
-        let gate = host.gate.subscribe();
+        let (gate, skew) = (host.gate.subscribe(), skew + host.clock_error_ms);
         let started = Node::start(boot, host.disk.clone(), gate, &self.fabric, self.now_ms, skew).map_err(fault)?;
         host.running = Some(started);
         Ok(())

@@ -51,6 +51,7 @@ mod trace;
 mod transactions;
 mod view;
 mod world;
+mod wrong_clocks;
 
 #[cfg(test)]
 mod failover_tests;

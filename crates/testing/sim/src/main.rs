@@ -18,7 +18,7 @@ const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
 const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--streams] [--mirror] \
-    [--bucket] [--balance] [--seeds N] [--first F] [--jobs J]";
+    [--clocks] [--bucket] [--balance] [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
 #[derive(Clone, Copy)]
@@ -30,7 +30,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 8] = [
+const WORKLOADS: [Workload; 9] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -55,6 +55,11 @@ const WORKLOADS: [Workload; 8] = [
         flag: "--streams",
         scenario: Scenario::with_streams,
         test: "one_streams_seed",
+    },
+    Workload {
+        flag: "--clocks",
+        scenario: Scenario::with_clocks,
+        test: "one_clocks_seed",
     },
     Workload {
         flag: "--mirror",

@@ -47,6 +47,8 @@ pub enum Workload {
     Queues,
     /// A streams group.
     Streams,
+    /// Records, offsets and open transactions, while one node's wall clock is wrong.
+    Clocks,
     /// Two clusters, of which one mirrors the other.
     Mirror,
     /// Tiered and copied topics, and restores from the bucket.
@@ -164,6 +166,7 @@ impl World {
                     copy: None,
                     wiped: false,
                     boot_id: 0,
+                    clock_error_ms: 0,
                     lives: 0,
                     running: None,
                     start_at: Some(0),

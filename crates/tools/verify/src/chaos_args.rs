@@ -16,6 +16,11 @@ const FREQUENT_SCRUB: [&str; 2] = [
     "klamm.log.scrub.interval.ms=1000",
     "klamm.log.scrub.bytes.per.second=67108864",
 ];
+/// With these settings, each check of ages runs while a clock is wrong.
+const FREQUENT_EXPIRY: [&str; 2] = [
+    "log.retention.check.interval.ms=1000",
+    "offsets.retention.check.interval.ms=1000",
+];
 /// Keeps the internal topics from being compacted for a year, so that their replicas can be compared byte for byte.
 const NO_COMPACTION: &str = "log.cleaner.min.compaction.lag.ms=31536000000";
 
@@ -81,6 +86,11 @@ impl ChaosArgs {
     pub(super) fn node_overrides(&self, administer: bool) -> Vec<String> {
         let scrub = FREQUENT_SCRUB.into_iter().filter(|_| self.damages_files());
         let own = scrub.chain((administer || self.mirror || self.damages_files()).then_some(NO_COMPACTION));
+        let own = own.chain(
+            FREQUENT_EXPIRY
+                .into_iter()
+                .filter(|_| self.chaos.contains(&FaultKind::Clock)),
+        );
         own.map(str::to_owned).chain(self.overrides.iter().cloned()).collect()
     }
 

@@ -40,7 +40,7 @@ const KEYS: usize = 16;
 
 /// The state of a producer.
 #[derive(Debug, Clone)]
-pub(super) struct Producer {
+pub(crate) struct Producer {
     id: Option<&'static str>,
     pub(super) identity: ProducerIdAndEpoch,
     sequences: BTreeMap<Place, i32>,
@@ -81,7 +81,7 @@ impl Actor {
     }
 
     /// Starts a producer. With a transactional id, it uses the protocol of KIP-890.
-    pub(super) async fn init(&mut self, id: Option<&'static str>, timeout_ms: i32) -> Result<Producer, ErrorCode> {
+    pub(crate) async fn init(&mut self, id: Option<&'static str>, timeout_ms: i32) -> Result<Producer, ErrorCode> {
         let request = InitProducerIdRequest::default()
             .with_transactional_id(id.map(|id| TransactionalId(id.into())))
             .with_transaction_timeout_ms(timeout_ms);
@@ -104,7 +104,7 @@ impl Actor {
     }
 
     /// Sends a batch with `count` records, and returns its offset.
-    pub(super) async fn send(&mut self, producer: &mut Producer, place: Place, count: u8) -> Result<Offset, ErrorCode> {
+    pub(crate) async fn send(&mut self, producer: &mut Producer, place: Place, count: u8) -> Result<Offset, ErrorCode> {
         let first = self.journal.lock().next_value;
         let values = first..first + usize::from(count);
         self.journal.lock().next_value = values.end;
@@ -146,7 +146,7 @@ impl Actor {
         Ok(base)
     }
 
-    pub(super) async fn end(&mut self, producer: &mut Producer, commit: bool) -> Result<(), ErrorCode> {
+    pub(crate) async fn end(&mut self, producer: &mut Producer, commit: bool) -> Result<(), ErrorCode> {
         let id = producer.id.unwrap_or_default();
         let request = EndTxnRequest::default()
             .with_transactional_id(TransactionalId(id.into()))

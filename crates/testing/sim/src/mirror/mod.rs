@@ -18,7 +18,7 @@ mod sites;
 mod tests;
 mod watch;
 
-pub(crate) use actor::Actor;
+pub(crate) use actor::{Actor, Producer};
 pub(crate) use course::{COMPACTED, SETTINGS, chaos, live};
 pub(crate) use crew::Crew;
 pub(crate) use journal::{Journal, Response};

@@ -200,7 +200,7 @@ impl World {
     }
 
     /// Adds an event to the trace and to the run's statistics.
-    pub(super) fn count_event(&mut self, kind: &'static str) {
+    pub(crate) fn count_event(&mut self, kind: &'static str) {
         self.note(format_args!("{kind}"));
         *self.faults.entry(kind).or_default() += 1;
     }

@@ -31,7 +31,7 @@ pub(crate) enum FaultKind {
     DiskFull,
     /// A node's disk syncs fail until the node exits; its disk works again after the restart (root, strace)
     FsyncError,
-    /// The wall clock of one node or of all nodes jumps an hour ahead or back for a few seconds (faketime)
+    /// For a few seconds, one node's wall clock is 8 days ahead or behind, or those of all nodes an hour (faketime)
     Clock,
     /// SIGKILL of one node and a restart with empty directories and the same id
     Wipe,

@@ -16,8 +16,10 @@ use super::fault::{Action, Cut, Damage, Fault, FaultKind, Harm, Roles, Step};
 
 /// The number of kills in `kill-again`.
 const KILLS_AGAIN: u32 = 10;
-/// How far a `clock` fault moves the wall clock, in seconds.
-const CLOCK_JUMP: i64 = 3_600;
+/// How far a `clock` fault moves the wall clocks of all nodes, in seconds.
+const CLOCK_JUMP: (&str, i64) = ("an hour", 3_600);
+/// How far it moves one node's clock: beyond the default retention of records and offsets.
+const ONE_CLOCK_JUMP: (&str, i64) = ("8 days", 8 * 86_400);
 
 /// How the node that a fault affects is selected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,7 +106,9 @@ impl Schedule {
         };
         // `power-all` affects all nodes, so it can't overlap with another fault.
         let fits = |kind: &FaultKind| *kind != FaultKind::PowerAll && !(first.loses_data() && kind.loses_data());
-        let kinds: Vec<FaultKind> = self.kinds.iter().copied().filter(fits).collect();
+        let mut kinds: Vec<FaultKind> = self.kinds.iter().copied().filter(fits).collect();
+        // Two wrong clocks may be a majority, which rightly lets records expire.
+        kinds.retain(|kind| (first, *kind) != (FaultKind::Clock, FaultKind::Clock));
         let Some(kind) = kinds.choose(&mut self.random) else {
             return;
         };
@@ -163,9 +167,13 @@ impl Schedule {
             FaultKind::Restore => restored(target, *nodes.first()?, duration, downtime),
             FaultKind::FsyncError => draft("fail the syncs of", &[Action::FailSyncs], Action::Start, downtime),
             FaultKind::Clock => {
-                let (words, jump) =
-                    *[("an hour ahead", CLOCK_JUMP), ("an hour behind", -CLOCK_JUMP)].choose(&mut self.random)?;
-                let words = format!("set the clock of {target} {words}");
+                let (span, jump) = if nodes.len() < roles.nodes.len() {
+                    ONE_CLOCK_JUMP
+                } else {
+                    CLOCK_JUMP
+                };
+                let (words, jump) = *[("ahead", jump), ("behind", -jump)].choose(&mut self.random)?;
+                let words = format!("set the clock of {target} {span} {words}");
                 temporary(words, nodes, &[Action::SetClock(jump)], Action::ResetClock, duration)
             }
             FaultKind::DiskFull => {
@@ -436,6 +444,8 @@ mod tests {
             "fail the syncs of controller 3",
             "an hour ahead",
             "an hour behind",
+            "8 days ahead",
+            "8 days behind",
             "set the clock of 1+2+3",
             "wipe leader 2",
             "restore controller 3 from a copy",

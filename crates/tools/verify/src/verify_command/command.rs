@@ -42,6 +42,8 @@ const BROKER_FLUSH: &str = "log.flush.interval.messages=1";
 /// A run that damages files closes a segment every few seconds, so that there are old segments, indexes and snapshots.
 /// So does a run with `wipe-all`, so that the bucket gets pieces.
 const SHORT_SEGMENTS: (&str, &str) = ("segment.ms", "3000");
+/// With a `clock` fault, the topic has a retention of 7 days. Otherwise no wrong clock could delete its records.
+const WEEK_RETENTION: (&str, &str) = ("retention.ms", "604800000");
 
 /// `klamm verify`.
 #[derive(Debug, Args)]
@@ -316,9 +318,13 @@ impl VerifyArgs {
         if self.needs_synced_acknowledgements() {
             topic_configs.push((TOPIC_FLUSH.to_owned(), "1".to_owned()));
         }
-        let (key, value) = SHORT_SEGMENTS;
-        if (self.chaos.damages_files() || self.chaos.wipes_all()) && topic_configs.iter().all(|(name, _)| name != key) {
-            topic_configs.push((key.to_owned(), value.to_owned()));
+        for ((key, value), is_needed) in [
+            (SHORT_SEGMENTS, self.chaos.damages_files() || self.chaos.wipes_all()),
+            (WEEK_RETENTION, self.chaos.chaos.contains(&FaultKind::Clock)),
+        ] {
+            if is_needed && topic_configs.iter().all(|(name, _)| name != key) {
+                topic_configs.push((key.to_owned(), value.to_owned()));
+            }
         }
         Plan {
             run,
