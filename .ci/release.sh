@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues mirror bucket balance scale clients console image packages upgrade)
+sections=(build logic processes queues mirror bucket balance scale growth clients console image packages upgrade)
 
 use_shipped_binary() {
   install_compiler
@@ -105,6 +105,12 @@ section_scale() {
   # With these features, the test programs are those of the landing check.
   check 'the benchmarks with a million partitions run' \
     cargo test --locked --package controller --package broker --features controller/bugs,broker/bugs --lib a_million -- --ignored
+}
+
+# Memory and open files of three nodes stay level.
+section_growth() {
+  use_shipped_binary
+  step '100,000 metadata changes and a million connections' cargo xtask test cluster scaling::long_run:: -- --ignored --show-output
 }
 
 # A running Apache Kafka and its tools beside Klamm. All clients, also old versions, Node, Rust and Kafka Connect.

@@ -67,7 +67,8 @@ pub(super) fn encode_records(records: &[MetadataRecord]) -> Bytes {
         let encoded = record.encode_length_delimited_to_vec();
         bytes.extend_from_slice(&encoded);
     }
-    bytes.into()
+    // The caches count only the length, so no spare capacity may stay.
+    bytes.into_boxed_slice().into()
 }
 
 /// Decodes the format of [`encode_records`]. Each record occupies at least one byte, so the input's length limits how
@@ -106,6 +107,8 @@ struct Recent {
 
 /// Estimated memory of a batch in addition to its records.
 const BATCH_OVERHEAD_BYTES: usize = 128;
+/// Small batches would take weeks to fill the budget, and the memory would grow all that time.
+const BATCHES_MAX: usize = 2_000;
 
 impl RecentBatches {
     pub(super) fn new(budget_bytes: usize) -> Self {
@@ -125,7 +128,7 @@ impl RecentBatches {
         state.end = batch.end_offset.0;
         state.bytes += batch.records.len() + BATCH_OVERHEAD_BYTES;
         state.batches.push_back(batch);
-        while state.bytes > self.budget_bytes {
+        while state.bytes > self.budget_bytes || state.batches.len() > BATCHES_MAX {
             let Some(oldest) = state.batches.pop_front() else { break };
             state.bytes -= oldest.records.len() + BATCH_OVERHEAD_BYTES;
         }
@@ -230,6 +233,16 @@ mod tests {
         }
         assert!(recent.since(MetadataOffset(0)).is_none());
         assert_eq!(recent.since(MetadataOffset(8)).unwrap().len(), 2);
+    }
+
+    #[test]
+    fn small_batches_go_before_the_budget_is_spent() {
+        let recent = RecentBatches::new(usize::MAX);
+        for base in 0..3_000 {
+            recent.push(batch(base, base + 1));
+        }
+        assert!(recent.since(MetadataOffset(999)).is_none());
+        assert_eq!(recent.since(MetadataOffset(1_000)).unwrap().len(), BATCHES_MAX);
     }
 
     #[test]

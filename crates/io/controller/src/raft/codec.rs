@@ -176,7 +176,8 @@ pub(super) fn entry_from(entry: proto::Entry) -> Result<Entry, Malformed> {
         proto::entry::Payload::Blank(_) => EntryPayload::Blank,
         proto::entry::Payload::Records(records) => EntryPayload::Normal(Proposal {
             decided_on: MetadataOffset(records.decided_on),
-            records: records.records,
+            // A slice would keep the whole receive buffer in memory while the entry is cached.
+            records: bytes::Bytes::copy_from_slice(&records.records),
         }),
         proto::entry::Payload::Membership(membership) => EntryPayload::Membership(membership_from(membership)?),
     };
@@ -238,6 +239,21 @@ mod tests {
             };
             assert_eq!(entry_from(entry_to(&entry)).unwrap(), entry);
         }
+    }
+
+    #[test]
+    fn an_entry_does_not_keep_its_receive_buffer() {
+        let buffer = Bytes::from(vec![7; 8_192]);
+        let records = proto::Records {
+            decided_on: 0,
+            records: buffer.slice(..30),
+        };
+        let _entry = entry_from(proto::Entry {
+            log_id: Some(proto::LogId::default()),
+            payload: Some(proto::entry::Payload::Records(records)),
+        })
+        .unwrap();
+        assert!(buffer.is_unique());
     }
 
     #[test]

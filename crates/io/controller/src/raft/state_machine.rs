@@ -135,8 +135,7 @@ impl StateMachine {
             end_offset,
             term: log_id.leader_id.term,
             index: log_id.index,
-            // Copy the records, because a slice would keep the whole network message in memory.
-            records: bytes::Bytes::copy_from_slice(&proposal.records),
+            records: proposal.records.clone(),
         }));
         Ok(Outcome::Applied(end_offset))
     }

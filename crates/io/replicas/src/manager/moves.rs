@@ -163,6 +163,10 @@ impl ReplicaManager {
         let image = self.shared.image.load();
         let Some(topic) = image.topic(topic) else { return };
         let mut preferred = self.moves.preferred.lock();
+        // A replica may never arrive. The requests for deleted topics would then use up the limit.
+        if preferred.len().is_multiple_of(PREFERENCES_MAX / 100) {
+            preferred.retain(|id, _| image.partition(*id).is_some());
+        }
         if preferred.len() < PREFERENCES_MAX {
             let topic_id = topic.id;
             preferred.insert(TopicIdPartition { topic_id, partition }, to);

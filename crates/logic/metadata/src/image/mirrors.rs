@@ -153,7 +153,13 @@ impl MetadataImage {
         let id = TopicId(uuid_from(&record.topic_id)?);
         self.topic_by_id(id).ok_or(ReplayError::UnknownTopic(id))?;
         self.mirrors.check_exists(&record.mirror)?;
-        self.mirrors.topics.insert(id, Arc::new(record.clone()));
+        // The record's bytes are slices of its whole batch or snapshot, which would stay in memory.
+        let topic = MirrorTopic {
+            topic_id: record.topic_id.to_vec().into(),
+            source_topic_id: record.source_topic_id.to_vec().into(),
+            ..record.clone()
+        };
+        self.mirrors.topics.insert(id, Arc::new(topic));
         Ok(())
     }
 }

@@ -47,7 +47,8 @@ fn to_coordinator_request(
     let fresh_member_id = new_member_id(&client_id, group_instance_id.as_deref(), broker.new_uuid.new_uuid());
     let protocols = body.protocols.into_iter().map(|protocol| JoinProtocol {
         name: protocol.name.to_string(),
-        metadata: protocol.metadata,
+        // A slice would keep the connection's receive buffer for as long as the member stays.
+        metadata: protocol.metadata.to_vec().into(),
     });
     JoinGroupRequest {
         api_version: header.api_version,

@@ -52,7 +52,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 fn to_coordinator_request(body: messages::SyncGroupRequest) -> SyncGroupRequest {
     let assignments = body.assignments.into_iter().map(|assignment| MemberAssignment {
         member_id: assignment.member_id.to_string(),
-        assignment: assignment.assignment,
+        // A slice would keep the connection's receive buffer for as long as the member stays.
+        assignment: assignment.assignment.to_vec().into(),
     });
     SyncGroupRequest {
         group_id: body.group_id.0.to_string(),

@@ -4,6 +4,9 @@ use std::collections::VecDeque;
 
 use crate::raft::type_config::{Entry, LogId, Vote, log_id};
 
+/// The most synced entries in the cache. A small entry takes several times its bytes, which the budget doesn't count.
+const CACHED_ENTRIES_MAX: u64 = 2_000;
+
 /// The position of one Raft log entry in its segment file.
 #[derive(Debug)]
 pub(super) struct Slot {
@@ -11,7 +14,7 @@ pub(super) struct Slot {
     pub(super) segment: u64,
     pub(super) position: u64,
     pub(super) frame_bytes: u64,
-    pub(super) cached: Option<Entry>,
+    pub(super) cached: Option<Box<Entry>>,
 }
 
 /// The in-memory index of the Raft log. It also caches the latest entries.
@@ -61,9 +64,12 @@ impl LogIndex {
         self.slots.push_back(slot);
     }
 
-    /// Evicts the oldest entries while the cache exceeds `budget_bytes`. An entry stays cached until it is synced.
+    /// Evicts the oldest entries while the cache exceeds a limit. An entry stays cached until it is synced.
     pub(super) fn evict(&mut self, budget_bytes: u64, durable: u64) {
-        while self.cached_bytes > budget_bytes && self.cached_from < durable.min(self.end()) {
+        let oldest = self.end().saturating_sub(CACHED_ENTRIES_MAX);
+        while (self.cached_bytes > budget_bytes || self.cached_from < oldest)
+            && self.cached_from < durable.min(self.end())
+        {
             let at = self
                 .cached_from
                 .checked_sub(self.first)
@@ -91,6 +97,7 @@ impl LogIndex {
                 _ => touched.push((slot.segment, slot.position)),
             }
         }
+        self.cached_from = self.cached_from.min(self.end());
         let keeps = self.slots.back().map(|slot| slot.segment);
         let cut = touched.iter().copied().find(|(segment, _)| Some(*segment) == keeps);
         let remove: Vec<u64> = touched

@@ -221,7 +221,7 @@ impl LogStore {
             if bytes > limit_bytes && !found.is_empty() {
                 break;
             }
-            found.push(match &slot.cached {
+            found.push(match slot.cached.as_deref() {
                 Some(entry) => EntryLocation::Cached(entry.clone()),
                 None => EntryLocation::Stored {
                     file: files.get(&slot.segment).cloned(),
@@ -291,7 +291,7 @@ impl LogStore {
                 segment,
                 position: length,
                 frame_bytes: frame.len() as u64,
-                cached: Some(entry),
+                cached: Some(Box::new(entry)),
             });
             length += frame.len() as u64;
             frames.push(frame);

@@ -1,6 +1,7 @@
-//! Clusters that grow and shrink under load, and a large one.
+//! Clusters that grow and shrink under load, a large one, and one that runs for long.
 
 mod grow_and_shrink;
+mod long_run;
 mod spread;
 mod thirty_brokers;
 mod verifier;
