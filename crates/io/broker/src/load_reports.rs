@@ -1,7 +1,6 @@
 //! Reports this broker's disks and the sizes of its replicas to the active controller, for placement and the balancer.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,6 +39,7 @@ struct Reported {
     mark: u64,
     replicas: usize,
     bytes: u64,
+    cordoned: Vec<usize>,
 }
 
 /// Runs until the node stops.
@@ -67,6 +67,7 @@ fn is_due(broker: &BrokerContext, last: Option<&Reported>) -> bool {
         || total(&sizes(&broker.replicas)).abs_diff(last.bytes) > SMALL_MOVE_BYTES.max(last.bytes / 20);
     last.at.elapsed() >= INTERVAL
         || last.mark != image.position().mark
+        || last.cordoned != broker.replicas.cordoned_directories(&image)
         || last.replicas != image.replicas_on(local)
         || image
             .running_moves()
@@ -75,25 +76,33 @@ fn is_due(broker: &BrokerContext, last: Option<&Reported>) -> bool {
 }
 
 async fn report(broker: &BrokerContext) -> Option<Reported> {
-    let (disk_total_bytes, disk_free_bytes) = disks(&broker.replicas).await;
     let (image, replicas) = (broker.shared.image.load_full(), Arc::clone(&broker.replicas));
     let (mark, count) = (image.position().mark, image.replicas_on(broker.shared.local));
+    let cordoned = replicas.cordoned_directories(&image);
     let summary = broker
         .replicas
         .pool()
         .run(move || summarize(&image, sizes(&replicas)))
         .await?;
+    // The sizes are read first. Otherwise the bytes that a move writes in between would count as free.
+    let volumes = broker.replicas.volumes().await;
+    let disks = || volumes.iter().map(|volume| volume.disk);
+    let open = volumes
+        .iter()
+        .filter(|volume| volume.directories.iter().any(|at| !cordoned.contains(at)));
     let reported = Reported {
         at: Instant::now(),
         mark,
         replicas: count,
         bytes: summary.bytes,
+        cordoned: cordoned.clone(),
     };
     let report = LoadReport {
         broker_id: broker.shared.local.0,
         broker_epoch: broker.shared.broker_epoch().0,
-        disk_total_bytes,
-        disk_free_bytes,
+        disk_total_bytes: disks().map(|disk| disk.total).fold(0, u64::saturating_add),
+        disk_free_bytes: disks().map(|disk| disk.free).fold(0, u64::saturating_add),
+        volume_rooms: open.map(|volume| volume.disk.room()).collect(),
         ..summary
     };
     let answer = broker
@@ -102,24 +111,6 @@ async fn report(broker: &BrokerContext) -> Option<Reported> {
         .await
         .ok()?;
     answer.response.map(|_| reported)
-}
-
-/// The total and the free bytes of the online log directories.
-async fn disks(replicas: &ReplicaManager) -> (u64, u64) {
-    let mut volumes = BTreeMap::new();
-    for at in 0..replicas.logs().directory_count() {
-        let (logs, health) = (Arc::clone(replicas.logs()), replicas.logs().health(at));
-        if health.is_offline() {
-            continue;
-        }
-        let asked = replicas.pool_of(at).run(move || logs.volume(at));
-        if let Some((total, free)) = replicas.unless_offline(at, asked).await.flatten() {
-            // Directories with the same size and nearly the same free space are taken to share a volume.
-            volumes.insert((total, free >> 24), if health.is_full() { 0 } else { free });
-        }
-    }
-    let total = volumes.keys().map(|(total, _)| *total).fold(0, u64::saturating_add);
-    (total, volumes.into_values().fold(0, u64::saturating_add))
 }
 
 fn sizes(replicas: &ReplicaManager) -> Sizes {

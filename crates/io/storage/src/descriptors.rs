@@ -183,6 +183,10 @@ impl FileSystem for Limited {
         self.inner.free_bytes(path)
     }
 
+    fn device(&self, path: &Path) -> io::Result<u64> {
+        self.inner.device(path)
+    }
+
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         self.inner.total_bytes(path)
     }

@@ -225,6 +225,12 @@ pub trait FileSystem: Debug + Send + Sync {
     /// The disk's error.
     fn free_bytes(&self, path: &Path) -> io::Result<u64>;
 
+    /// A number that all paths of one volume share.
+    ///
+    /// # Errors
+    /// The disk's error.
+    fn device(&self, path: &Path) -> io::Result<u64>;
+
     /// The size of the volume of `path`.
     ///
     /// # Errors

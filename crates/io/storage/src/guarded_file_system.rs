@@ -253,6 +253,10 @@ impl FileSystem for GuardedFileSystem {
         self.health.read("stat", Some(path), || self.inner.free_bytes(path))
     }
 
+    fn device(&self, path: &Path) -> io::Result<u64> {
+        self.health.read("stat", Some(path), || self.inner.device(path))
+    }
+
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         self.health.read("stat", Some(path), || self.inner.total_bytes(path))
     }

@@ -80,6 +80,8 @@ impl ImageDelta {
             | Record::BalancerState(_)
             | Record::MoveNote(_)
             | Record::ForgetMoves(_)
+            | Record::PinPartition(_)
+            | Record::UnpinPartitions(_)
             | Record::ProducerIds(_)
             | Record::FeatureLevel(_)
             | Record::ClusterLevel(_)

@@ -37,6 +37,8 @@ pub(crate) struct OpenDirectory {
     pub(crate) directory: LogDirectory,
     /// The directory id from `meta.properties`.
     pub(crate) id: DirectoryId,
+    /// Tells the volumes apart.
+    pub(crate) device: u64,
     /// Directories of deleted partitions that the previous process didn't remove.
     pub(crate) leftovers: Mutex<Vec<DirectoryRemoval>>,
 }
@@ -85,6 +87,7 @@ impl DataDirectory {
         Ok(Self {
             health: directory.health(),
             open: Some(OpenDirectory {
+                device: directory.device()?,
                 directory,
                 id,
                 leftovers,

@@ -257,11 +257,11 @@ impl LogManager {
         })
     }
 
-    /// Chooses the online directory with the fewest partitions for a new partition, and increments that directory's
+    /// Chooses the online directory with the lowest `rank`, then with the fewest partitions, and increments its
     /// count. A full directory is chosen only if all online directories are full. A `cordoned` one is chosen only if
     /// no other has room, because the replica is already assigned to this broker.
     #[must_use]
-    pub fn choose(&self, cordoned: &[usize]) -> usize {
+    pub fn choose<K: Ord>(&self, cordoned: &[usize], rank: impl Fn(usize) -> K) -> usize {
         let mut counts = self.partitions.lock();
         let online = counts
             .iter()
@@ -269,7 +269,7 @@ impl LogManager {
             .enumerate()
             .filter(|(_, (_, data))| !data.health.is_offline());
         let at = online
-            .min_by_key(|(at, (count, data))| (data.health.is_full(), cordoned.contains(at), **count))
+            .min_by_key(|(at, (count, data))| (data.health.is_full(), cordoned.contains(at), rank(*at), **count))
             .map(|(at, _)| at);
         if let Some(count) = at.and_then(|at| counts.get_mut(at)) {
             *count += 1;
@@ -400,6 +400,17 @@ impl LogManager {
     #[must_use]
     pub fn path(&self, at: usize) -> &Path {
         self.directories[at].health.path()
+    }
+
+    /// The online directories, grouped by their volume.
+    pub(crate) fn directories_by_volume(&self) -> Vec<Vec<usize>> {
+        let mut by_device: BTreeMap<u64, Vec<usize>> = BTreeMap::new();
+        for (at, data) in self.directories.iter().enumerate() {
+            if let Some(open) = data.online() {
+                by_device.entry(open.device).or_default().push(at);
+            }
+        }
+        by_device.into_values().collect()
     }
 
     /// Total and usable bytes of a directory's volume. `None` if they are unknown.

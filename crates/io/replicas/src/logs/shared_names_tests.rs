@@ -58,6 +58,9 @@ impl FileSystem for Folding {
     fn free_bytes(&self, path: &Path) -> io::Result<u64> {
         self.0.free_bytes(&lower(path))
     }
+    fn device(&self, path: &Path) -> io::Result<u64> {
+        self.0.device(&lower(path))
+    }
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         self.0.total_bytes(&lower(path))
     }

@@ -1,10 +1,12 @@
 //! Applies the partitions' metadata: creates missing replicas, and makes each one a leader or a follower.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures::future::join_all;
+use metadata::balance::Volumes;
 use metadata::{MetadataImage, PartitionRegistration};
 use storage::{Log, LogConfig};
 use types::{Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
@@ -12,6 +14,7 @@ use types::{Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
 use super::removal::name_of;
 use super::replica_manager::ReplicaManager;
 use super::role_news::RoleNews;
+use super::volumes::arrival;
 use crate::logging;
 use crate::logs::LogManagerError;
 use crate::partition::{Partition, PartitionSettings, ReplicaDisk, RoleChange};
@@ -42,10 +45,22 @@ impl ReplicaManager {
     ) {
         self.remove_replaced(image, ids).await;
         self.restore_rescued(image, ids).await;
-        let ids: Vec<TopicIdPartition> = ids.iter().copied().collect();
+        let mut ids: Vec<TopicIdPartition> = ids.iter().copied().collect();
+        let is_missing = |id: &TopicIdPartition| {
+            self.partition(*id).is_none()
+                && image
+                    .partition(*id)
+                    .is_some_and(|it| it.replicas.contains(&self.shared.local))
+        };
+        let mut volumes = Volumes::default();
+        if self.logs.directory_count() > 1 && ids.iter().any(is_missing) {
+            volumes = self.volumes_to_choose_from(image).await;
+            // The largest copies choose their directories first, as they did in the controller's plan.
+            ids.sort_by_cached_key(|id| Reverse(image.running_move(*id).map_or(0, |moved| moved.replica_bytes)));
+        }
         let (mut settings, mut news) = (Settings::new(), RoleNews::default());
         for ids in ids.chunks(MADE_AT_ONCE) {
-            let mut made = self.make_logs(image, ids, &mut settings).await;
+            let mut made = self.make_logs(image, ids, &mut settings, &mut volumes).await;
             let mut leaving = Vec::new();
             for id in ids {
                 let Some((registration, topic)) = registered(image, *id) else {
@@ -135,10 +150,11 @@ impl ReplicaManager {
         image: &MetadataImage,
         ids: &[TopicIdPartition],
         settings: &mut Settings,
+        volumes: &mut Volumes,
     ) -> MadeLogs {
         let mut made = MadeLogs::new();
         let mut jobs = Vec::new();
-        for (directory, wanted) in self.wanted_logs(image, ids, settings) {
+        for (directory, wanted) in self.wanted_logs(image, ids, settings, volumes) {
             let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
             let replicas = Arc::clone(self);
             let make = move || {
@@ -180,6 +196,7 @@ impl ReplicaManager {
         image: &MetadataImage,
         ids: &[TopicIdPartition],
         settings: &mut Settings,
+        volumes: &mut Volumes,
     ) -> BTreeMap<usize, Vec<WantedLog>> {
         let mut wanted: BTreeMap<usize, Vec<WantedLog>> = BTreeMap::new();
         let mut missing = Vec::new();
@@ -206,9 +223,11 @@ impl ReplicaManager {
             }
             let name = name_of(id, topic.clone());
             let config = self.settings_of(image, id, topic, settings).log.clone();
+            let arrival = arrival(image, id);
             let directory = self
                 .preferred_directory(id, &cordoned)
-                .unwrap_or_else(|| self.logs.choose(&cordoned));
+                .unwrap_or_else(|| self.logs.choose(&cordoned, |at| volumes.rank(at, arrival)));
+            volumes.add(directory, arrival);
             wanted
                 .entry(directory)
                 .or_default()

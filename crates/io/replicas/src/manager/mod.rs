@@ -23,6 +23,7 @@ mod selection;
 mod set_aside;
 mod tasks;
 mod tiered_recovery;
+mod volumes;
 
 pub use moves::FutureReplica;
 pub use replica_manager::ReplicaManager;

@@ -330,6 +330,14 @@ impl LogDirectory {
         Ok(partitions)
     }
 
+    /// A number that all directories of one volume share.
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be queried.
+    pub fn device(&self) -> Result<u64, DirectoryError> {
+        self.file_system.device(&self.path).during("stat", &self.path)
+    }
+
     /// The total size of the volume that holds this directory, in bytes.
     ///
     /// # Errors

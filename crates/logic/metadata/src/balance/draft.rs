@@ -10,9 +10,6 @@ use super::layout::{Layout, Move, MoveReason, PartitionSlot};
 use super::load::{Count, DISK_LOW, Load, Spread};
 use super::placer::{Placer, Vacancy};
 
-/// No optional move fills a disk beyond this, in thousandths, even if all other disks are fuller.
-const DISK_MAX: u64 = 970;
-
 /// A partition with its planned replicas.
 #[derive(Debug)]
 pub(super) struct Planned<'a> {
@@ -62,7 +59,7 @@ impl<'a> Draft<'a> {
             partitions.push(Planned {
                 slot,
                 replicas: Cow::Borrowed(&slot.replicas),
-                is_free: !slot.is_moving && staying == slot.replicas.len(),
+                is_free: !slot.is_moving && !slot.is_pinned && staying == slot.replicas.len(),
                 topic,
                 reason: None,
             });
@@ -128,24 +125,29 @@ impl<'a> Draft<'a> {
 
     /// Whether an optional step may move the replica of a free partition between two open brokers.
     pub(super) fn admits(&self, at: usize, from: &Load, to: &Load) -> bool {
+        let slot = self.partitions[at].slot;
+        let has_moved_all = slot.is_resting && slot.left.len() >= slot.replicas.len();
+        !slot.left.contains(&to.id) && (to.slot.is_new || !has_moved_all) && self.fits(at, from, to)
+    }
+
+    /// As [`Self::admits`], whatever moves the partition has had.
+    pub(super) fn fits(&self, at: usize, from: &Load, to: &Load) -> bool {
         let planned = &self.partitions[at];
         let slot = planned.slot;
-        let has_or_had =
-            planned.replicas.contains(&to.id) || slot.replicas.contains(&to.id) || slot.left.contains(&to.id);
-        let has_moved_all = slot.is_resting && slot.left.len() >= slot.replicas.len();
         planned.replicas.contains(&from.id)
-            && !has_or_had
-            && (to.slot.is_new || !has_moved_all)
+            && !planned.replicas.contains(&to.id)
+            && !slot.replicas.contains(&to.id)
             && (to.slot.accepts_leaders || !planned.is_led_by(from.id))
             && self.has_place(to, slot.bytes)
             && self.others_in_rack(at, from.id, to.rack) <= self.others_in_rack(at, from.id, from.rack)
     }
 
-    /// Whether an optional step may add a replica of this size to the broker.
+    /// Whether an optional step may add a replica of this size to the broker. A broker without a rack may be in any.
     pub(super) fn has_place(&self, load: &Load, bytes: u64) -> bool {
         !load.is_at_limit()
-            && load.has_room(bytes)
-            && load.usage_with(bytes) <= self.placer.usual_usage.clamp(DISK_LOW, DISK_MAX)
+            && (load.rack.is_some() || !self.placer.has_racks)
+            && load.can_receive(bytes)
+            && load.usage_with(bytes) <= self.placer.usual_usage.max(DISK_LOW)
     }
 
     /// Moves a replica. The new one takes the old one's position.
@@ -160,6 +162,7 @@ impl<'a> Draft<'a> {
         self.placer.loads.entry(to).and_modify(|load| {
             load.bytes = load.bytes.saturating_add(bytes);
             load.arriving_bytes = load.arriving_bytes.saturating_add(bytes);
+            load.slot.take_room(bytes);
         });
     }
 

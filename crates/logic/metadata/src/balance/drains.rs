@@ -58,7 +58,7 @@ fn target(draft: &Draft<'_>, at: usize, from: BrokerId, leaving: Leaving) -> Res
     let vacancy = draft.vacancy(at, from);
     let in_old_rack = placer.rank(draft.load(from), &vacancy).in_rack;
     let lost_spread = |load: &Load| placer.rank(load, &vacancy).in_rack.saturating_sub(in_old_rack);
-    let with_room = below_limit.filter(|load| load.has_room(vacancy.bytes));
+    let with_room = below_limit.filter(|load| load.can_receive(vacancy.bytes));
     let best = with_room.min_by_key(|load| {
         let is_other = Some(load.id) != leaving.replacement;
         let returns = planned.slot.left.contains(&load.id);
@@ -73,7 +73,8 @@ fn target(draft: &Draft<'_>, at: usize, from: BrokerId, leaving: Leaving) -> Res
     let best = best.ok_or(StuckCause::NoRoom)?;
     // A restart of another broker must not cost the partition a rack for good. Healing doesn't wait, because the policy
     // that heals also mends racks.
-    if lost_spread(best) > 0 && leaving.reason == MoveReason::Drain && leaving.replacement.is_none() {
+    let may_lose_rack = lost_spread(best) > 0 || (best.rack.is_none() && draft.load(from).rack.is_some());
+    if may_lose_rack && leaving.reason == MoveReason::Drain && leaving.replacement.is_none() {
         let mut away = placer
             .loads
             .values()

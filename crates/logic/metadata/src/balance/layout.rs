@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use types::BrokerId;
 
+use super::load::DISK_HIGH;
 pub use crate::proto::MoveReason;
 
 /// The brokers of a cluster, and the places of its replicas.
@@ -32,6 +33,8 @@ pub struct BrokerSlot {
     pub is_new: bool,
     /// Its log directories together. `None` if it hasn't reported them.
     pub disk: Option<Disk>,
+    /// The [`Disk::room`] of each volume that takes replicas. A replica must fit into one. Empty if unknown.
+    pub volume_rooms: Vec<u64>,
     /// The most replicas that it may have.
     pub replicas_max: usize,
 }
@@ -46,7 +49,17 @@ impl Default for BrokerSlot {
             leaving: None,
             is_new: false,
             disk: None,
+            volume_rooms: Vec::new(),
             replicas_max: usize::MAX,
+        }
+    }
+}
+
+impl BrokerSlot {
+    /// Counts a copy where the broker will put it: on the volume with the most room.
+    pub(crate) fn take_room(&mut self, bytes: u64) {
+        if let Some(room) = self.volume_rooms.iter_mut().max() {
+            *room = room.saturating_sub(bytes);
         }
     }
 }
@@ -69,6 +82,20 @@ pub struct Disk {
     pub free: u64,
 }
 
+impl Disk {
+    /// The bytes that moves may add. They leave 5 % of the disk to the producers.
+    #[must_use]
+    pub fn room(self) -> u64 {
+        self.free.saturating_sub(self.total / 20)
+    }
+
+    /// Whether it is more than 80 % full.
+    #[must_use]
+    pub fn is_nearly_full(self) -> bool {
+        self.free < self.total / 1_000 * (1_000 - DISK_HIGH)
+    }
+}
+
 /// One partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PartitionSlot {
@@ -82,10 +109,12 @@ pub struct PartitionSlot {
     pub is_tiered: bool,
     /// Whether it can't start a move now. It counts as load, and is neither planned nor stuck.
     pub is_moving: bool,
+    /// Whether an operator has placed it. Only its replicas on `leaving` brokers move.
+    pub is_pinned: bool,
     /// Whether it had an optional move within a day. It then doesn't move for disks or bytes, and is the last choice for
-    /// the counts. Once it has left as many brokers as it has replicas, only a drain or a new broker moves it.
+    /// the counts. Once it has left as many brokers as it has replicas, only a drain, a rack or a new broker moves it.
     pub is_resting: bool,
-    /// The brokers that it has left within a day. It returns to one only in a drain, and as the last choice.
+    /// The brokers that it has left within a day. It returns to one only for a rack, or as the last choice of a drain.
     pub left: Vec<BrokerId>,
 }
 
@@ -140,7 +169,7 @@ pub enum StuckCause {
     #[display("every broker that accepts replicas has one already: add a broker, or lower the replication factor")]
     TooFewBrokers,
     /// The other brokers lack the space.
-    #[display("no broker that could take it has enough free space: add a broker or a disk")]
+    #[display("no broker that could take it has enough free space, beside 5 % of its disk: add a broker or a disk")]
     NoRoom,
     /// The other brokers have their most replicas.
     #[display("the brokers that could take it are at their limit: add a broker, or raise klamm.broker.replicas.max")]

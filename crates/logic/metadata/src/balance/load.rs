@@ -100,6 +100,17 @@ impl Load {
             .is_none_or(|disk| disk.free.saturating_sub(self.arriving_bytes) >= bytes.max(1))
     }
 
+    /// Whether a move may copy `bytes` to it.
+    pub(super) fn can_receive(&self, bytes: u64) -> bool {
+        let whole = self
+            .slot
+            .disk
+            .map(|disk| disk.room().saturating_sub(self.arriving_bytes));
+        // One volume may have room, although all together are nearly full.
+        let room = self.slot.volume_rooms.iter().copied().max().or(whole);
+        self.has_room(bytes) && room.is_none_or(|room| room >= bytes)
+    }
+
     /// How full the disk gets with `bytes` more, in thousandths. An unknown disk counts as empty.
     pub(super) fn usage_with(&self, bytes: u64) -> u64 {
         self.usage(self.arriving_bytes.saturating_add(bytes), 0)

@@ -18,9 +18,11 @@ pub mod settings;
 mod slot;
 #[cfg(test)]
 mod tests;
+mod volumes;
 
 pub use cordon::{cordons, log_dir_features};
 pub use layout::{BrokerSlot, Disk, Goals, Layout, Leaving, Move, MoveReason, PartitionSlot, Plan, Stuck, StuckCause};
 pub use load::{Count, Spread};
 pub use placer::{Placer, scatter};
 pub use planner::plan;
+pub use volumes::{Arrival, Volume, Volumes};

@@ -17,6 +17,8 @@ pub(super) struct Rank {
     is_full: bool,
     /// The partition's other replicas in the broker's rack.
     pub(super) in_rack: usize,
+    /// A broker without a rack may be in that of another replica.
+    lacks_rack: bool,
     is_nearly_full: bool,
     /// The topic's leaders for a leader, and its replicas for a follower. The partitions of a topic carry alike.
     of_topic: usize,
@@ -41,6 +43,10 @@ pub struct Placer {
     pub(super) loads: BTreeMap<BrokerId, Load>,
     /// Up to this usage, a disk is about as empty as the emptiest.
     pub(super) usual_usage: u64,
+    /// Whether a broker that stays has a rack.
+    pub(super) has_racks: bool,
+    /// Whether at least half of them have one. While racks are introduced, the first few must not get all new partitions.
+    prefers_racks: bool,
 }
 
 impl Placer {
@@ -64,7 +70,14 @@ impl Placer {
         let loads: BTreeMap<BrokerId, Load> = brokers.into_iter().map(load).collect();
         let reported = loads.values().filter(|load| load.is_open() && load.slot.disk.is_some());
         let usual_usage = reported.map(Load::final_usage).min().unwrap_or(0) + DISK_MARGIN;
-        Self { loads, usual_usage }
+        let staying = loads.values().filter(|load| load.slot.leaving.is_none());
+        let with_rack = staying.clone().filter(|load| load.rack.is_some()).count();
+        Self {
+            has_racks: with_rack > 0,
+            prefers_racks: 2 * with_rack >= staying.count(),
+            loads,
+            usual_usage,
+        }
     }
 
     /// The replicas of new partitions of `topic`, each with its leader first. With too few brokers they are fewer than
@@ -178,6 +191,7 @@ impl Placer {
             is_at_limit: load.is_at_limit(),
             is_full: !load.has_room(vacancy.bytes),
             in_rack: vacancy.racks.iter().filter(|rack| Some(**rack) == load.rack).count(),
+            lacks_rack: self.prefers_racks && load.rack.is_none(),
             is_nearly_full: self.is_nearly_full(load, vacancy.bytes),
             of_topic: if leads { of_topic.leaders } else { of_topic.replicas },
             leaders: if leads { load.count.leaders } else { 0 },

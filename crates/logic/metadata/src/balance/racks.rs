@@ -38,7 +38,7 @@ fn step(draft: &Draft<'_>, at: usize, racks: &BTreeSet<usize>) -> Option<(Broker
         let takers = draft
             .placer
             .open()
-            .filter(|to| to.rack.is_some_and(is_better) && draft.admits(at, from, to));
+            .filter(|to| to.rack.is_some_and(is_better) && draft.fits(at, from, to));
         let to = takers.min_by_key(|to| draft.placer.rank(to, &vacancy))?;
         Some((
             (Reverse(shared), vacancy.leads, Reverse(from.count.replicas)),

@@ -35,6 +35,7 @@ impl MetadataImage {
             }),
             is_new: false,
             disk: None,
+            volume_rooms: Vec::new(),
             replicas_max: self.replicas_max(id, file),
         }
     }

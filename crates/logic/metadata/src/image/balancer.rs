@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 use types::{BrokerId, PartitionIndex, TimestampMs, TopicId, TopicIdPartition};
 
 use super::{MetadataImage, broker_ids, numbers};
-use crate::proto::{BalancerState, MetadataRecord, MoveNote, MoveReason, PartitionChange};
+use crate::proto::{BalancerState, MetadataRecord, MoveNote, MoveReason, PartitionChange, PinPartition};
 use crate::record::{ReplayError, partition_from, uuid_bytes};
 
 /// The last reassignment that the balancer has started for a partition.
@@ -28,6 +28,8 @@ pub struct BalancerMove {
     pub is_running: bool,
     /// The throttle in the controller's file. A dynamic value overrides it.
     pub bytes_per_second: u64,
+    /// The size of one replica at its start. Zero below level 4.
+    pub replica_bytes: u64,
 }
 
 impl BalancerMove {
@@ -50,6 +52,16 @@ impl BalancerMove {
             is_resting: self.is_resting,
             is_running: self.is_running,
             bytes_per_second: self.bytes_per_second,
+            replica_bytes: self.replica_bytes,
+        })
+    }
+}
+
+impl PinPartition {
+    pub(crate) fn record(id: TopicIdPartition) -> MetadataRecord {
+        MetadataRecord::from(Self {
+            topic_id: uuid_bytes(id.topic_id.0),
+            index: id.partition.0,
         })
     }
 }
@@ -65,13 +77,15 @@ pub(super) struct BalancerImage {
     pub(super) state: BalancerState,
     running: Moves,
     ended: Moves,
+    pub(super) pinned: OrdSet<TopicIdPartition>,
 }
 
 impl BalancerImage {
     pub(super) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
         let state = (self.state != BalancerState::default()).then(|| self.state.clone().into());
         let moves = self.running.iter().chain(&self.ended);
-        moves.map(|(id, moved)| moved.to_record(*id)).chain(state)
+        let pins = self.pinned.iter().copied().map(PinPartition::record);
+        moves.map(|(id, moved)| moved.to_record(*id)).chain(pins).chain(state)
     }
 
     pub(super) fn on_partition_change(&mut self, change: &PartitionChange) {
@@ -93,6 +107,9 @@ impl BalancerImage {
         let [first, last] = [0, i32::MAX]
             .map(PartitionIndex)
             .map(|partition| TopicIdPartition { topic_id, partition });
+        for id in Vec::from_iter(self.pinned.range(first..=last).copied()) {
+            self.pinned.remove(&id);
+        }
         for moves in [&mut self.running, &mut self.ended] {
             for id in Vec::from_iter(moves.range(first..=last).map(|(id, _)| *id)) {
                 moves.remove(&id);
@@ -122,6 +139,16 @@ impl MetadataImage {
     /// The reassignments that the balancer has started.
     pub fn running_moves(&self) -> impl Iterator<Item = (TopicIdPartition, &BalancerMove)> {
         self.balancer.running.iter().map(|(id, moved)| (*id, &**moved))
+    }
+
+    /// Whether the partition stays as an operator has placed it.
+    #[must_use]
+    pub fn is_pinned(&self, id: TopicIdPartition) -> bool {
+        self.balancer.pinned.contains(&id)
+    }
+
+    pub(crate) fn pinned_count(&self) -> usize {
+        self.balancer.pinned.len()
     }
 
     /// Whether the image has moves that needn't be remembered any more.
@@ -158,6 +185,13 @@ impl MetadataImage {
         &self.balancer.state
     }
 
+    pub(super) fn apply_pin(&mut self, pin: &PinPartition) -> Result<(), ReplayError> {
+        let id = partition_from(&pin.topic_id, pin.index)?;
+        self.partition(id).ok_or(ReplayError::UnknownPartition(id))?;
+        self.balancer.pinned.insert(id);
+        Ok(())
+    }
+
     pub(super) fn apply_move_note(&mut self, note: &MoveNote) -> Result<(), ReplayError> {
         let id = partition_from(&note.topic_id, note.index)?;
         self.partition(id).ok_or(ReplayError::UnknownPartition(id))?;
@@ -170,6 +204,7 @@ impl MetadataImage {
             is_resting: note.is_resting,
             is_running: note.is_running,
             bytes_per_second: note.bytes_per_second,
+            replica_bytes: note.replica_bytes,
         };
         let BalancerImage { running, ended, .. } = &mut self.balancer;
         let (own, other) = if note.is_running {

@@ -78,6 +78,11 @@ impl MetadataImage {
             Record::MirrorTopic(record) => self.apply_mirror_topic(record),
             Record::MirrorAcl(record) => self.mirrors.add_acl(record),
             Record::MoveNote(record) => self.apply_move_note(record),
+            Record::PinPartition(record) => self.apply_pin(record),
+            Record::UnpinPartitions(_) => {
+                self.balancer.pinned.clear();
+                Ok(())
+            }
             Record::ForgetMoves(record) => {
                 self.balancer.forget_moves(types::TimestampMs(record.started_ms));
                 Ok(())

@@ -46,4 +46,6 @@ record_of!(
     BalancerState,
     MoveNote,
     ForgetMoves,
+    PinPartition,
+    UnpinPartitions,
 );

@@ -31,7 +31,7 @@ pub(super) struct Watch {
     pub(super) moves: u64,
     /// The most large replicas that a broker has copied at a time.
     pub(super) most_large_moves: usize,
-    /// Partitions that have had an optional move. The balancer may leave them alone for a day.
+    /// Partitions that have had an optional move, or an operator's. The balancer may leave them alone.
     pub(super) moved: BTreeSet<TopicIdPartition>,
     /// Brokers that a move has given a replica, or whose filling was cancelled.
     pub(super) served: BTreeSet<BrokerId>,
@@ -71,6 +71,7 @@ impl Watch {
     }
 
     pub(super) fn expect_operator(&mut self, id: TopicIdPartition, target: &[NodeId]) {
+        self.moved.insert(id);
         self.by_hand
             .insert((id, target.iter().copied().map(BrokerId).collect()));
     }
@@ -136,7 +137,8 @@ impl Watch {
         }
         self.moved.insert(change.id);
         let returns = self.left.get(&change.id).is_some_and(|left| left.contains(&added));
-        change.ensure(!returns, "BAL-2", "a replica moves back")?;
+        let gains_rack = self.shape.racks_of(&to) > self.shape.racks_of(&origin(change.new));
+        change.ensure(!returns || gains_rack, "BAL-2", "a replica moves back")?;
         self.left.entry(change.id).or_default().extend(&change.new.removing);
         let keeps_racks = self.shape.racks_of(&to) >= self.shape.racks_of(&origin(change.new));
         change.ensure(keeps_racks, "BAL-4", "a move gives up a rack")?;

@@ -1,10 +1,11 @@
 //! The jobs, with the words that the commands and the console share.
 
+use metadata::balance::Disk;
 use metadata::proto::{BalanceAction, BalanceCall};
 use wire::messages::DescribeClusterRequest;
 
 use super::client::request_for;
-use super::status::BalanceStatus;
+use super::status::{BalanceStatus, BrokerBalance};
 use crate::mirrors::counted;
 
 /// How many replicas without a place are named.
@@ -144,7 +145,28 @@ impl Job {
 
     /// What the operator might not expect.
     pub fn warning(self, plan: &BalanceStatus) -> Option<String> {
+        let has_racks = plan.brokers.iter().any(|broker| broker.rack.is_some());
+        let rackless = plan
+            .brokers
+            .iter()
+            .filter(|it| has_racks && it.rack.is_none() && it.replicas_after > it.replicas);
+        let mut all = Vec::from_iter(self.own_warning(plan));
+        all.extend(rackless.map(|it| {
+            format!(
+                "Broker {} has no `broker.rack`, so replicas may end up in one rack.",
+                it.id
+            )
+        }));
+        all.extend(plan.brokers.iter().filter_map(filling_disk));
+        (!all.is_empty()).then(|| all.join(" "))
+    }
+
+    fn own_warning(self, plan: &BalanceStatus) -> Option<String> {
         match self {
+            Self::Balance if plan.pinned_total > 0 => Some(format!(
+                "From now on, the balancer may also move {} that an operator has placed.",
+                counted(plan.pinned_total, "partition")
+            )),
             Self::Maintenance(id) => {
                 let other = plan.brokers.iter().find(|it| it.id != id && it.is_in_maintenance())?.id;
                 Some(format!(
@@ -157,6 +179,17 @@ impl Job {
             _ => None,
         }
     }
+}
+
+fn filling_disk(broker: &BrokerBalance) -> Option<String> {
+    let (total, added) = (
+        broker.disk_total_bytes?,
+        broker.bytes_after.saturating_sub(broker.bytes),
+    );
+    let free = broker.disk_free_bytes?.saturating_sub(added);
+    let percent = total.saturating_sub(free).saturating_mul(100).checked_div(total)?;
+    (added > 0 && Disk { total, free }.is_nearly_full())
+        .then(|| format!("The disks of broker {} will be {percent} % full.", broker.id))
 }
 
 #[cfg(test)]
@@ -212,5 +245,23 @@ mod tests {
             [1, 2].map(|id| Job::Maintenance(id).warning(&plan).is_some()),
             [false, true]
         );
+    }
+
+    #[test]
+    fn a_plan_that_fills_a_disk_brings_a_warning() {
+        let warning = |bytes_after| {
+            let broker = BrokerBalance {
+                bytes_after,
+                disk_free_bytes: Some(9_000),
+                disk_total_bytes: Some(10_000),
+                ..BrokerBalance::default()
+            };
+            Job::Balance.warning(&BalanceStatus {
+                brokers: vec![broker],
+                ..BalanceStatus::default()
+            })
+        };
+        assert_eq!(warning(7_000), None);
+        assert_eq!(warning(8_000).unwrap(), "The disks of broker 0 will be 90 % full.");
     }
 }

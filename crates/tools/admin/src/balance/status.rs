@@ -29,6 +29,8 @@ pub struct BalanceStatus {
     pub stuck: Vec<StuckReplica>,
     /// The number of such replicas.
     pub stuck_total: u64,
+    /// The number of partitions that stay as an operator has placed them.
+    pub pinned_total: u64,
     /// An estimate of the bytes that all moves still copy.
     pub bytes_left: u64,
     /// An estimate of the time that they take.
@@ -67,6 +69,8 @@ pub struct BrokerBalance {
     pub bytes_after: u64,
     /// The free space of its disks, if it has reported them.
     pub disk_free_bytes: Option<u64>,
+    /// Their size.
+    pub disk_total_bytes: Option<u64>,
 }
 
 /// A running or planned move.
@@ -107,9 +111,10 @@ impl BalanceStatus {
         self.brokers.iter().find(|broker| broker.id == id)
     }
 
-    /// A plan with the brokers' present loads. In the controller's plan, the job's elections have happened already.
+    /// A plan with the brokers' present loads and pins. In the controller's plan, the job's elections have happened already.
     #[must_use]
     pub fn starting_from(mut self, now: &Self) -> Self {
+        self.pinned_total = now.pinned_total;
         for broker in &mut self.brokers {
             if let Some(now) = now.broker(broker.id) {
                 (broker.replicas, broker.leaders, broker.bytes) = (now.replicas, now.leaders, now.bytes);
@@ -194,6 +199,7 @@ impl From<proto::BalanceStatus> for BalanceStatus {
             planned_total: status.planned_total,
             stuck: stuck.collect(),
             stuck_total: status.stuck_total,
+            pinned_total: status.pinned_total,
             bytes_left: status.bytes_left,
             seconds_left: status.seconds_left,
             waits_for: status.waits_for,
@@ -217,6 +223,7 @@ impl From<proto::BrokerBalance> for BrokerBalance {
             leaders_after: broker.leaders_after,
             bytes_after: broker.bytes_after,
             disk_free_bytes: (broker.disk_total_bytes > 0).then_some(broker.disk_free_bytes),
+            disk_total_bytes: (broker.disk_total_bytes > 0).then_some(broker.disk_total_bytes),
         }
     }
 }

@@ -9,6 +9,7 @@ use super::certificates::care_for_certificates;
 use super::clocks::care_for_clocks;
 use super::damaged_records::damaged_records;
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
+use super::placement::care_for_placement;
 use super::set_aside::care_for_set_aside;
 use super::stuck_replicas::stuck_replicas;
 use crate::balance::BrokerBalance;
@@ -54,6 +55,12 @@ pub enum CareKind {
     LogDirOffline,
     /// A log directory has no free space.
     LogDirFull,
+    /// A log directory has little free space.
+    LogDirNearlyFull,
+    /// A broker has no rack, and others have one.
+    RackMissing,
+    /// Partitions have several replicas in one rack, and none in another.
+    RackShared,
     /// A broker has set logs aside.
     LogSetAside,
     /// A replica has damaged records.
@@ -116,6 +123,7 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
     }
     care.extend(advisor.under_replicated());
     care.extend(advisor.stuck_drain());
+    care.extend(care_for_placement(cluster, bootstrap));
     care
 }
 
@@ -391,7 +399,7 @@ fn replacement(id: i32) -> String {
 }
 
 /// Formats the number of partitions, with the names of the first few.
-fn named(partitions: &[String]) -> String {
+pub(super) fn named(partitions: &[String]) -> String {
     let shown: Vec<&str> = partitions.iter().take(NAMED).map(String::as_str).collect();
     let more = if partitions.len() > NAMED { ", …" } else { "" };
     let noun = if partitions.len() == 1 {

@@ -150,6 +150,9 @@ pub struct PartitionHealth {
     /// For each broker, the highest replication factor among its partitions.
     #[serde(skip)]
     pub highest_factors: BTreeMap<i32, usize>,
+    /// Partitions with several replicas in one rack and none in another, by the racks that they use.
+    #[serde(skip)]
+    pub shared_racks: BTreeMap<BTreeSet<String>, Vec<String>>,
     /// The names of all topics.
     #[serde(skip)]
     pub topic_names: BTreeSet<String>,
@@ -230,6 +233,7 @@ impl ClusterDescription {
             BTreeMap::new()
         });
         self.partitions = PartitionHealth::of(&topics, &min_isr, &moving);
+        self.add_shared_racks(&topics, &moving);
         Ok(())
     }
 

@@ -21,6 +21,28 @@ fn topic(partitions: &[(Option<i32>, &[i32], &[i32])]) -> TopicDescription {
 }
 
 #[test]
+fn a_shared_rack_needs_care_only_if_another_one_is_unused() {
+    let problems = |racks: &str| {
+        let nodes = (1..).zip(racks.chars()).map(|(id, rack)| NodeDescription {
+            id,
+            rack: (rack != '-').then(|| rack.to_string()),
+            fenced: Some(false),
+            ..NodeDescription::default()
+        });
+        let mut cluster = ClusterDescription {
+            nodes: nodes.collect(),
+            ..ClusterDescription::default()
+        };
+        let topics = [topic(&[(Some(1), &[1, 2, 3], &[]), (Some(1), &[1, 2, 4], &[])])];
+        cluster.add_shared_racks(&topics, &BTreeMap::new());
+        String::from_iter(needs_care(&cluster, "h").into_iter().map(|care| care.problem))
+    };
+    assert_eq!(["----", "aaaa", "abab", "abcd"].map(problems), [""; 4]);
+    assert!(problems("abca").starts_with("1 partition (t-1) with several replicas in one rack"));
+    assert!(problems("abc-").starts_with("broker 4 has no rack"));
+}
+
+#[test]
 fn partitions_are_listed_under_their_faults() {
     let topics = [topic(&[
         (Some(1), &[1, 2, 3], &[1, 2, 3]),

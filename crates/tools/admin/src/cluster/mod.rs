@@ -9,6 +9,7 @@ mod description;
 mod failed_mirrors;
 mod findings;
 mod left_behind;
+mod placement;
 mod safe_to_stop;
 mod set_aside;
 mod stuck_replicas;

@@ -255,7 +255,10 @@ fn refuse_stuck_partitions(broker: i32, plan: &DrainPlan, moved: usize) -> Resul
                 name(place)
             )
         }
-        Stuck::NoRoom { bytes } => format!("{} has {bytes} bytes, more than any other broker has free", name(place)),
+        Stuck::NoRoom { bytes } => format!(
+            "{} has {bytes} bytes, more than any other broker can spare",
+            name(place)
+        ),
     });
     let mut lines: Vec<String> = named.take(NAMED).map(|line| format!("  {line}")).collect();
     let more = plan.stuck.len().saturating_sub(NAMED);

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use admin::balance::{describe_request, status_in};
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::duration::{deadline_in, parse_duration};
 use admin::groups::TopicPartition;
-use admin::output::{Output, join_ids, table};
+use admin::output::{Output, join_ids, note, table};
 use admin::partitions::{
     Moves, PlannedReplicas, Reassignment, alter_reassignments, as_targets, carry_out, list_reassignments, parse_move,
     parse_place, read_plan_file,
@@ -116,6 +117,7 @@ impl ReassignArgs {
             })
             .collect();
         self.output.write(&results, |results| render(results))?;
+        self.note_balancer_work().await;
         let errors: Vec<&str> = results.iter().filter_map(|one| one.error.as_deref()).collect();
         ensure!(errors.is_empty(), errors.join("\n"));
         if !self.no_wait && !moved.remaining.is_empty() {
@@ -125,6 +127,26 @@ impl ReassignArgs {
             );
         }
         Ok(())
+    }
+
+    /// Names the balancer's jobs that go on. Without a balancer, or the permission to see it, there is nothing to say.
+    async fn note_balancer_work(&self) {
+        let response = self.connection.call(&describe_request()).await;
+        let Ok(status) = response.and_then(|response| status_in(&response)) else {
+            return;
+        };
+        let draining = status.brokers.iter().filter(|it| it.is_draining() && it.replicas > 0);
+        let draining = Vec::from_iter(draining.map(|broker| broker.id));
+        for id in &draining {
+            note(&format!(
+                "note: the drain of broker {id} goes on, and moves all its replicas. `klamm cluster resume {id}` ends it"
+            ));
+        }
+        if draining.is_empty() && self.cancel.as_ref().is_some_and(Vec::is_empty) && status.moves_total() > 0 {
+            note(
+                "note: the balancer starts further moves. See `klamm cluster describe` and `klamm cluster balance --cancel`",
+            );
+        }
     }
 
     async fn cancel_moves(&self, brokers: &mut Brokers, places: &[TopicPartition]) -> Result<()> {
@@ -149,6 +171,7 @@ impl ReassignArgs {
             [] => "no move was cancelled".to_owned(),
             taken => format!("cancelled the moves of {}", taken.join(", ")),
         })?;
+        self.note_balancer_work().await;
         let errors: Vec<String> = refused.values().map(ToString::to_string).collect();
         ensure!(errors.is_empty(), errors.join("\n"));
         Ok(())

@@ -18,6 +18,7 @@ pub(super) fn describe(snapshot: &Snapshot) -> ClusterDescription {
         partitions: PartitionHealth::of(snapshot.topics(), min_isrs, moves),
         ..ClusterDescription::default()
     };
+    description.add_shared_racks(snapshot.topics(), moves);
     if let Some(Ok(quorum)) = snapshot.quorum() {
         description.add_quorum(quorum.clone());
     } else if snapshot.control.as_ref().is_some_and(|control| control.is_leaderless) {

@@ -1,7 +1,6 @@
 //! `start`, and the look ahead that tells whether it will work.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use metadata::proto::change_mirror_request::Change;
 use metadata::proto::mirror_call::Call;
@@ -183,14 +182,14 @@ async fn measure(
     }
 }
 
-/// The free space of this broker. Directories whose volumes have the same size and free space count once.
+/// The free space of this broker.
 pub(super) async fn own_room(broker: &BrokerContext) -> MirrorReply {
-    let logs = Arc::clone(broker.replicas.logs());
-    let volumes =
-        move || BTreeSet::from_iter((0..logs.directory_count()).filter_map(|directory| logs.volume(directory)));
-    let volumes = broker.replicas.pool().run(volumes).await.unwrap_or_default();
+    let volumes = broker.replicas.volumes().await;
     MirrorReply {
-        usable_bytes: volumes.iter().map(|(_, free)| *free).reduce(u64::saturating_add),
+        usable_bytes: volumes
+            .iter()
+            .map(|volume| volume.disk.free)
+            .reduce(u64::saturating_add),
         ..done()
     }
 }

@@ -469,6 +469,10 @@ impl FileSystem for MemoryFileSystem {
         }))
     }
 
+    fn device(&self, _path: &Path) -> io::Result<u64> {
+        Ok(0)
+    }
+
     fn total_bytes(&self, _path: &Path) -> io::Result<u64> {
         Ok(self.state.lock().capacity_bytes.unwrap_or(u64::MAX / 2))
     }

@@ -148,6 +148,59 @@ fn a_follower_moves_to_a_rack_without_a_replica() {
 }
 
 #[test]
+fn a_broker_without_a_rack_gets_only_what_no_rack_can_take() {
+    let mut world = World::of("abcc");
+    world.create(18, 3, GB);
+    world.add_brokers("-", true);
+    world.settle(Goals::All, 4);
+    world.create(18, 3, GB);
+    world.drain(3, None);
+    world.settle(Goals::All, 4);
+    assert_eq!(world.replicas(), [36, 36, 36, 0, 0]);
+    world.drain(2, None);
+    world.settle(Goals::Drains, 4);
+    assert_eq!(world.replicas(), [36, 36, 0, 0, 36]);
+}
+
+#[test]
+fn a_corrected_rack_is_mended_on_the_same_day() {
+    let mut world = World::of("abc");
+    world.create(18, 3, GB);
+    world.add_brokers("d", true);
+    world.settle(Goals::NewBrokers, 4);
+    world.broker(3).rack = Some("a".to_owned());
+    world.settle(Goals::All, 4);
+    assert!(
+        world
+            .layout
+            .partitions
+            .iter()
+            .all(|slot| world.racks(&slot.replicas) == 3)
+    );
+}
+
+#[test]
+fn a_drain_keeps_a_margin_and_splits_no_replica_over_volumes() {
+    for (free, rooms, stuck) in [
+        (45, vec![], 0),
+        (42, vec![], 1),
+        (55, vec![35, 15], 1),
+        (55, vec![25, 25], 0),
+    ] {
+        let mut world = World::of("--");
+        world.assign(2, &[0], 20 * GB);
+        world.drain(0, None);
+        world.broker(1).disk = disk(free);
+        world.broker(1).volume_rooms = rooms.iter().map(|room| room * GB).collect();
+        assert_eq!(
+            plan(&world.layout, Goals::Drains).stuck.len(),
+            stuck,
+            "{free} {rooms:?}"
+        );
+    }
+}
+
+#[test]
 fn a_full_disk_weighs_more_than_the_counts() {
     let mut world = World::of("--");
     world.create(20, 1, 3 * GB);

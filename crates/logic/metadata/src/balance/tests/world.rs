@@ -178,9 +178,12 @@ impl World {
                 "the taker is open",
                 broker.is_alive && broker.accepts_replicas && broker.leaving.is_none(),
             );
-            holds("no return", is_drain || !slot.left.contains(id));
+            holds(
+                "no return",
+                is_drain || one.reason == MoveReason::Racks || !slot.left.contains(id),
+            );
             holds("only to new brokers", is_drain || goals == Goals::All || broker.is_new);
-            holds("room", broker.disk.is_none_or(|disk| disk.free >= slot.bytes));
+            holds("room", broker.disk.is_none_or(|disk| disk.room() >= slot.bytes));
             holds(
                 "the limit",
                 broker.replicas_max == usize::MAX || self.replicas()[id.0 as usize] < broker.replicas_max,

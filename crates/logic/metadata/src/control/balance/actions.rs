@@ -11,7 +11,9 @@ use crate::control::brokers::service::elections;
 use crate::control::{ApiError, ControlDefaults, Decision};
 use crate::image::{ConfigResource, MetadataImage, config_record};
 use crate::levels::Level;
-use crate::proto::{BalanceAction, BalanceCall, BalanceStatus, BalancerState, MetadataRecord, NewBroker};
+use crate::proto::{
+    BalanceAction, BalanceCall, BalanceStatus, BalancerState, MetadataRecord, NewBroker, UnpinPartitions,
+};
 
 impl BalanceCall {
     /// Whether the call changes nothing, and needs only the permission to describe the cluster.
@@ -121,7 +123,11 @@ fn records(
             (BROKER_MODE, Some(BrokerMode::Drain.as_str())),
         ]),
         BalanceAction::Resume => resume(image, id, defaults)?,
-        BalanceAction::Balance => Vec::from_iter(change_state(image, |state| state.is_requested = true)),
+        BalanceAction::Balance => {
+            let unpin = (image.pinned_count() > 0).then(|| UnpinPartitions {}.into());
+            let state = change_state(image, |state| state.is_requested = true);
+            state.into_iter().chain(unpin).collect()
+        }
         BalanceAction::Cancel => {
             let state = change_state(image, |state| {
                 state.is_requested = false;

@@ -27,15 +27,19 @@ pub fn report_load(
 #[derive(Debug)]
 struct Load {
     disk: Option<Disk>,
+    volume_rooms: Vec<u64>,
     sizes: BTreeMap<TopicIdPartition, u64>,
     /// The mean size of the replicas that the report doesn't name.
     other_bytes: u64,
 }
 
 impl Load {
-    fn free_percent(&self) -> Option<u64> {
-        self.disk
-            .and_then(|disk| disk.free.saturating_mul(100).checked_div(disk.total))
+    /// The free space and the rooms, in percent of the whole size.
+    fn free_percent(&self) -> Option<Vec<u64>> {
+        let disk = self.disk?;
+        let all = self.volume_rooms.iter().chain([&disk.free]);
+        all.map(|bytes| bytes.saturating_mul(100).checked_div(disk.total))
+            .collect()
     }
 }
 
@@ -58,6 +62,7 @@ impl Loads {
         let (total, free) = (report.disk_total_bytes, report.disk_free_bytes);
         let new = Arc::new(Load {
             disk: (total > 0).then_some(Disk { total, free }),
+            volume_rooms: report.volume_rooms.clone(),
             other_bytes: other_bytes.checked_div(others).unwrap_or(0),
             sizes,
         });
@@ -83,6 +88,13 @@ impl Loads {
             .iter()
             .filter_map(|(id, load)| Some((*id, load.disk?)))
             .collect()
+    }
+
+    pub(super) fn volume_rooms(&self, broker: BrokerId) -> Vec<u64> {
+        self.brokers
+            .get(&broker)
+            .map(|load| load.volume_rooms.clone())
+            .unwrap_or_default()
     }
 
     pub(super) fn has(&self, broker: BrokerId) -> bool {

@@ -67,6 +67,14 @@ impl<'a> Outlook<'a> {
         transfers.collect()
     }
 
+    /// What keeps a planned move from starting. A new controller has no reports yet, and its plan knows no disk.
+    pub(super) fn start_hindrance(&self, transfer: &Transfer<'_>) -> Option<Wait> {
+        let Situation { image, loads, .. } = self.situation;
+        let targets = transfer.copies.iter().map(|(broker, _)| *broker);
+        let mut needed = targets.chain(transfer.partition.leader.filter(|_| transfer.bytes.is_none()));
+        hindrance(image, transfer.id, &transfer.to).or_else(|| needed.find(|id| !loads.has(*id)).map(Wait::Report))
+    }
+
     fn add(&mut self, topic: u32, id: TopicIdPartition, partition: &'a PartitionRegistration) {
         let Situation { image, loads, now, .. } = self.situation;
         let replicas = difference(&partition.replicas, &partition.removing);
@@ -88,6 +96,7 @@ impl<'a> Outlook<'a> {
             bytes: loads.bytes(id, partition).unwrap_or(0),
             is_tiered: partition.tier.as_ref().is_some_and(|mark| mark.has_remote()),
             is_moving: partition.is_reassigning(),
+            is_pinned: image.is_pinned(id),
             is_resting: last.is_some_and(|moved| moved.is_resting),
             left: last.map(|moved| difference(&moved.left, &replicas)).unwrap_or_default(),
             replicas,
@@ -100,6 +109,10 @@ impl<'a> Outlook<'a> {
         }
         for (broker, bytes) in &transfer.copies {
             self.change_free(*broker, |free| free.saturating_sub(*bytes));
+            self.layout
+                .brokers
+                .entry(*broker)
+                .and_modify(|slot| slot.take_room(*bytes));
         }
         for broker in &transfer.partition.removing {
             self.change_free(*broker, |free| free.saturating_add(transfer.bytes.unwrap_or(0)));

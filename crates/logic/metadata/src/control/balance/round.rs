@@ -4,7 +4,7 @@ use types::TopicIdPartition;
 
 use super::Situation;
 use super::cancel::{FENCED_TARGET_MS, cancel};
-use super::outlook::{Outlook, Transfer, hindrance};
+use super::outlook::{Outlook, Transfer};
 use super::slots::Slots;
 use super::status::LISTED_MAX;
 use super::step::{is_drained, is_optional};
@@ -122,13 +122,14 @@ impl Outlook<'_> {
             slots.take(transfer);
         }
         let orders = planned.iter().filter_map(|transfer| {
-            if !slots.has_room(transfer) || hindrance(self.situation.image, transfer.id, &transfer.to).is_some() {
+            if !slots.has_room(transfer) || self.start_hindrance(transfer).is_some() {
                 return None;
             }
             slots.take(transfer);
             Some(MoveOrder {
                 replicas: numbers(&transfer.to),
                 reason: transfer.reason.into(),
+                replica_bytes: transfer.bytes.unwrap_or(0),
                 ..order(transfer.id, transfer.partition)
             })
         });

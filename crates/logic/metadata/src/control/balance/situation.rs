@@ -55,11 +55,16 @@ impl Situation<'_> {
     }
 
     pub(super) fn can_fill(&self, id: BrokerId) -> bool {
-        self.image.is_active(id) && self.image.accepts_replicas(id)
+        self.image.is_active(id) && self.image.accepts_replicas(id) && !self.lacks_rack(id)
     }
 
     pub(super) fn is_dead_for(&self, id: BrokerId, ms: i64) -> bool {
         self.dead_ms.get(&id).is_some_and(|dead| *dead >= ms)
+    }
+
+    pub(super) fn lacks_rack(&self, id: BrokerId) -> bool {
+        let mut staying = self.image.brokers().filter(|other| !self.is_leaving(other.id));
+        self.image.broker(id).is_some_and(|broker| broker.rack.is_none()) && staying.any(|other| other.rack.is_some())
     }
 
     pub(super) fn is_leaving(&self, id: BrokerId) -> bool {
@@ -104,6 +109,7 @@ impl Situation<'_> {
         let slot = |id| {
             let mut slot = image.broker_slot(id, &self.defaults.balance);
             slot.disk = disks.get(&id).copied();
+            slot.volume_rooms = self.loads.volume_rooms(id);
             slot.is_new = image.new_brokers().any(|(new, _)| new == id);
             if self.is_given_up(id) {
                 slot.leaving = Some(Leaving {

@@ -49,6 +49,7 @@ impl Outlook<'_> {
                 .filter_map(|one| self.describe_stuck(one))
                 .collect(),
             stuck_total: stuck.len() as u64,
+            pinned_total: self.situation.image.pinned_count() as u64,
             bytes_left: all().map(bytes_left).fold(0, u64::saturating_add),
             seconds_left: busiest_bytes(all()).div_ceil(bytes_per_second.max(1)),
             waits_for: self.waits(planned).iter().map(Wait::to_string).collect(),
@@ -57,8 +58,10 @@ impl Outlook<'_> {
 
     fn waits(&self, planned: &[Transfer<'_>]) -> BTreeSet<Wait> {
         let image = self.situation.image;
-        let all = self.running.iter().chain(planned);
-        let mut waits = BTreeSet::from_iter(all.filter_map(|one| hindrance(image, one.id, &one.to)));
+        let mut waits = BTreeSet::from_iter(self.running.iter().filter_map(|one| hindrance(image, one.id, &one.to)));
+        waits.extend(planned.iter().filter_map(|one| self.start_hindrance(one)));
+        let new = image.new_brokers().map(|(id, _)| id);
+        waits.extend(new.filter(|id| self.situation.lacks_rack(*id)).map(Wait::Rack));
         if image.is_balance_requested() || planned.iter().any(|one| is_optional(one.reason)) {
             waits.extend(&self.obstacles);
         }

@@ -8,6 +8,7 @@ use crate::balance::settings::BrokerMode;
 use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder, difference};
 use crate::control::{ControlContext, Decision, unregister_broker};
 use crate::image::{BalancerMove, MetadataImage, PartitionRegistration, broker_ids};
+use crate::levels::Level;
 use crate::proto::{
     BalancerStep, BalancerStepResponse, DrainedBroker, ForgetMoves, MetadataRecord, MoveOrder, MoveReason,
     UnregisterBrokerRequest,
@@ -79,6 +80,7 @@ fn start(image: &MetadataImage, order: &MoveOrder, context: &ControlContext<'_>)
         difference(&partition.replicas, &to),
     );
     let is_possible = !partition.is_reassigning()
+        && (!image.is_pinned(id) || !is_optional(order.reason()))
         && hindrance(image, id, &to).is_none()
         && adding.iter().all(|broker| image.accepts_replicas(*broker));
     if !is_possible || !still_holds(image, order.reason(), partition, &removing) {
@@ -103,6 +105,11 @@ fn start(image: &MetadataImage, order: &MoveOrder, context: &ControlContext<'_>)
         is_resting: is_optional(order.reason()) || last.is_some_and(|moved| moved.is_resting),
         is_running: true,
         bytes_per_second: context.defaults.balance.bytes_per_second,
+        replica_bytes: if image.level() >= Level::HOSTS {
+            order.replica_bytes
+        } else {
+            0
+        },
     };
     #[cfg(feature = "bugs")]
     let removing = if bugs::is_planted(bugs::Bug::BalanceDropsReplicaEarly) {

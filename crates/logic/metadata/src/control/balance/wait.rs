@@ -23,6 +23,8 @@ pub(super) enum Wait {
     Broker(BrokerId),
     #[display("a full or failed disk of broker {_0}")]
     Disk(BrokerId),
+    #[display("broker {_0} to restart with a broker.rack, as other brokers have one")]
+    Rack(BrokerId),
     #[display("broker {_0} to stop, so that it can be removed")]
     Stop(BrokerId),
 }

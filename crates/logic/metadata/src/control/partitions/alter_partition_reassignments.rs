@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 use types::{PartitionIndex, TopicIdPartition};
 
+use crate::control::balance::pin_reassigned;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder, difference};
 use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
@@ -72,7 +73,7 @@ pub fn alter_partition_reassignments(
             error_code: error.map_or(0, |error| error.code().code().into()),
             error_message: error.map(ToString::to_string).unwrap_or_default(),
         });
-        records.extend(decided.ok().flatten());
+        records.extend(decided.into_iter().flatten());
     }
     Decision {
         records,
@@ -86,7 +87,7 @@ fn reassign(
     keep_replication_factor: bool,
     budget: &mut Budget,
     context: &ControlContext<'_>,
-) -> Result<Option<MetadataRecord>, ReassignmentError> {
+) -> Result<Vec<MetadataRecord>, ReassignmentError> {
     let topic = image.topic(&item.name).ok_or(ReassignmentError::UnknownPartition)?;
     let id = TopicIdPartition {
         topic_id: topic.id,
@@ -98,7 +99,9 @@ fn reassign(
     let (replicas, adding, removing) = match &item.replicas {
         None if !partition.is_reassigning() => return Err(ReassignmentError::NotInProgress),
         None => {
-            let original = difference(&partition.replicas, &partition.adding);
+            // The balancer's note has the order from before its move.
+            let noted = image.running_move(id).map(|moved| moved.from.clone());
+            let original = noted.unwrap_or_else(|| difference(&partition.replicas, &partition.adding));
             (original, Vec::new(), Vec::new())
         }
         Some(target) => {
@@ -130,7 +133,9 @@ fn reassign(
     let added = difference(&replicas, &partition.replicas);
     check_accepted(image, &added)?;
     budget.take_replicas(image, &[added], context.defaults)?;
-    Ok(builder.replicas(replicas, adding, removing).build())
+    let pin = pin_reassigned(image, id, item.replicas.as_ref().map(|target| target.ids.len()));
+    let change = builder.replicas(replicas, adding, removing).build();
+    Ok(pin.into_iter().chain(change).collect())
 }
 
 /// Whether `replicas` has no replica that could be elected. Candidates come from the first non-empty set of ISR, ELR

@@ -163,13 +163,14 @@ fn step_of(record: &Record) -> Option<Step> {
         | Record::Partition(_)
         | Record::TierMark(_) => None,
         // These end with the lost cluster (RESTORE-3).
-        Record::RegisterBroker(_) | Record::HistoryMark(_) | Record::MoveNote(_) => None,
+        Record::RegisterBroker(_) | Record::HistoryMark(_) | Record::MoveNote(_) | Record::PinPartition(_) => None,
         // No snapshot has these.
         Record::UnregisterBroker(_)
         | Record::BrokerChange(_)
         | Record::PartitionChange(_)
         | Record::RemoveTopic(_)
         | Record::ForgetMoves(_)
+        | Record::UnpinPartitions(_)
         | Record::SetTopicAside(_)
         | Record::RemoveAccessControlEntry(_)
         | Record::RemoveUserScramCredential(_)

@@ -76,9 +76,9 @@ fn a_drained_broker_is_filled_again_on_the_same_day() {
 fn small_partitions_move_by_hundreds_once_their_size_is_known() {
     let mut test = Balanced::new(2, SMALL_MOVES_MAX + 1, &[1]);
     test.act(Drain, 1);
-    for (bytes, starts) in [(None, 4), (Some(1_000), SMALL_MOVES_MAX)] {
+    for (bytes, starts) in [(None, 0), (Some(1_000), SMALL_MOVES_MAX)] {
         test.replica_bytes = bytes;
-        assert_eq!(test.round().step.unwrap().starts.len(), starts);
+        assert_eq!(test.round().step.unwrap_or_default().starts.len(), starts);
     }
     assert_eq!(test.status().planned.len(), 100);
 }
@@ -278,6 +278,8 @@ fn obstacles_hold_back_optional_moves_but_no_drain() {
         assert_eq!(test.round().step, None, "{words}");
         assert!(test.status().waits_for[0].contains(words));
         test.act(Drain, 2);
+        // A drain needs the sizes, too.
+        test.replica_bytes = Some(100_000_000);
         let starts = test.round().step.unwrap().starts;
         assert!(
             starts

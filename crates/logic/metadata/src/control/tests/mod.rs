@@ -1,6 +1,7 @@
 //! Tests of the controller's decisions, on a cluster whose invariants are checked after every record.
 
 mod balancer;
+mod balancer_choices;
 mod balancer_cluster;
 mod big;
 mod brokers;

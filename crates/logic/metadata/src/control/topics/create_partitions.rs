@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use types::{BrokerId, PartitionIndex};
 
+use crate::control::balance::pin_created;
 use crate::control::partitions::partition_change::difference;
 use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas, partition_records};
 use crate::control::topics::coordinator_topics::is_coordinator_topic;
@@ -155,7 +156,10 @@ fn grow(
     } else {
         manual(image, item, added, factor)?
     };
-    let records = partition_records(image, topic.id, present, assignments.clone())?;
+    let mut records = partition_records(image, topic.id, present, assignments.clone())?;
+    if !item.assignments.is_empty() {
+        records.extend(pin_created(image, topic.id, present..item.count));
+    }
     budget.take(image, &assignments, context.defaults)?;
     context.charge(image, added)?;
     Ok(records)

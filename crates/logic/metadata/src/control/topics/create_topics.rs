@@ -6,6 +6,7 @@ use thiserror::Error;
 use types::{BrokerId, TopicName};
 
 use crate::balance::Spread;
+use crate::control::balance::pin_created;
 use crate::control::configs::tiered_topics;
 use crate::control::topics::assignment::{AssignmentError, check_accepted, check_replicas, partition_records};
 use crate::control::topics::coordinator_topics::keep_state;
@@ -204,6 +205,9 @@ fn create(
     );
     records.extend(partition_records(image, topic_id, 0, assignments)?);
     earlier.names.push(item.name.clone());
+    if !item.assignments.is_empty() {
+        records.extend(pin_created(image, topic_id, 0..partitions));
+    }
     earlier.collision_names.insert(item.name.replace('.', "_"));
     let response = CreateTopicResult {
         name: item.name.clone(),

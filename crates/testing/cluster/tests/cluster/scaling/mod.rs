@@ -1,5 +1,6 @@
 //! Clusters that grow and shrink under load, a large one, and one that runs for long.
 
+mod disks;
 mod grow_and_shrink;
 mod long_run;
 mod spread;

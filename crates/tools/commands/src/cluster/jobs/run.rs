@@ -65,7 +65,7 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
     };
     let (done, status) = if *dry_run {
         (false, plan)
-    } else if job == Job::Balance && plan.moves_total() == 0 && plan.waits_for.is_empty() {
+    } else if job == Job::Balance && plan.moves_total() == 0 && plan.pinned_total == 0 && plan.waits_for.is_empty() {
         (
             true,
             BalanceStatus {

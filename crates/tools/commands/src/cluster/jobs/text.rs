@@ -105,6 +105,12 @@ pub(crate) fn status_lines(status: &BalanceStatus) -> Vec<String> {
         .iter()
         .filter_map(|it| Some(format!("  broker {} is {}", it.id, it.restriction()?)));
     lines.extend(modes);
+    if status.pinned_total > 0 {
+        let count = counted(status.pinned_total, "partition");
+        lines.push(format!(
+            "  leaves {count} as an operator has chosen, until `klamm cluster balance`"
+        ));
+    }
     for one in status.running.iter().take(STATUS_MOVES) {
         let (from, to, left) = (join_ids(&one.from), join_ids(&one.to), bytes_text(one.bytes_left));
         lines.push(format!(

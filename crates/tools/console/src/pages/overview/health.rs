@@ -143,6 +143,9 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::CertificateExpires
         | CareKind::ReplicaStuck
         | CareKind::DrainStuck
+        | CareKind::LogDirNearlyFull
+        | CareKind::RackMissing
+        | CareKind::RackShared
         | CareKind::MirrorFailed
         | CareKind::BucketFails
         | CareKind::RestorePointLate
