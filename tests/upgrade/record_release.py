@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Records the data and the interface of a release: record_release.py BINARY SOURCES FOLDER. Needs confluent-kafka and faketime.
 
-clean.tar.gz and killed.tar.gz hold the data directory of one node, and answers.json: commands with the lines that the
+clean.tar.gz and killed.tar.gz hold the data directory and the bucket of one node, and answers.json: commands with the lines that the
 release printed for them. interface.txt lists commands, options, API versions, metrics and settings.
 The tests in crates/testing/cluster/tests/cluster/releases read them. The files of a release never change.
 """
@@ -30,6 +30,7 @@ CONFIGS = {
     "--broker 1": "message.max.bytes=700000",
     "--broker-defaults": "log.retention.bytes=9000000000",
     "--group modern": "consumer.session.timeout.ms=50000",
+    "--group workers": "share.auto.offset.reset=earliest",
     "--client-metrics watch": "interval.ms=70000",
     "--client shop": "producer_byte_rate=100000",
     "--user ada": "request_percentage=50",
@@ -39,6 +40,8 @@ CONFIGS = {
 # The help texts don't list these spellings and subcommands.
 UNLISTED = """\
 alias produce --acks=-1
+alias consume --tail 1
+alias consume --from-timestamp 1
 alias config describe topics
 alias config describe brokers
 alias config describe groups
@@ -70,18 +73,22 @@ def clock_in_the_future() -> dict[str, str]:
 
 
 class Node:
-    def __init__(self, folder):
+    def __init__(self, folder: Path, founder: "Node | None" = None) -> None:
+        """Starts node 1, or broker 2 of the founder's cluster."""
         sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
         self.address, controller, self.http = (f"127.0.0.1:{each.getsockname()[1]}" for each in sockets)
         for each in sockets:
             each.close()
         self.folder = folder
+        self.voter: str = founder.voter if founder else controller
+        bucket = (founder or self).folder / "bucket"
+        bucket.mkdir(exist_ok=True)
         (folder / "server.properties").write_text(f"""\
-node.id=1
-process.roles=broker,controller
-listeners=PLAINTEXT://{self.address},CONTROLLER://{controller}
+node.id={2 if founder else 1}
+process.roles={"broker" if founder else "broker,controller"}
+listeners=PLAINTEXT://{self.address}{"" if founder else ",CONTROLLER://" + controller}
 controller.listener.names=CONTROLLER
-controller.quorum.voters=1@{controller}
+controller.quorum.voters=1@{self.voter}
 klamm.http.listener={self.http}
 log.dirs=data
 log.cleaner.backoff.ms=100
@@ -93,6 +100,12 @@ group.initial.rebalance.delay.ms=0
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
 transaction.state.log.num.partitions=2
+share.coordinator.state.topic.num.partitions=2
+klamm.bucket.url=file://{bucket}
+klamm.bucket.copy=true
+klamm.balance.new.broker.delay.ms=3600000
+remote.log.manager.task.interval.ms=500
+log.retention.check.interval.ms=500
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
 """)
@@ -151,6 +164,47 @@ def fill_security(node: Node) -> list[str]:
     return ["kafka-configs --describe --user grace", "kafka-acls --list"]
 
 
+def fill_queue(node: Node) -> list[str]:
+    """A share group accepts, rejects and releases a record. Returns the commands that show them."""
+    node.run("kafka-topics --create --topic jobs --config retention.ms=-1")
+    for value, outcome in [("done", "accept"), ("broken", "reject"), ("open", "release")]:
+        node.run(f"produce jobs {value}")
+        assert node.run(f"consume jobs --share -g workers -n 1 --acknowledge {outcome}") == [value]
+    return [read("jobs")]
+
+
+def fill_tier(node: Node, configs: str) -> list[str]:
+    """Writes records of which the oldest are only in the bucket. Returns the commands that show them."""
+    tiered = "--config remote.storage.enable=true --config retention.ms=-1 --config local.retention.bytes=1"
+    node.run(f"kafka-topics --create --topic history {configs} {tiered} --config file.delete.delay.ms=0")
+    node.produce("history", 0, "none", [(f"key-{n}", f"old-{n}." * 10) for n in range(24)])
+    wait_until(lambda: not any(node.folder.glob(f"data/history-0/{0:020}.log*")))
+    assert len(node.run(read("history"))) == 24
+    return [read("history")]
+
+
+def fill_balancer(node: Node) -> list[str]:
+    """Adds, drains and removes a broker. Returns the commands that show the records that have moved."""
+    (node.folder / "second").mkdir()
+    second = Node(node.folder / "second", node)
+    try:
+        wait_until(lambda: second.get("readyz") is not None)
+        node.run("kafka-topics --create --topic moved --replica-assignment 2 --config retention.ms=-1")
+        node.run("produce moved one two")
+        node.run("cluster drain 2 --remove --yes")
+    finally:
+        second.process.terminate()
+        second.process.wait()
+    wait_until(lambda: len(node.run("kafka-cluster list-endpoints --include-fenced-brokers")) == 2)
+    return [read("moved")]
+
+
+def wait_for_point(node: Node) -> None:
+    """Waits for two restore points, because the first may have begun before the last write."""
+    before = set(node.folder.glob("bucket/**/points/*"))
+    wait_until(lambda: len(set(node.folder.glob("bucket/**/points/*")) - before) >= 2)
+
+
 def fill(node):
     """Writes the data. Returns the commands that show it."""
     common = f"--config internal.segment.bytes=1024 --config message.timestamp.after.max.ms={FOREVER}"
@@ -182,6 +236,9 @@ def fill(node):
     return [
         *fill_transactions(node),
         *fill_security(node),
+        *fill_queue(node),
+        *fill_tier(node, common),
+        *fill_balancer(node),
         read("events"),
         read("table"),
         "kafka-cluster cluster-id",
@@ -239,12 +296,13 @@ def record(name, stop, folder):
         assert all(answers.values()), answers
         (folder / "answers.json").write_text(json.dumps(answers, indent=1))
         (FOLDER / "interface.txt").write_text("\n".join(interface(node)) + "\n")
+        wait_for_point(node)
     finally:
         node.process.send_signal(stop)
         status = node.process.wait()
     assert status == (0 if stop == signal.SIGTERM else -stop)
     options = ["--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner"]
-    subprocess.check_call(["tar", *options, "-czf", FOLDER / f"{name}.tar.gz", "answers.json", "data"], cwd=folder)
+    subprocess.check_call(["tar", *options, "-czf", FOLDER / f"{name}.tar.gz", "answers.json", "data", "bucket"], cwd=folder)
 
 
 FOLDER.mkdir(exist_ok=True)

@@ -40,6 +40,41 @@ fn data_of_release_0_2_is_whole_after_a_kill() {
 }
 
 #[test]
+fn data_of_release_0_3_is_whole_after_a_clean_stop() {
+    check_level_3(&upgrade(with_acls(), "0.3/clean.tar.gz"));
+}
+
+#[test]
+fn data_of_release_0_3_is_whole_after_a_kill() {
+    check_level_3(&upgrade(with_acls(), "0.3/killed.tar.gz"));
+}
+
+#[test]
+fn a_blank_node_restores_the_bucket_of_release_0_3() {
+    let (mut cluster, mut answers) = unpack(
+        with_acls().property("klamm.bucket.restore", "latest"),
+        "0.3/killed.tar.gz",
+    );
+    cluster.nodes()[0].wipe().unwrap();
+    // A restore drops transactional ids, users, and the configs of single brokers.
+    answers.retain(|command, _| command.starts_with("consume") || command.contains("groups"));
+    start(&mut cluster, &answers);
+    for (command, expected) in &answers {
+        // The bucket keeps the values that compaction has replaced on the disk.
+        let mut lines = run(&cluster, command);
+        lines.retain(|line| !line.ends_with(r#""topic":"table","value":"outdated"}"#));
+        assert_eq!(&lines, expected, "{command}");
+    }
+    check_level_3(&cluster);
+}
+
+/// The share group gets the one record that it hasn't acknowledged, and the balancer keeps its default.
+fn check_level_3(cluster: &Cluster) {
+    assert_eq!(run(cluster, "consume jobs --share -g workers -n 1"), ["open"]);
+    assert_eq!(cluster.describe().unwrap()["balance"]["policy"], "new-brokers");
+}
+
+#[test]
 fn share_groups_store_nothing_until_the_upgrade_is_finished() {
     let (mut cluster, answers) = unpack(with_acls(), "0.2/clean.tar.gz");
     start(&mut cluster, &answers);
@@ -125,7 +160,7 @@ fn with_acls() -> ClusterBuilder {
         .property("super.users", "User:ANONYMOUS")
 }
 
-fn upgrade(builder: ClusterBuilder, archive: &str) {
+fn upgrade(builder: ClusterBuilder, archive: &str) -> Cluster {
     let (mut cluster, mut answers) = unpack(builder, archive);
     start(&mut cluster, &answers);
     repeat_last_batch(&cluster);
@@ -142,6 +177,7 @@ fn upgrade(builder: ClusterBuilder, archive: &str) {
     repeat_last_batch(&cluster);
     compare(&cluster, &answers);
     write_on(&cluster, "after", EVENTS_END + 1);
+    cluster
 }
 
 fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answers) {
@@ -161,6 +197,12 @@ fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answers) {
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
+    if let Ok(bucket) = folder.join("bucket").canonicalize() {
+        let node = &cluster.nodes()[0];
+        node.set_property("klamm.bucket.url", &format!("file://{}", bucket.display()))
+            .unwrap();
+        node.set_property("klamm.bucket.copy", "true").unwrap();
+    }
     // Change the stored boot id, so that the node detects a reboot even on the machine that wrote the archive.
     let incarnation = folder.join("data/klamm.incarnation");
     if let Ok(text) = fs::read_to_string(&incarnation) {
