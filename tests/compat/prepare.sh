@@ -18,6 +18,7 @@ apache_kafka() { BROKER_VERSION=$CLIENTS_VERSION with_maven bash "$here/../chaos
 
 for part in "$@"; do
   case $part in
+    dead-machine) step clients python/run.sh ;;
     old) step clients kcat-old.sh ;;
     python | go | node | rust) step clients "$part/run.sh" ;;
     java) for version in "$CLIENTS_VERSION" "${share_versions[@]}" "${old_versions[@]}"; do step jars clients "$version"; done ;;

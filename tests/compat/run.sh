@@ -16,6 +16,7 @@
 # * log-dirs  replicas move between log directories, on a cluster of their own
 # * security  the clients and tools with TLS, SASL and ACLs, on a cluster of their own; Apache Kafka starts with the same files
 # * dev       the client settings that `klamm dev --secure` prints, with Java, kcat, confluent-kafka and franz-go
+#   dead-machine  confluent-kafka with TLS leaves a frozen node, on a cluster of its own
 #
 # KLAMM_BIN      the binary (default: the dev build)
 # KLAMM_TIMES    a file that gets a line `SECONDS NAME` for each check
@@ -38,7 +39,7 @@ refuse() { echo "$1" >&2 && exit 2; }
 
 # Lanes run at the same time, because most parts mostly wait. The parts of a lane run one after the other, on one cluster. Some checks of
 # side-by-side list the topics and groups of the parts before it. The last lane starts when all others have ended.
-lanes=('kcat old python java tools side-by-side' 'streams connect go node rust' 'security log-dirs dev' dump)
+lanes=('kcat old python java tools side-by-side' 'streams connect go node rust' 'security log-dirs dev dead-machine' dump)
 only_prepare=false asked=()
 for argument in "$@"; do
   case $TOOLS_MODE/$argument in

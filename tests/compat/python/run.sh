@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # confluent-kafka in the current version and in one that is older than Kafka 4, kafka-python, and aiokafka. Needs BOOTSTRAP and WORK.
 # With the argument `secured`, it runs the cases of security/cases.py. With `printed`, it runs printed.py for security/dev.sh.
+# With `dead-machine`, it runs the clients of dead_machine.sh.
 # With `prepare`, it only installs the clients. QUICK leaves out the old version.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -26,6 +27,10 @@ if [ "${1:-}" = prepare ]; then
 fi
 if [ "${1:-}" = printed ]; then
   clients venv requirements.txt printed.py
+  exit
+fi
+if [ "${1:-}" = dead-machine ]; then
+  clients venv requirements.txt dead_machine.py
   exit
 fi
 if [ "${1:-}" = secured ]; then

@@ -23,7 +23,7 @@ use types::{BootId, BrokerEpoch, Clock, ClusterId, ProducerId};
 use wire::Dialer;
 
 use crate::apis::ApiState;
-use crate::clients::{ClientQuotas, ClientTelemetry};
+use crate::clients::{ClientQuotas, ClientTelemetry, Departures};
 use crate::context::{BrokerContext, NewUuid};
 use crate::coordinator::{GroupCoordinator, ShareGroups};
 use crate::dead_letters::DeadLetters;
@@ -195,6 +195,7 @@ impl Broker {
             Arc::clone(&share_leaders),
         );
         let mirrors = Mirrors::new(&environment);
+        let departures = Departures::new(&environment, &shared, &metrics);
         let listeners: Vec<Arc<dyn ImageListener>> = vec![
             Arc::clone(&groups) as _,
             Arc::clone(&transaction_calls) as _,
@@ -202,6 +203,7 @@ impl Broker {
             Arc::clone(&share_state) as _,
             Arc::clone(&share_partitions) as _,
             Arc::clone(&mirrors) as _,
+            Arc::clone(&departures) as _,
         ];
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
         let tier = Tier::new(&environment, &publisher, &controllers, &metrics.bucket);
@@ -250,6 +252,7 @@ impl Broker {
             apis: ApiState::new(&config.network),
             quotas: ClientQuotas::new(config.quotas),
             telemetry,
+            departures,
             groups,
             transaction_calls,
             share_partitions,

@@ -18,7 +18,7 @@ use types::Uuid;
 use wire::RequestHeader;
 
 use crate::apis::ApiState;
-use crate::clients::{ClientQuotas, ClientTelemetry, QuotaClient};
+use crate::clients::{ClientQuotas, ClientTelemetry, Departures, KnownDepartures, QuotaClient};
 use crate::coordinator::{GroupCoordinator, ShareGroups};
 use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
@@ -74,6 +74,8 @@ pub struct BrokerContext {
     pub quotas: ClientQuotas,
     /// The metrics that clients push (KIP-714).
     pub telemetry: Arc<ClientTelemetry>,
+    /// The brokers that clients must leave.
+    pub(crate) departures: Arc<Departures>,
     /// The source of random ids, for example for group members.
     pub new_uuid: Arc<dyn NewUuid>,
 }
@@ -140,6 +142,8 @@ pub struct ClientConnection {
     pub(crate) pending_append: tokio::sync::Mutex<()>,
     /// Whether a stranded leader has refused a batch since the connection's last Metadata request (STALL-1).
     pub(crate) is_sent_away: AtomicBool,
+    /// The departures of brokers that need no further notice on this connection (DEPART-3).
+    pub(crate) known_departures: KnownDepartures,
 }
 
 /// A client's software (KIP-511).
@@ -167,6 +171,7 @@ impl ClientConnection {
             muted_until: Mutex::default(),
             pending_append: tokio::sync::Mutex::default(),
             is_sent_away: AtomicBool::new(false),
+            known_departures: KnownDepartures::default(),
         }
     }
 

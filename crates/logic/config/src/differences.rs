@@ -104,6 +104,7 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.console.insecure",
     "klamm.console.listener",
     "klamm.console.write",
+    "klamm.dead.broker.redirect",
     "klamm.empty.log.dirs.enable",
     "klamm.http.listener",
     "klamm.log.scrub.bytes.per.second",

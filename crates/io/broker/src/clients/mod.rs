@@ -1,7 +1,9 @@
-//! Per-client state: quota usage, and the metrics that clients push (KIP-714).
+//! Per-client state: quota usage, the metrics that clients push (KIP-714), and the brokers that clients must leave.
 
 mod client_quotas;
 mod client_telemetry;
+mod departures;
 
 pub(crate) use client_quotas::{Charge, ClientQuotas, QuotaClient, QuotaKind};
 pub use client_telemetry::ClientTelemetry;
+pub(crate) use departures::{Departure, Departures, KnownDepartures, Notice};

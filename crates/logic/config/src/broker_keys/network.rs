@@ -60,6 +60,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The address of the console in the browser, as host:port or https://host:port. By default, or with an empty value, there is none. Kafka doesn't have this key.";
     "klamm.console.write": Boolean = "false", Any; ReadOnly Acts;
         "Whether the console offers changes. The user's ACLs still apply. Kafka doesn't have this key.";
+    "klamm.dead.broker.redirect": Boolean = "false", Any; ReadOnly Acts;
+        "Whether one Produce response gives this broker's address for a dead machine, so that librdkafka's producers leave it within seconds. Kafka doesn't have this key.";
     "klamm.empty.log.dirs.enable": Boolean = "true", Any; ReadOnly Acts;
         "Whether a log directory without meta.properties may be used. With false the node doesn't start, as in Kafka, because the disk may not be mounted. Kafka doesn't have this key.";
     "klamm.http.listener": String = null, Any; ReadOnly Acts;

@@ -64,6 +64,8 @@ pub struct NetworkConfig {
     pub connections_max_idle: Duration,
     /// The maximum size of a fetch response, in bytes.
     pub fetch_max_bytes: u32,
+    /// `klamm.dead.broker.redirect`.
+    pub redirects_dead_brokers: bool,
     /// The number of cached incremental fetch sessions.
     pub fetch_session_slots: u32,
     /// The maximum size of a client's PushTelemetry payload, in bytes. At least 1.
@@ -425,6 +427,7 @@ fn read_network(reader: &Reader<'_>) -> NetworkConfig {
             _ => reader.milliseconds("connections.max.idle.ms"),
         },
         fetch_max_bytes: reader.size("fetch.max.bytes").unwrap_or(1024),
+        redirects_dead_brokers: reader.boolean("klamm.dead.broker.redirect"),
         fetch_session_slots: reader
             .size("max.incremental.fetch.session.cache.slots")
             .unwrap_or_default(),

@@ -37,6 +37,17 @@ impl NamedLeaders {
         Some((leader, registration.leader_epoch))
     }
 
+    /// Gives the address of the named leader `to` for the `departed` brokers too.
+    pub(crate) fn redirect(&mut self, departed: &[BrokerId], to: BrokerId) {
+        for &node_id in departed {
+            if let Some(endpoint) = self.endpoints.get(&to).cloned() {
+                self.endpoints
+                    .entry(node_id)
+                    .or_insert(FetchNodeEndpoint { node_id, ..endpoint });
+            }
+        }
+    }
+
     /// The addresses of the leaders, one per broker.
     pub(crate) fn endpoints(self) -> impl Iterator<Item = FetchNodeEndpoint> {
         self.endpoints.into_values()

@@ -18,13 +18,13 @@ use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicName};
 use wire::messages::FetchRequest;
 use wire::{FetchPartition, FetchResponse};
 
-use super::fetch_response;
 use super::fetch_session_cache::{FetchTarget, NO_SESSION, PartitionRequest, SessionRequest};
 use super::list_offsets::known_epoch;
+use super::{departure_notice, fetch_response};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, timeout, topic_name};
-use crate::clients::{Charge, QuotaKind};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::clients::{Charge, Notice, QuotaKind};
+use crate::context::{ApiRequest, BrokerContext, ClientConnection};
 use crate::tier::{LogReadError, awaits_download};
 
 /// From this version on, requests identify topics by id (KIP-516).
@@ -79,6 +79,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let reader = Reader {
         broker: &broker,
+        client: &request.client,
         access,
         limits,
         claims_replica,
@@ -103,6 +104,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         }
     }
     count_by_topic(&broker, &image, &answers);
+    let notice = departure_notice::in_fetch(&broker, &request.client, &mut answers);
     let mut new_id = || session_id(&broker);
     let session_id = broker
         .apis
@@ -110,7 +112,14 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .finish(context, &mut answers, &mut new_id, Instant::now());
     let bytes: usize = answers.iter().map(|(_, answer)| answer.records_bytes()).sum();
     broker.metrics.fetched_bytes.inc_by(bytes as u64);
-    let mut response = fetch_response::response(&image, &request.client.listener, version, session_id, answers);
+    let mut response = fetch_response::response(
+        &image,
+        &request.client.listener,
+        version,
+        session_id,
+        answers,
+        notice.as_ref(),
+    );
     response.throttle_time_ms = throttle_time_ms;
     Ok(Some(response.encode(version, header.correlation_id)?))
 }
@@ -239,6 +248,7 @@ impl Round {
 /// Reads the records of the partitions in one Fetch request.
 struct Reader<'a> {
     broker: &'a BrokerContext,
+    client: &'a ClientConnection,
     access: RequestAccess<'a>,
     limits: Limits,
     /// Whether the client sent a replica id but lacks the CLUSTER_ACTION permission. If so, every partition is refused,
@@ -273,15 +283,16 @@ impl Reader<'_> {
             if self.is_enough(&round) {
                 return round.answers;
             }
-            let woken = async {
+            let reads_again = async {
                 tokio::select! {
-                    () = waiter.woken() => {}
+                    () = waiter.woken() => true,
                     // The `SessionLease` expires when the controller may have fenced this broker. The broker then stops
                     // serving follower reads, and the client returns to the leader.
-                    () = lease.over(), if follows => {}
+                    () = lease.over(), if follows => true,
+                    () = self.broker.departures.due(self.client, Notice::Fetch) => false,
                 }
             };
-            if timeout_at(arrived + self.max_wait(&round), woken).await.is_err() {
+            if timeout_at(arrived + self.max_wait(&round), reads_again).await != Ok(true) {
                 return round.answers;
             }
         }

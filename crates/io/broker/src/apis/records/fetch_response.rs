@@ -31,13 +31,14 @@ pub(crate) fn find_partition(topic: &TopicImage, target: &FetchTarget) -> Result
     })
 }
 
-/// Builds the response. Adjacent partitions of a topic share an entry.
+/// Builds the response. Adjacent partitions of a topic share an entry. The partition `unhinted` gets no current leader.
 pub(crate) fn response(
     image: &MetadataImage,
     listener: &str,
     version: i16,
     session_id: i32,
     answers: Vec<(FetchTarget, FetchPartition)>,
+    unhinted: Option<&FetchTarget>,
 ) -> FetchResponse {
     let mut leaders = NamedLeaders::default();
     let mut topics: Vec<FetchTopic> = Vec::new();
@@ -46,7 +47,7 @@ pub(crate) fn response(
             answer.error,
             ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch
         );
-        if version >= CURRENT_LEADER_SINCE && elsewhere {
+        if version >= CURRENT_LEADER_SINCE && elsewhere && unhinted != Some(&target) {
             let leader = find_topic(image, &target)
                 .and_then(|topic| find_partition(topic, &target))
                 .ok()

@@ -6,6 +6,7 @@
 pub(super) mod check_threads;
 pub(super) mod current_leader;
 pub(super) mod delete_records;
+mod departure_notice;
 pub(super) mod describe_producers;
 pub(super) mod fetch;
 mod fetch_response;

@@ -27,6 +27,7 @@ use wire::messages::{ProduceRequest, ProduceResponse, TopicName};
 
 use super::check_threads::{CheckQueue, making_way};
 use super::current_leader::NamedLeaders;
+use super::departure_notice;
 use super::produce_checks::{BatchCheck, Budget, Progress, REQUEST_DECOMPRESSED_BYTES_MAX};
 use super::produce_failure::Failure;
 use super::produce_in_transaction::{FirstBatch, enlist, has_several_producers, producer_of, protocol_of};
@@ -117,6 +118,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             part.commit(&broker.replicas, arrived..deadline).await;
         }
     }
+    let departed = if version >= CURRENT_LEADER_SINCE {
+        departure_notice::in_produce(
+            &broker,
+            &request.client,
+            topics.iter().flat_map(|topic| &topic.partitions),
+        )
+    } else {
+        Vec::new()
+    };
     let mut leaders = NamedLeaders::default();
     let image = broker.shared.image.load();
     let mut name_leader = |part: &ProducedPartition| {
@@ -125,8 +135,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             request.client.is_sent_away.store(true, Ordering::Relaxed);
             return None;
         }
+        // librdkafka reads the addresses only if the response also names a leader.
         part.id
-            .filter(|_| wrong && version >= CURRENT_LEADER_SINCE)
+            .filter(|_| (wrong && version >= CURRENT_LEADER_SINCE) || !departed.is_empty())
             .and_then(|id| leaders.name(&image, id, &request.client.listener))
     };
     let responses = topics.into_iter().map(|topic| {
@@ -145,6 +156,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let response = ProduceResponse::default()
         .with_throttle_time_ms(throttle())
         .with_responses(responses.collect());
+    leaders.redirect(&departed, broker.shared.local);
     let endpoints = leaders.endpoints().map(|endpoint| {
         NodeEndpoint::default()
             .with_node_id(endpoint.node_id.0.into())

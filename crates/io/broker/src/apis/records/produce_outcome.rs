@@ -109,7 +109,13 @@ impl ProducedPartition {
     }
 
     pub(super) fn answer(self, version: i16, leader: Option<(BrokerId, LeaderEpoch)>) -> PartitionProduceResponse {
-        let answer = PartitionProduceResponse::default().with_index(self.index.0);
+        let mut answer = PartitionProduceResponse::default().with_index(self.index.0);
+        if let Some((leader, epoch)) = leader {
+            let current = LeaderIdAndEpoch::default()
+                .with_leader_id(leader.0.into())
+                .with_leader_epoch(epoch.0);
+            answer = answer.with_current_leader(current);
+        }
         let failure = match self.outcome {
             Ok(place) => {
                 let answer = answer
@@ -139,12 +145,6 @@ impl ProducedPartition {
             answer = answer
                 .with_record_errors(at_fault.collect())
                 .with_error_message(Some(text(&failure.message)));
-        }
-        if let Some((leader, epoch)) = leader {
-            let current = LeaderIdAndEpoch::default()
-                .with_leader_id(leader.0.into())
-                .with_leader_epoch(epoch.0);
-            answer = answer.with_current_leader(current);
         }
         answer
     }

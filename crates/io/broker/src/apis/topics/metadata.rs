@@ -25,6 +25,7 @@ use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::controller_call::account_of;
 use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, topic_id, topic_name, wire_topic};
 use crate::apis::is_internal;
+use crate::clients::Departure;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, clients can request their authorized operations (KIP-430).
@@ -79,7 +80,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         access,
         with_operations: version >= OPERATIONS_SINCE && body.include_topic_authorized_operations,
     };
-    let brokers = view.brokers();
+    let departed = broker.departures.omitted(&image);
+    if wanted.as_ref().is_none_or(|topics| !topics.is_empty()) {
+        request.client.known_departures.on_metadata(&departed);
+    }
+    let brokers = view.brokers(&departed);
     let controller = view.controller(&brokers, broker.shared.local);
     let response = MetadataResponse::default()
         .with_brokers(brokers)
@@ -197,10 +202,11 @@ impl View<'_> {
 
     /// Lists the unfenced brokers, and those that were fenced in the last few seconds (PEER-2). If all are fenced, for
     /// example after a long network partition, it lists all of them. Given an empty list, librdkafka 2.12 would drop
-    /// its connections, and might never bootstrap again.
-    fn brokers(&self) -> Vec<MetadataResponseBroker> {
+    /// its connections, and might never bootstrap again. Departed brokers are left out (DEPART-2).
+    fn brokers(&self, departed: &[Departure]) -> Vec<MetadataResponseBroker> {
         let anybody_alive = self.image.brokers().any(|broker| !broker.fenced);
         let listed = self.image.brokers();
+        let listed = listed.filter(|broker| departed.iter().all(|gone| gone.broker != broker.id));
         let listed = listed.filter(|broker| !broker.fenced || !anybody_alive || self.peers.is_listed_still(broker.id));
         let answer = listed.filter_map(|broker| {
             let address = broker.listener(self.listener)?;

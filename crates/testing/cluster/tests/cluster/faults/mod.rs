@@ -1,6 +1,7 @@
 //! Nodes that stop or are killed, and disks that fail.
 
 mod damage;
+mod dead_machine;
 mod disk;
 mod groups;
 mod kills;
