@@ -19,7 +19,9 @@ use types::ErrorCode;
 
 use crate::beyond_codec::codec_version;
 use crate::decode_guard::check_response;
-use crate::{ApiKey, ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened, Pipe, varint};
+use crate::{
+    ApiKey, CUT_OFF_TAG, ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened, Pipe, varint,
+};
 
 /// The largest accepted response. Kafka's own clients have no limit. A Metadata response for a hundred thousand
 /// partitions takes 10 MB.
@@ -29,7 +31,7 @@ const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The client's software name in `ApiVersions`.
-const SOFTWARE_NAME: &str = "klamm";
+pub const SOFTWARE_NAME: &str = "klamm";
 
 /// The versions of an API that the broker supports, both ends included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +53,7 @@ pub struct Client {
     client_id: StrBytes,
     correlation_id: i32,
     ranges: Vec<ApiRange>,
+    is_cut_off: bool,
     /// Whether the connection is unusable. The flag is set during each call, and stays set if the call fails or is
     /// cancelled.
     broken: bool,
@@ -143,6 +146,7 @@ impl Client {
             client_id: StrBytes::from_string(client_id.to_owned()),
             correlation_id: 0,
             ranges: Vec::new(),
+            is_cut_off: false,
             broken: false,
         };
         client.ranges = client.api_versions(deadline).await?;
@@ -157,6 +161,21 @@ impl Client {
         // A broker sends nothing between calls.
         self.broken = self.broken || stream.poll_read(&mut context, &mut ReadBuf::new(&mut byte)).is_ready();
         !self.broken
+    }
+
+    /// Whether the broker had no active controller at the last `ApiVersions` exchange. Only Klamm reports this.
+    #[must_use]
+    pub fn is_cut_off(&self) -> bool {
+        self.is_cut_off
+    }
+
+    /// Repeats the `ApiVersions` exchange.
+    ///
+    /// # Errors
+    /// As [`Client::call`].
+    pub async fn greet_again(&mut self, timeout: Duration) -> Result<(), ClientError> {
+        self.ranges = self.api_versions(Deadline::after(timeout)).await?;
+        Ok(())
     }
 
     /// The APIs that the broker supports, in the order of its `ApiVersions` response.
@@ -250,8 +269,9 @@ impl Client {
         self.ranges_of(version, &mut body)
     }
 
-    fn ranges_of(&self, version: i16, body: &mut Bytes) -> Result<Vec<ApiRange>, ClientError> {
+    fn ranges_of(&mut self, version: i16, body: &mut Bytes) -> Result<Vec<ApiRange>, ClientError> {
         let response: ApiVersionsResponse = self.decode_response::<ApiVersionsRequest>(version, body)?;
+        self.is_cut_off = response.unknown_tagged_fields.contains_key(&CUT_OFF_TAG);
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => Ok(response
                 .api_keys

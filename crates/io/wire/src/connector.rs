@@ -11,6 +11,7 @@ use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use crate::any_address::connect_to_any;
 use crate::sasl_client::{SaslClient, offered_mechanisms};
 use crate::{FrameError, NotKafka};
 
@@ -175,7 +176,7 @@ impl Connector {
     /// # Errors
     /// See [`ConnectError`].
     pub async fn open(&self, address: &str, client_id: &str) -> Result<Opened, ConnectError> {
-        let tcp = TcpStream::connect(resolve(address).await?.as_slice()).await?;
+        let tcp = connect_to_any(&resolve(address).await?).await?;
         // Without TCP_NODELAY, a small request may wait for the acknowledgement of the previous one. A failure to set
         // the option is ignored, because it only adds latency.
         let _ = tcp.set_nodelay(true);

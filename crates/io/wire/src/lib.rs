@@ -13,6 +13,7 @@
 //! Only `broker/apis` and the operator's commands use the types of `kafka-protocol` outside this crate. They import
 //! them from [`messages`] and [`protocol`].
 
+mod any_address;
 mod api_versions;
 mod apis;
 mod beyond_codec;
@@ -40,7 +41,7 @@ pub use apis::{
     ApiKey, ServedApi, advertised_min_version, request_header_version, response_header_version, served_api, served_apis,
 };
 pub use beyond_codec::{TopicReference, expected_node, mark_cordoned, marker_transaction_version, topic_reference};
-pub use client::{ApiRange, Client};
+pub use client::{ApiRange, Client, SOFTWARE_NAME};
 pub use client_error::ClientError;
 pub use connector::{ConnectError, Connector, Opened};
 pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body};
@@ -52,8 +53,8 @@ pub use frame::{FrameError, FrameReader, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFA
 pub use kafka_protocol::protocol;
 pub use metadata_response::{encode_metadata_response, encode_metadata_topic};
 pub use own_tags::{
-    BALANCE_TAG, FAILED_LOGINS_TAG, FINDINGS_TAG, MIRROR_TAG, NODE_LOGIN_TAG, SET_ASIDE_TAG, SHARE_WINDOW_TAG,
-    SKIP_DAMAGE_TAG, UNREACHABLE_BROKER_TAG, VERSIONS_TAG,
+    BALANCE_TAG, CUT_OFF_TAG, FAILED_LOGINS_TAG, FINDINGS_TAG, MIRROR_TAG, NODE_LOGIN_TAG, SET_ASIDE_TAG,
+    SHARE_WINDOW_TAG, SKIP_DAMAGE_TAG, UNREACHABLE_BROKER_TAG, VERSIONS_TAG,
 };
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};
 pub use response::{EncodeError, ResponseFrame, encode_response};

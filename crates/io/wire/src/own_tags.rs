@@ -3,6 +3,10 @@
 /// Marks a broker in a DescribeCluster response if its inter-broker address refuses connections. The tag has no value.
 pub const UNREACHABLE_BROKER_TAG: i32 = 10_000;
 
+/// Marks an ApiVersions response to a client with [`crate::SOFTWARE_NAME`] if the broker has no working session with an
+/// active controller. The tag has no value.
+pub const CUT_OFF_TAG: i32 = 10_130;
+
 /// In a DescribeQuorum request, this tag asks for the Klamm release of each node. In the response, its value is a
 /// `ClusterVersions` message of `proto/controller.proto`.
 pub const VERSIONS_TAG: i32 = 10_001;

@@ -100,7 +100,7 @@ impl Supervisor {
         }
         let mut leaderless = 0;
         for server in servers {
-            let connection = self.connection.redirected(server, ANSWER_WITHIN);
+            let connection = self.connection.redirected(server, ANSWER_WITHIN).pinned();
             let (_, metadata) = self.runtime.block_on(Brokers::of(&connection)).ok()?;
             let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
             let leaders: Vec<i32> = partitions.map(|partition| partition.leader_id.0).collect();

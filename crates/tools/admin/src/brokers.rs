@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result};
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataRequest, MetadataResponse};
 use wire::protocol::Request;
-use wire::{ApiRange, Client, Connector};
+use wire::{ApiRange, Client, ClientError, Connector};
 
+use super::broker_choice::connect_to_any;
 use super::connection::{CLIENT_ID, Cluster, Connection, host_port};
 use super::error_advice::accepted;
 use super::message_fields::topic_name;
@@ -47,6 +48,13 @@ impl Brokers {
 
     /// Updates the list of brokers, and returns the Metadata response for `topics`. `None` means all topics.
     pub async fn refresh(&mut self, topics: Option<&[&str]>) -> Result<MetadataResponse> {
+        // The broker that answers may have been cut off since its connection was opened.
+        if let Some(client) = self.clients.values_mut().find(|client| !client.is_cut_off())
+            && let Err(error @ ClientError::Timeout { .. }) = client.greet_again(self.timeout).await
+        {
+            self.clients.retain(|_, client| client.is_usable());
+            return Err(error.into());
+        }
         let metadata = self.call_any(&metadata_request(topics)).await?;
         // Keep the known brokers if the response lists none. Otherwise no broker would be left to ask.
         if !metadata.brokers.is_empty() {
@@ -134,18 +142,17 @@ impl Brokers {
         Ok(self.client(broker).await?.version_of::<R>(i16::MAX))
     }
 
-    /// Returns the first broker that is already connected or accepts a connection. Only a failed connection attempt is
-    /// retried on the next broker. A failed request isn't retried, because it may have taken effect.
-    async fn first_reachable(&mut self) -> Result<i32> {
-        let connected = self.clients.keys().next().copied();
-        let mut failure = None;
-        for broker in connected.into_iter().chain(self.ids()) {
-            match self.client(broker).await {
-                Ok(_) => return Ok(broker),
-                Err(error) => failure = Some(error),
-            }
+    /// Returns a broker that is already connected or accepts a connection, if possible one that isn't cut off. Only a
+    /// failed connection attempt is retried on another broker. A failed request isn't, because it may have taken effect.
+    pub(crate) async fn first_reachable(&mut self) -> Result<i32> {
+        self.clients.retain(|_, client| client.is_usable());
+        if let Some((broker, _)) = self.clients.iter().find(|(_, client)| !client.is_cut_off()) {
+            return Ok(*broker);
         }
-        Err(failure.unwrap_or_else(|| anyhow!("the Metadata response lists no brokers")))
+        let brokers = self.addresses.clone().into_iter().collect();
+        let (broker, client) = connect_to_any(&self.connector, brokers, self.timeout).await?;
+        self.clients.insert(broker, client);
+        Ok(broker)
     }
 
     /// The connection to a broker. It is opened if there is none yet, if the broker has closed it, or if its last call

@@ -13,6 +13,7 @@ use wire::protocol::Request;
 use wire::{Client, ClientError, Connector};
 
 use super::bootstrap_servers::addresses;
+use super::broker_choice::leave_if_cut_off;
 use super::command_config::{self, CommandConfig};
 use super::error_advice::CONNECT_ADVICE;
 use super::relay::{self, LibrdkafkaClient, OnRefusal};
@@ -39,6 +40,8 @@ pub struct Connection {
     pub(crate) on_refusal: OnRefusal,
     /// Whether `--profile` or `KLAMM_PROFILE` names a profile.
     pub(crate) has_named_profile: bool,
+    /// Whether the command stays with a bootstrap server that is cut off from the active controller.
+    pub(crate) is_pinned: bool,
 }
 
 impl Connection {
@@ -50,6 +53,7 @@ impl Connection {
             command_config: None,
             on_refusal: OnRefusal::default(),
             has_named_profile: false,
+            is_pinned: false,
         }
     }
 
@@ -119,11 +123,19 @@ impl Connection {
         self.bootstrap_server.is_some() || std::env::var_os(BOOTSTRAP_VARIABLE).is_some() || self.has_named_profile
     }
 
-    /// A separate connection for each bootstrap server.
+    /// Asks only the bootstrap servers, even if they are cut off from the active controller.
+    pub fn pinned(self) -> Self {
+        Self {
+            is_pinned: true,
+            ..self
+        }
+    }
+
+    /// A separate, pinned connection for each bootstrap server.
     pub fn each(&self) -> Vec<Self> {
         let addresses = addresses(&self.bootstrap()).into_iter();
         addresses
-            .map(|address| self.redirected(address, self.timeout()))
+            .map(|address| self.redirected(address, self.timeout()).pinned())
             .collect()
     }
 
@@ -158,7 +170,7 @@ impl Connection {
     }
 
     /// Connects to all bootstrap servers at the same time and keeps the first that responds. So an unresponsive server
-    /// doesn't delay the command.
+    /// doesn't delay the command. If that server is cut off from the active controller, another broker replaces it.
     pub async fn connect(&self) -> Result<Cluster> {
         let addresses = addresses(&self.bootstrap());
         let timeout = self.timeout();
@@ -175,7 +187,11 @@ impl Connection {
                     // Cancel the other connection attempts now. One of them may hold the lock on the OAuth token, and
                     // couldn't release it while the caller blocks this runtime.
                     attempts.shutdown().await;
-                    return Ok(Cluster { client, timeout });
+                    let mut cluster = Cluster { client, timeout };
+                    if !self.is_pinned {
+                        Box::pin(leave_if_cut_off(self, &mut cluster)).await;
+                    }
+                    return Ok(cluster);
                 }
                 // As in Kafka's Java client, the first refused login or certificate ends the command.
                 Ok(Err(ClientError::Security(error))) if error.is_refusal() => bail!("{error}"),
@@ -236,6 +252,16 @@ impl Cluster {
     /// Sends one request. The caller checks the response for errors.
     pub async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response> {
         Ok(self.client.call(request, self.timeout).await?)
+    }
+
+    /// Whether the broker has reported that it has no active controller.
+    pub fn is_cut_off(&self) -> bool {
+        self.client.is_cut_off()
+    }
+
+    /// Updates [`Self::is_cut_off`], for a connection that stays open for long.
+    pub async fn greet_again(&mut self) -> Result<()> {
+        Ok(self.client.greet_again(self.timeout).await?)
     }
 
     /// Sends a request whose answer may take `extra` time beyond the timeout.

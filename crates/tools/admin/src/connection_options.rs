@@ -59,6 +59,7 @@ impl ConnectionOptions {
             command_config: self.command_config.clone(),
             on_refusal: OnRefusal::default(),
             has_named_profile,
+            is_pinned: false,
         };
         let Some((profiles, name)) = selected else {
             return Ok(connection);

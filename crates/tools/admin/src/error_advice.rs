@@ -102,9 +102,8 @@ fn advice(error: ErrorCode) -> Option<&'static str> {
              and see `klamm cluster describe` if the error persists"
         }
         ErrorCode::NotController => {
-            "the cluster has no active controller: retry, because an election takes about a second. \
-             If the error persists, start the controllers that don't answer. If a majority is lost for good, \
-             `klamm quorum recover` makes a survivor the only voter"
+            "the broker reaches no active controller: retry, because an election takes about a second. \
+             If the error persists, `klamm cluster describe` asks all brokers and shows the next step"
         }
         ErrorCode::TopicDeletionDisabled => "the brokers run with delete.topic.enable=false",
         ErrorCode::TopicAuthorizationFailed

@@ -1,6 +1,6 @@
 //! The admin client that all tools share. It sends admin requests to any Kafka cluster and prints the results.
 //!
-//! * `connection`, `brokers`, `error_advice`: connect through bootstrap servers, send requests, explain errors.
+//! * `connection`, `brokers`, `broker_choice`, `error_advice`: connect to brokers, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`, `quotas`,
 //!   `transactions`, `mirrors`, `balance`: requests by subject.
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
@@ -18,6 +18,7 @@
 pub mod acls;
 pub mod balance;
 mod bootstrap_servers;
+pub mod broker_choice;
 pub mod brokers;
 pub mod client_properties;
 pub mod clients;

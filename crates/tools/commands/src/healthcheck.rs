@@ -52,7 +52,7 @@ impl HealthcheckArgs {
         }
         if let Some(server) = self.bootstrap_server {
             let connection = Connection::to(server, timeout).with_command_config(self.command_config.as_deref())?;
-            runtime()?.block_on(Brokers::reach(&connection))?;
+            runtime()?.block_on(Brokers::reach(&connection.pinned()))?;
         }
         Ok(())
     }

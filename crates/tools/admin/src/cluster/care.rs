@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::bucket::care_for_bucket;
 use super::certificates::care_for_certificates;
 use super::clocks::care_for_clocks;
+use super::cut_off::{cut_off_broker, cut_off_voter, leaderless};
 use super::damaged_records::damaged_records;
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
 use super::placement::care_for_placement;
@@ -43,6 +44,8 @@ pub enum CareKind {
     QuorumLeaderless,
     /// A broker is fenced.
     BrokerDown,
+    /// A broker runs, but can't reach the active controller.
+    BrokerCutOff,
     /// Clients or other nodes can't connect to an unfenced broker.
     BrokerUnreachable,
     /// Other nodes refuse a node's login.
@@ -97,13 +100,7 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
     let advisor = Advisor { cluster, bootstrap };
     let mut care = advisor.refusing_partitions();
     if matches!(cluster.quorum, QuorumState::Leaderless) {
-        care.push(Care {
-            kind: CareKind::QuorumLeaderless,
-            problem: "the metadata quorum has no leader: no topic, configuration or leader can change".to_owned(),
-            next: "start the controllers that are down; if a majority is lost for good, run `klamm quorum recover --data DIR` \
-                   on a stopped survivor"
-                .to_owned(),
-        });
+        care.push(leaderless(&cluster.nodes));
     }
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.broker(node)));
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.failed_logins(node)));
@@ -213,7 +210,7 @@ impl Advisor<'_> {
             .cluster
             .nodes
             .iter()
-            .filter(|node| node.fenced == Some(false) && node.unreachable.is_none())
+            .filter(|node| node.cut_off || (node.fenced == Some(false) && node.unreachable.is_none()))
             .map(|node| node.id)
             .collect();
         let lagging = &self.cluster.partitions.lagging_nodes;
@@ -224,6 +221,9 @@ impl Advisor<'_> {
     fn broker(&self, node: &NodeDescription) -> Option<Care> {
         let id = node.id;
         let address = node.address.as_deref().unwrap_or("its address");
+        if node.cut_off && self.cluster.controller.is_some() {
+            return Some(cut_off_broker(id, self.cluster.controller));
+        }
         if node.fenced == Some(true) {
             return Some(Care {
                 kind: CareKind::BrokerDown,
@@ -337,7 +337,9 @@ impl Advisor<'_> {
         let mut care = Vec::new();
         for voter in voters {
             let (id, seen) = (voter.node, voter.as_voter());
-            if !seen.answers {
+            if !seen.answers && self.cluster.nodes.iter().any(|node| node.id == id && node.cut_off) {
+                care.push(cut_off_voter(id));
+            } else if !seen.answers {
                 care.push(Care {
                     kind: CareKind::VoterSilent,
                     problem: format!("voter {id} of the metadata quorum doesn't answer"),

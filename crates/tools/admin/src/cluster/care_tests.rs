@@ -210,6 +210,27 @@ fn an_even_number_of_voters_is_completed_by_a_controller_without_a_vote() {
 }
 
 #[test]
+fn a_cut_off_broker_is_not_called_down() {
+    let mut cluster = whole();
+    cluster.controller = Some(1);
+    (cluster.nodes[1].fenced, cluster.nodes[1].cut_off) = (Some(true), true);
+    assert_eq!(
+        only(&cluster).problem,
+        "broker 2 runs, but can't reach the active controller, node 1"
+    );
+}
+
+#[test]
+fn the_quorum_is_not_called_leaderless_while_a_broker_could_not_be_asked() {
+    let mut cluster = whole();
+    cluster.quorum = QuorumState::Leaderless;
+    cluster.nodes[1].unreachable = Some("no answer".to_owned());
+    let care = needs_care(&cluster, "h1:9092").remove(0);
+    assert!(care.problem.ends_with("broker 2 couldn't be asked"), "{care:?}");
+    assert!(care.next.starts_with("check node 2"), "{care:?}");
+}
+
+#[test]
 fn a_quorum_without_a_leader_is_a_problem_and_an_unknown_one_is_not() {
     let mut cluster = whole();
     cluster.quorum = QuorumState::Leaderless;

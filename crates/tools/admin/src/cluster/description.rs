@@ -18,13 +18,15 @@ use super::care::{Care, needs_care};
 use super::certificates::add_controller_certificates;
 use super::failed_mirrors::failed_mirrors;
 use super::findings::{failed_logins_in, report_in};
+use super::survey::Survey;
 use crate::balance::{BalanceStatus, NoBalancer, describe_request, status_in};
+use crate::broker_choice::patience;
 use crate::brokers::describe_cluster;
 use crate::connection::{CLIENT_ID, Cluster, Connection, host_port};
 use crate::error_advice::is_refused_with;
 use crate::groups::TopicPartition;
-use crate::partitions::{LogDir, Reassignment, all_log_dirs, log_dirs_of, reassignments_by_place};
-use crate::quorum::{QuorumDescription, QuorumReplica, describe_quorum};
+use crate::partitions::{LogDir, Reassignment, all_log_dirs, all_reassignments, log_dirs_of};
+use crate::quorum::{QuorumDescription, QuorumReplica};
 use crate::topics::{TopicDescription, describe_topics, min_isr_of};
 
 /// The first version of DescribeCluster that can include fenced brokers.
@@ -97,6 +99,8 @@ pub struct NodeDescription {
     pub unreachable: Option<String>,
     /// Whether the broker's inter-broker address refuses connections from the active controller.
     pub unreachable_for_brokers: bool,
+    /// Whether the broker answers this command, but reaches no active controller.
+    pub cut_off: bool,
     /// The broker's log directories. Empty if they are unknown.
     pub log_dirs: Vec<LogDirHealth>,
     /// The node's place in the metadata quorum.
@@ -195,8 +199,16 @@ impl ClusterDescription {
     /// Collects the description from the cluster.
     pub async fn ask(connection: &Connection) -> Result<Self> {
         let mut cluster = connection.connect().await?;
+        let (mut survey, quorum) = Survey::around(connection, &mut cluster).await?;
         let mut description = describe_brokers(&mut cluster).await?;
-        match describe_quorum(&mut cluster).await {
+        for node in &mut description.nodes {
+            node.cut_off = survey.cut_off.contains(&node.id);
+            node.unreachable = survey
+                .unreachable
+                .remove(&node.id)
+                .filter(|_| node.fenced == Some(false));
+        }
+        match quorum {
             Ok(quorum) => description.add_quorum(quorum),
             Err(error) => {
                 description.note("the state of the metadata quorum is unknown", &error);
@@ -205,12 +217,12 @@ impl ClusterDescription {
                 }
             }
         }
-        if let Err(error) = description.add_partitions(connection, &mut cluster).await {
+        if let Err(error) = description.add_partitions(&mut cluster).await {
             description.note("the state of the partitions is unknown", &error);
         }
         description.add_log_dirs(connection).await;
         add_controller_certificates(&mut cluster, &mut description.nodes).await;
-        description.add_balance(connection).await;
+        description.add_balance(&mut cluster).await;
         description.bucket = BucketHealth::of(&description.nodes);
         description.needs_care = needs_care(&description, &connection.bootstrap());
         let mirrors = failed_mirrors(&mut cluster, &connection.bootstrap()).await;
@@ -222,27 +234,28 @@ impl ClusterDescription {
         self.notes.push(format!("{what}: {error:#}"));
     }
 
-    async fn add_partitions(&mut self, connection: &Connection, cluster: &mut Cluster) -> Result<()> {
+    async fn add_partitions(&mut self, cluster: &mut Cluster) -> Result<()> {
         let topics = describe_topics(cluster, &[]).await?;
         let min_isr = min_isr_of(cluster, &topics).await.unwrap_or_else(|error| {
             self.note("partitions under their min ISR aren't known", &error);
             BTreeMap::new()
         });
-        let moving = reassignments_by_place(connection).await.unwrap_or_else(|error| {
+        let moving = all_reassignments(cluster).await.unwrap_or_else(|error| {
             self.note("reassignments aren't known", &error);
-            BTreeMap::new()
+            Vec::new()
         });
+        let moving = moving.into_iter().map(|one| (one.place(), one)).collect();
         self.partitions = PartitionHealth::of(&topics, &min_isr, &moving);
         self.add_shared_racks(&topics, &moving);
         Ok(())
     }
 
-    async fn add_balance(&mut self, connection: &Connection) {
+    async fn add_balance(&mut self, cluster: &mut Cluster) {
         // The same ACL and the same controller are behind DescribeQuorum, so a second wait would be in vain.
         if !matches!(self.quorum, QuorumState::Led { .. }) {
             return;
         }
-        let response = connection.call(&describe_request()).await;
+        let response = cluster.call(&describe_request()).await;
         match response.and_then(|response| status_in(&response)) {
             Ok(status) => self.balance = Some(status),
             Err(error) if error.is::<NoBalancer>() => {}
@@ -294,12 +307,13 @@ impl ClusterDescription {
     /// clients. An unresponsive broker doesn't delay the others.
     pub(super) async fn add_log_dirs(&mut self, connection: &Connection) {
         let mut answers = JoinSet::new();
-        for node in self.nodes.iter().filter(|node| node.fenced == Some(false)) {
+        let unfenced = self.nodes.iter().filter(|node| node.fenced == Some(false));
+        for node in unfenced.filter(|node| node.unreachable.is_none()) {
             let (id, address, timeout) = (node.id, node.address.clone().unwrap_or_default(), connection.timeout());
             let connector = connection.connector();
             answers.spawn(async move {
                 let answer = async {
-                    let mut client = Client::connect_with(&connector, &address, CLIENT_ID, timeout).await?;
+                    let mut client = Client::connect_with(&connector, &address, CLIENT_ID, patience(timeout)).await?;
                     client.call(&inspection_request(), timeout).await
                 };
                 (id, answer.await)

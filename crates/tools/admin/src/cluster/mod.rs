@@ -4,6 +4,7 @@ mod bucket;
 mod care;
 mod certificates;
 mod clocks;
+mod cut_off;
 mod damaged_records;
 mod description;
 mod failed_mirrors;
@@ -13,6 +14,7 @@ mod placement;
 mod safe_to_stop;
 mod set_aside;
 mod stuck_replicas;
+mod survey;
 mod versions;
 
 pub use bucket::BucketHealth;
@@ -24,4 +26,5 @@ pub use description::{
 pub use findings::{AsideLog, ask_findings, distinct, findings_in};
 pub use left_behind::LeftBehind;
 pub use safe_to_stop::{AtRisk, Majority, StopCheck, Verdict};
+pub use survey::{Survey, reach_quorum};
 pub use versions::{NodeVersion, Versions};

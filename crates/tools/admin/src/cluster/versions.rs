@@ -48,7 +48,9 @@ impl Versions {
     /// can't report them.
     pub async fn ask(brokers: &mut Brokers) -> Result<Self> {
         let mut failure = None;
-        for broker in brokers.ids() {
+        let (first, mut ids) = (brokers.first_reachable().await?, brokers.ids());
+        ids.sort_by_key(|id| *id != first);
+        for broker in ids {
             let response = brokers.call(broker, &versions_request()).await;
             match response.and_then(|response| Self::in_response(&response)) {
                 Ok(Some(versions)) => return Ok(versions),

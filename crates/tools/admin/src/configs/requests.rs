@@ -210,9 +210,7 @@ pub async fn alter_configs(
 
 /// The names of all resources of a type that have configurations. `None` if the cluster doesn't support the request.
 pub async fn config_resources(brokers: &mut Brokers, kind: ResourceType) -> Result<Option<Vec<String>>> {
-    let Some(first) = brokers.ids().first().copied() else {
-        return Ok(None);
-    };
+    let first = brokers.first_reachable().await?;
     let version = brokers.version_of::<ListConfigResourcesRequest>(first).await?;
     let with_types = version.is_some_and(|version| version >= VERSION_WITH_TYPES);
     if version.is_none() || (kind != ResourceType::ClientMetrics && !with_types) {

@@ -7,10 +7,9 @@
 
 use std::collections::BTreeSet;
 
-use admin::cluster::{StopCheck, Verdict};
+use admin::cluster::{StopCheck, Verdict, reach_quorum};
 use admin::connection::Connection;
 use admin::output::{Output, table};
-use admin::quorum::describe_quorum;
 use admin::topics::{MIN_ISR, describe_topics, min_isr_of};
 use anyhow::{Result, bail};
 use clap::Args;
@@ -31,10 +30,9 @@ pub struct SafeToStopArgs {
 
 impl SafeToStopArgs {
     pub(crate) async fn run(self) -> Result<()> {
-        let mut cluster = self.connection.connect().await?;
+        let (mut cluster, quorum) = reach_quorum(&self.connection).await?;
         let topics = describe_topics(&mut cluster, &[]).await?;
         let min_isr = min_isr_of(&mut cluster, &topics).await?;
-        let quorum = describe_quorum(&mut cluster).await?;
         let mut known: BTreeSet<i32> = quorum.replicas.iter().map(|replica| replica.node).collect();
         for partition in topics.iter().flat_map(|topic| &topic.partitions) {
             known.extend(&partition.replicas);

@@ -1,8 +1,9 @@
 //! `klamm quorum describe`.
 
+use admin::cluster::reach_quorum;
 use admin::connection::Connection;
 use admin::output::{Output, or_dash, table};
-use admin::quorum::{QuorumDescription, QuorumReplica, describe_quorum};
+use admin::quorum::{QuorumDescription, QuorumReplica};
 use anyhow::Result;
 use clap::Args;
 
@@ -17,8 +18,7 @@ pub struct DescribeArgs {
 
 impl DescribeArgs {
     pub(crate) async fn run(self) -> Result<()> {
-        let mut cluster = self.connection.connect().await?;
-        let quorum = describe_quorum(&mut cluster).await?;
+        let (_, quorum) = reach_quorum(&self.connection).await?;
         self.output.write(&quorum, render)
     }
 }

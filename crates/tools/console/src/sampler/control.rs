@@ -1,18 +1,20 @@
 //! The two stages that ask any one broker. The first gets the fenced brokers, the quorum and the reassignments. The
 //! second gets what rarely changes: each topic's min ISR, and the releases.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::cluster::{NodeDescription, Versions, describe_brokers, is_leaderless};
-use admin::connection::Cluster;
+use admin::cluster::{NodeDescription, Survey, Versions, describe_brokers, is_leaderless};
+use admin::connection::{Cluster, Connection};
 use admin::groups::TopicPartition;
 use admin::partitions::{Reassignment, all_reassignments};
 use admin::quorum::{QuorumDescription, describe_quorum};
 use admin::topics::min_isr_of;
 use anyhow::Result;
 use futures::FutureExt as _;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use super::link::Link;
 use super::stage::Stage;
@@ -25,6 +27,8 @@ pub(super) const PAUSE_MIN: Duration = Duration::from_millis(500);
 pub(super) const SETTINGS_PAUSE_MIN: Duration = Duration::from_secs(3);
 /// A broker that is silent for this long is left for another one. It may be waiting for the election of a controller.
 const PATIENCE: Duration = Duration::from_secs(3);
+/// The time between two surveys of the fenced brokers.
+const SURVEY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What the controller knows.
 #[derive(Debug)]
@@ -39,11 +43,11 @@ pub(super) struct Control {
 
 /// Polls the controller's state while there is a visitor.
 pub(super) async fn run(mut stage: Stage) {
-    let mut link = Link::default();
+    let (mut link, mut fenced) = (Link::default(), FencedBrokers::default());
     loop {
         let snapshot = stage.next().await;
         let asked = link.ask(stage.connection(), snapshot.brokers(), PATIENCE, |it| ask(it).boxed());
-        let (control, work) = asked.await.unwrap_or_else(|error| {
+        let (mut control, work) = asked.await.unwrap_or_else(|error| {
             let problem = Problem::from(error);
             let control = Control {
                 brokers: Vec::new(),
@@ -53,9 +57,51 @@ pub(super) async fn run(mut stage: Stage) {
             };
             (control, Duration::ZERO)
         });
+        let cluster_id = snapshot.topology.cluster_id.as_deref().unwrap_or_default();
+        let mut cut_off = fenced.cut_off(stage.connection(), cluster_id, &control.brokers);
+        if control.is_leaderless {
+            let survey = Survey::of(stage.connection(), cluster_id, &control.brokers).await;
+            if let Some((_, mut informed)) = survey.informed
+                && let Ok(answer) = ask(&mut informed).await
+            {
+                control = answer;
+                link.move_to(informed);
+            }
+            cut_off = survey.cut_off;
+        }
+        for broker in &mut control.brokers {
+            broker.cut_off = cut_off.contains(&broker.id);
+        }
         stage.worked(if control.quorum.is_ok() { work } else { Duration::ZERO });
         stage.back_off_if_denied(control.quorum.as_ref().err());
         stage.publish_health(|snapshot| snapshot.control = Some(Arc::new(control)));
+    }
+}
+
+/// Finds out which fenced brokers still run. It asks in the background, because a dead machine would delay each poll.
+#[derive(Default)]
+struct FencedBrokers {
+    running: JoinSet<BTreeSet<i32>>,
+    began: Option<Instant>,
+    cut_off: BTreeSet<i32>,
+}
+
+impl FencedBrokers {
+    /// The result of the last survey. Starts the next one when it is due.
+    fn cut_off(&mut self, connection: &Connection, cluster_id: &str, brokers: &[NodeDescription]) -> BTreeSet<i32> {
+        let fenced = Vec::from_iter(brokers.iter().filter(|it| it.fenced == Some(true)).cloned());
+        if let Some(Ok(cut_off)) = self.running.try_join_next() {
+            self.cut_off = cut_off;
+        }
+        self.cut_off.retain(|id| fenced.iter().any(|broker| broker.id == *id));
+        let is_due = self.began.is_none_or(|began| began.elapsed() >= SURVEY_INTERVAL);
+        if is_due && self.running.is_empty() && !fenced.is_empty() {
+            let (connection, cluster_id) = (connection.clone(), cluster_id.to_owned());
+            self.began = Some(Instant::now());
+            self.running
+                .spawn(async move { Survey::of(&connection, &cluster_id, &fenced).await.cut_off });
+        }
+        self.cut_off.clone()
     }
 }
 

@@ -52,6 +52,7 @@ fn brokers(snapshot: &Snapshot) -> Vec<NodeDescription> {
         *node = NodeDescription {
             address: Some(broker.address()),
             rack: broker.rack.clone(),
+            cut_off: node.cut_off,
             unreachable_for_brokers: node.unreachable_for_brokers,
             ..disks.map(|disks| disks.node.clone()).unwrap_or_default()
         };

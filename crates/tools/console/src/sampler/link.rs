@@ -1,7 +1,8 @@
-//! A connection to any one broker. It moves to another broker when its own dies or freezes.
+//! A connection to any one broker. It moves to another broker when its own dies, freezes or loses the controller.
 
 use std::time::Duration;
 
+use admin::broker_choice::leave_if_cut_off;
 use admin::connection::{CLIENT_ID, Cluster, Connection};
 use anyhow::{Error, Result, anyhow};
 use futures::future::BoxFuture;
@@ -19,11 +20,14 @@ pub(super) const ANSWER_WAIT: Duration = Duration::from_secs(10);
 const HEAD_START: Duration = Duration::from_millis(100);
 /// How many known brokers are tried beside the bootstrap servers.
 const FALLBACKS_MAX: usize = 5;
+/// The pause after a search for a broker that has a controller. Each search logs in to all brokers.
+const SEARCH_PAUSE: Duration = Duration::from_secs(5);
 
 /// A connection that is opened when it is needed.
 #[derive(Debug, Default)]
 pub(super) struct Link {
     cluster: Option<Cluster>,
+    searched: Option<Instant>,
 }
 
 impl Link {
@@ -36,7 +40,13 @@ impl Link {
         patience: Duration,
         question: impl for<'a> Fn(&'a mut Cluster) -> BoxFuture<'a, Result<T>>,
     ) -> Result<(T, Duration)> {
-        if let Some(cluster) = &mut self.cluster {
+        if let Some(cluster) = &mut self.cluster
+            && matches!(timeout(patience, cluster.greet_again()).await, Ok(Ok(())))
+        {
+            if cluster.is_cut_off() && self.searched.is_none_or(|at| at.elapsed() >= SEARCH_PAUSE) {
+                leave_if_cut_off(connection, cluster).await;
+                self.searched = Some(Instant::now());
+            }
             let started = Instant::now();
             match timeout(patience, question(cluster)).await {
                 Ok(Err(error)) if error.is::<ClientError>() => {}
@@ -46,8 +56,14 @@ impl Link {
         }
         self.cluster = None;
         let cluster = self.cluster.insert(connect(connection, known).await?);
+        leave_if_cut_off(connection, cluster).await;
         let started = Instant::now();
         Ok((question(cluster).await?, started.elapsed()))
+    }
+
+    /// Asks further questions on this connection.
+    pub(super) fn move_to(&mut self, cluster: Cluster) {
+        self.cluster = Some(cluster);
     }
 }
 

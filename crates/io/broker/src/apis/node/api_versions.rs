@@ -8,12 +8,13 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use metadata::MetadataImage;
 use metadata::features::KAFKA_FEATURES;
 use types::ErrorCode;
 use wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use wire::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
-use wire::{advertised_min_version, expected_node};
+use wire::{CUT_OFF_TAG, SOFTWARE_NAME, advertised_min_version, expected_node};
 
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::table;
@@ -35,7 +36,16 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let response = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
         return respond(&header, &response);
     }
-    respond(&header, &response(&broker.shared.image.load(), header.api_version))
+    let mut response = response(&broker.shared.image.load(), header.api_version);
+    // Before the login, a request comes without the connection's software. So strangers don't learn the broker's state.
+    let is_own_tool = request.client.software.get().is_some_and(|it| it.name == SOFTWARE_NAME);
+    if is_own_tool
+        && header.api_version >= FIRST_VERSION_WITH_FEATURES
+        && (!broker.session.borrow().open || broker.shared.lease.is_over())
+    {
+        response.unknown_tagged_fields.insert(CUT_OFF_TAG, Bytes::new());
+    }
+    respond(&header, &response)
 }
 
 /// Checks the cluster id and node id that the client expects at this address (KIP-1242). If the address now belongs to

@@ -1,5 +1,6 @@
 //! The nodes of a cluster: their roles, the quorum, and which nodes may join.
 
+mod cut_off;
 mod lost_metadata;
 mod quorum;
 mod reachability;

@@ -96,6 +96,10 @@ fn worst(cluster: &ClusterDescription) -> (String, &'static str) {
             "No controller is active.".to_owned(),
             "Leaders can't move, so the picture may be out of date.",
         )
+    } else if let [id] = down[..]
+        && cluster.nodes.iter().any(|node| node.id == id && node.cut_off)
+    {
+        (format!("Broker {id} is cut off from the active controller."), still)
     } else if let [id] = down[..] {
         (format!("Broker {id} is down."), still)
     } else if !down.is_empty() {
@@ -138,6 +142,7 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::BucketObjectLost
         | CareKind::RecordsDamaged => Tone::Bad,
         CareKind::BrokerDown
+        | CareKind::BrokerCutOff
         | CareKind::NodeLoginFailed
         | CareKind::LogSetAside
         | CareKind::CertificateExpires
