@@ -39,7 +39,7 @@ impl RaftTransport for RpcRaftTransport {
         };
         match self
             .network
-            .raft(&PeerAddress::new(&to.host, to.port), call, deadline)
+            .raft(&PeerAddress::new(&to.host, to.port).of(to.node_id), call, deadline)
             .await
         {
             Ok(reply) => Ok(reply.payload),
@@ -47,6 +47,10 @@ impl RaftTransport for RpcRaftTransport {
             Err(NetworkError::Refused { reason, .. }) => Err(TransportError::Refused(reason)),
             Err(NetworkError::Unreachable { reason, .. }) => Err(TransportError::Unreachable(reason)),
         }
+    }
+
+    fn resolve_again(&self, to: &VoterAddress) {
+        self.network.resolve_again(&PeerAddress::new(&to.host, to.port));
     }
 
     async fn dial(&self, to: &VoterAddress) -> DialOutcome {

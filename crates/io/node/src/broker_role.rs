@@ -66,6 +66,7 @@ impl<P: Ports> BrokerRole<P> {
         .await
         .map_err(|error| directories::broker_error(config, error))?;
         let services = Services {
+            node: Some(config.node_id),
             replication: Some(broker.replication()),
             transactions: Some(broker.transactions()),
             shares: Some(broker.shares()),

@@ -79,6 +79,7 @@ pub(crate) async fn start<P: Ports>(
         tokio::spawn(learn_cluster(started.clone(), identity.clone()));
         let controller = Controller::start(started, identity, network, controller_config);
         let services = Services {
+            node: Some(controller.quorum().node_id()),
             raft: Some(Arc::clone(&controller) as _),
             controller: Some(Arc::new(WithClocks(Arc::clone(&controller), clock))),
             ..Services::default()

@@ -1,6 +1,8 @@
 //! Selects the address at which this node reaches a controller that has several listeners. A node connects on the first
 //! listener in its own `controller.listener.names`.
 
+use types::BrokerId;
+
 use crate::PeerAddress;
 use crate::proto::{ChangeVotersCall, ControllerListener, NotActive, QuorumReplica};
 
@@ -8,7 +10,7 @@ impl NotActive {
     /// The active controller's address on `listener`. `None` if no controller is active.
     #[must_use]
     pub fn address(&self, listener: &str) -> Option<PeerAddress> {
-        select(&self.listeners, listener, (&self.host, self.port))
+        Some(select(&self.listeners, listener, (&self.host, self.port))?.of(BrokerId(self.leader_id)))
     }
 }
 
@@ -16,7 +18,7 @@ impl QuorumReplica {
     /// The address of a quorum member on `listener`. `None` if the member is a broker.
     #[must_use]
     pub fn address(&self, listener: &str) -> Option<PeerAddress> {
-        select(&self.listeners, listener, (&self.host, self.port))
+        Some(select(&self.listeners, listener, (&self.host, self.port))?.of(BrokerId(self.node_id)))
     }
 }
 
@@ -53,8 +55,11 @@ mod tests {
                 port: 9095,
             }],
         };
-        assert_eq!(hint.address("NEW"), Some(PeerAddress::new("new", 9095)));
-        assert_eq!(hint.address("OTHER"), Some(PeerAddress::new("old", 9093)));
+        assert_eq!(hint.address("NEW"), Some(PeerAddress::new("new", 9095).of(BrokerId(1))));
+        assert_eq!(
+            hint.address("OTHER"),
+            Some(PeerAddress::new("old", 9093).of(BrokerId(1)))
+        );
         assert_eq!(NotActive::default().address("NEW"), None);
     }
 }

@@ -6,6 +6,10 @@
 //!
 //! Every call has a [`proto::PeerHeader`]. [`PeerIdentity::check`] compares the cluster id and release in that header
 //! with this node's. That check isn't authentication: the crate `login` has already authenticated the connection.
+//!
+//! NAME-1: a host name may lead to the wrong node for a while, and a connection stays with that node. So a call names
+//! its receiver, and any other node refuses it. After a refusal, or an answer from another cluster, the caller drops
+//! the connection. Its next call resolves the name again.
 
 mod address;
 mod connections;
@@ -27,7 +31,7 @@ pub mod proto {
     tonic::include_proto!("klamm.internal");
 }
 
-pub use address::PeerAddress;
+pub use address::{PeerAddress, name_lag};
 pub use connections::{ConnectionLimits, ConnectionSlot, Limits};
 pub use grpc::{GrpcNetwork, GrpcServer, NodeLogin, PUSHES_BYTES, Permission};
 pub use image_check::ImageCheck;

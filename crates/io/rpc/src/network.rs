@@ -17,7 +17,7 @@ use crate::proto::{
 /// Why a call to another node got no response. The peer may still have executed it, unless the variant says otherwise.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum NetworkError {
-    /// The connection couldn't be opened, or it broke.
+    /// The connection couldn't be opened, broke, or led to another node.
     #[error("{to} is unreachable: {reason}")]
     Unreachable {
         /// The peer.
@@ -121,4 +121,8 @@ pub trait Network: Debug + Send + Sync + 'static {
     /// Makes the next replication streams of a fetcher open new connections. Open streams keep theirs. A network
     /// whose streams share no connections has nothing to do.
     fn forget_connections(&self, _to: &PeerAddress, _fetcher: usize) {}
+
+    /// Makes all further calls to this address resolve its name again, because the answer may have come from the wrong
+    /// node (NAME-1). Open streams continue. A refused call needs no such step.
+    fn resolve_again(&self, _to: &PeerAddress) {}
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use thiserror::Error;
+use types::BrokerId;
 
 use crate::link::Link;
 use crate::peer::PeerRefusal;
@@ -91,6 +92,8 @@ pub trait PointService: Debug + Send + Sync + 'static {
 /// The services on one port of a node.
 #[derive(Debug, Clone, Default)]
 pub struct Services {
+    /// This node's id. Calls that are meant for another node reach no service (NAME-1).
+    pub node: Option<BrokerId>,
     /// The Raft service. Only controllers have it.
     pub raft: Option<Arc<dyn RaftService>>,
     /// The service for controller requests and broker sessions. Only controllers have it.

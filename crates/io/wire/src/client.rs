@@ -57,6 +57,7 @@ pub struct Client {
     /// Whether the connection is unusable. The flag is set during each call, and stays set if the call fails or is
     /// cancelled.
     broken: bool,
+    opened_at: Instant,
 }
 
 #[derive(Debug)]
@@ -115,6 +116,12 @@ impl Client {
         .await
     }
 
+    /// The time since the connection was opened.
+    #[must_use]
+    pub fn age(&self) -> Duration {
+        self.opened_at.elapsed()
+    }
+
     /// Like [`Client::connect`], on a connection that is open already.
     ///
     /// # Errors
@@ -148,6 +155,7 @@ impl Client {
             ranges: Vec::new(),
             is_cut_off: false,
             broken: false,
+            opened_at: Instant::now(),
         };
         client.ranges = client.api_versions(deadline).await?;
         Ok(client)

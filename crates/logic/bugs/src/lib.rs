@@ -29,6 +29,8 @@ pub enum Bug {
     EqualBootId,
     /// A controller whose disk was wiped counts as two voters: with its old directory id and with its new one.
     TwoVotersOfOneId,
+    /// A node keeps a connection that an outdated name has led to the wrong node.
+    WrongNodeKept,
     /// Retention and compaction use the broker's settings without a confirmation that its metadata is current.
     RetentionOnStaleMetadata,
     /// An empty follower refuses the batch that contains the leader's log start offset, and requests it again for ever.

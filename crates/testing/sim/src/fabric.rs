@@ -16,6 +16,7 @@ use tokio::runtime::Handle;
 
 use crate::clock::SimClock;
 use crate::entrance::Entrance;
+use crate::names::Names;
 use crate::stream::Breakable;
 use crate::trace::Trace;
 
@@ -36,7 +37,7 @@ pub(crate) fn host_name(node: NodeId) -> String {
     format!("n{node}")
 }
 
-fn node_of(address: &PeerAddress) -> Option<NodeId> {
+pub(crate) fn node_of(address: &PeerAddress) -> Option<NodeId> {
     address.host.strip_prefix('n')?.split('.').next()?.parse().ok()
 }
 
@@ -147,6 +148,7 @@ pub(crate) struct Fabric {
     state: Mutex<State>,
     farewells: Mutex<Farewells>,
     pub(crate) trace: Trace,
+    pub(crate) names: Names,
 }
 
 /// What happens to a message.
@@ -186,6 +188,7 @@ impl Fabric {
         Arc::new(Self {
             state: Mutex::new(state),
             farewells: Mutex::default(),
+            names: Names::default(),
             trace,
         })
     }
@@ -242,6 +245,7 @@ impl Fabric {
     /// Removes and returns a process that has ended, so that the caller can drop it outside the network's lock.
     #[must_use]
     pub(crate) fn unregister(&self, node: NodeId, dark: bool) -> Option<Process> {
+        self.names.on_exit(node);
         let mut state = self.state.lock();
         if dark {
             state.dark.insert(node);

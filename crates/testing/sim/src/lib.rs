@@ -37,6 +37,7 @@ mod inflict;
 mod invariants;
 mod keeping;
 mod mirror;
+mod names;
 mod network;
 mod node;
 mod panics;

@@ -74,6 +74,7 @@ impl SimNetwork {
         S: FnOnce(Process) -> F + Send + 'static,
         F: Future<Output = T> + Send + 'static,
     {
+        let to = &self.fabric.connect_by_name(self.node, to).await?;
         let sent = self.clock.now_ms();
         let until = sent + u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX / 2);
         let (node, process) = match self.fabric.target(to) {
@@ -176,7 +177,7 @@ impl SimNetwork {
             clock: self.clock.clone(),
         };
         let fabric = Arc::clone(&self.fabric);
-        let address = to.clone();
+        let address = self.fabric.resolve(self.node, to);
         let opened = self.call(to, deadline, move |process| async move {
             let node = match fabric.target(&address) {
                 Target::Process(node, _) => node,
@@ -219,6 +220,10 @@ fn served<T>(to: &PeerAddress, answer: Option<Result<T, CallRefused>>) -> Result
 
 #[async_trait]
 impl Network for SimNetwork {
+    fn resolve_again(&self, to: &PeerAddress) {
+        self.fabric.names.close(self.node, to);
+    }
+
     async fn raft(&self, to: &PeerAddress, call: RaftCall, deadline: Duration) -> Result<RaftReply, NetworkError> {
         let port = to.port;
         let answer = self.call(to, deadline, move |process| async move {
@@ -338,7 +343,7 @@ impl Network for SimNetwork {
     }
 
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome {
-        match self.call(to, deadline, |_| async {}).await {
+        match self.call(&to.clone().of(None), deadline, |_| async {}).await {
             Ok(()) => DialOutcome::Accepted,
             Err(NetworkError::Unreachable { .. } | NetworkError::Refused { .. }) => DialOutcome::Refused,
             Err(NetworkError::Timeout { .. }) => DialOutcome::Silent,

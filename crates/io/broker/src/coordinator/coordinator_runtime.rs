@@ -86,6 +86,9 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         write: Write,
     ) -> Result<Response<Kind>, ErrorCode> {
         let handle = self.shards.read().get(&partition).map(|shard| shard.handle.clone());
+        if handle.is_none() {
+            crate::network::note_misdirected((Kind::TOPIC, partition));
+        }
         let handle = handle.ok_or(ErrorCode::NotCoordinator)?;
         handle.ask(request, write, self.kind.commit_timeout()).await
     }

@@ -18,6 +18,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const IDLE_PER_ADDRESS: usize = 3;
 /// The addresses for which connections are kept.
 const ADDRESSES_MAX: usize = 64;
+/// An older connection isn't used again. Kafka's answers don't name their broker, so a connection that an outdated name
+/// has led to the wrong one would otherwise stay.
+const AGE_MAX: Duration = Duration::from_secs(30);
 
 /// Opens connections, and keeps idle ones.
 #[derive(Debug)]
@@ -52,8 +55,12 @@ impl Connections {
     pub(super) fn take_idle(&self, address: &str) -> Option<Client> {
         let mut idle = self.idle.lock();
         let clients = idle.get_mut(address)?;
-        clients.retain_mut(Client::is_usable);
+        clients.retain_mut(|client| client.age() < AGE_MAX && client.is_usable());
         clients.pop()
+    }
+
+    pub(super) fn close_idle(&self, address: &str) {
+        self.idle.lock().remove(address);
     }
 
     pub(super) fn give_back(&self, address: &str, client: Client) {

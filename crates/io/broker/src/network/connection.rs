@@ -14,6 +14,7 @@
 //! - CONN-7: nothing is read while a batch waits for its check, or a transaction's first batch for its coordinator.
 //!   Otherwise later batches would be appended before it (KAFKA-14920).
 //! - CONN-8: a client authenticates again only after all earlier requests were answered.
+//! - CONN-9: the connection of a client on another host is closed if it keeps asking for another broker's partition.
 
 use std::io;
 use std::net::SocketAddr;
@@ -35,6 +36,7 @@ use wire::{FrameError, FrameReader, RequestHeader, decode_body, decode_header, w
 use super::dispatcher::Dispatcher;
 use super::in_flight::{Done, InFlight, Started};
 use super::limits::RequestBudget;
+use super::misdirected;
 use crate::apis::{ApiFault, api_name};
 use crate::context::{ApiRequest, ClientConnection, ClientSoftware};
 use crate::metrics::{ApiLabels, BrokerMetrics};
@@ -85,6 +87,7 @@ enum End {
     Write(io::Error),
     /// The client doesn't read its responses.
     Stalled,
+    Misdirected,
 }
 
 impl Connection {
@@ -110,7 +113,7 @@ impl Connection {
         R: AsyncRead + Unpin + Send,
         W: AsyncWrite + Unpin + Send,
     {
-        let end = self.converse(source, sink, shutdown).await;
+        let end = misdirected::watch(self.converse(source, sink, shutdown)).await;
         self.dispatcher.on_connection_end(&self.client);
         self.log(&end);
     }
@@ -140,6 +143,9 @@ impl Connection {
             let may_read = open && !is_appending && held.is_none() && muted.is_none() && self.has_room(&in_flight);
             let taken = tokio::select! {
                 done = in_flight.next(), if !in_flight.is_empty() => {
+                    if misdirected::is_stuck(done.started.api) && !self.client.address.to_canonical().is_loopback() {
+                        closing.get_or_insert(End::Misdirected);
+                    }
                     if let Err(end) = self.answer(&mut sink, done).await {
                         return end;
                     }
@@ -317,6 +323,7 @@ impl Connection {
             End::Frame(error) => error,
             End::Fault(fault) => fault,
             End::Session(reason) => reason,
+            End::Misdirected => &"the client keeps asking for another broker's partition, and may have an old address",
             End::Stalled => &"the client doesn't read its responses",
         };
         tracing::info!(%listener, %client_address, connection_id, client_id,

@@ -32,6 +32,11 @@ impl Dispatcher for Scripted {
             request.client.mute(wait);
         }
         async move {
+            // A negative id stands for a partition of another broker.
+            if id < 0 {
+                misdirected::note_misdirected(id);
+                return Self::frame(id);
+            }
             script.polled.lock().push(id);
             let (answer, answered) = oneshot::channel();
             script.waiting.lock().push((id, answer));
@@ -84,7 +89,7 @@ impl Session {
             max_idle: Duration::from_secs(600),
             budget: budget.clone(),
         };
-        let client_of = ClientConnection::new("PLAINTEXT", SocketAddr::from(([127, 0, 0, 1], 40_000)), 0);
+        let client_of = ClientConnection::new("PLAINTEXT", SocketAddr::from(([192, 0, 2, 1], 40_000)), 0);
         let metrics = Arc::new(BrokerMetrics::default());
         let connection = Connection::new(Arc::new(script.clone()), settings, metrics, client_of);
         let (source, sink) = tokio::io::split(server);
@@ -268,4 +273,23 @@ async fn an_idle_connection_is_closed() {
     let mut session = Session::new();
     tokio::time::advance(Duration::from_secs(601)).await;
     assert_eq!(session.next_answer().await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_client_that_keeps_asking_for_the_same_foreign_partition_is_disconnected() {
+    for (key, pause_s, step, answers) in [
+        (ApiKey::Produce, 1, 0, 4),
+        (ApiKey::Produce, 1, 1, 10),
+        (ApiKey::Produce, 5, 0, 10),
+        (ApiKey::DescribeGroups, 1, 0, 10),
+    ] {
+        let mut session = Session::new();
+        for round in 0..answers {
+            let partition = -1 - round * step;
+            session.send(key, partition).await;
+            assert_eq!(session.next_answer().await, Some(partition));
+            tokio::time::sleep(Duration::from_secs(pause_s)).await;
+        }
+        assert_eq!(session.task.is_finished(), answers < 10);
+    }
 }

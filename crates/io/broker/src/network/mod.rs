@@ -9,7 +9,9 @@ mod dispatcher;
 mod in_flight;
 mod limits;
 mod listener;
+mod misdirected;
 
 pub use client_streams::ClientStreams;
 pub use connection_limits::connection_limits;
 pub(crate) use listener::{KafkaServer, ListenerSocket};
+pub(crate) use misdirected::note_misdirected;

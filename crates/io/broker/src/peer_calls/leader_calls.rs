@@ -134,7 +134,7 @@ impl<Call: PeerCall> LeaderCalls<Call> {
     fn address(&self, broker: BrokerId) -> Option<PeerAddress> {
         let image = self.shared.image.load();
         let listener = image.broker(broker)?.listener(&self.inter_broker_listener)?;
-        Some(PeerAddress::new(&listener.host, listener.port))
+        Some(PeerAddress::new(&listener.host, listener.port).of(broker))
     }
 }
 

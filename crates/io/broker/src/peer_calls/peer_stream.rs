@@ -59,7 +59,11 @@ impl<Call: PeerCall> PeerStreams<Call> {
         let (network, header) = (Arc::clone(&self.network), self.identity.header(BrokerEpoch::NONE));
         tokio::spawn(async move {
             match Call::open(&*network, &to, OPEN_TIMEOUT).await {
-                Ok(link) => run(link, header, queued).await,
+                Ok(link) => {
+                    run(link, header, queued).await;
+                    // A broker of another cluster closes the stream (NAME-1).
+                    network.resolve_again(&to);
+                }
                 Err(error) => tracing::debug!(subject = Call::SUBJECT, %error, "failed to open a stream for calls"),
             }
         });

@@ -28,6 +28,7 @@ use super::files::identity::Identity;
 use super::files::snapshots::SnapshotFile;
 use super::log_store::LogStore;
 use super::members::learner_terms::LearnerTerms;
+use super::members::moved::MovedVoters;
 use super::members::promises::Promise;
 use super::members::restored::LOST_ENTRIES_HINT;
 use super::node::report_fatal;
@@ -57,6 +58,7 @@ pub(super) struct Wire {
     pub(super) identity: Arc<Identity>,
     pub(super) transport: Arc<dyn RaftTransport>,
     pub(super) peers: Peers,
+    pub(super) moved: MovedVoters,
     /// Timeout of an append, which waits for the follower's disk.
     pub(super) append_deadline: Duration,
     pub(super) install_deadline: Duration,
@@ -80,8 +82,13 @@ impl std::fmt::Debug for Votes {
 }
 
 impl Wire {
-    /// The address at which this node reaches a member (RAFT-10).
+    /// The address at which this node reaches a member (RAFT-10, MOVED-1).
     pub(super) fn address_of(&self, member: &Member) -> VoterAddress {
+        self.moved.address(member.raft_id(), self.advertised(member))
+    }
+
+    /// The address that this description of a member has for this node's listener.
+    pub(super) fn advertised(&self, member: &Member) -> VoterAddress {
         member.address_on(&self.listener_name)
     }
 
@@ -121,7 +128,16 @@ impl Wire {
             proto::RaftResponse::decode(bytes).map_err(|error| TransportError::Refused(error.to_string()))?;
         let from = response.from.and_then(|from| member_from(from).ok());
         if let Some(from) = &from {
-            self.peers.note_address(from.raft_id(), self.address_of(from));
+            self.note_address(from);
+            let is_other_node = address.node_id.is_some_and(|meant| meant != from.node_id);
+            // A blank node may be waiting for another cluster, so only an equal cluster id proves the connection.
+            let is_other_cluster = response.cluster_id != request.cluster_id;
+            // A node that leads alone asks its bootstrap address all the time, and expects its own answer.
+            let leads = |metrics: &MetricsReceiver| metrics.borrow_watched().state.is_leader();
+            let is_this_node = from.raft_id() == self.raft_id && !self.votes.0.get().is_some_and(leads);
+            if is_other_node || is_other_cluster || is_this_node {
+                self.transport.resolve_again(address);
+            }
         }
         let by_voter = from
             .as_ref()

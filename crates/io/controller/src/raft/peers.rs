@@ -45,6 +45,10 @@ impl Peers {
         addresses.insert(raft_id, address);
     }
 
+    pub(super) fn last_advertised(&self, raft_id: u64) -> Option<VoterAddress> {
+        self.addresses.lock().get(&raft_id).cloned()
+    }
+
     /// Whether the member has moved: its last message advertised an address other than `address`.
     pub(super) fn has_left(&self, raft_id: u64, address: &VoterAddress) -> bool {
         self.addresses

@@ -146,9 +146,7 @@ impl Node {
                     self.wire.hear_promise(request.promised, &from);
                 }
                 self.wire.identity.adopt(&cluster_id, recoveries)?;
-                self.wire
-                    .peers
-                    .note_address(from.raft_id(), self.wire.address_of(&from));
+                self.wire.note_address(&from);
                 self.wire.peers.heard_from(from.raft_id());
                 self.dispatch_raft(call, &from).await
             }

@@ -107,6 +107,7 @@ async fn open(
         identity,
         transport: Arc::clone(transport),
         peers: Peers::default(),
+        moved: super::members::moved::MovedVoters::default(),
         append_deadline: config.election_max,
         install_deadline: config.install_snapshot_timeout,
         fatal: fatal.clone(),

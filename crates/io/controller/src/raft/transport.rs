@@ -33,6 +33,9 @@ pub trait RaftTransport: std::fmt::Debug + Send + Sync + 'static {
     /// Sends a request, and waits for its response for at most `deadline`.
     async fn call(&self, to: &VoterAddress, request: Bytes, deadline: Duration) -> Result<Bytes, TransportError>;
 
+    /// Makes the next call use a new connection, because the wrong node has answered (NAME-1).
+    fn resolve_again(&self, _to: &VoterAddress) {}
+
     /// Connects to the address without sending anything. Must return within a few hundred milliseconds.
     async fn dial(&self, to: &VoterAddress) -> DialOutcome;
 }

@@ -107,7 +107,7 @@ impl ControllerClient {
         let active = self.active.lock().clone();
         let mut candidates: Vec<PeerAddress> = active.into_iter().collect();
         for controller in &self.controllers {
-            if !candidates.contains(controller) {
+            if !candidates.iter().any(|known| known.is_at(controller)) {
                 candidates.push(controller.clone());
             }
         }

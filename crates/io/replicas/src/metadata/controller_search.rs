@@ -20,6 +20,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) struct ControllerSearch {
     since: Option<Instant>,
     warned: Option<Instant>,
+    outnumbered_since: Option<Instant>,
     failures: BTreeMap<String, String>,
 }
 
@@ -28,6 +29,11 @@ impl ControllerSearch {
     pub(super) fn failed(&mut self, controller: &PeerAddress, why: impl ToString) {
         self.since.get_or_insert_with(Instant::now);
         self.failures.insert(controller.to_string(), why.to_string());
+    }
+
+    /// If this round of attempts has mostly met other clusters, the time since the first such round.
+    pub(super) fn outnumbered_for(&mut self, is_outnumbered: bool) -> Option<Duration> {
+        is_outnumbered.then(|| self.outnumbered_since.get_or_insert_with(Instant::now).elapsed())
     }
 
     /// Returns each controller's address and failure as one text, or `None` if no warning is due yet.

@@ -17,7 +17,7 @@ use metadata::proto::{MetadataPosition, RegisterBrokerRequest};
 use rpc::proto::broker_to_controller::Message as ToController;
 use rpc::proto::controller_to_broker::Message as FromController;
 use rpc::proto::{BrokerToController, ControllerToBroker, Heartbeat, SessionHello, SessionRefused};
-use rpc::{Link, LinkReceiver, Network, PeerAddress, PeerIdentity};
+use rpc::{Link, LinkReceiver, Network, PeerAddress, PeerIdentity, name_lag};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use types::{BrokerEpoch, ClusterId, ErrorCode, MetadataOffset};
@@ -108,8 +108,8 @@ enum Ended {
     Retry,
     /// The controller hasn't accepted the stream yet.
     Opening,
-    /// The controller belongs to another cluster. If at least half of the controllers do, this broker has the wrong
-    /// controller addresses or data, and exits.
+    /// The controller belongs to another cluster. If at least half of the controllers do, for longer than names
+    /// may lag, this broker has the wrong controller addresses or data, and exits.
     Stranger(String),
     /// The controller has rejected this process, which must exit. Holds the controller's error code and message.
     Rejected(ErrorCode, String),
@@ -175,7 +175,11 @@ impl BrokerSession {
             for address in &candidates {
                 let began = Instant::now();
                 match self.session(address).await {
-                    Ended::Stranger(message) => strangers.push(message),
+                    Ended::Stranger(message) => {
+                        self.network.resolve_again(address);
+                        self.search.failed(address, &message);
+                        strangers.push((name_lag(&address.host), message));
+                    }
                     Ended::Rejected(code, message) => {
                         if code != ErrorCode::OffsetOutOfRange || !self.accept_loss(&message).await {
                             return self.reject(code, message);
@@ -186,8 +190,9 @@ impl BrokerSession {
                     Ended::Retry => {}
                 }
             }
-            if let Some(message) = strangers.first() {
-                if strangers.len() * 2 >= candidates.len() {
+            let outnumbered_for = self.search.outnumbered_for(strangers.len() * 2 >= candidates.len());
+            if let Some((lag, message)) = strangers.iter().max_by_key(|(lag, _)| *lag) {
+                if outnumbered_for >= Some(*lag) {
                     return self.reject(ErrorCode::InconsistentClusterId, message.clone());
                 }
                 if !std::mem::replace(&mut warned, true) {
@@ -198,6 +203,10 @@ impl BrokerSession {
                 }
             }
             if let Some(controllers) = self.search.warning() {
+                // A name of several controllers may have led to one that is cut off.
+                for address in &candidates {
+                    self.network.resolve_again(address);
+                }
                 logging::warn!(
                     errors_by_controller = controllers,
                     "no active controller found, trying again"
@@ -281,7 +290,6 @@ impl BrokerSession {
                 return Ended::Retry;
             }
         };
-        self.search = ControllerSearch::default();
         if !accepted.cluster_id.is_empty() && !self.identity.learn_cluster(&ClusterId(accepted.cluster_id.clone())) {
             let ours = self.identity.cluster_id().map(|id| id.0).unwrap_or_default();
             let message = format!(
@@ -291,6 +299,7 @@ impl BrokerSession {
             );
             return Ended::Stranger(message);
         }
+        self.search = ControllerSearch::default();
         self.openings = SessionOpenings::default();
         self.controllers.note_active(address);
         let epoch = BrokerEpoch(accepted.broker_epoch);

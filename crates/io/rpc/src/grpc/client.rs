@@ -13,6 +13,7 @@ use tonic::{Code, Status};
 
 use super::dialer::{Dialer, NodeLogin};
 use super::name_lookups::NameLookups;
+use super::receiver::{Addressed, WRONG_NODE};
 use super::replication::open_stream;
 use super::settings::{
     CONNECTION_WINDOW_BYTES, FRAME_BYTES, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MESSAGE_BYTES, STREAM_WINDOW_BYTES,
@@ -70,10 +71,11 @@ impl GrpcNetwork {
         }
     }
 
-    fn channel(&self, to: &PeerAddress, purpose: Purpose) -> Result<Channel, NetworkError> {
+    fn channel(&self, to: &PeerAddress, purpose: Purpose) -> Result<Addressed, NetworkError> {
+        let key = (to.clone().of(None), purpose);
         let mut channels = self.channels.lock();
-        if let Some(channel) = channels.get(&(to.clone(), purpose)) {
-            return Ok(channel.clone());
+        if let Some(channel) = channels.get(&key) {
+            return Ok(Addressed(channel.clone(), to.node));
         }
         let endpoint = Endpoint::from_shared(format!("http://{to}"))
             .map_err(|error| unreachable_peer(to, &error.to_string()))?
@@ -99,13 +101,13 @@ impl GrpcNetwork {
         if channels.len() >= MAX_CHANNELS {
             channels.clear();
         }
-        channels.insert((to.clone(), purpose), channel.clone());
-        Ok(channel)
+        channels.insert(key, channel.clone());
+        Ok(Addressed(channel, to.node))
     }
 
     /// Drops a failed connection from the cache, so that the next call resolves the peer's host name again.
     fn forget(&self, to: &PeerAddress, purpose: Purpose) {
-        self.channels.lock().remove(&(to.clone(), purpose));
+        self.channels.lock().remove(&(to.clone().of(None), purpose));
     }
 
     async fn within<T>(
@@ -122,16 +124,18 @@ impl GrpcNetwork {
                 after_ms: u64::try_from(deadline.as_millis()).unwrap_or(0),
             }),
             Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(status)) => match status.code() {
-                Code::FailedPrecondition | Code::Unimplemented | Code::PermissionDenied => Err(NetworkError::Refused {
-                    to: to.clone(),
-                    reason: status.message().to_owned(),
-                }),
-                _ => {
-                    self.forget(to, purpose);
-                    Err(unreachable_peer(to, &describe(&status)))
-                }
-            },
+            Ok(Err(status)) => {
+                // A refusal may come from a node of another cluster, or from one without this service (NAME-1).
+                self.forget(to, purpose);
+                Err(match status.code() {
+                    Code::FailedPrecondition | Code::Unimplemented | Code::PermissionDenied => NetworkError::Refused {
+                        to: to.clone(),
+                        reason: status.message().to_owned(),
+                    },
+                    WRONG_NODE => unreachable_peer(to, status.message()),
+                    _ => unreachable_peer(to, &describe(&status)),
+                })
+            }
         }
     }
 }
@@ -256,6 +260,10 @@ impl Network for GrpcNetwork {
         let stream = self.within(to, Purpose::Calls, deadline, call).await?;
         let rx = LinkReceiver::of_stream(stream.into_inner());
         Ok(Link { tx, rx })
+    }
+
+    fn resolve_again(&self, to: &PeerAddress) {
+        self.channels.lock().retain(|(address, _), _| !address.is_at(to));
     }
 
     fn forget_connections(&self, to: &PeerAddress, fetcher: usize) {

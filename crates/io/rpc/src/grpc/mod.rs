@@ -6,6 +6,7 @@ mod dialer;
 mod name_lookups;
 mod push_body;
 mod push_stream;
+mod receiver;
 mod replication;
 mod server;
 mod settings;

@@ -15,12 +15,12 @@ use tonic::codegen::Service;
 use tonic::codegen::http::header::{CONTENT_TYPE, HeaderValue, TE};
 use tonic::codegen::http::{Method, Request, Response, StatusCode, Uri, Version};
 use tonic::server::NamedService;
-use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 use tonic_prost::ProstCodec;
 
 use super::push_body::PushBody;
 use super::push_stream::PushStream;
+use super::receiver::Addressed;
 use super::settings::{MESSAGE_BYTES, REQUEST_BYTES};
 use crate::link::{Link, LinkReceiver};
 use crate::proto::{FollowerToLeader, LeaderToFollower};
@@ -65,7 +65,7 @@ impl Service<Request<Body>> for ReplicationCalls {
 }
 
 /// Opens a replication stream from a follower to a leader.
-pub(super) async fn open_stream(mut channel: Channel) -> Result<Link<FollowerToLeader, LeaderToFollower>, Status> {
+pub(super) async fn open_stream(mut channel: Addressed) -> Result<Link<FollowerToLeader, LeaderToFollower>, Status> {
     let (tx, outgoing) = mpsc::channel(Link::<FollowerToLeader, ()>::DEPTH);
     let encoder = ProstCodec::<FollowerToLeader, LeaderToFollower>::default().encoder();
     let messages = ReceiverStream::new(outgoing).map(Ok);

@@ -9,7 +9,7 @@ use futures::Stream;
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 use tokio_stream::wrappers::TcpListenerStream;
-use tonic::transport::{Endpoint, Server};
+use tonic::transport::{Channel, Endpoint, Server};
 
 use super::*;
 use crate::connections::{ConnectionLimits, Limits};
@@ -124,7 +124,7 @@ async fn within<T>(work: impl Future<Output = T>) -> T {
 async fn our_follower_understands_our_leader_and_tonics() {
     for channel in [ours().await, tonics().await] {
         within(async {
-            let mut link = open_stream(channel).await.unwrap();
+            let mut link = open_stream(Addressed(channel, None)).await.unwrap();
             for size in SIZES {
                 link.tx.send(question(size)).await.unwrap();
                 for answer in answers(&question(size)) {
@@ -142,7 +142,7 @@ async fn our_follower_understands_our_leader_and_tonics() {
 #[tokio::test]
 async fn a_batch_as_large_as_a_request_arrives_and_so_does_the_next_message() {
     within(async {
-        let mut link = open_stream(ours().await).await.unwrap();
+        let mut link = open_stream(Addressed(ours().await, None)).await.unwrap();
         for size in [100 << 20, 5] {
             link.tx.send(question(size)).await.unwrap();
             for answer in answers(&question(size)) {
@@ -177,6 +177,6 @@ async fn a_node_without_replicas_refuses_the_stream() {
         .add_routes(other)
         .serve_with_incoming(TcpListenerStream::new(listener));
     tokio::spawn(served);
-    let refused = within(open_stream(connected(port))).await.unwrap_err();
+    let refused = within(open_stream(Addressed(connected(port), None))).await.unwrap_err();
     assert_eq!(refused.code(), Code::Unimplemented);
 }

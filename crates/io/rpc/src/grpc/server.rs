@@ -11,10 +11,12 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::service::InterceptorLayer;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::counted::{Counted, Permission};
+use super::receiver::OnlyFor;
 use super::replication::ReplicationCalls;
 use super::settings::{
     CONCURRENT_STREAMS, CONNECTION_WINDOW_BYTES, FRAME_BYTES, HANDSHAKE_DEADLINE, HEADER_LIST_BYTES,
@@ -87,6 +89,7 @@ impl GrpcServer {
                 .http2_max_local_error_reset_streams(Some(PENDING_RESETS))
                 .http2_keepalive_interval(Some(SERVER_KEEP_ALIVE_INTERVAL))
                 .http2_keepalive_timeout(Some(KEEP_ALIVE_TIMEOUT))
+                .layer(InterceptorLayer::new(OnlyFor(services.node)))
                 .add_optional_service(raft)
                 .add_optional_service(controller)
                 .add_optional_service(replication)

@@ -152,8 +152,8 @@ pub fn request_for(name: &str, topics: &str, call: Call) -> DescribeClusterReque
     let call = MirrorCall {
         name: name.to_owned(),
         topics: topics.to_owned(),
-        metadata_offset: 0,
         call: Some(call),
+        ..MirrorCall::default()
     };
     DescribeClusterRequest::default().with_unknown_tagged_field(MIRROR_TAG, call.encode_to_vec().into())
 }

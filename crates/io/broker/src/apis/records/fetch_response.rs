@@ -43,6 +43,9 @@ pub(crate) fn response(
     let mut leaders = NamedLeaders::default();
     let mut topics: Vec<FetchTopic> = Vec::new();
     for (target, mut answer) in answers {
+        if answer.error == ErrorCode::NotLeaderOrFollower {
+            crate::network::note_misdirected(&target);
+        }
         let elsewhere = matches!(
             answer.error,
             ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch

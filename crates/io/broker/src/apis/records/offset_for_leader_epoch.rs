@@ -33,6 +33,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 Ok(()) => end(&broker, name, asked, arrived).await,
                 Err(error) => Err(error),
             };
+            if matches!(found, Err(ErrorCode::NotLeaderOrFollower)) {
+                crate::network::note_misdirected((name, asked.partition));
+            }
             ends.push(to_response(asked.partition, found));
         }
         topics.push(

@@ -135,6 +135,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             request.client.is_sent_away.store(true, Ordering::Relaxed);
             return None;
         }
+        if wrong {
+            crate::network::note_misdirected(part.id);
+        }
         // librdkafka reads the addresses only if the response also names a leader.
         part.id
             .filter(|_| (wrong && version >= CURRENT_LEADER_SINCE) || !departed.is_empty())

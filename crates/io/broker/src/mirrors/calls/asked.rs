@@ -12,7 +12,7 @@ use mirror::Pattern;
 use mirror::finding::waiting;
 use rpc::PeerAddress;
 use tokio::time::timeout;
-use types::ErrorCode;
+use types::{BrokerId, ErrorCode};
 
 use super::answer_call;
 use crate::context::BrokerContext;
@@ -105,6 +105,7 @@ impl<'a> Asked<'a> {
             topics: self.pattern.clone(),
             metadata_offset: image.offset().0,
             call: Some(call),
+            receiver: String::new(),
         };
         let peers: Vec<_> = image.brokers().filter(|peer| !peer.fenced).collect();
         let calls: Vec<_> = peers
@@ -136,10 +137,22 @@ impl<'a> Asked<'a> {
             Some(client) => client,
             None => peers.open(&address).await?,
         };
-        let response = client.call(&carrier(call), SLOW).await?;
+        let call = MirrorCall {
+            receiver: receiver(broker, peer.id),
+            ..call.clone()
+        };
+        let response = client.call(&carrier(&call), SLOW).await?;
+        // A refusal drops the connection, because it may come from another broker (NAME-1).
+        let reply = carried(&response, usize::MAX)?.ok_or_else(unable)?;
         peers.give_back(&address, client);
-        carried(&response, usize::MAX)?.ok_or_else(unable)
+        Ok(reply)
     }
+}
+
+/// How a call names the broker `id` of this cluster.
+pub(super) fn receiver(broker: &BrokerContext, id: BrokerId) -> String {
+    let image = broker.shared.image.load();
+    format!("{id}@{}", image.cluster_id().map_or("", |cluster| &cluster.0))
 }
 
 /// The reply of a call that has succeeded.

@@ -7,7 +7,7 @@ use metadata::proto::{MirrorCall, MirrorReply, MirrorState, Origin, RemoveMirror
 use mirror::{Pattern, finding};
 use types::ErrorCode;
 
-use super::asked::{Asked, done};
+use super::asked::{Asked, done, receiver};
 use super::{check, configure, describe, start, stop};
 use crate::context::BrokerContext;
 use crate::mirrors::fetch::{find_cuts, truncate};
@@ -22,6 +22,11 @@ pub(crate) fn answer_call(
     call: MirrorCall,
 ) -> BoxFuture<'_, Result<MirrorReply, Refusal>> {
     Box::pin(async move {
+        let own = receiver(broker, broker.shared.local);
+        if !call.receiver.is_empty() && call.receiver != own {
+            let message = format!("its address leads to broker {own}");
+            return Err(Refusal::new(ErrorCode::NetworkException, message));
+        }
         wait_for_metadata(broker, call.metadata_offset).await?;
         let asked = Asked {
             broker,

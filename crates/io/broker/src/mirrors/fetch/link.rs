@@ -40,6 +40,8 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_
 const THROTTLE_MAX: Duration = Duration::from_secs(30);
 /// A session is replaced after this time. The source then reports every partition, so no wrong offset lasts.
 const SESSION_AGE: Duration = Duration::from_secs(10);
+/// A connection to a broker that lacks a partition is replaced at this age. The name may have led to another broker.
+const DOUBTED_AGE: Duration = Duration::from_secs(5);
 
 /// The partitions that one broker of the source leads.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -73,6 +75,8 @@ pub(super) struct Link {
     due: BTreeSet<usize>,
     all_due_at: Instant,
     max_bytes: usize,
+    /// The last response says that the broker doesn't have a partition.
+    is_doubted: bool,
 }
 
 impl Link {
@@ -95,6 +99,7 @@ impl Link {
             due: BTreeSet::new(),
             all_due_at: Instant::now(),
             max_bytes: FIRST_BYTES,
+            is_doubted: false,
         }
     }
 
@@ -120,6 +125,10 @@ impl Link {
     }
 
     async fn round(&mut self, client: &mut Option<Client>) -> Result<(), Refusal> {
+        if std::mem::take(&mut self.is_doubted) && client.take_if(|client| client.age() >= DOUBTED_AGE).is_some() {
+            self.source.resolve_again(&self.address);
+            self.session.start_over();
+        }
         let client = match client {
             Some(client) => client,
             None => client.insert(self.source.connect(&self.address).await?),
@@ -212,7 +221,7 @@ impl Link {
         lookups
     }
 
-    async fn find_log_starts(&self, client: &mut Client, lookups: Vec<usize>) -> Result<(), Refusal> {
+    async fn find_log_starts(&mut self, client: &mut Client, lookups: Vec<usize>) -> Result<(), Refusal> {
         let members: BTreeMap<_, _> = lookups
             .iter()
             .filter_map(|at| self.assigned.members.get(*at))
@@ -231,7 +240,10 @@ impl Link {
         {
             match start {
                 Ok(start) => led.on_log_start(&self.mirror, start, self.now()),
-                Err(problem) => led.on_problem(&self.mirror, problem, self.now()),
+                Err(problem) => {
+                    self.is_doubted |= matches!(problem, Problem::Refused(code) if is_elsewhere(code));
+                    led.on_problem(&self.mirror, problem, self.now());
+                }
             }
         }
         Ok(())
@@ -247,6 +259,7 @@ impl Link {
             if let Answer::Records(_, records) = &answer {
                 fetched += records.len();
             }
+            self.is_doubted |= matches!(answer, Answer::Error(code) if is_elsewhere(code));
             let bytes = led.take(&self.broker, &self.mirror, (asked, asked_at), answer).await;
             self.due.insert(at);
             appended += bytes;
@@ -274,4 +287,11 @@ impl Link {
             led.state.lock().following.on_heard(log_end, asked_at);
         }
     }
+}
+
+fn is_elsewhere(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId
+    )
 }

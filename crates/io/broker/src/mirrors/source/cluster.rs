@@ -96,6 +96,11 @@ impl Source {
         }
     }
 
+    /// Makes the next connection to this address resolve its name again.
+    pub(in crate::mirrors) fn resolve_again(&self, address: &str) {
+        self.connections.close_idle(address);
+    }
+
     /// Asks one broker, in a version up to `version_max`.
     pub(in crate::mirrors) async fn call<R: Request>(
         &self,

@@ -1,11 +1,12 @@
 //! The calling end of a stream to one broker. When it is dropped, that broker ends its pause and its upload.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ::tier::proto::round_call::Step;
 use ::tier::proto::{RoundCall, RoundReply};
 use rpc::proto::{PeerHeader, PointCall, PointReply};
-use rpc::{Link, PeerAddress, PointService};
+use rpc::{Link, Network, PeerAddress, PointService};
 use tokio::time::timeout;
 use types::{BrokerEpoch, BrokerId};
 
@@ -23,11 +24,14 @@ pub(in crate::tier) struct Peer {
     pub(super) id: BrokerId,
     header: PeerHeader,
     link: Link<PointCall, PointReply>,
+    /// The way to another broker, until it has carried out a call.
+    unproven: Option<(Arc<dyn Network>, PeerAddress)>,
 }
 
 impl Peer {
     pub(in crate::tier) async fn open(worker: &Worker, id: BrokerId) -> Result<Self, Failure> {
         let points = &worker.tier.points;
+        let mut unproven = None;
         let link = if id == worker.context.shared.local {
             let ((near, far), worker) = (Link::pair(), worker.clone());
             tokio::spawn(async move { worker.calls(far).await });
@@ -38,16 +42,31 @@ impl Peer {
                 .broker(id)
                 .and_then(|broker| broker.listener(&points.inter_broker_listener));
             let listener = listener.ok_or_else(|| Failure::Broker(id, "it has no inter-broker listener".to_owned()))?;
-            let address = PeerAddress::new(&listener.host, listener.port);
+            let address = PeerAddress::new(&listener.host, listener.port).of(id);
             let opened = points.network.points(&address, SILENCE).await;
+            unproven = Some((Arc::clone(&points.network), address));
             opened.map_err(|error| Failure::Broker(id, format!("{error}; does it run, with klamm.bucket.url?")))?
         };
         let header = points.identity.header(BrokerEpoch::NONE);
-        Ok(Self { id, header, link })
+        Ok(Self {
+            id,
+            header,
+            link,
+            unproven,
+        })
     }
 
     /// Sends a call, and waits for as long as the broker reports that it works on it.
     pub(in crate::tier) async fn call(&mut self, step: Step) -> Result<RoundReply, Failure> {
+        let reply = self.exchange(step).await;
+        // A broker of another cluster refuses the first call (NAME-1).
+        if let (Some((network, address)), Err(_)) = (self.unproven.take(), &reply) {
+            network.resolve_again(&address);
+        }
+        reply
+    }
+
+    async fn exchange(&mut self, step: Step) -> Result<RoundReply, Failure> {
         let call = PointCall {
             header: Some(self.header.clone()),
             payload: ::tier::encode_compressed(&RoundCall { step: Some(step) }, COMPRESSED_BYTES),

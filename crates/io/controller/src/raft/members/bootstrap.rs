@@ -10,7 +10,7 @@
 //! the other members may have an outdated address for it.
 //!
 //! The node stops (`Node::report_fatal`) when at least half of the listed voters belong to another cluster, or when
-//! another live process has its node id. Waiting wouldn't help in these cases.
+//! another live process has its node id. It first waits for outdated names, or for that process to end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -66,13 +66,13 @@ pub(crate) struct ClusterMember {
     membership: Membership,
 }
 
-type Answers = BTreeMap<VoterAddress, Answer>;
+pub(super) type Answers = BTreeMap<VoterAddress, Answer>;
 
 /// The reason why a node isn't a member of a quorum yet, or has no contact to a leader.
-struct Wait {
+pub(super) struct Wait {
     reason: String,
-    /// Whether the leader refused this node because another running process has the same node id.
-    duplicate: bool,
+    /// The node stops if such waits last this long: its node id is taken, or its voters belong to another cluster.
+    pub(super) fatal_after: Option<Duration>,
     /// Whether the node is a member without contact to a leader. A short wait is then normal, because elections take
     /// time.
     is_member: bool,
@@ -82,7 +82,7 @@ impl From<String> for Wait {
     fn from(reason: String) -> Self {
         Self {
             reason,
-            duplicate: false,
+            fatal_after: None,
             is_member: false,
         }
     }
@@ -93,7 +93,7 @@ impl From<String> for Wait {
 struct WaitLog {
     last: Option<(String, Instant)>,
     since: Option<Instant>,
-    duplicate_since: Option<Instant>,
+    fatal_since: Option<Instant>,
     /// Whether the last log line was a warning.
     is_warned: bool,
 }
@@ -124,13 +124,12 @@ impl WaitLog {
     fn hear(&mut self, node: &Node, wait: Wait) {
         let now = Instant::now();
         let since = *self.since.get_or_insert(now);
-        if wait.duplicate {
-            let duplicate = *self.duplicate_since.get_or_insert(now);
-            if now.duration_since(duplicate) > node.link_timeout() * DUPLICATE_LINK_TIMEOUTS {
+        if let Some(limit) = wait.fatal_after {
+            if now.duration_since(*self.fatal_since.get_or_insert(now)) >= limit {
                 node.report_fatal(wait.reason.clone());
             }
         } else {
-            self.duplicate_since = None;
+            self.fatal_since = None;
         }
         let patient = wait.is_member && now.duration_since(since) < node.link_timeout();
         let interval = if self.is_warned { WARNING_INTERVAL } else { LOG_INTERVAL };
@@ -161,6 +160,7 @@ impl Node {
     async fn settle(&self) -> Result<(), Wait> {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
+        self.forget_stored_moves(membership);
         let is_voter = has_voter(membership, self.raft_id());
         let stored = membership.get_node(&self.raft_id());
         let is_known = stored.is_some_and(|stored| stored.equals_except_listeners(&self.wire.member));
@@ -179,16 +179,22 @@ impl Node {
         }
         let listed: BTreeSet<VoterAddress> = self.config.voters.iter().cloned().collect();
         let mut addresses = listed.clone();
-        addresses.extend(membership.nodes().map(|(_, member)| self.wire.address_of(member)));
+        addresses.extend(membership.nodes().map(|(_, member)| self.wire.advertised(member)));
+        addresses.extend(
+            membership
+                .voter_ids()
+                .filter_map(|id| self.wire.peers.last_advertised(id)),
+        );
         addresses.retain(|address| !self.is_own(address));
         let asked = addresses
             .iter()
             .map(|address| async move { (address.clone(), self.identify_at(address).await) });
         let answers: Answers = futures::future::join_all(asked).await.into_iter().collect();
-        self.refuse_strangers(&listed, &answers)?;
+        self.find_moves(membership, &answers);
+        self.refuse_strangers(&listed, &answers, leads && alone)?;
         let voters = membership.nodes().filter(|(id, _)| has_voter(membership, **id));
         let trusted: BTreeSet<VoterAddress> = voters
-            .map(|(_, voter)| self.wire.address_of(voter))
+            .map(|(_, voter)| self.wire.advertised(voter))
             .chain(listed.clone())
             .collect();
         self.end_when_left_behind(&trusted, &answers)?;
@@ -208,7 +214,7 @@ impl Node {
         if !self.is_blank() {
             return Err(Wait {
                 reason: format!("no leader of the metadata quorum; {}", describe_missing(&answers)),
-                duplicate: false,
+                fatal_after: None,
                 is_member,
             });
         }
@@ -280,46 +286,6 @@ impl Node {
         }))
     }
 
-    /// Stops this node if it is configured for the wrong cluster. That is assumed if at least half of the configured
-    /// voters belong to other clusters. They must also be at least as many as the configured voters of this node's
-    /// cluster. So a single voter of another cluster can't stop the nodes of a healthy quorum.
-    fn refuse_strangers(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
-        let mut ours = usize::from(listed.is_empty());
-        let mut strangers = Vec::new();
-        let mut clusters = BTreeMap::new();
-        for address in listed {
-            match answers.get(address) {
-                None | Some(Answer::ThisNode) => ours += 1,
-                Some(Answer::Cluster(found)) => {
-                    clusters.insert(found.cluster_id.clone(), address);
-                    match self.wire.identity.mismatch(&found.cluster_id, !self.is_blank()) {
-                        Some(mismatch) => strangers.push(format!("{address}: {mismatch}")),
-                        None => ours += 1,
-                    }
-                }
-                Some(Answer::Blank(_) | Answer::Silent(_)) => {}
-            }
-        }
-        if let Some(stranger) = strangers.first() {
-            if strangers.len() >= ours && strangers.len() * 2 >= listed.len() {
-                self.report_fatal(stranger.clone());
-            }
-            return Err(stranger.clone());
-        }
-        if clusters.len() > 1 {
-            let names: Vec<String> = clusters
-                .iter()
-                .map(|(cluster, address)| format!("{address} to {cluster}"))
-                .collect();
-            return Err(format!(
-                "the listed controllers belong to different clusters, so this node joins none: {}; give each \
-                 cluster addresses of its own",
-                names.join(", ")
-            ));
-        }
-        Ok(())
-    }
-
     /// Stops this node if an operator has force-recovered the quorum without it (RAFT-7). Only voters and configured
     /// addresses are trusted to report a recovery, because any node can join as a learner.
     fn end_when_left_behind(&self, trusted: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
@@ -373,7 +339,7 @@ impl Node {
                 Outcome::Duplicate => {
                     return Wait {
                         reason: response.message,
-                        duplicate: true,
+                        fatal_after: Some(self.link_timeout() * DUPLICATE_LINK_TIMEOUTS),
                         is_member: false,
                     };
                 }

@@ -156,7 +156,7 @@ impl Node {
     /// Whether another process answers at a voter's old address. If only the voter's host name has changed, the voter
     /// itself may answer there, with its new name.
     pub(crate) async fn another_answers(&self, known: &Member, renamed: &Member) -> bool {
-        let answered = match self.identify_at(&self.wire.address_of(known)).await {
+        let answered = match self.identify_at(&self.wire.advertised(known)).await {
             Answer::Cluster(found) => found.member,
             Answer::Blank(found) => found,
             Answer::ThisNode | Answer::Silent(_) => return false,

@@ -3,6 +3,7 @@
 mod cluster;
 mod learner_terms;
 mod listeners;
+mod moved;
 mod recovery;
 mod restored;
 mod stalled;

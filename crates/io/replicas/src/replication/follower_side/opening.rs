@@ -37,8 +37,12 @@ impl FetcherShared {
             largest_pushes_bytes: PUSHES_BYTES as u64,
         });
         send(&link.tx, hello).await.ok()?;
-        let reply = timeout(OPEN_TIMEOUT, link.rx.recv()).await.ok()??;
-        matches!(reply.message, Some(FromLeader::Accepted(_))).then_some(link)
+        let reply = timeout(OPEN_TIMEOUT, link.rx.recv()).await.ok()?;
+        if reply.is_none() {
+            // A broker of another cluster closes the stream (NAME-1).
+            self.network.forget_connections(&address, fetcher);
+        }
+        matches!(reply?.message, Some(FromLeader::Accepted(_))).then_some(link)
     }
 
     /// Creates the watch for a new stream to `leader`.
@@ -67,6 +71,6 @@ impl FetcherShared {
     fn address_of(&self, broker: BrokerId) -> Option<PeerAddress> {
         let image = self.shared.image.load();
         let listener = image.broker(broker)?.listener(&self.inter_broker_listener)?;
-        Some(PeerAddress::new(&listener.host, listener.port))
+        Some(PeerAddress::new(&listener.host, listener.port).of(broker))
     }
 }

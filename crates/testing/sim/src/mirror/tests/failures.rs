@@ -281,3 +281,17 @@ fn a_source_that_hangs_or_answers_nonsense_costs_no_record_and_delays_no_other_t
         sites.read_all(B)
     });
 }
+
+/// Only a leader answers ListOffsets, which a planned stop needs.
+#[test]
+fn a_mirror_leaves_the_wrong_brokers_when_the_sources_names_are_right_again() {
+    script!(2, |sites| {
+        let mut operator = sites.begin(&[])?;
+        sites.worlds[A].swap_addresses(&[1, 2, 3], 3_000)?;
+        sites.run_for(3_000)?;
+        sites.recover(A)?;
+        sites.write(A, Input, 1)?;
+        sites.expect(B, 0..40)?;
+        operator.stop(sites, (), 0)
+    });
+}
