@@ -9,6 +9,8 @@ const EACH: &str = "each";
 const SECURED: &str = "secured";
 /// The faults that damage files. The short campaign has a run of their own for them.
 const DAMAGE: [&str; 2] = ["corrupt", "remove-files"];
+/// The faults during which writes must resume. Each takes over 10 s, so the short campaign has a run of their own.
+const HOSTS: [&str; 5] = ["closed-port", "no-outgoing", "large-packets", "slow", "swap-addresses"];
 /// The name of the short campaign's run in which an administrator works while nodes are away.
 const ADMINISTERED: &str = "administered";
 /// The name of the long campaign's run that kills the leaders and coordinators of a share group, and its number of
@@ -51,11 +53,14 @@ impl PlannedRun {
     }
 }
 
-/// The short campaign, of about five minutes. It contains each kind of fault at least once.
+/// The short campaign, of about eight minutes. It contains each kind of fault at least once.
 pub(super) fn short(can: &[String]) -> Vec<PlannedRun> {
     let long = ["kill-again", "pause-long"];
     let apart = |kind: &&String| {
-        kind.as_str() != POWER_ALL && !long.contains(&kind.as_str()) && !DAMAGE.contains(&kind.as_str())
+        kind.as_str() != POWER_ALL
+            && !long.contains(&kind.as_str())
+            && !DAMAGE.contains(&kind.as_str())
+            && !HOSTS.contains(&kind.as_str())
     };
     let together: Vec<&str> = can.iter().filter(apart).map(String::as_str).collect();
     let once = u32::try_from(together.len()).unwrap_or(u32::MAX);
@@ -63,6 +68,7 @@ pub(super) fn short(can: &[String]) -> Vec<PlannedRun> {
         .into_iter()
         .filter(|kind| can.iter().any(|own| own == kind))
         .collect();
+    let hosts = can.iter().map(String::as_str).filter(|kind| HOSTS.contains(kind));
     let runs = [
         (EACH, together, once, false),
         (POWER_ALL, vec![POWER_ALL], 1, false),
@@ -72,6 +78,7 @@ pub(super) fn short(can: &[String]) -> Vec<PlannedRun> {
         ("damage", DAMAGE.to_vec(), 6, false),
         (ADMINISTERED, vec!["kill", "pause", "stop", "wipe", "restore"], 5, false),
         (MIRROR, vec!["kill"], 3, false),
+        ("hosts", hosts.collect(), 10, false),
     ];
     numbered(runs, can)
 }
@@ -138,7 +145,7 @@ mod tests {
             "corrupt",
             "remove-files",
         ];
-        kinds.map(str::to_owned).to_vec()
+        kinds.into_iter().chain(HOSTS).map(str::to_owned).collect()
     }
 
     #[test]
@@ -183,7 +190,7 @@ mod tests {
             run.faults
         };
         assert_eq!([100, 40].map(|percent| faults("kill", percent)), [200, 80]);
-        assert_eq!(["stop", SECURED, MIRROR].map(|name| faults(name, 1)), [1, 14, 3]);
+        assert_eq!(["stop", SECURED, MIRROR].map(|name| faults(name, 1)), [1, 19, 3]);
     }
 
     #[test]

@@ -29,6 +29,8 @@ pub(super) struct Counters {
     pub(super) faults: AtomicU64,
     /// The number of `Acked` events, by producer.
     acked_by: Vec<AtomicU64>,
+    /// The sent and the acknowledged records, by partition.
+    by_partition: Vec<[AtomicU64; 2]>,
     /// The number of `Read` events, by consumer or group. The members of a group share a counter, because a member
     /// without assigned partitions reads nothing and would look stuck.
     read_by: Vec<AtomicU64>,
@@ -46,6 +48,7 @@ impl Counters {
             (0..plan.groups).flat_map(|group| vec![consumers + usize::from(group); usize::from(plan.members)]);
         Self {
             acked_by: some(plan.producers),
+            by_partition: (0..plan.partitions).map(|_| Default::default()).collect(),
             read_by: some(plan.consumers + plan.groups),
             reader_places: (0..consumers).chain(members).collect(),
             queue: plan.queue.as_ref().map(|_| AtomicU64::new(0)),
@@ -58,6 +61,12 @@ impl Counters {
     pub(super) fn progress(&self) -> Vec<u64> {
         let clients = self.acked_by.iter().chain(&self.read_by).chain(&self.queue);
         clients.map(|count| count.load(Ordering::Relaxed)).collect()
+    }
+
+    /// The sent and the acknowledged records of each partition.
+    pub(super) fn by_partition(&self) -> Vec<[u64; 2]> {
+        let load = |counts: &[AtomicU64; 2]| counts.each_ref().map(|count| count.load(Ordering::Relaxed));
+        self.by_partition.iter().map(load).collect()
     }
 
     /// Describes the first client that has made no progress since `before`, which is an earlier result of `progress`.
@@ -183,6 +192,12 @@ impl Recorded {
 }
 
 fn count(event: &Event, counters: &Counters) {
+    if let Event::Sent(records) | Event::Acked { records, .. } = event
+        && let Some([sent, acked]) = counters.by_partition.get(records.partition as usize)
+    {
+        let counter = if matches!(event, Event::Sent(_)) { sent } else { acked };
+        counter.fetch_add(records.count.into(), Ordering::Relaxed);
+    }
     let client = match event {
         Event::Acked { records, .. } => counters.acked_by.get(usize::from(records.producer)),
         Event::Read { reader, .. } => counters

@@ -14,7 +14,7 @@ use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail};
 use processes::{Layout, LocalCluster, NodeProcess, PortChoice, Trail};
 
-use crate::chaos::{FaultKind, Network};
+use crate::chaos::Network;
 use crate::chaos_args::ChaosArgs;
 use crate::replica_files::ReplicaFiles;
 
@@ -50,8 +50,8 @@ impl TestCluster {
         }
         make_folder(data)?;
         let trail = begin_trail();
-        let network = if chaos.chaos.contains(&FaultKind::Partition) {
-            Some(Arc::new(Network::create(u8::try_from(count)?, &trail)?))
+        let network = if chaos.chaos.iter().any(|kind| kind.needs_network()) {
+            Some(Arc::new(Network::create(u8::try_from(count)?, &chaos.chaos, &trail)?))
         } else {
             None
         };

@@ -48,6 +48,16 @@ pub(crate) enum FaultKind {
     /// SIGKILL of all nodes, and all disks are deleted; blank nodes restore from a directory, or from the bucket in
     /// --override klamm.bucket.url=URL. It can't be combined with other faults
     WipeAll,
+    /// A firewall drops all packets to a node's controller port, its broker port, or both (root, iproute2, iptables)
+    ClosedPort,
+    /// A node accepts connections, but its own get no answer (root, iproute2, iptables)
+    NoOutgoing,
+    /// Packets above 1,000 bytes are lost between one node and the others (root, iproute2, iptables)
+    LargePackets,
+    /// Round trips between one node and the others take 400 ms (root, iproute2, iptables)
+    Slow,
+    /// Two or all nodes restart with each other's addresses, and their names follow 3 s later (root, iproute2, iptables)
+    SwapAddresses,
 }
 
 impl FaultKind {
@@ -65,6 +75,11 @@ impl FaultKind {
             Self::Stop => Some([Action::Stop, Action::Start]),
             Self::Pause | Self::PauseLong => Some([Action::Pause, Action::Resume]),
             Self::Partition
+            | Self::ClosedPort
+            | Self::NoOutgoing
+            | Self::LargePackets
+            | Self::Slow
+            | Self::SwapAddresses
             | Self::Power
             | Self::PowerAll
             | Self::DiskFull
@@ -77,6 +92,19 @@ impl FaultKind {
             | Self::Corrupt
             | Self::RemoveFiles => None,
         }
+    }
+
+    /// Whether writes must resume while this fault lasts (REACH). No other fault may overlap it.
+    pub(crate) fn is_of_host(self) -> bool {
+        matches!(
+            self,
+            Self::ClosedPort | Self::NoOutgoing | Self::LargePackets | Self::Slow | Self::SwapAddresses
+        )
+    }
+
+    /// Whether each node needs a network namespace.
+    pub(crate) fn needs_network(self) -> bool {
+        self == Self::Partition || self.is_of_host()
     }
 
     /// Whether this fault changes the files of a node.
@@ -101,6 +129,11 @@ impl FaultKind {
             | Self::PauseLong
             | Self::Stop
             | Self::Partition
+            | Self::ClosedPort
+            | Self::NoOutgoing
+            | Self::LargePackets
+            | Self::Slow
+            | Self::SwapAddresses
             | Self::DiskFull
             | Self::FsyncError
             | Self::Clock
@@ -126,6 +159,12 @@ pub(crate) enum Action {
     Cut(Cut),
     /// Restore the network of the node.
     Heal,
+    /// Lead new connections for this node to the node with this id.
+    Misdirect(i32),
+    /// Lead new connections to the node itself again. Open ones stay where they are.
+    CorrectName,
+    /// Wait until all partitions take writes.
+    AwaitWrites,
     /// Cut the power: the process is killed and unsynced data is lost.
     PowerOff,
     /// Restore the power: the process starts with a new boot id.
@@ -220,11 +259,19 @@ impl Action {
     /// Whether this action ends the effect of an earlier one, as `Resume` does for `Pause`.
     pub(super) fn undoes(self) -> bool {
         match self {
-            Self::Start | Self::Resume | Self::Heal | Self::PowerOn | Self::Free(_) | Self::ResetClock => true,
+            Self::Start
+            | Self::Resume
+            | Self::Heal
+            | Self::CorrectName
+            | Self::PowerOn
+            | Self::Free(_)
+            | Self::ResetClock => true,
             Self::Kill
             | Self::Stop
             | Self::Pause
             | Self::Cut(_)
+            | Self::Misdirect(_)
+            | Self::AwaitWrites
             | Self::PowerOff
             | Self::Fill(_)
             | Self::SetClock(_)
@@ -249,6 +296,16 @@ pub(crate) enum Cut {
     Link(i32),
     /// Packets from the node with this id to the target node. Packets in the other direction still arrive.
     Incoming(i32),
+    /// Connections to the controller's port.
+    ControllerPort,
+    /// Connections to the broker's port, also those of clients.
+    BrokerPort,
+    /// The connections that the node opens.
+    Outgoing,
+    /// Large packets to and from the other nodes, as on a path with a wrong MTU.
+    LargePackets,
+    /// None, but packets to and from the other nodes are delayed.
+    Slow,
 }
 
 /// An action, with its time since the start of the fault.

@@ -29,7 +29,6 @@ impl FaultSupport {
     pub(crate) fn all(scratch: &Path, trail: &Trail) -> Vec<Self> {
         let lacking = |result: Result<()>| result.err().map(|error| format!("{error:#}"));
         let disks = lacking(disks(scratch, trail));
-        let network = lacking(Network::create(1, trail).map(drop));
         let clocks = lacking(Clock::create(scratch, 1).map(drop));
         let strace = lacking(strace());
         let of = |kind: &FaultKind| {
@@ -45,7 +44,12 @@ impl FaultSupport {
                 | FaultKind::Swap
                 | FaultKind::Corrupt
                 | FaultKind::RemoveFiles => None,
-                FaultKind::Partition => network.clone(),
+                FaultKind::Partition
+                | FaultKind::ClosedPort
+                | FaultKind::NoOutgoing
+                | FaultKind::LargePackets
+                | FaultKind::Slow
+                | FaultKind::SwapAddresses => lacking(Network::create(1, &[*kind], trail).map(drop)),
                 FaultKind::Power | FaultKind::PowerAll | FaultKind::DiskFull => disks.clone(),
                 FaultKind::FsyncError => strace.clone(),
                 FaultKind::Clock => clocks.clone(),

@@ -14,6 +14,7 @@ use history::Event;
 
 use super::damage::{Damaged, inflict};
 use super::fault::{Action, Damage, Fault, FaultKind, Roles};
+use super::host_faults::await_writes;
 use super::nodes::Nodes;
 use super::repair::wait_for_repair;
 use super::schedule::Schedule;
@@ -177,6 +178,9 @@ impl Injector {
             }
             let acted = if let Action::Damage(damage) = step.action {
                 self.damage(damage, step.node, partition).map(|done| damaged = done)
+            } else if step.action == Action::AwaitWrites {
+                self.check_writes(number, fault, stop);
+                Ok(())
             } else {
                 self.nodes.act(step.action, step.node)
             };
@@ -195,6 +199,19 @@ impl Injector {
         }
         self.recorder.record(Event::FaultEnded { fault: number });
         outcome.map(|()| damaged)
+    }
+
+    /// Records a stall if writes don't resume while the fault lasts.
+    fn check_writes(&mut self, number: u32, fault: &Fault, stop: &AtomicBool) {
+        let asked = || stop.load(Ordering::Relaxed);
+        // During the other faults, the probe's broker may be the one that is cut off.
+        let probe = fault.kinds.contains(&FaultKind::Slow).then_some(&mut self.probe);
+        if let Err(error) = await_writes(&self.recorder.counters, probe, asked)
+            && !asked()
+        {
+            self.recorder
+                .record(failure(&format!("during fault {number} ({})", fault.name), &error));
+        }
     }
 
     /// Damages a replica on the node, and notes the file in the history. The node may lead `partition`.

@@ -7,13 +7,16 @@
 //!   this command has started), `compose` (services of Docker Compose) and `commands` (commands of the user).
 //! * `network` and `broken_syncs`: network failures and failing syncs for `own_nodes`. `fault_support`: the faults
 //!   that this machine supports.
+//! * `host_faults`: faults during which writes must resume. `delay_line`: delays packets for one of them.
 
 mod broken_syncs;
 mod commands;
 mod compose;
 mod damage;
+mod delay_line;
 mod fault;
 mod fault_support;
+mod host_faults;
 mod injector;
 mod network;
 mod nodes;

@@ -14,9 +14,11 @@ use std::net::{Ipv4Addr, UdpSocket};
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
+use clap::ValueEnum as _;
 use processes::{Layout, NodePlace, Resource, Trail, run_command};
 
-use super::fault::Cut;
+use super::delay_line::DelayLine;
+use super::fault::{Cut, FaultKind};
 
 /// Every node uses the same ports, because it is alone in its namespace.
 const CLIENT_PORT: u16 = 9092;
@@ -24,6 +26,8 @@ const CONTROLLER_PORT: u16 = 9093;
 const HTTP_PORT: u16 = 9644;
 /// The last byte of this process's IP address in the private network.
 const OWN_HOST: u8 = 254;
+/// The source ports of misdirected connections. They are below those that Linux chooses.
+const MISDIRECTED_PORTS: (u16, u16) = (1_024, 8_191);
 
 /// The network namespaces of the test cluster's nodes and of their bridge. Dropping this value deletes the namespaces.
 #[derive(Debug)]
@@ -32,29 +36,57 @@ pub(crate) struct Network {
     tag: String,
     subnet: [u8; 3],
     nodes: u8,
+    delay_lines: Vec<DelayLine>,
     /// Lists the namespaces and the link in a file, so that they can be removed if this process is killed. This handle
     /// keeps the file until `drop` has deleted the namespaces.
     trail: Trail,
 }
 
 impl Network {
-    /// Creates a network for nodes 1 to `nodes`.
+    /// Creates a network for nodes 1 to `nodes`, which is ready for these kinds of faults.
     ///
     /// # Errors
     /// Fails if the network namespaces can't be set up on this machine. The message lists the requirements.
-    pub(crate) fn create(nodes: u8, trail: &Trail) -> Result<Self> {
+    pub(crate) fn create(nodes: u8, kinds: &[FaultKind], trail: &Trail) -> Result<Self> {
         let id = std::process::id();
-        let network = Self {
+        let mut network = Self {
             tag: format!("kv{id}"),
             subnet: free_subnet(id, |address| UdpSocket::bind((address, 0)).is_ok()),
             nodes,
+            delay_lines: Vec::new(),
             trail: trail.clone(),
         };
         network.build().context(
             "network faults need namespaces: run as root on Linux, with `ip` (iproute2) and `iptables`; \
-             or leave `partition` out of --chaos",
+             or leave them out of --chaos",
         )?;
+        for kind in FaultKind::value_variants().iter().filter(|kind| kinds.contains(kind)) {
+            let prepared = (1..=nodes).try_for_each(|node| network.prepare(*kind, node));
+            prepared.with_context(|| format!("this kernel's netfilter can't do the fault `{}`", kind.name()))?;
+        }
         Ok(network)
+    }
+
+    /// Sets up and tries what a fault needs, so that a run is refused before it starts.
+    fn prepare(&mut self, kind: FaultKind, node: u8) -> Result<()> {
+        match kind {
+            FaultKind::LargePackets => self.cut(node.into(), Cut::LargePackets)?,
+            FaultKind::Slow => {
+                self.delay_lines.push(DelayLine::start(&self.namespace(node))?);
+                self.cut(node.into(), Cut::Slow)?;
+            }
+            FaultKind::SwapAddresses => {
+                let forward = "cd /proc/sys/net/ipv4 && echo 1 > ip_forward && echo 0 | tee conf/*/send_redirects";
+                ip(&["netns", "exec", &self.namespace(node), "sh", "-c", forward])?;
+                let (own, (first, last)) = (self.text(node), MISDIRECTED_PORTS);
+                self.rule(
+                    node,
+                    &format!("-t nat -A POSTROUTING -o eth0 -p tcp ! -s {own} -j SNAT --to {own}:{first}-{last}"),
+                )?;
+            }
+            _ => return Ok(()),
+        }
+        self.heal(node.into())
     }
 
     /// The addresses of the nodes.
@@ -81,7 +113,32 @@ impl Network {
                 .try_for_each(|peer| self.drop_both_ways(node, peer)),
             Cut::Link(peer) => self.drop_both_ways(node, self.number(peer)?),
             Cut::Incoming(peer) => self.drop_incoming(node, self.number(peer)?),
+            Cut::ControllerPort => self.rule(
+                node,
+                &format!("-A INPUT -i eth0 -p tcp --dport {CONTROLLER_PORT} -j DROP"),
+            ),
+            Cut::BrokerPort => self.rule(node, &format!("-A INPUT -i eth0 -p tcp --dport {CLIENT_PORT} -j DROP")),
+            Cut::Outgoing => self.rule(
+                node,
+                &format!("-A OUTPUT -o eth0 -p tcp --dport {CLIENT_PORT}:{CONTROLLER_PORT} -j DROP"),
+            ),
+            Cut::LargePackets => self.between_nodes(node, "-m length --length 1001:65535 -j DROP"),
+            Cut::Slow => self.between_nodes(node, "-j NFQUEUE"),
         }
+    }
+
+    /// Leads new connections for `node` to `heir`, as an outdated name does. Address translation stands in for a name
+    /// server, so the machine's resolver isn't touched. It also keeps an open connection with the node that it has reached.
+    pub(crate) fn misdirect(&self, node: i32, heir: i32) -> Result<()> {
+        let (heir, (first, last)) = (self.text(self.number(heir)?), MISDIRECTED_PORTS);
+        self.rule(
+            self.number(node)?,
+            &format!("-t nat -A PREROUTING -p tcp --syn ! --sport {first}:{last} -j DNAT --to {heir}"),
+        )
+    }
+
+    pub(crate) fn correct_name(&self, node: i32) -> Result<()> {
+        self.rule(self.number(node)?, "-t nat -F PREROUTING")
     }
 
     /// Restores all connections of a node.
@@ -100,6 +157,17 @@ impl Network {
 
     fn drop_incoming(&self, node: u8, peer: u8) -> Result<()> {
         self.iptables(node, &["-A", "INPUT", "-s", &self.text(peer), "-j", "DROP"])
+    }
+
+    /// Applies a rule to the packets between a node and all other nodes.
+    fn between_nodes(&self, node: u8, rule: &str) -> Result<()> {
+        let clients = self.text(OWN_HOST);
+        self.rule(node, &format!("-A INPUT -i eth0 ! -s {clients} {rule}"))?;
+        self.rule(node, &format!("-A OUTPUT -o eth0 ! -d {clients} {rule}"))
+    }
+
+    fn rule(&self, node: u8, words: &str) -> Result<()> {
+        self.iptables(node, &Vec::from_iter(words.split(' ')))
     }
 
     fn build(&self) -> Result<()> {

@@ -104,7 +104,12 @@ impl Nodes for OwnNodes {
         let cluster = self.cluster();
         let mut nodes = cluster.nodes().iter();
         match kind {
-            FaultKind::Partition => self.network().map(|_| ()),
+            FaultKind::Partition
+            | FaultKind::ClosedPort
+            | FaultKind::NoOutgoing
+            | FaultKind::LargePackets
+            | FaultKind::Slow
+            | FaultKind::SwapAddresses => self.network().map(|_| ()),
             FaultKind::Power | FaultKind::PowerAll | FaultKind::DiskFull => {
                 nodes.try_for_each(|node| node.disks().map(|_| ()))
             }
@@ -139,6 +144,9 @@ impl Nodes for OwnNodes {
             Action::Stop => self.stop(node),
             Action::Cut(cut) => self.network()?.cut(node, cut),
             Action::Heal => self.network()?.heal(node),
+            Action::Misdirect(heir) => self.network()?.misdirect(node, heir),
+            Action::CorrectName => self.network()?.correct_name(node),
+            Action::AwaitWrites => bail!("only the injector knows the clients' progress"),
             Action::PowerOff => self.cluster().node(node)?.cut_power(),
             Action::PowerOn => self.cluster().node(node)?.restore_power(),
             Action::Fill(role) => self.cluster().node(node)?.disks()?.disk(role)?.fill(),

@@ -13,6 +13,7 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{Rng as _, SeedableRng as _};
 
 use super::fault::{Action, Cut, Damage, Fault, FaultKind, Harm, Roles, Step};
+use super::host_faults;
 
 /// The number of kills in `kill-again`.
 const KILLS_AGAIN: u32 = 10;
@@ -47,9 +48,9 @@ pub(crate) struct Schedule {
 }
 
 /// The steps and the description of one kind of fault, from which a `Fault` is built.
-struct Draft {
-    words: String,
-    steps: Vec<Step>,
+pub(super) struct Draft {
+    pub(super) words: String,
+    pub(super) steps: Vec<Step>,
 }
 
 impl Schedule {
@@ -81,7 +82,7 @@ impl Schedule {
         let kind = self.next_kind()?;
         let mut fault = self.one(kind, roles)?;
         self.last.clone_from(&fault.nodes);
-        if self.overlap && self.random.random_ratio(1, 3) {
+        if self.overlap && !kind.is_of_host() && self.random.random_ratio(1, 3) {
             self.overlap_with_another(kind, &mut fault, roles);
         }
         Some(fault)
@@ -105,7 +106,9 @@ impl Schedule {
             metadata_disks: roles.metadata_disks.clone(),
         };
         // `power-all` affects all nodes, so it can't overlap with another fault.
-        let fits = |kind: &FaultKind| *kind != FaultKind::PowerAll && !(first.loses_data() && kind.loses_data());
+        let fits = |kind: &FaultKind| {
+            *kind != FaultKind::PowerAll && !kind.is_of_host() && !(first.loses_data() && kind.loses_data())
+        };
         let mut kinds: Vec<FaultKind> = self.kinds.iter().copied().filter(fits).collect();
         // Two wrong clocks may be a majority, which rightly lets records expire.
         kinds.retain(|kind| (first, *kind) != (FaultKind::Clock, FaultKind::Clock));
@@ -189,6 +192,11 @@ impl Schedule {
             FaultKind::Corrupt => self.damage(Harm::FLIPS, target, *nodes.first()?, downtime)?,
             FaultKind::RemoveFiles => self.damage(Harm::REMOVALS, target, *nodes.first()?, downtime)?,
             FaultKind::KillAgain => self.again_and_again(target, *nodes.first()?),
+            FaultKind::ClosedPort
+            | FaultKind::NoOutgoing
+            | FaultKind::LargePackets
+            | FaultKind::Slow
+            | FaultKind::SwapAddresses => host_faults::draft(kind, target, nodes, &mut self.random)?,
             FaultKind::Partition => self.partition_of(target, *nodes.first()?, roles),
         })
     }
@@ -289,6 +297,10 @@ impl Schedule {
         ];
         let (one, many): (&[Target], &[Target]) = match kind {
             FaultKind::PowerAll | FaultKind::WipeAll => (&[], &[Target::All]),
+            FaultKind::SwapAddresses => (&[], &[Target::Two, Target::All]),
+            FaultKind::ClosedPort | FaultKind::NoOutgoing | FaultKind::LargePackets | FaultKind::Slow => {
+                (&[Target::Controller, Target::Leader], &[])
+            }
             FaultKind::Kill | FaultKind::DiskFull => (&ONE, &[Target::Two, Target::All]),
             FaultKind::Pause => (&ONE, &[Target::Two]),
             FaultKind::Clock => (&ONE, &[Target::All, Target::All]),
@@ -437,6 +449,9 @@ mod tests {
             "from its peers",
             "flap",
             "isolate",
+            "close the controller port of controller 3",
+            "close both ports of leader 2",
+            "swap the addresses of 1+2+3",
             "cut the power of leader 2",
             "cut the power of 1+2+3",
             "fill the disk of 1+2+3",
@@ -500,6 +515,10 @@ mod tests {
         for fault in faults(5, &all(), true) {
             let different: BTreeSet<i32> = fault.nodes.iter().copied().collect();
             assert_eq!(different.len(), fault.nodes.len(), "{fault:?}");
+            assert!(
+                fault.kinds.len() == 1 || !fault.kinds.iter().any(|kind| kind.is_of_host()),
+                "{fault:?}"
+            );
             assert!(
                 fault.kinds.iter().filter(|kind| kind.loses_data()).count() <= 1,
                 "{fault:?}"

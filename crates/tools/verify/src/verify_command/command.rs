@@ -142,6 +142,7 @@ impl VerifyArgs {
             self.chaos.chaos.contains(&FaultKind::Swap) == self.chaos.other_binary.is_some(),
             "--chaos swap and --other-binary PATH must be given together"
         );
+        self.check_host_faults()?;
         if self.chaos.damages_files() {
             let nodes = self.chaos.nodes.unwrap_or(OWN_NODES);
             ensure!(

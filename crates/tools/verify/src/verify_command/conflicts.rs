@@ -4,8 +4,22 @@ use anyhow::{Result, ensure};
 
 use super::VerifyArgs;
 use crate::chaos::FaultKind;
+use crate::test_cluster::OWN_NODES;
 
 impl VerifyArgs {
+    /// Refuses the faults of a host if the cluster can't take writes without one of its nodes.
+    pub(super) fn check_host_faults(&self) -> Result<()> {
+        let Some(kind) = self.chaos.chaos.iter().find(|kind| kind.is_of_host()) else {
+            return Ok(());
+        };
+        ensure!(
+            self.chaos.nodes.unwrap_or(OWN_NODES) >= 3 && self.replication_factor.is_none_or(|factor| factor >= 3),
+            "--chaos {} needs three nodes and three replicas, because writes must go on without one",
+            kind.name()
+        );
+        Ok(())
+    }
+
     /// Refuses the options that can't work with `--mirror`.
     pub(super) fn check_mirror(&self) -> Result<()> {
         let refuse = |is_given: bool, text: &str| {
@@ -30,8 +44,8 @@ impl VerifyArgs {
             "--chaos swap: a mirror needs a finished upgrade",
         )?;
         refuse(
-            kinds.contains(&FaultKind::Partition),
-            "--chaos partition: the clusters' private networks aren't connected",
+            kinds.iter().any(|kind| kind.needs_network()),
+            "--chaos partition or another network fault: the clusters' private networks aren't connected",
         )?;
         refuse(
             kinds.is_empty() && self.chaos.faults.is_some(),
