@@ -2,7 +2,8 @@
 //!
 //! PID-6: a producer receives its id at most [`BLOCK_AGE`] after the controller allocated it. Partitions rely on this
 //! limit when an unknown producer writes. If its id is recent, its state can't have expired yet, so its first batch
-//! must have sequence 0 (PID-5 in `producer_state`).
+//! must have sequence 0 (PID-5 in `producer_state`). While no controller answers, older ids serve. Their producers are
+//! then treated like those that have run for a while.
 //! PID-7: an id is never allocated twice in a cluster. If the controller's reply is lost, the block stays unused.
 
 use std::ops::Range;
@@ -13,7 +14,7 @@ use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use replicas::KafkaError;
 use tokio::sync::Mutex;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use types::{ErrorCode, ProducerId};
 
 use crate::apis::controller_call::error_code;
@@ -23,7 +24,10 @@ use crate::context::BrokerContext;
 /// controller may be active by then.
 const BLOCK_WAIT: Duration = Duration::from_secs(5);
 
-/// Maximum age of a block. After this time, its remaining ids are discarded.
+/// The same wait while the old block has ids left.
+const RENEWAL_WAIT: Duration = Duration::from_secs(2);
+
+/// Maximum age of a block. After this time, a new block replaces its remaining ids.
 const BLOCK_AGE: Duration = Duration::from_secs(10);
 
 /// The current block of producer ids, and when it was requested. The lock is async, so that other requests can wait
@@ -58,7 +62,15 @@ impl ProducerIdAllocator {
             return Ok(ProducerId(id));
         }
         let asked = Instant::now();
-        let (ids, _) = block.insert((next_block().await?, asked));
+        let ids = match block.clone().filter(|(left, _)| !left.is_empty()) {
+            Some((left, _)) => timeout(RENEWAL_WAIT, next_block())
+                .await
+                .ok()
+                .and_then(Result::ok)
+                .unwrap_or(left),
+            None => next_block().await?,
+        };
+        let (ids, _) = block.insert((ids, asked));
         ids.next().map(ProducerId).ok_or(ErrorCode::UnknownServerError)
     }
 }
@@ -108,10 +120,23 @@ mod tests {
         advance(BLOCK_AGE / 2).await;
         assert_eq!(next(&ids, 1_000, Duration::ZERO).await, 1);
         advance(BLOCK_AGE / 2).await;
-        assert_eq!(next(&ids, 2_000, BLOCK_AGE / 2).await, 2_000);
+        assert_eq!(next(&ids, 2_000, RENEWAL_WAIT / 2).await, 2_000);
         // A block's age is measured from the request, not from the reply. The controller may have allocated the block
         // long before its reply arrived.
-        advance(BLOCK_AGE / 2).await;
+        advance(BLOCK_AGE - RENEWAL_WAIT / 2).await;
         assert_eq!(next(&ids, 3_000, Duration::ZERO).await, 3_000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn old_ids_serve_while_no_controller_answers() {
+        let ids = ProducerIdAllocator::default();
+        assert_eq!(next(&ids, 0, Duration::ZERO).await, 0);
+        advance(BLOCK_AGE).await;
+        assert_eq!(next(&ids, 1_000, BLOCK_WAIT).await, 1);
+        advance(BLOCK_AGE).await;
+        let refused = || async { Err(ErrorCode::RequestTimedOut) };
+        assert_eq!(ids.next_of(refused).await, Ok(ProducerId(2)));
+        advance(BLOCK_AGE).await;
+        assert_eq!(next(&ids, 2_000, Duration::ZERO).await, 2_000);
     }
 }
