@@ -13,7 +13,7 @@ use crate::raft::{RaftTransport, TransportError, VoterAddress};
 
 /// Timeout for connecting to a controller's port. A timeout, unlike a refusal, doesn't prove that the controller is
 /// dead.
-const DIAL_TIMEOUT: Duration = Duration::from_millis(200);
+const DIAL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Sends Raft payloads with a header that identifies this node.
 #[derive(Debug)]

@@ -36,7 +36,7 @@ const REDIAL_FOR: Duration = Duration::from_millis(100);
 
 /// Watches the leader until the node stops. If this node is the leader, this task sends the heartbeats.
 ///
-/// openraft's own timer ticks five times per heartbeat interval, which would be most of an idle node's CPU use. The
+/// openraft's own timer ticks ten times a second, which would be most of an idle node's CPU use. The
 /// timer only triggers elections and heartbeats. So it is disabled while the leader's heartbeats arrive, and while this
 /// node is the leader.
 pub(super) async fn watch_leader(node: Arc<Node>) {
@@ -45,6 +45,7 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
     let patience = node.config.patience();
     let mut pause = patience;
     let mut hears_leader = false;
+    let (mut term, mut unanswered) = (0, 0);
     loop {
         tokio::select! {
             biased;
@@ -68,9 +69,11 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
         };
         if leader == node.raft_id() {
             clock.tick(false);
-            // An error means that Raft has stopped. It is ignored here, because the module `leadership` reports that.
-            let _ = node.raft.trigger().heartbeat().await;
-            pause = node.config.heartbeat;
+            let current = leadership.borrow().term;
+            if std::mem::replace(&mut term, current) != current {
+                unanswered = 0;
+            }
+            pause = node.beat(&mut unanswered).await;
             continue;
         }
         let silence = node.wire.peers.silence(leader).unwrap_or_else(|| started.elapsed());
@@ -148,7 +151,7 @@ impl Node {
     async fn was_restarted(&self, leader: u64, member: &Member) -> bool {
         let address = self.wire.address_of(member);
         let question = Call::Identify(proto::IdentifyRequest {});
-        match self.wire.call(&address, 0, question, self.config.patience()).await {
+        match self.wire.call(&address, 0, question, self.config.election_min).await {
             Ok(Reply::Identify(answer)) => {
                 let itself = |of: &Option<proto::Member>| of.as_ref().is_some_and(|of| of.raft_id == leader);
                 !itself(&answer.member) || !itself(&answer.leader)
@@ -177,7 +180,7 @@ impl Node {
                 to: voter,
                 by_leader: false,
             };
-            let deadline = self.config.patience().max(Duration::from_millis(100));
+            let deadline = self.config.election_min.max(Duration::from_millis(100));
             let (address, call) = (self.wire.address_of(member), Call::TransferLeader(request));
             let asked = self.wire.call(&address, voter, call, deadline).await;
             if let Ok(Reply::TransferLeader(response)) = asked

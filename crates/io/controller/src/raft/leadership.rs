@@ -100,7 +100,7 @@ impl Node {
             leader: leader.map(|member| (member.node_id, self.wire.address_of(member))),
             listeners: leader.map(|member| member.listeners.clone()).unwrap_or_default(),
             term,
-            active: leads && answered && own_term_applied,
+            active: leads && answered && own_term_applied && !self.is_handing_over.load(Ordering::Acquire),
         }
     }
 
@@ -112,7 +112,7 @@ impl Node {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
         let leads = metrics.state == ServerState::Leader && metrics.current_leader == Some(self.raft_id());
-        if !leads {
+        if !leads || self.is_handing_over.load(Ordering::Acquire) {
             return Duration::ZERO;
         }
         let lease = self.config.election_max;

@@ -36,6 +36,7 @@ mod config;
 mod election;
 mod errors;
 mod files;
+mod handover;
 mod leadership;
 mod log_store;
 mod members;

@@ -82,7 +82,7 @@ impl std::fmt::Debug for Votes {
 }
 
 impl Wire {
-    /// The address at which this node reaches a member (RAFT-10, MOVED-1).
+    /// The address at which this node reaches a member (RAFT-10, FIND-1).
     pub(super) fn address_of(&self, member: &Member) -> VoterAddress {
         self.moved.address(member.raft_id(), self.advertised(member))
     }
@@ -284,7 +284,7 @@ impl Peer {
         } else {
             Call::Vote(request)
         };
-        match self.call(RPCTypes::Vote, call, option.soft_ttl()).await? {
+        match self.call(RPCTypes::Vote, call, option.hard_ttl()).await? {
             (_, false) => Err(Self::implausible("the vote doesn't come from the voter")),
             (Reply::Vote(response), true) => {
                 if response.granted && !pre_vote {
@@ -379,9 +379,9 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         option: RPCOption,
     ) -> Request<AppendEntriesResponse<TypeConfig>> {
         let deadline = if rpc.entries.is_empty() {
-            option.soft_ttl()
+            option.hard_ttl()
         } else {
-            option.soft_ttl().max(self.wire.append_deadline)
+            option.hard_ttl().max(self.wire.append_deadline)
         };
         let request = proto::AppendRequest {
             vote: Some(vote_to(&rpc.vote)),
@@ -465,7 +465,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             to: *req.to_node_id(),
             by_leader: true,
         });
-        match self.call(RPCTypes::TransferLeader, call, option.soft_ttl()).await? {
+        match self.call(RPCTypes::TransferLeader, call, option.hard_ttl()).await? {
             (Reply::TransferLeader(response), _) if response.accepted => Ok(Ok(())),
             (Reply::TransferLeader(_), _) => Ok(Err(TransferLeaderError::LogNotFlushed {
                 expected: req.last_log_id().copied(),

@@ -288,6 +288,12 @@ impl MetadataQuorum {
         let _ = self.on_raft(|node| async move { node.resign().await }).await;
     }
 
+    /// Leaves the leadership to the voter on node `successor`, or to another one. Returns false if this node leads on.
+    pub async fn hand_over(&self, successor: BrokerId) -> bool {
+        let ended = self.on_raft(|node| async move { node.hand_over(successor).await });
+        ended.await.unwrap_or(false)
+    }
+
     /// The remaining time during which no other controller can become active. It is zero if this node isn't the active
     /// controller, or if no majority answered it recently.
     #[must_use]

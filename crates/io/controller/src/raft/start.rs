@@ -144,6 +144,7 @@ async fn open(
         operator: tokio::sync::Mutex::new(()),
         heard_of_recovery: AtomicBool::new(false),
         is_unconfirmed_copy: AtomicBool::new(false),
+        is_handing_over: AtomicBool::new(false),
         committed_elsewhere: AtomicU64::new(0),
     }))
 }
@@ -168,7 +169,9 @@ fn milliseconds(duration: Duration) -> u64 {
 fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
     let raft = Config {
         cluster_name: "metadata".to_owned(),
-        heartbeat_interval: milliseconds(config.heartbeat),
+        // `election::watch_leader` sends the heartbeats. For openraft this is the deadline of one, and so the longest
+        // round trip that works. It must be below the election timeout.
+        heartbeat_interval: milliseconds(config.election_min).saturating_sub(1),
         election_timeout_min: milliseconds(config.election_min),
         election_timeout_max: milliseconds(config.election_max),
         install_snapshot_timeout: milliseconds(config.install_snapshot_timeout),
