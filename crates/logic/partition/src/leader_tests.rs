@@ -82,21 +82,26 @@ fn the_high_watermark_waits_for_every_member_of_the_isr() {
 fn an_unreachable_member_leaves_only_if_it_is_awaited_and_min_isr_members_stay() {
     let (two, three) = (BrokerId(2), BrokerId(3));
     let nothing = LeaderEffects::default();
-    assert_eq!(leader(&[1, 2], 1).leave_unreachable_behind(&[two], &everyone), nothing);
+    let marked = |min_isr| leader(&[1, 2], min_isr).leave_unreachable_behind(&[two], true, &everyone);
+    assert!(marked(1).isr_proposal.is_some() && marked(2) == nothing);
+    assert_eq!(
+        leader(&[1, 2], 1).leave_unreachable_behind(&[two], false, &everyone),
+        nothing
+    );
     let mut state = leader(&[1, 2, 3], 2);
-    assert_eq!(state.leave_unreachable_behind(&[two, three], &everyone), nothing);
+    assert_eq!(state.leave_unreachable_behind(&[two, three], false, &everyone), nothing);
     let _ = state
         .on_follow(&follow(2, 1, 10, 2), &log(10), &everyone, TimestampMs(1))
         .unwrap();
     assert_eq!(state.awaited().collect::<Vec<_>>(), [three]);
-    assert_eq!(state.leave_unreachable_behind(&[two], &everyone), nothing);
-    assert_eq!(state.leave_unreachable_behind(&[three], &nobody), nothing);
+    assert_eq!(state.leave_unreachable_behind(&[two], false, &everyone), nothing);
+    assert_eq!(state.leave_unreachable_behind(&[three], false, &nobody), nothing);
 
-    let effects = state.leave_unreachable_behind(&[three], &everyone);
+    let effects = state.leave_unreachable_behind(&[three], false, &everyone);
     let stay = [(BrokerId(1), BrokerEpoch(10)), (two, BrokerEpoch(20))];
     assert_eq!(effects.isr_proposal.unwrap().new_isr, stay);
     assert_eq!(state.high_watermark(), Offset(8), "the change isn't committed yet");
-    assert_eq!(state.leave_unreachable_behind(&[three], &everyone), nothing);
+    assert_eq!(state.leave_unreachable_behind(&[three], false, &everyone), nothing);
 }
 
 #[test]

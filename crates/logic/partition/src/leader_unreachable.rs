@@ -4,7 +4,8 @@
 //! then wait for `replica.lag.time.max.ms`.
 //!
 //! ISR-6: an unreachable member that holds the high watermark back leaves the ISR early, if min ISR members stay. With
-//! fewer members no write could be committed either. At least two stay, so that no record has only one copy because of it.
+//! fewer members no write could be committed either. At least two stay, so that no record has only one copy on this
+//! leader's word alone. That isn't required if the controller has marked the members, as it isn't after a fencing.
 
 use types::{BrokerEpoch, BrokerId};
 
@@ -25,12 +26,14 @@ impl LeaderState {
     pub fn leave_unreachable_behind(
         &mut self,
         unreachable: &[BrokerId],
+        are_marked: bool,
         eligible: &dyn Fn(BrokerId) -> Option<BrokerEpoch>,
     ) -> LeaderEffects {
         let leave: Vec<BrokerId> = self.awaited().filter(|id| unreachable.contains(id)).collect();
         let stays = |id: &BrokerId| *id == self.local || (!leave.contains(id) && eligible(*id).is_some());
         let stay: Vec<BrokerId> = self.isr.committed().iter().copied().filter(stays).collect();
-        if self.isr.is_pending() || leave.is_empty() || stay.len() < self.effective_min_isr().max(2) {
+        let fewest = self.effective_min_isr().max(if are_marked { 1 } else { 2 });
+        if self.isr.is_pending() || leave.is_empty() || stay.len() < fewest {
             return LeaderEffects::default();
         }
         LeaderEffects {

@@ -71,7 +71,9 @@ impl Partition {
             let Role::Leader(leader) = &mut state.role else {
                 return false;
             };
-            let effects = leader.leave_unreachable_behind(unreachable, &|id| self.shared.eligible(self.id, id));
+            let are_marked = unreachable.iter().all(|id| self.shared.is_marked_instead(*id));
+            let effects =
+                leader.leave_unreachable_behind(unreachable, are_marked, &|id| self.shared.eligible(self.id, id));
             state.settle(effects)
         };
         let has_proposed = wakes.proposal;

@@ -117,7 +117,7 @@ impl MetadataImage {
         self.brokers.get(&id).is_some_and(|broker| broker.is_active())
     }
 
-    /// Whether other brokers can connect to the broker, according to the controller's attempts.
+    /// Whether the broker is registered, and isn't marked as unreachable (META-10).
     #[must_use]
     pub fn is_reachable(&self, id: BrokerId) -> bool {
         self.brokers.get(&id).is_some_and(|broker| !broker.unreachable)

@@ -2,7 +2,8 @@
 //!
 //! A follower is *unreachable* if it has held a high watermark back for half a session timeout, has sent nothing on any
 //! stream for as long, and its port accepts no connection. The kernel of a slow or busy follower accepts, so this
-//! follower keeps its `replica.lag.time.max.ms`.
+//! follower keeps its `replica.lag.time.max.ms`. A broker that the controller has marked as unreachable needs only the
+//! stall: a path that drops large packets still carries messages and connections.
 //!
 //! A follower stays unreachable until its next message, and leaves every ISR that waits for it meanwhile (ISR-6).
 //! Otherwise a producer that sends one request at a time would wait anew for each partition. A leader without a
@@ -145,7 +146,8 @@ impl StallWatch {
     }
 
     async fn try_ports(&mut self, mut suspects: Awaited) {
-        suspects.retain(|id, _| !self.heard.contains_key(id) && !self.unreachable.contains_key(id));
+        let is_silent = |id: &BrokerId| !self.heard.contains_key(id) || self.replicas.shared().is_marked_instead(*id);
+        suspects.retain(|id, _| is_silent(id) && !self.unreachable.contains_key(id));
         let failed = join_all(suspects.keys().map(|follower| self.if_unreachable(*follower))).await;
         suspects.retain(|id, _| failed.contains(&Some(*id)));
         self.unreachable.extend(suspects);
@@ -175,8 +177,11 @@ impl StallWatch {
         }
     }
 
-    /// Returns `follower` if its port accepts no connection.
+    /// Returns `follower` if it is marked, or its port accepts no connection.
     async fn if_unreachable(&self, follower: BrokerId) -> Option<BrokerId> {
+        if self.replicas.shared().is_marked_instead(follower) {
+            return Some(follower);
+        }
         let address = {
             let image = self.replicas.shared().image.load();
             let listener = image.broker(follower)?.listener(&self.inter_broker_listener)?;

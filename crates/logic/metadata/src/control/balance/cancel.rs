@@ -23,6 +23,7 @@ impl Situation<'_> {
             let takes_nothing = image.broker(broker).is_none()
                 || self.is_dead_for(broker, FENCED_TARGET_MS)
                 || image.broker_mode(broker) == BrokerMode::Drain
+                || moved.to.iter().all(|target| !image.is_reachable(*target))
                 || image.is_replica_offline(id, broker)
                 || image.is_too_full_to_join(id, broker);
             is_gone || (takes_nothing && !moved.from.contains(&broker))

@@ -55,7 +55,7 @@ impl Situation<'_> {
     }
 
     pub(super) fn can_fill(&self, id: BrokerId) -> bool {
-        self.image.is_active(id) && self.image.accepts_replicas(id) && !self.lacks_rack(id)
+        self.image.is_active(id) && self.image.accepts_replicas(id) && self.image.is_reachable(id) && !self.lacks_rack(id)
     }
 
     pub(super) fn is_dead_for(&self, id: BrokerId, ms: i64) -> bool {
@@ -108,6 +108,7 @@ impl Situation<'_> {
         let (image, disks) = (self.image, self.loads.disks());
         let slot = |id| {
             let mut slot = image.broker_slot(id, &self.defaults.balance);
+            slot.accepts_replicas &= image.is_reachable(id);
             slot.disk = disks.get(&id).copied();
             slot.volume_rooms = self.loads.volume_rooms(id);
             slot.is_new = image.new_brokers().any(|(new, _)| new == id);

@@ -1,4 +1,4 @@
-//! Stores in the metadata whether the controller can connect to a broker's inter-broker address.
+//! Stores in the metadata whether the other nodes reach a broker's inter-broker address.
 
 use types::{BrokerEpoch, BrokerId};
 
@@ -12,8 +12,7 @@ use crate::proto::{BrokerChange, BrokerReachabilityRequest, BrokerReachabilityRe
 /// Marks a broker as unreachable, or as reachable again. An unreachable broker is the last choice in leader elections
 /// (META-10).
 ///
-/// Only a fenced broker is marked as unreachable, because it leads no partitions. An unfenced broker keeps its
-/// leaderships, because clients may reach it over networks that the controller isn't in.
+/// A repeated request repeats the elections. An earlier controller may have committed only some of them.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch.
@@ -25,21 +24,15 @@ pub fn broker_reachability(
     let id = BrokerId(request.broker_id);
     check_broker_epoch(image, id, BrokerEpoch(request.broker_epoch))?;
     let response = BrokerReachabilityResponse {};
-    let changes = image
-        .broker(id)
-        .is_some_and(|broker| broker.unreachable != request.unreachable && (broker.fenced || !request.unreachable));
-    if !changes {
-        return Ok(Decision::unchanged(response));
-    }
+    let changes = image.is_reachable(id) == request.unreachable;
     let change = BrokerChange {
         broker_id: id.0,
         broker_epoch: request.broker_epoch,
         unreachable: Some(request.unreachable),
         ..BrokerChange::default()
     };
-    let mut records = vec![change.into()];
-    if !request.unreachable {
-        records.extend(take_over(image, id, Liveness::with_reachable(image, id), context));
-    }
+    let liveness = Liveness::with_reachable(image, id, !request.unreachable);
+    let mut records = Vec::from_iter(changes.then(|| change.into()));
+    records.extend(take_over(image, id, liveness, context));
     Ok(Decision { records, response })
 }

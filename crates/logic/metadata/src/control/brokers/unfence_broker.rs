@@ -19,7 +19,7 @@ pub(crate) fn take_over(
     let waits = |partition: &TopicIdPartition| {
         image.partition(*partition).is_some_and(|found| {
             found.leader.is_none_or(|leader| {
-                !image.is_reachable(leader)
+                !liveness.is_reachable(leader)
                     || !image.accepts_leaders(leader)
                     || image.is_replica_full(*partition, leader)
             })

@@ -12,8 +12,8 @@
 //!   eligibility in an unclean shutdown. The ELR only has members while the ISR is smaller than `min.insync.replicas`.
 //!   The high watermark doesn't advance then, so a replica that leaves the ISR has every record that consumers have
 //!   seen.
-//! - META-10: a broker is unreachable if its inter-broker address refuses the controller's connection. Such a broker is
-//!   only elected if no reachable replica of the ISR or ELR is active.
+//! - META-10: a broker is unreachable if its paths to the other nodes are broken or slow (crate `reach`). Such a broker
+//!   only leads if no reachable replica of the ISR or ELR is active.
 //! - META-11: a replica with a full log directory is only elected if no other active and reachable member of the ISR
 //!   has room. The full replica stays in the ISR until it lacks a record that the leader has. Then the leader proposes
 //!   an ISR without that replica (rule ISR-5 in the crate `partition`).
@@ -40,8 +40,8 @@ pub(crate) struct Liveness<'a> {
     coming: Option<BrokerId>,
     /// A broker whose replica of the partition the request takes offline.
     offline: Option<BrokerId>,
-    /// A broker that the request marks as reachable, because its inter-broker address accepts connections again.
-    reachable: Option<BrokerId>,
+    /// A broker, and whether it is reachable after the request.
+    reachable: Option<(BrokerId, bool)>,
     /// A broker, and whether the log directory of its replica is marked as full after the request.
     full: Option<(BrokerId, bool)>,
 }
@@ -72,10 +72,10 @@ impl<'a> Liveness<'a> {
         }
     }
 
-    /// The state after the broker has become reachable.
-    pub(crate) fn with_reachable(image: &'a MetadataImage, reachable: BrokerId) -> Self {
+    /// The state after the broker has become reachable or unreachable.
+    pub(crate) fn with_reachable(image: &'a MetadataImage, broker: BrokerId, reachable: bool) -> Self {
         Self {
-            reachable: Some(reachable),
+            reachable: Some((broker, reachable)),
             ..Self::of(image)
         }
     }
@@ -110,8 +110,11 @@ impl<'a> Liveness<'a> {
             && !self.is_offline(partition, id)
     }
 
-    fn is_reachable(&self, id: BrokerId) -> bool {
-        Some(id) == self.reachable || self.image.is_reachable(id)
+    pub(crate) fn is_reachable(&self, id: BrokerId) -> bool {
+        match self.reachable {
+            Some((broker, reachable)) if broker == id => reachable,
+            _ => self.image.is_reachable(id),
+        }
     }
 
     fn is_offline(&self, partition: TopicIdPartition, id: BrokerId) -> bool {

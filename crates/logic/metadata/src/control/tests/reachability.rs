@@ -90,12 +90,13 @@ fn a_stopping_leader_stays_leader_if_its_successor_is_unreachable() {
 }
 
 #[test]
-fn an_active_broker_is_not_marked_and_a_new_incarnation_starts_without_the_mark() {
+fn a_marked_broker_hands_over_what_it_can_and_a_new_incarnation_starts_without_the_mark() {
     let mut cluster = Cluster::with_brokers(2, 1);
     let id = cluster.topic("t", &[1, 2]);
+    let alone = cluster.topic("alone", &[1]);
     cluster.reach(1, true);
-    assert!(cluster.image.is_reachable(types::BrokerId(1)));
-    assert_eq!(cluster.state(id).0, 1);
+    assert_eq!(cluster.state(id), (2, vec![1, 2], vec![], vec![]));
+    assert_eq!(cluster.state(alone).0, 1);
     cluster.start_unreachable(2);
     assert!(!cluster.image.is_reachable(types::BrokerId(2)));
     cluster.start(2, false);
