@@ -9,6 +9,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .join("../../../proto");
     for file in [
         "peer.proto",
+        "probes.proto",
         "replication.proto",
         "nodes.proto",
         "transactions.proto",

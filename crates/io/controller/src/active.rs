@@ -22,6 +22,8 @@ pub struct ControllerConfig {
     pub session_timeout: Duration,
     /// `broker.heartbeat.interval.ms`, at most 250 ms and at most an eighth of the session timeout.
     pub heartbeat_interval: Duration,
+    /// `klamm.slow.round.trip.ms`.
+    pub slow_round_trip: Duration,
     /// This node's `inter.broker.listener.name`. Brokers of Klamm 0.1 don't register this setting, so the controller
     /// assumes that they use the same name.
     pub inter_broker_listener: String,

@@ -6,6 +6,8 @@
 //! A broker repeats each report until the metadata shows its outcome. So of the heartbeats that arrive during a
 //! decision, only the last one is acted on.
 
+use std::time::Duration;
+
 use futures::future::{BoxFuture, OptionFuture};
 use metadata::BrokerRegistration;
 use metadata::levels::Level;
@@ -27,14 +29,6 @@ use types::{BrokerEpoch, BrokerId, MetadataOffset, TopicIdPartition};
 use crate::service::Controller;
 use crate::session::{millis, send};
 
-/// Why a stream has no more heartbeats.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Ended {
-    /// The stream is closed, or a newer stream or registration has replaced it.
-    Closed,
-    TimedOut,
-}
-
 /// The heartbeats of one stream.
 pub(crate) struct Heartbeats<'a> {
     controller: &'a Controller,
@@ -45,6 +39,8 @@ pub(crate) struct Heartbeats<'a> {
     /// The last heartbeat that has arrived during `deciding`.
     next: Option<Heartbeat>,
     unanswered: usize,
+    /// The end of the metadata when the stream opened.
+    opened_at: MetadataOffset,
     /// The last outcome of a controlled shutdown.
     shutdown: ControlledShutdownResponse,
 }
@@ -64,12 +60,13 @@ impl<'a> Heartbeats<'a> {
             deciding: None,
             next: None,
             unanswered: 0,
+            opened_at: controller.image().offset(),
             shutdown: ControlledShutdownResponse::default(),
         }
     }
 
-    /// Answers the heartbeats of the stream with the number `stream`.
-    pub(crate) async fn serve(&mut self, rx: &mut LinkReceiver<BrokerToController>, stream: u64) -> Ended {
+    /// Answers the heartbeats of the stream with the number `stream`, until it closes, is replaced or times out.
+    pub(crate) async fn serve(&mut self, rx: &mut LinkReceiver<BrokerToController>, stream: u64) {
         let controller = self.controller;
         let mut last_heard = Instant::now();
         loop {
@@ -80,11 +77,11 @@ impl<'a> Heartbeats<'a> {
                     self.decide_next();
                 }
                 message = rx.recv() => {
-                    let Some(message) = message else { return Ended::Closed };
+                    let Some(message) = message else { return };
                     last_heard = Instant::now();
                     let Some(FromBroker::Heartbeat(heartbeat)) = message.message else { continue };
                     if !controller.sessions.heard(self.broker, stream, MetadataOffset(heartbeat.applied_offset)) {
-                        return Ended::Closed;
+                        return;
                     }
                     self.unanswered += 1;
                     self.next = Some(heartbeat);
@@ -93,14 +90,14 @@ impl<'a> Heartbeats<'a> {
                         continue;
                     }
                 }
-                () = sleep_until(last_heard + controller.config.session_timeout) => return Ended::TimedOut,
+                () = sleep_until(last_heard + controller.config.session_timeout) => return,
             }
             for _ in 0..std::mem::take(&mut self.unanswered) {
                 let Some(reply) = self.reply() else {
-                    return Ended::Closed;
+                    return;
                 };
                 if !send(self.tx, ToBroker::Heartbeat(reply)).await {
-                    return Ended::Closed;
+                    return;
                 }
             }
         }
@@ -118,6 +115,7 @@ impl<'a> Heartbeats<'a> {
                 self.broker,
                 self.epoch,
                 heartbeat,
+                self.opened_at,
             )));
         }
     }
@@ -146,6 +144,7 @@ impl Controller {
         broker: BrokerId,
         epoch: BrokerEpoch,
         heartbeat: Heartbeat,
+        opened_at: MetadataOffset,
     ) -> Option<ControlledShutdownResponse> {
         let registration = self
             .image()
@@ -170,7 +169,13 @@ impl Controller {
                 _ => None,
             };
         }
-        if registration.fenced && heartbeat.offline_replicas.is_empty() && heartbeat.lost_replicas.is_empty() {
+        // A path that drops large packets carries heartbeats, but no metadata. Such a broker would soon be fenced again.
+        let has_caught_up = heartbeat.applied_offset >= opened_at.0;
+        if registration.fenced
+            && has_caught_up
+            && heartbeat.offline_replicas.is_empty()
+            && heartbeat.lost_replicas.is_empty()
+        {
             if heartbeat.applied_offset > epoch.0 {
                 self.try_inter_broker_address(&registration).await;
             }
@@ -240,6 +245,10 @@ impl Controller {
     /// How long the broker may treat a heartbeat response as proof that it isn't fenced (LEASE-1). The limit is needed
     /// because a deposed controller keeps answering for a while, although its successor may have fenced the broker.
     fn lease_ms(&self) -> u32 {
-        millis(self.quorum.undisputed_for().min(self.config.session_timeout))
+        match self.quorum.undisputed_for() {
+            Duration::ZERO => 0,
+            // Without the successor's grace, a round trip of 400 ms would use up the lease.
+            undisputed => millis((undisputed + self.grace()).min(self.config.session_timeout)),
+        }
     }
 }

@@ -1,11 +1,11 @@
 //! Connects to the addresses that brokers advertise, and reports those that refuse connections.
 //!
-//! REACH-1: the controller connects to a broker's inter-broker address before it unfences the broker. Only a refused
-//! connection flags the broker as unreachable, which makes it the last choice in partition leader elections (META-10).
-//! A timeout or an unknown host name doesn't prove that the broker is unreachable.
+//! REACH-1: the controller connects to a broker's inter-broker address before it unfences the broker. A refusal flags
+//! the broker as unreachable, which makes it the last choice in partition leader elections (META-10). So does a timeout
+//! or an unknown host name, if other brokers accept. Otherwise the controller may just be in another network.
 //!
-//! REACH-2: the "unreachable" flag is cleared when the address accepts a connection. The flag is stored in the
-//! metadata, so it survives a controller fail-over.
+//! REACH-2: the flag is stored in the metadata, so it survives a controller fail-over. The probes of the other brokers
+//! clear it (`paths`), unless the address still refuses. Without such probes, an accepted connection clears it.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -71,8 +71,43 @@ impl Controller {
                 self.report(broker, &address, true);
                 self.mark(broker, true).await;
             }
-            DialOutcome::Accepted => self.mark(broker, false).await,
+            DialOutcome::Accepted => self.on_accepted(broker).await,
+            DialOutcome::Silent if self.others_accept(broker).await => {
+                tracing::warn!(broker = %broker.id, address = %address.endpoint,
+                    effect = "the broker leads only partitions that no other replica can lead",
+                    "a broker's advertised address is silent or unknown, while other brokers accept connections");
+                self.mark(broker, true).await;
+            }
             DialOutcome::Silent => {}
+        }
+    }
+
+    /// The brokers that probe `broker`.
+    fn witnesses(&self, broker: &BrokerRegistration) -> Vec<Arc<BrokerRegistration>> {
+        let image = self.image();
+        let probes = |other: &&Arc<BrokerRegistration>| other.id != broker.id && other.is_active();
+        let brokers = image.brokers().filter(|_| image.level() >= Level::HOSTS);
+        brokers.filter(probes).cloned().collect()
+    }
+
+    async fn others_accept(&self, broker: &BrokerRegistration) -> bool {
+        let mut witnesses = self.witnesses(broker).into_iter();
+        match witnesses.find(|other| !other.unreachable && other.id != self.identity.node_id()) {
+            Some(other) => self.dial_inter_broker(&other).await == DialOutcome::Accepted,
+            None => false,
+        }
+    }
+
+    async fn on_accepted(&self, broker: &BrokerRegistration) {
+        if self.witnesses(broker).is_empty() {
+            self.mark(broker, false).await;
+        }
+    }
+
+    pub(crate) async fn dial_inter_broker(&self, broker: &BrokerRegistration) -> DialOutcome {
+        match self.addresses(broker).iter().find(|address| address.inter_broker) {
+            Some(address) => self.try_address(address).await,
+            None => DialOutcome::Silent,
         }
     }
 
@@ -84,6 +119,13 @@ impl Controller {
         let _ = images
             .wait_for(|applied| applied.image.broker(id).is_none_or(|broker| unfenced(broker)))
             .await;
+        let image = self.image();
+        let marked = image.broker(id).filter(|broker| broker.unreachable);
+        if let Some(broker) = marked.filter(|_| image.partitions_led_by(id).next().is_some()) {
+            // The controller that marked it may have lost its role amid the elections.
+            self.mark(broker, true).await;
+        }
+        drop(image);
         let mut refused_before = BTreeSet::new();
         let mut pause = RETRY;
         loop {
@@ -109,7 +151,7 @@ impl Controller {
                                 "an advertised address accepts connections again");
                         }
                         if address.inter_broker {
-                            self.mark(broker, false).await;
+                            self.on_accepted(broker).await;
                         }
                     }
                     DialOutcome::Silent if broker.unreachable && address.inter_broker => {
@@ -161,8 +203,10 @@ impl Controller {
         }
     }
 
-    async fn mark(&self, broker: &BrokerRegistration, unreachable: bool) {
-        if broker.unreachable == unreachable {
+    pub(crate) async fn mark(&self, broker: &BrokerRegistration, unreachable: bool) {
+        #[cfg(feature = "bugs")]
+        let unreachable = unreachable && !bugs::is_planted(bugs::Bug::UnreachableBrokerLeads);
+        if !broker.unreachable && !unreachable {
             return;
         }
         let request = BrokerReachabilityRequest {

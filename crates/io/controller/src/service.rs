@@ -21,6 +21,7 @@ use types::{BrokerId, ErrorCode, MetadataOffset};
 use crate::active::ControllerConfig;
 use crate::balancer::BalancerMemory;
 use crate::log_ends::LogEnds;
+use crate::paths::PathReports;
 use crate::raft::MetadataQuorum;
 use crate::reachability::RefusedAddresses;
 use crate::sessions::Sessions;
@@ -45,6 +46,7 @@ pub struct Controller {
     pub(crate) log_ends: LogEnds,
     pub(crate) balancer: BalancerMemory,
     pub(crate) refused_addresses: RefusedAddresses,
+    pub(crate) paths: PathReports,
     pub(crate) image_check: ImageCheck,
 }
 
@@ -74,9 +76,11 @@ impl Controller {
             log_ends: LogEnds::default(),
             balancer,
             refused_addresses: RefusedAddresses::default(),
+            paths: PathReports::default(),
             image_check: ImageCheck::default(),
         });
         tokio::spawn(Arc::clone(&controller).watch_leadership());
+        tokio::spawn(Arc::clone(&controller).judge_paths());
         tokio::spawn(Arc::clone(&controller).compare_images());
         controller
     }

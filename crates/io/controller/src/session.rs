@@ -13,11 +13,11 @@ use rpc::proto::controller_to_broker::Message as ToBroker;
 use rpc::proto::{BrokerToController, ControllerToBroker, PeerHeader, SessionAccepted, SessionHello, SessionRefused};
 use rpc::{DialOutcome, Link, LinkReceiver, PeerAddress, PeerRefusal};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use types::{BrokerEpoch, BrokerId, ErrorCode, MetadataOffset};
 
 use crate::feed::Feed;
-use crate::heartbeat::{Ended, Heartbeats};
+use crate::heartbeat::Heartbeats;
 use crate::service::Controller;
 
 /// The broker must send its first message within this time.
@@ -30,7 +30,7 @@ const FENCE_RETRY: Duration = Duration::from_millis(50);
 const REDIAL: Duration = Duration::from_millis(2);
 const REDIAL_MAX: Duration = Duration::from_millis(50);
 /// Timeout for connecting to a broker's port. A timeout, unlike a refusal, doesn't prove that the broker is dead.
-const DIAL_TIMEOUT: Duration = Duration::from_millis(200);
+const DIAL_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Controller {
     /// Spawns [`Self::watch`], which fences a disconnected broker unless it reconnects.
@@ -50,15 +50,11 @@ impl Controller {
         }
         let session = self.sessions.of(broker, epoch);
         let since = session.map_or_else(|| self.sessions.last_sign(broker), |session| session.last_seen);
-        // After a controller election, brokers get at least two heartbeat intervals to find the new controller.
-        let found_by = self
-            .sessions
-            .term_began()
-            .map(|began| began + self.config.heartbeat_interval * 2);
-        let deadline = (since + self.config.session_timeout).max(found_by.unwrap_or(since));
+        let deadline = (since + self.config.session_timeout).max(self.grace_ends().unwrap_or(since));
         let mut pause = REDIAL;
         while self.active_term() == Some(term) && self.is_silent(broker, epoch) {
-            if self.sessions.early_path_open(broker, epoch) && self.port_refuses(broker).await {
+            let may_dial = self.sessions.early_path_open(broker, epoch) && Instant::now() < deadline;
+            if may_dial && timeout_at(deadline, self.port_refuses(broker)).await == Ok(true) {
                 if self.is_silent(broker, epoch) {
                     tracing::info!(%broker, "fencing the broker: its port refuses connections");
                     self.sessions.note_fenced_early(broker, epoch);
@@ -68,6 +64,10 @@ impl Controller {
             }
             let now = Instant::now();
             if now >= deadline {
+                if self.doubts_itself(broker, now - deadline) {
+                    sleep(REDIAL_MAX).await;
+                    continue;
+                }
                 if self.is_silent(broker, epoch) && self.is_overdue(broker, epoch) {
                     tracing::info!(%broker, "fencing the broker: its session timed out");
                     self.fence(broker, epoch, term).await;
@@ -77,6 +77,16 @@ impl Controller {
             sleep_until(deadline.min(now + pause)).await;
             pause = (pause * 2).min(REDIAL_MAX);
         }
+    }
+
+    /// A new active controller gives the brokers this time to find it, before it takes leaderships from a live one.
+    pub(crate) fn grace(&self) -> Duration {
+        self.config.heartbeat_interval * 2
+    }
+
+    /// The end of [`Self::grace`] in this term.
+    pub(crate) fn grace_ends(&self) -> Option<Instant> {
+        Some(self.sessions.term_began()? + self.grace())
     }
 
     /// Whether the broker is registered with this epoch and unfenced.
@@ -100,8 +110,10 @@ impl Controller {
 
     async fn port_refuses(&self, broker: BrokerId) -> bool {
         let image = self.image();
-        // Skip a broker that is marked as unreachable: its port refuses connections even while the broker is alive.
-        let Some(registration) = image.broker(broker).filter(|broker| !broker.unreachable) else {
+        // The port of a marked broker may refuse while the broker is alive. Its session has shown whether it does.
+        let accepts =
+            |epoch| self.sessions.of(broker, epoch).is_some() && self.refused_addresses.of(broker, epoch).is_empty();
+        let Some(registration) = image.broker(broker).filter(|it| !it.unreachable || accepts(it.epoch)) else {
             return false;
         };
         let listener = registration.inter_broker_listener(&self.config.inter_broker_listener);
@@ -265,7 +277,7 @@ impl Controller {
             cluster_id: self.identity.cluster_id().map(|id| id.0).unwrap_or_default(),
         };
         let mut heartbeats = Heartbeats::new(self, broker, epoch, &tx);
-        let ended = if send(&tx, ToBroker::Accepted(accepted)).await {
+        if send(&tx, ToBroker::Accepted(accepted)).await {
             let term_ended = async {
                 let _ = leadership.wait_for(|now| !now.active || now.term != term).await;
             };
@@ -275,25 +287,17 @@ impl Controller {
                     let _ = send(&tx, ToBroker::NotActive(self.not_active())).await;
                     return;
                 }
-                ended = heartbeats.serve(&mut rx, stream) => ended,
-                _ = Feed::new(&tx, applied).run(&self.quorum) => Ended::Closed,
-                () = self.watch_addresses(broker, epoch) => Ended::Closed,
+                () = heartbeats.serve(&mut rx, stream) => {}
+                _ = Feed::new(&tx, applied).run(&self.quorum) => {}
+                () = self.watch_addresses(broker, epoch) => {}
             }
-        } else {
-            Ended::Closed
-        };
+        }
         heartbeats.finish().await;
         // A newer stream of the same broker may have replaced this one.
         if self.active_term() != Some(term) || !self.sessions.closed(broker, stream) {
             return;
         }
-        match ended {
-            Ended::Closed => self.watch(broker, epoch, term).await,
-            Ended::TimedOut => {
-                tracing::info!(%broker, "fencing the broker: its session timed out");
-                self.fence(broker, epoch, term).await;
-            }
-        }
+        self.watch(broker, epoch, term).await;
     }
 }
 

@@ -70,6 +70,7 @@ pub(crate) fn controller_config() -> ControllerConfig {
         token_check_interval: None,
         session_timeout: Duration::from_secs(2),
         heartbeat_interval: Duration::from_millis(250),
+        slow_round_trip: Duration::from_millis(150),
         inter_broker_listener: "PLAINTEXT".to_owned(),
         defaults: ControlDefaults {
             balance: BalanceSettings {

@@ -27,7 +27,7 @@ const CONTROLLER_MISSING: Duration = Duration::from_secs(1);
 /// A running broker and its listeners.
 #[derive(Debug)]
 pub(crate) struct BrokerRole<P: Ports> {
-    broker: Broker,
+    pub(crate) broker: Broker,
     serving: P::Serving,
     pub(crate) session: watch::Receiver<SessionState>,
 }
@@ -71,6 +71,7 @@ impl<P: Ports> BrokerRole<P> {
             transactions: Some(broker.transactions()),
             shares: Some(broker.shares()),
             points: broker.points(),
+            probes: Some(Arc::new(identity.clone())),
             ..Services::default()
         };
         let serving = ports.serve_broker(bound, broker.context(), services);

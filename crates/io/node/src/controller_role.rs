@@ -82,6 +82,7 @@ pub(crate) async fn start<P: Ports>(
             node: Some(controller.quorum().node_id()),
             raft: Some(Arc::clone(&controller) as _),
             controller: Some(Arc::new(WithClocks(Arc::clone(&controller), clock))),
+            probes: Some(Arc::clone(&controller) as _),
             ..Services::default()
         };
         ports.serve_controller(bound, &controller, services)?;
@@ -97,6 +98,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
     ControllerConfig {
         session_timeout: config.sessions.session_timeout,
         heartbeat_interval: config.sessions.heartbeat_interval,
+        slow_round_trip: config.sessions.slow_round_trip,
         inter_broker_listener: config.listeners.inter_broker.clone(),
         defaults: ControlDefaults {
             num_partitions: config.topics.num_partitions,

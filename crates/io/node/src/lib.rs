@@ -16,6 +16,7 @@ mod environment;
 mod error;
 mod node;
 mod ports;
+mod prober;
 mod restore_source;
 
 pub use directories::METADATA_LOG;

@@ -1,6 +1,6 @@
 //! A running node.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use broker::whenever_closed;
 use config::ServerConfig;
@@ -16,6 +16,7 @@ use crate::clock::{ClusterClock, Comparison};
 use crate::environment::NodeEnvironment;
 use crate::error::{NodeError, NodeFault};
 use crate::ports::Ports;
+use crate::prober::Prober;
 use crate::{controller_role, directories};
 
 /// A running node: a broker, a controller, or both.
@@ -57,13 +58,22 @@ impl<P: Ports> Node<P> {
         }
         let (network, controller) = (Arc::clone(&environment.network), node.controller.clone());
         Comparison::start(clock, Arc::clone(&config), network, identity.clone(), controller);
+        let quorum = node.controller.as_deref().map(Controller::quorum);
+        // The broker's session and the probes run on the quorum's runtime, if any, so that client load can't delay them.
+        let session_runtime = quorum.map_or_else(Handle::current, MetadataQuorum::runtime);
+        let opened = Arc::new(OnceLock::new());
+        let prober = Prober {
+            network: Arc::clone(&environment.network),
+            identity: identity.clone(),
+            configured_voters: node.voters.clone(),
+            controller: node.controller.clone(),
+            broker: Arc::clone(&opened),
+        };
+        session_runtime.spawn(prober.run());
         if config.roles.broker {
-            let quorum = node.controller.as_deref().map(Controller::quorum);
-            // The broker's session runs on the quorum's runtime, if any, so that client load can't delay its
-            // heartbeats.
-            let session_runtime = quorum.map_or_else(Handle::current, MetadataQuorum::runtime);
             let broker =
                 BrokerRole::start(&config, &environment, node.ports.as_ref(), &identity, session_runtime).await?;
+            let _ = opened.set(Arc::clone(broker.broker.context()));
             if let Some(quorum) = quorum {
                 let (quorum, session) = (quorum.clone(), broker.session.clone());
                 // When the broker's connection to the active controller closes, that controller may have died. Tell

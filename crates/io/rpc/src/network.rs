@@ -10,8 +10,8 @@ use crate::address::PeerAddress;
 use crate::link::Link;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall,
-    RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, PathProbe, PathProbeReply, PointCall, PointReply, QuorumStatusCall,
+    QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 
 /// Why a call to another node got no response. The peer may still have executed it, unless the variant says otherwise.
@@ -115,8 +115,22 @@ pub trait Network: Debug + Send + Sync + 'static {
     /// Opens a stream for the calls of one restore point. `deadline` only limits the time to open the stream.
     async fn points(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<PointCall, PointReply>, NetworkError>;
 
+    /// Sends a probe: to a controller if it has a report, and otherwise to a broker. Probes with and without padding
+    /// have their own connections, because one lost packet stops all later ones.
+    async fn probe(
+        &self,
+        to: &PeerAddress,
+        call: PathProbe,
+        deadline: Duration,
+    ) -> Result<PathProbeReply, NetworkError>;
+
     /// Tries to open a TCP connection to the address, to find out whether a process listens there.
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome;
+
+    /// As [`Self::dial`], but `None` if the host's name isn't resolved in half the time.
+    async fn dial_if_named(&self, to: &PeerAddress, deadline: Duration) -> Option<DialOutcome> {
+        Some(self.dial(to, deadline).await)
+    }
 
     /// Makes the next replication streams of a fetcher open new connections. Open streams keep theirs. A network
     /// whose streams share no connections has nothing to do.

@@ -8,11 +8,11 @@ use thiserror::Error;
 use types::BrokerId;
 
 use crate::link::Link;
-use crate::peer::PeerRefusal;
+use crate::peer::{PeerIdentity, PeerRefusal};
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, LeaderToFollower, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall,
-    RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    FollowerToLeader, LeaderToFollower, PathProbe, PathProbeReply, PointCall, PointReply, QuorumStatusCall,
+    QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 
 /// Why a call was refused. Nothing was done.
@@ -89,6 +89,25 @@ pub trait PointService: Debug + Send + Sync + 'static {
     async fn calls(&self, link: Link<PointReply, PointCall>);
 }
 
+/// Answers the probes with which other nodes try their path to this port.
+pub trait ProbeService: Debug + Send + Sync + 'static {
+    /// Answers at once, with the padding of the call.
+    ///
+    /// # Errors
+    /// The peer isn't allowed to call.
+    fn probe(&self, call: PathProbe) -> Result<PathProbeReply, CallRefused>;
+}
+
+impl ProbeService for PeerIdentity {
+    fn probe(&self, call: PathProbe) -> Result<PathProbeReply, CallRefused> {
+        self.check(call.header.as_ref())?;
+        Ok(PathProbeReply {
+            padding: call.padding,
+            ..PathProbeReply::default()
+        })
+    }
+}
+
 /// The services on one port of a node.
 #[derive(Debug, Clone, Default)]
 pub struct Services {
@@ -106,4 +125,6 @@ pub struct Services {
     pub shares: Option<Arc<dyn ShareService>>,
     /// The service for calls about restore points. Only brokers have it.
     pub points: Option<Arc<dyn PointService>>,
+    /// The service for probes. Brokers and controllers have it.
+    pub probes: Option<Arc<dyn ProbeService>>,
 }

@@ -31,6 +31,10 @@ pub enum Bug {
     TwoVotersOfOneId,
     /// A node keeps a connection that an outdated name has led to the wrong node.
     WrongNodeKept,
+    /// An active controller that the other nodes can't reach keeps its role.
+    UnreachableControllerStays,
+    /// A broker whose port is silent isn't marked as unreachable, so it keeps and gets leaderships.
+    UnreachableBrokerLeads,
     /// Retention and compaction use the broker's settings without a confirmation that its metadata is current.
     RetentionOnStaleMetadata,
     /// An empty follower refuses the batch that contains the leader's log start offset, and requests it again for ever.

@@ -109,6 +109,7 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.http.listener",
     "klamm.log.scrub.bytes.per.second",
     "klamm.log.scrub.interval.ms",
+    "klamm.slow.round.trip.ms",
     "klamm.suspend.idle.threads.enable",
 ];
 

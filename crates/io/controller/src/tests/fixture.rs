@@ -69,6 +69,9 @@ impl Network for OpenPorts {
     async fn points(&self, to: &PeerAddress, _: Duration) -> Called<Link<PointCall, PointReply>> {
         nobody(to)
     }
+    async fn probe(&self, to: &PeerAddress, _: PathProbe, _: Duration) -> Called<PathProbeReply> {
+        nobody(to)
+    }
     async fn dial(&self, _: &PeerAddress, _: Duration) -> DialOutcome {
         drop(self.0.read().await);
         DialOutcome::Accepted

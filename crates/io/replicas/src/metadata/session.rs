@@ -33,7 +33,7 @@ use crate::logging;
 /// Timeout for a registration, for which the controller must commit a record to the metadata log.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for resuming a session at another controller. It is short, because that controller can answer at once.
-const RESUME_TIMEOUT: Duration = Duration::from_millis(500);
+const RESUME_TIMEOUT: Duration = Duration::from_millis(750);
 /// After this many unanswered heartbeats, the broker tries the other controllers. Another controller may already be
 /// active, and would fence this broker after the session timeout. The session timeout is at least this many heartbeat
 /// intervals.
@@ -310,7 +310,7 @@ impl BrokerSession {
         });
         logging::info!(controller = %address, broker_epoch = %epoch, "opened the session with the active controller");
         let every = Duration::from_millis(u64::from(accepted.heartbeat_interval_ms.max(10)));
-        let ended = self.serve(tx, rx, every).await;
+        let ended = self.serve(address, tx, rx, every).await;
         self.state.send_modify(|state| state.open = false);
         ended
     }
@@ -386,6 +386,7 @@ impl BrokerSession {
 
     async fn serve(
         &mut self,
+        address: &PeerAddress,
         tx: mpsc::Sender<BrokerToController>,
         mut rx: LinkReceiver<ControllerToBroker>,
         every: Duration,
@@ -430,6 +431,8 @@ impl BrokerSession {
                             false
                         }
                         Some(FromController::Heartbeat(reply)) => {
+                            // A controller that is cut off may have named another one since, or none.
+                            self.controllers.note_active(address);
                             self.warn_of_refused(&reply.refused_addresses);
                             let sent = unanswered.pop_front();
                             // A controller that may be deposed grants no lease, and confirms nothing (CONFIRM-1).

@@ -6,8 +6,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall,
-    RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, PathProbe, PathProbeReply, PointCall, PointReply, QuorumStatusCall,
+    QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 use rpc::{DialOutcome, Link, Network, NetworkError, PeerAddress};
 
@@ -85,6 +85,10 @@ impl Network for NoNetwork {
     async fn points(&self, to: &PeerAddress, _: Duration) -> Result<Link<PointCall, PointReply>, NetworkError> {
         nobody(to)
     }
+    async fn probe(&self, to: &PeerAddress, _: PathProbe, _: Duration) -> Result<PathProbeReply, NetworkError> {
+        nobody(to)
+    }
+
     async fn dial(&self, _: &PeerAddress, _: Duration) -> DialOutcome {
         DialOutcome::Silent
     }

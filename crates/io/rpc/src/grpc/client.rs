@@ -1,11 +1,14 @@
 //! Calls to other nodes over gRPC.
 
 use std::collections::HashMap;
+use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint};
@@ -23,13 +26,14 @@ use crate::link::{Link, LinkReceiver};
 use crate::network::{DialOutcome, Network, NetworkError};
 use crate::proto::controller_client::ControllerClient;
 use crate::proto::points_client::PointsClient;
+use crate::proto::probes_client::ProbesClient;
 use crate::proto::raft_client::RaftClient;
 use crate::proto::shares_client::SharesClient;
 use crate::proto::transactions_client::TransactionsClient;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall,
-    RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, PathProbe, PathProbeReply, PointCall, PointReply, QuorumStatusCall,
+    QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 
 /// The purpose of a connection. There is one connection to each peer for each purpose.
@@ -44,6 +48,10 @@ enum Purpose {
     Replication(Lane, usize),
     /// The calls of transactions and of share groups.
     Calls,
+    Probe {
+        of_controller: bool,
+        is_padded: bool,
+    },
 }
 
 /// Maximum number of cached connections. It allows five connections to each of a thousand peers.
@@ -88,8 +96,13 @@ impl GrpcNetwork {
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
             .keep_alive_while_idle(true);
         let login = match purpose {
-            Purpose::Raft | Purpose::Control | Purpose::Session => self.to_controllers.clone(),
-            Purpose::Replication(..) | Purpose::Calls => self.to_brokers.clone(),
+            Purpose::Raft
+            | Purpose::Control
+            | Purpose::Session
+            | Purpose::Probe {
+                of_controller: true, ..
+            } => self.to_controllers.clone(),
+            Purpose::Replication(..) | Purpose::Calls | Purpose::Probe { .. } => self.to_brokers.clone(),
         };
         let channel = endpoint.connect_with_connector_lazy(Dialer {
             to: to.clone(),
@@ -262,6 +275,23 @@ impl Network for GrpcNetwork {
         Ok(Link { tx, rx })
     }
 
+    async fn probe(
+        &self,
+        to: &PeerAddress,
+        call: PathProbe,
+        deadline: Duration,
+    ) -> Result<PathProbeReply, NetworkError> {
+        let purpose = Purpose::Probe {
+            of_controller: call.report.is_some(),
+            is_padded: !call.padding.is_empty(),
+        };
+        let mut client = ProbesClient::new(self.channel(to, purpose)?);
+        Ok(self
+            .within(to, purpose, deadline, client.call(call))
+            .await?
+            .into_inner())
+    }
+
     fn resolve_again(&self, to: &PeerAddress) {
         self.channels.lock().retain(|(address, _), _| !address.is_at(to));
     }
@@ -274,13 +304,33 @@ impl Network for GrpcNetwork {
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome {
         let connect = async {
             let addresses = self.names.resolve(&to.host, to.port).await?;
-            tokio::net::TcpStream::connect(addresses.as_slice()).await
+            TcpStream::connect(addresses.as_slice()).await
         };
-        match tokio::time::timeout(deadline, connect).await {
-            Ok(Ok(_)) => DialOutcome::Accepted,
-            Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused => DialOutcome::Refused,
-            Ok(Err(_)) | Err(_) => DialOutcome::Silent,
-        }
+        outcome_of(connect, deadline).await
+    }
+
+    async fn dial_if_named(&self, to: &PeerAddress, deadline: Duration) -> Option<DialOutcome> {
+        let began = tokio::time::Instant::now();
+        let named = tokio::time::timeout(deadline / 2, self.names.resolve(&to.host, to.port));
+        let addresses = named.await.ok()?.ok()?;
+        Some(outcome_of(connect_to_any(&addresses), deadline.saturating_sub(began.elapsed())).await)
+    }
+}
+
+/// Tries all addresses of a host at once, so that a silent one doesn't use up the time.
+async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
+    if addresses.len() < 2 {
+        return TcpStream::connect(addresses).await;
+    }
+    let attempts = addresses.iter().map(|address| Box::pin(TcpStream::connect(*address)));
+    Ok(futures::future::select_ok(attempts).await?.0)
+}
+
+async fn outcome_of(connect: impl Future<Output = io::Result<TcpStream>>, deadline: Duration) -> DialOutcome {
+    match tokio::time::timeout(deadline, connect).await {
+        Ok(Ok(_)) => DialOutcome::Accepted,
+        Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => DialOutcome::Refused,
+        Ok(Err(_)) | Err(_) => DialOutcome::Silent,
     }
 }
 

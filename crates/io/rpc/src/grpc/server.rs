@@ -20,23 +20,24 @@ use super::receiver::OnlyFor;
 use super::replication::ReplicationCalls;
 use super::settings::{
     CONCURRENT_STREAMS, CONNECTION_WINDOW_BYTES, FRAME_BYTES, HANDSHAKE_DEADLINE, HEADER_LIST_BYTES,
-    KEEP_ALIVE_TIMEOUT, MESSAGE_BYTES, NODE_CONNECTIONS, PENDING_RESETS, REQUEST_BYTES, SERVER_KEEP_ALIVE_INTERVAL,
-    STREAM_WINDOW_BYTES,
+    KEEP_ALIVE_TIMEOUT, MESSAGE_BYTES, NODE_CONNECTIONS, PENDING_RESETS, PROBE_BYTES, REQUEST_BYTES,
+    SERVER_KEEP_ALIVE_INTERVAL, STREAM_WINDOW_BYTES,
 };
 use crate::connections::ConnectionSlot;
 use crate::link::{Link, LinkReceiver};
 use crate::proto::controller_server::{Controller, ControllerServer};
 use crate::proto::points_server::{Points, PointsServer};
+use crate::proto::probes_server::{Probes, ProbesServer};
 use crate::proto::raft_server::{Raft, RaftServer};
 use crate::proto::shares_server::{Shares, SharesServer};
 use crate::proto::transactions_server::{Transactions, TransactionsServer};
 use crate::proto::{
-    BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker, PointCall,
-    PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall,
-    TransactionReply,
+    BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker, PathProbe,
+    PathProbeReply, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
+    ShareReply, TransactionCall, TransactionReply,
 };
 use crate::services::{
-    CallRefused, ControllerService, PointService, RaftService, Services, ShareService, TransactionService,
+    CallRefused, ControllerService, PointService, ProbeService, RaftService, Services, ShareService, TransactionService,
 };
 
 /// Maximum number of accepted connections that can be queued for the gRPC server.
@@ -78,6 +79,9 @@ impl GrpcServer {
         let points = services
             .points
             .map(|service| PointsServer::new(PointShell(service)).max_decoding_message_size(REQUEST_BYTES));
+        let probes = services
+            .probes
+            .map(|service| ProbesServer::new(ProbeShell(service)).max_decoding_message_size(PROBE_BYTES));
         tokio::spawn(async move {
             let served = Server::builder()
                 .initial_stream_window_size(STREAM_WINDOW_BYTES)
@@ -96,6 +100,7 @@ impl GrpcServer {
                 .add_optional_service(transactions)
                 .add_optional_service(shares)
                 .add_optional_service(points)
+                .add_optional_service(probes)
                 .serve_with_incoming(ReceiverStream::new(incoming))
                 .await;
             if let Err(error) = served {
@@ -157,6 +162,15 @@ struct RaftShell(Arc<dyn RaftService>);
 impl Raft for RaftShell {
     async fn call(&self, request: Request<RaftCall>) -> Result<Response<RaftReply>, Status> {
         respond(self.0.call(request.into_inner()).await)
+    }
+}
+
+struct ProbeShell(Arc<dyn ProbeService>);
+
+#[tonic::async_trait]
+impl Probes for ProbeShell {
+    async fn call(&self, request: Request<PathProbe>) -> Result<Response<PathProbeReply>, Status> {
+        respond(self.0.probe(request.into_inner()))
     }
 }
 

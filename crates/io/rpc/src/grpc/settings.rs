@@ -36,6 +36,8 @@ pub(super) const NODE_CONNECTIONS: usize = 5_120;
 /// The size limit for a request. Only requests with metadata log entries are large. A leader sends partition records in
 /// responses, not in requests.
 pub(super) const REQUEST_BYTES: usize = 16 << 20;
+/// The size limit for a probe, with its padding and its report.
+pub(super) const PROBE_BYTES: usize = 32 << 10;
 /// The size limit for a gRPC message. Replication messages with partition records have a higher limit, `PUSHES_BYTES`.
 pub(super) const MESSAGE_BYTES: usize = 64 << 20;
 /// The largest message in which a leader pushes records to a follower. A Produce request is at most 2 GiB, because its

@@ -70,6 +70,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "How fast the scrub reads each log directory to find damaged records. 0 turns the scrub off. Kafka doesn't have this key.";
     "klamm.log.scrub.interval.ms": Long = "30000", AtLeast(1); ReadOnly Acts;
         "The pause before each pass of the scrub over a log directory. Kafka doesn't have this key.";
+    "klamm.slow.round.trip.ms": Int = "150", AtLeast(1); ReadOnly Acts;
+        "A node gives up its roles if all its round trips take this long, and three times as long as those between the other nodes. Controllers read it. Kafka doesn't have this key.";
     "klamm.suspend.idle.threads.enable": Boolean = "true", Any; ReadOnly Acts;
         "Whether worker threads are suspended while the load is low, which saves CPU time. With false all of them stay active. Kafka doesn't have this key.";
     "listener.security.protocol.map": String = "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", Any; PerBroker Acts;

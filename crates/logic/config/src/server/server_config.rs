@@ -45,6 +45,8 @@ pub struct SessionConfig {
     pub heartbeat_interval: Duration,
     /// A broker without a heartbeat for this long is fenced.
     pub session_timeout: Duration,
+    /// The round trip from which a node can count as slow.
+    pub slow_round_trip: Duration,
     /// A starting broker tries to register for this long.
     pub initial_registration_timeout: Duration,
 }
@@ -402,6 +404,7 @@ fn read_sessions(reader: &mut Reader<'_>) -> SessionConfig {
     SessionConfig {
         heartbeat_interval: configured.clamp(Duration::from_millis(1), longest),
         session_timeout,
+        slow_round_trip: reader.milliseconds("klamm.slow.round.trip.ms"),
         initial_registration_timeout: reader.milliseconds("initial.broker.registration.timeout.ms"),
     }
 }

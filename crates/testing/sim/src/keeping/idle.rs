@@ -15,9 +15,9 @@ use crate::world::World;
 const QUIET_MS: u64 = 1_000;
 /// The number of intervals of which one must be quiet. Retention and compaction may still have work in the first ones.
 const INTERVALS: usize = 10;
-/// The limits for all nodes together in one interval. Heartbeats take about 40 messages, and checkpoints
-/// about 160 changes.
-const MESSAGES_MAX: u64 = 80;
+/// The limits for all nodes together in one interval. Heartbeats take about 40 messages, probes and clocks
+/// about 50, and checkpoints about 160 changes.
+const MESSAGES_MAX: u64 = 130;
 const DISK_CHANGES_MAX: u64 = 300;
 
 /// Collects the log lines that an operator sees by default.

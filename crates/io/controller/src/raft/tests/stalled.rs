@@ -20,6 +20,7 @@ impl Clock for NoClock {
 
 fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
     let config = ControllerConfig {
+        slow_round_trip: Duration::from_millis(150),
         first_users: crate::FirstUsers::new(&[], types::Uuid::nil),
         first_features: Vec::new(),
         token_check_interval: None,
