@@ -10,6 +10,7 @@ use super::clocks::care_for_clocks;
 use super::cut_off::{cut_off_broker, cut_off_voter, leaderless};
 use super::damaged_records::damaged_records;
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
+use super::paths::care_for_paths;
 use super::placement::care_for_placement;
 use super::set_aside::care_for_set_aside;
 use super::stuck_replicas::stuck_replicas;
@@ -48,6 +49,10 @@ pub enum CareKind {
     BrokerCutOff,
     /// Clients or other nodes can't connect to an unfenced broker.
     BrokerUnreachable,
+    /// Nodes can't reach a port of another node that is running.
+    PathBroken,
+    /// A node's round trips are much longer than those of the others.
+    NodeSlow,
     /// Other nodes refuse a node's login.
     NodeLoginFailed,
     /// Several brokers advertise one address.
@@ -102,6 +107,7 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
     if matches!(cluster.quorum, QuorumState::Leaderless) {
         care.push(leaderless(&cluster.nodes));
     }
+    care.extend(care_for_paths(&cluster.nodes));
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.broker(node)));
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.failed_logins(node)));
     care.extend(advisor.shared_addresses());
@@ -237,7 +243,9 @@ impl Advisor<'_> {
         let problem = match (&node.unreachable, node.unreachable_for_brokers) {
             (Some(reason), _) => format!("clients can't reach broker {id} at {address}: {reason}"),
             (None, true) => {
-                format!("other nodes can't reach broker {id} at its inter-broker address: connections are refused")
+                format!(
+                    "other nodes can't reach broker {id} at its inter-broker address, or only slowly: it leads no partition that another broker can lead"
+                )
             }
             (None, false) => return None,
         };

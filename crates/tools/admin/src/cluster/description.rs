@@ -97,7 +97,7 @@ pub struct NodeDescription {
     pub fenced: Option<bool>,
     /// Why this command couldn't connect to the broker's address.
     pub unreachable: Option<String>,
-    /// Whether the broker's inter-broker address refuses connections from the active controller.
+    /// Whether the active controller has marked the broker, because its paths to other nodes are broken or slow.
     pub unreachable_for_brokers: bool,
     /// Whether the broker answers this command, but reaches no active controller.
     pub cut_off: bool,

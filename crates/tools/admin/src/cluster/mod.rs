@@ -10,6 +10,7 @@ mod description;
 mod failed_mirrors;
 mod findings;
 mod left_behind;
+mod paths;
 mod placement;
 mod safe_to_stop;
 mod set_aside;

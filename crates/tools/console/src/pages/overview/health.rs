@@ -143,6 +143,8 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::RecordsDamaged => Tone::Bad,
         CareKind::BrokerDown
         | CareKind::BrokerCutOff
+        | CareKind::PathBroken
+        | CareKind::NodeSlow
         | CareKind::NodeLoginFailed
         | CareKind::LogSetAside
         | CareKind::CertificateExpires
