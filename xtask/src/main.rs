@@ -93,6 +93,9 @@ enum Command {
         /// Run brokers that come and go, and the balancer
         #[arg(long)]
         balance: bool,
+        /// Run lasting faults of the network: firewalls, long round trips, lost large packets
+        #[arg(long)]
+        reach: bool,
         /// Optimise fully. The longer build pays from about 1,000 seeds on
         #[arg(long)]
         release: bool,
@@ -189,6 +192,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             mirror,
             bucket,
             balance,
+            reach,
             release,
         } => sim::sim(
             &root,
@@ -205,6 +209,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--mirror", mirror),
                 ("--bucket", bucket),
                 ("--balance", balance),
+                ("--reach", reach),
             ],
         ),
         Command::Chaos {

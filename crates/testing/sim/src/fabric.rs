@@ -17,6 +17,7 @@ use tokio::runtime::Handle;
 use crate::clock::SimClock;
 use crate::entrance::Entrance;
 use crate::names::Names;
+use crate::reach::Paths;
 use crate::stream::Breakable;
 use crate::trace::Trace;
 
@@ -147,6 +148,7 @@ impl Drop for TellOnDrop {
 pub(crate) struct Fabric {
     state: Mutex<State>,
     farewells: Mutex<Farewells>,
+    pub(crate) paths: Mutex<Paths>,
     pub(crate) trace: Trace,
     pub(crate) names: Names,
 }
@@ -187,6 +189,7 @@ impl Fabric {
         };
         Arc::new(Self {
             state: Mutex::new(state),
+            paths: Mutex::default(),
             farewells: Mutex::default(),
             names: Names::default(),
             trace,
@@ -290,7 +293,7 @@ impl Fabric {
 
     /// How long a message within a connection takes.
     pub(crate) fn delay(&self, from: NodeId, to: NodeId) -> u64 {
-        self.state.lock().delay(from, to)
+        self.state.lock().delay(from, to) + self.paths.lock().delay_ms(from, to)
     }
 
     /// Decides whether a request or response is lost, or how long it takes.
@@ -303,7 +306,7 @@ impl Fabric {
         if one_in > 0 && state.dice.random_ratio(1, one_in) {
             return Passage::Lost;
         }
-        Passage::Arrives(state.delay(from, to))
+        Passage::Arrives(state.delay(from, to) + self.paths.lock().delay_ms(from, to))
     }
 
     /// Registers a connection that faults can break.
@@ -330,6 +333,7 @@ impl Fabric {
 
     /// Restores all cut links, and removes all extra delays and connection refusals.
     pub(crate) fn heal(&self) {
+        *self.paths.lock() = Paths::default();
         let healed = {
             let mut state = self.state.lock();
             state.slow.clear();

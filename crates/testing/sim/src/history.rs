@@ -196,7 +196,6 @@ impl History {
     }
 
     /// The number of values acknowledged in a partition so far.
-    #[cfg(test)]
     pub(crate) fn acked_in(&self, partition: i32) -> u64 {
         self.0.lock().acked.get(&partition).copied().unwrap_or(0)
     }

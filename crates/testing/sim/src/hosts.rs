@@ -12,7 +12,7 @@ use crate::faults::Crash;
 use crate::invariants::Violation;
 use crate::node::{Boot, Node, STOPPED};
 use crate::world::{Workload, World, fault};
-use crate::{balance, mirror, queues, streams, transactions};
+use crate::{balance, mirror, queues, reach, streams, transactions};
 
 /// A process that exited because of a disk fault restarts after this time.
 const AGAIN_MS: u64 = 300;
@@ -131,6 +131,7 @@ impl World {
             node,
             voters: match self.scenario.workload {
                 Workload::Balance => balance::VOTERS,
+                Workload::Reach => reach::VOTERS,
                 _ => self.scenario.nodes,
             },
             location: self.location.clone(),
@@ -147,6 +148,7 @@ impl World {
                 Workload::Mirror => mirror::SETTINGS.to_owned(),
                 Workload::Bucket => self.tiering.settings(),
                 Workload::Balance => self.balancing.settings(node),
+                Workload::Reach => reach::SETTINGS.to_owned(),
             },
             bucket: (self.scenario.workload == Workload::Bucket).then(|| self.tiering.bucket(node)),
             release: host.release.clone(),

@@ -19,7 +19,7 @@
 //! code, dispatch table and handlers (`entrance`). Consumer groups are included. The transactional clients are a
 //! separate workload, in `transactions`. A third workload, in `keeping`, has damaged files and an administrator.
 //! `queues` has a share group, and `streams` a streams group. `mirror` has several clusters, of which one follows another.
-//! `tiering` has a bucket. In `balance`, brokers come and go.
+//! `tiering` has a bucket. In `balance`, brokers come and go. `reach` has lasting faults of the network.
 
 mod balance;
 mod campaign;
@@ -42,6 +42,7 @@ mod network;
 mod node;
 mod panics;
 mod queues;
+mod reach;
 mod run;
 mod scope;
 mod steps;

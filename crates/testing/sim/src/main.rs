@@ -18,7 +18,7 @@ const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
 const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--streams] [--mirror] \
-    [--clocks] [--bucket] [--balance] [--seeds N] [--first F] [--jobs J]";
+    [--clocks] [--bucket] [--balance] [--reach] [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
 #[derive(Clone, Copy)]
@@ -30,7 +30,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 9] = [
+const WORKLOADS: [Workload; 10] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -75,6 +75,11 @@ const WORKLOADS: [Workload; 9] = [
         flag: "--balance",
         scenario: Scenario::with_balance,
         test: "one_balance_seed",
+    },
+    Workload {
+        flag: "--reach",
+        scenario: Scenario::with_reach,
+        test: "one_reach_seed",
     },
 ];
 

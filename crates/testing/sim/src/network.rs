@@ -6,17 +6,18 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use metadata::proto::Message;
 use parking_lot::Mutex;
 use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, Lane, LeaderToFollower, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall,
-    RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    FollowerToLeader, Lane, LeaderToFollower, PathProbe, PathProbeReply, PointCall, PointReply, QuorumStatusCall,
+    QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 use rpc::{CallRefused, DialOutcome, Link, Network, NetworkError, PeerAddress, Services};
 use tokio::sync::oneshot;
 
 use crate::clock::SimClock;
-use crate::fabric::{BROKER_PORT, Fabric, NodeId, Passage, Process, Target, TellOnDrop, host_name};
+use crate::fabric::{BROKER_PORT, Fabric, NodeId, Passage, Process, Target, TellOnDrop, host_name, node_of};
 use crate::stream::{Breakable, End, connect};
 
 /// One node's connections.
@@ -77,6 +78,9 @@ impl SimNetwork {
         let to = &self.fabric.connect_by_name(self.node, to).await?;
         let sent = self.clock.now_ms();
         let until = sent + u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX / 2);
+        if node_of(to).is_some_and(|node| self.fabric.paths.lock().is_closed((self.node, node, to.port))) {
+            return self.time_out(to, until, deadline).await;
+        }
         let (node, process) = match self.fabric.target(to) {
             Target::Silent => return self.time_out(to, until, deadline).await,
             Target::Refuses(node) => {
@@ -145,6 +149,33 @@ impl SimNetwork {
         }
     }
 
+    /// Calls one of a node's services. A path that drops large packets may lose the call or its reply.
+    async fn unary<C, T, F>(
+        &self,
+        to: &PeerAddress,
+        call: C,
+        deadline: Duration,
+        serve: fn(Services, C) -> F,
+    ) -> Result<T, NetworkError>
+    where
+        C: Message + 'static,
+        T: Message + 'static,
+        F: Future<Output = Option<Result<T, CallRefused>>> + Send + 'static,
+    {
+        let (peer, port) = (node_of(to).unwrap_or(self.node), to.port);
+        let until = self.clock.now_ms() + u64::try_from(deadline.as_millis()).unwrap_or(u64::MAX / 2);
+        if !self.fabric.paths.lock().drops(self.node, peer, || call.encoded_len()) {
+            let answer = self.call(to, deadline, move |process| {
+                serve(services_at(&process, port).unwrap_or_default(), call)
+            });
+            let reply = served(to, answer.await?)?;
+            if !self.fabric.paths.lock().drops(peer, self.node, || reply.encoded_len()) {
+                return Ok(reply);
+            }
+        }
+        self.time_out(to, until, deadline).await
+    }
+
     /// Connects a client to a broker. Request frames include their size prefix, and response frames don't.
     pub(crate) async fn connect_client(
         &self,
@@ -166,8 +197,8 @@ impl SimNetwork {
         serve: S,
     ) -> Result<(Link<A, B>, Arc<dyn Breakable>), NetworkError>
     where
-        A: Send + std::fmt::Debug + 'static,
-        B: Send + std::fmt::Debug + 'static,
+        A: Message + std::fmt::Debug + 'static,
+        B: Message + std::fmt::Debug + 'static,
         S: FnOnce(&Process, Link<B, A>) -> Option<F> + Send + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
@@ -188,7 +219,7 @@ impl SimNetwork {
                 handle: process.handle.clone(),
                 clock: process.clock.clone(),
             };
-            let connected = connect::<A, B>(&fabric, &near, &far);
+            let connected = connect::<A, B>(&fabric, &near, &far, address.port);
             let serving = serve(&process, connected.far)?;
             process.handle.spawn(serving);
             Some((connected.near, connected.wire))
@@ -225,14 +256,8 @@ impl Network for SimNetwork {
     }
 
     async fn raft(&self, to: &PeerAddress, call: RaftCall, deadline: Duration) -> Result<RaftReply, NetworkError> {
-        let port = to.port;
-        let answer = self.call(to, deadline, move |process| async move {
-            match services_at(&process, port).and_then(|services| services.raft) {
-                Some(raft) => Some(raft.call(call).await),
-                None => None,
-            }
-        });
-        served(to, answer.await?)
+        let serve = |at: Services, call| async { Some(at.raft?.call(call).await) };
+        self.unary(to, call, deadline, serve).await
     }
 
     async fn control(
@@ -241,14 +266,8 @@ impl Network for SimNetwork {
         call: ControlCall,
         deadline: Duration,
     ) -> Result<ControlReply, NetworkError> {
-        let port = to.port;
-        let answer = self.call(to, deadline, move |process| async move {
-            match services_at(&process, port).and_then(|services| services.controller) {
-                Some(controller) => Some(controller.call(call).await),
-                None => None,
-            }
-        });
-        served(to, answer.await?)
+        let serve = |at: Services, call| async { Some(at.controller?.call(call).await) };
+        self.unary(to, call, deadline, serve).await
     }
 
     async fn quorum_status(
@@ -257,14 +276,8 @@ impl Network for SimNetwork {
         call: QuorumStatusCall,
         deadline: Duration,
     ) -> Result<QuorumStatusReply, NetworkError> {
-        let port = to.port;
-        let answer = self.call(to, deadline, move |process| async move {
-            match services_at(&process, port).and_then(|services| services.controller) {
-                Some(controller) => Some(controller.quorum_status(call).await),
-                None => None,
-            }
-        });
-        served(to, answer.await?)
+        let serve = |at: Services, call| async { Some(at.controller?.quorum_status(call).await) };
+        self.unary(to, call, deadline, serve).await
     }
 
     async fn change_voters(
@@ -273,14 +286,8 @@ impl Network for SimNetwork {
         call: ChangeVotersCall,
         deadline: Duration,
     ) -> Result<ChangeVotersReply, NetworkError> {
-        let port = to.port;
-        let answer = self.call(to, deadline, move |process| async move {
-            match services_at(&process, port).and_then(|services| services.controller) {
-                Some(controller) => Some(controller.change_voters(call).await),
-                None => None,
-            }
-        });
-        served(to, answer.await?)
+        let serve = |at: Services, call| async { Some(at.controller?.change_voters(call).await) };
+        self.unary(to, call, deadline, serve).await
     }
 
     async fn session(
@@ -340,6 +347,16 @@ impl Network for SimNetwork {
             Some(async move { points.calls(link).await })
         });
         Ok(opened.await?.0)
+    }
+
+    async fn probe(
+        &self,
+        to: &PeerAddress,
+        call: PathProbe,
+        deadline: Duration,
+    ) -> Result<PathProbeReply, NetworkError> {
+        let serve = |at: Services, call| async { Some(at.probes?.probe(call)) };
+        self.unary(to, call, deadline, serve).await
     }
 
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome {

@@ -12,7 +12,7 @@ use crate::invariants::Violation;
 use crate::trace::Trace;
 use crate::view::two_votes;
 use crate::world::{Scenario, Workload, World};
-use crate::{balance, entropy, keeping, mirror, panics, queues, streams, tiering, transactions};
+use crate::{balance, entropy, keeping, mirror, panics, queues, reach, streams, tiering, transactions};
 
 /// The cluster must form, register its brokers and create its topic within this time.
 const FORM_MS: u64 = 20_000;
@@ -132,6 +132,7 @@ pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
         Workload::Mirror => mirror::chaos,
         Workload::Bucket => tiering::chaos,
         Workload::Balance => balance::chaos,
+        Workload::Reach => reach::chaos,
     };
     run_with(scenario, kept_lines, middle)
 }
@@ -196,6 +197,7 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
         Workload::Mirror => mirror::live,
         Workload::Bucket => tiering::live,
         Workload::Balance => balance::live,
+        Workload::Reach => reach::live,
     };
     let outcome = course(&mut world, middle);
     let ledger = world.clients.ledger.lock();

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use metadata::proto::Message;
 use parking_lot::Mutex;
 use rpc::{Link, LinkReceiver};
 use tokio::sync::{Notify, mpsc};
@@ -37,13 +38,15 @@ struct Wire<T> {
 struct Pipe<T> {
     from: NodeId,
     to: NodeId,
+    /// The host that has opened the connection, the other one, and its port.
+    path: (NodeId, NodeId, u16),
     wire: Mutex<Wire<T>>,
     changed: Notify,
     drained: Notify,
 }
 
 impl<T> Pipe<T> {
-    fn new(from: NodeId, to: NodeId) -> Self {
+    fn new(from: NodeId, to: NodeId, path: (NodeId, NodeId, u16)) -> Self {
         let wire = Wire {
             queue: VecDeque::new(),
             closed_at: None,
@@ -53,6 +56,7 @@ impl<T> Pipe<T> {
         Self {
             from,
             to,
+            path,
             wire: Mutex::new(wire),
             changed: Notify::new(),
             drained: Notify::new(),
@@ -135,14 +139,15 @@ pub(crate) struct Connected<A, B> {
 }
 
 /// Connects two processes.
-pub(crate) fn connect<A, B>(fabric: &Arc<Fabric>, near: &End, far: &End) -> Connected<A, B>
+pub(crate) fn connect<A, B>(fabric: &Arc<Fabric>, near: &End, far: &End, port: u16) -> Connected<A, B>
 where
-    A: Send + Debug + 'static,
-    B: Send + Debug + 'static,
+    A: Message + Debug + 'static,
+    B: Message + Debug + 'static,
 {
+    let path = (near.node, far.node, port);
     let connection: Arc<Connection<A, B>> = Arc::new(Connection {
-        forth: Pipe::new(near.node, far.node),
-        back: Pipe::new(far.node, near.node),
+        forth: Pipe::new(near.node, far.node, path),
+        back: Pipe::new(far.node, near.node, path),
     });
     let weak: std::sync::Weak<Connection<A, B>> = Arc::downgrade(&connection);
     fabric.add_connection(near.node, far.node, weak);
@@ -168,7 +173,7 @@ where
 }
 
 /// Sends and receives the messages of one end of a connection, until the connection breaks or either side closes it.
-async fn pump<Out, In>(
+async fn pump<Out, In: Message>(
     fabric: &Fabric,
     clock: &SimClock,
     out: &Pipe<Out>,
@@ -203,7 +208,7 @@ async fn send_all<T>(fabric: &Fabric, clock: &SimClock, out: &Pipe<T>, rx: &mut 
     }
 }
 
-async fn receive_all<T>(fabric: &Fabric, clock: &SimClock, inward: &Pipe<T>, tx: &mpsc::Sender<T>) {
+async fn receive_all<T: Message>(fabric: &Fabric, clock: &SimClock, inward: &Pipe<T>, tx: &mpsc::Sender<T>) {
     let mut stalled_since: Option<u64> = None;
     loop {
         let next = {
@@ -228,7 +233,19 @@ async fn receive_all<T>(fabric: &Fabric, clock: &SimClock, inward: &Pipe<T>, tx:
             }
             continue;
         }
-        if fabric.is_cut(inward.from, inward.to) {
+        let bytes = || {
+            inward
+                .wire
+                .lock()
+                .queue
+                .front()
+                .map_or(0, |(_, next)| next.encoded_len())
+        };
+        let is_closed = fabric.paths.lock().is_closed(inward.path);
+        if is_closed
+            || fabric.is_cut(inward.from, inward.to)
+            || fabric.paths.lock().drops(inward.from, inward.to, bytes)
+        {
             let since = *stalled_since.get_or_insert(now);
             if now >= since + KEEP_ALIVE_MS {
                 return;

@@ -55,6 +55,8 @@ pub enum Workload {
     Bucket,
     /// Brokers that come and go, and the moves of the balancer.
     Balance,
+    /// Firewalls, long round trips and lost large packets, which last.
+    Reach,
 }
 
 /// The settings of a run.
@@ -62,7 +64,7 @@ pub enum Workload {
 pub struct Scenario {
     /// Source of all randomness.
     pub seed: u64,
-    /// The number of nodes. Each is both broker and controller, but [`Workload::Balance`] has three controllers.
+    /// The number of nodes. Each is both broker and controller, but some workloads have only three controllers.
     pub nodes: i32,
     /// Partitions of the producers' topic.
     pub partitions: i32,
@@ -309,6 +311,10 @@ impl World {
             let checked = self.invariants.check(&views, &running, &self.history, &ailing);
             checked.and_then(|()| self.watch_moves())
         } else {
+            if self.scenario.workload == Workload::Reach {
+                // These runs are long, and little happens in them.
+                self.next_look += 4 * LOOK_EVERY_MS;
+            }
             self.invariants.check(&views, &running, &self.history, &ailing)
         };
         for replica in views.iter().flat_map(|view| view.replicas.values()) {
