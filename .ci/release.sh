@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues mirror bucket balance scale growth clients console image packages upgrade)
+sections=(build logic processes queues mirror bucket balance scale hosts growth clients console image packages upgrade)
 
 use_shipped_binary() {
   install_compiler
@@ -63,7 +63,6 @@ section_queues() {
   use_shipped_binary
   check '2,000 seeds with a share group' cargo xtask sim --release --queues --seeds 2000
   check '2,000 seeds with a streams group' cargo xtask sim --release --streams --seeds 2000
-  check '2,000 seeds with a wrong clock' cargo xtask sim --release --clocks --seeds 2000
   check 'chaos run: 100 kills under a share group' cargo xtask chaos --full --only queue
 }
 
@@ -105,6 +104,13 @@ section_scale() {
   # With these features, the test programs are those of the landing check.
   check 'the benchmarks with a million partitions run' \
     cargo test --locked --package controller --package broker --features controller/bugs,broker/bugs --lib a_million -- --ignored
+}
+
+# The faults of separate hosts in the simulation. The section `processes` has them with real nodes.
+section_hosts() {
+  install_compiler
+  check '2,000 seeds with a lasting fault of the network' cargo xtask sim --release --reach --seeds 2000
+  check '2,000 seeds with a wrong clock' cargo xtask sim --release --clocks --seeds 2000
 }
 
 # Memory and open files of three nodes stay level.
