@@ -95,7 +95,6 @@ pub struct BrokerSession {
     applier: Applier,
     state: watch::Sender<SessionState>,
     shutdown: watch::Receiver<bool>,
-    duplicate_since: Option<Instant>,
     /// The advertised addresses that the controller can't connect to. They are remembered so that the warning isn't
     /// repeated.
     refused_addresses: BTreeSet<String>,
@@ -153,7 +152,6 @@ impl BrokerSession {
             publisher,
             state,
             shutdown,
-            duplicate_since: None,
             refused_addresses: BTreeSet::new(),
             search: ControllerSearch::default(),
             openings: SessionOpenings::default(),
@@ -168,7 +166,7 @@ impl BrokerSession {
 
     /// Keeps a session open until the controller rejects this process.
     pub async fn run(mut self) {
-        let (mut pause, mut warned) = (RETRY_PAUSE, false);
+        let mut pause = RETRY_PAUSE;
         loop {
             let candidates = self.controllers.candidates();
             let mut strangers = Vec::new();
@@ -190,17 +188,8 @@ impl BrokerSession {
                     Ended::Retry => {}
                 }
             }
-            let outnumbered_for = self.search.outnumbered_for(strangers.len() * 2 >= candidates.len());
-            if let Some((lag, message)) = strangers.iter().max_by_key(|(lag, _)| *lag) {
-                if outnumbered_for >= Some(*lag) {
-                    return self.reject(ErrorCode::InconsistentClusterId, message.clone());
-                }
-                if !std::mem::replace(&mut warned, true) {
-                    logging::warn!(
-                        reason = message,
-                        "one of the configured controllers belongs to another cluster"
-                    );
-                }
+            if let Some(message) = self.search.judge_strangers(&strangers, candidates.len()) {
+                return self.reject(ErrorCode::InconsistentClusterId, message);
             }
             if let Some(controllers) = self.search.warning() {
                 // A name of several controllers may have led to one that is cut off.
@@ -284,7 +273,7 @@ impl BrokerSession {
                 self.controllers.note_not_active(&answer);
                 return Ended::Retry;
             }
-            Some(FromController::Refused(refused)) => return self.on_refused(&refused),
+            Some(FromController::Refused(refused)) => return self.on_refused(address, &refused),
             _ => {
                 self.search.failed(address, "gave no answer");
                 return Ended::Retry;
@@ -315,7 +304,7 @@ impl BrokerSession {
         ended
     }
 
-    fn on_refused(&mut self, refused: &SessionRefused) -> Ended {
+    fn on_refused(&mut self, address: &PeerAddress, refused: &SessionRefused) -> Ended {
         let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
         let message = refused.message.as_str();
         match code {
@@ -323,7 +312,7 @@ impl BrokerSession {
             // retries. If the refusals last longer than `duplicate_wait`, another running process uses this broker id.
             ErrorCode::DuplicateBrokerRegistration
                 if self.state.borrow().broker_epoch.is_none()
-                    && self.duplicate_since.get_or_insert_with(Instant::now).elapsed() < self.broker.duplicate_wait =>
+                    && self.search.duplicate_for(address) < self.broker.duplicate_wait =>
             {
                 logging::debug!(message, "registration refused, trying again");
                 Ended::Retry
@@ -460,7 +449,7 @@ impl BrokerSession {
                             self.controllers.note_not_active(&answer);
                             return Ended::Retry;
                         }
-                        Some(FromController::Refused(refused)) => return self.on_refused(&refused),
+                        Some(FromController::Refused(refused)) => return self.on_refused(address, &refused),
                         Some(FromController::Accepted(_)) | None => false,
                     }
                 }

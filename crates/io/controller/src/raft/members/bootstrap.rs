@@ -346,7 +346,8 @@ impl Node {
                 // Keep waiting even after `Admitted`. The join is complete only when this node's own log contains a
                 // membership that includes it.
                 Outcome::Admitted | Outcome::InProgress | Outcome::NotLeader | Outcome::Unknown => {
-                    let role = if wants_vote { "" } else { " as an observer" };
+                    let votes = wants_vote || has_voter(&found.membership, self.raft_id());
+                    let role = if votes { "" } else { " as an observer" };
                     format!(
                         "joining the metadata quorum of cluster {}{role} through {to}",
                         found.cluster_id
