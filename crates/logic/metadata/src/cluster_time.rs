@@ -5,6 +5,8 @@
 //!   So two clocks that are wrong one after the other never count as a majority.
 //! - TIME-3: in doubt between two times, a node stores the later one, and lets things expire by the earlier one.
 //! - TIME-4: nothing expires by age before a second clock is known, unless the cluster has none.
+//! - TIME-5: a monotonic clock can stop or drift too. If the agreed times of two nodes differ, each node is in doubt
+//!   between them, unless most clocks show its own.
 //!
 //! A clock is given by its *origin*: its time minus this node's uptime, in milliseconds. The origin stays the same
 //! until the clock jumps, so readings from different moments can be compared.
@@ -44,6 +46,7 @@ pub struct ClusterTime {
     own: Reading,
     others: BTreeMap<BrokerId, Reading>,
     is_only_clock: bool,
+    has_older_controller: bool,
     is_own_right: bool,
     /// The uptime since which the median differs from the agreed time.
     doubted_since: Option<i64>,
@@ -64,6 +67,7 @@ impl ClusterTime {
             },
             others: BTreeMap::new(),
             is_only_clock: false,
+            has_older_controller: false,
             is_own_right: true,
             doubted_since: None,
             verdict: (machine.0, None),
@@ -89,16 +93,22 @@ impl ClusterTime {
         self.is_only_clock = is_only_clock;
     }
 
+    /// Notes whether a controller's release reports no clock. That counts only while no second clock is known.
+    pub fn set_older_controller(&mut self, has_older_controller: bool) {
+        self.has_older_controller = has_older_controller;
+    }
+
     /// Compares the clocks, and returns the time.
     pub fn decide(&mut self, uptime_ms: i64, machine: TimestampMs) -> WallTime {
         (self.own.at_ms, self.own.origin) = (uptime_ms, machine.0.saturating_sub(uptime_ms));
         self.others
             .retain(|_, reading| is_near(reading.at_ms, uptime_ms, KEPT_MS));
         let (own, is_alone) = (self.own.origin, self.present().count() == 1);
-        if is_alone && self.is_only_clock {
+        let is_uncompared = self.own.agreed.is_none() && self.others.is_empty();
+        if (is_alone && self.is_only_clock) || (is_uncompared && self.has_older_controller) {
             self.others.clear();
             (self.own.agreed, self.verdict) = (None, (own, Some(own)));
-        } else if let Some((early, late)) = self.compare() {
+        } else if let Some((early, late)) = self.compare().map(|range| self.with_disputed(range)) {
             // The limit for the way back is lower, so that a clock at the limit doesn't make the time flap.
             let limit = if self.is_own_right {
                 TOLERANCE_MS
@@ -184,6 +194,23 @@ impl ClusterTime {
         }
         (self.own.agreed, self.doubted_since) = (Some(agreed), Some(since));
         Some((agreed.min(median), agreed.max(median)))
+    }
+
+    /// Widens a range of origins to the agreed times of the present nodes that dispute this node's (TIME-5).
+    fn with_disputed(&self, range: (i64, i64)) -> (i64, i64) {
+        let is_ours = |origin: i64| {
+            self.own
+                .agreed
+                .is_some_and(|agreed| is_near(origin, agreed, TOLERANCE_MS))
+        };
+        let backers = self.present().filter(|(_, reading)| is_ours(reading.origin));
+        if 2 * backers.count() > self.others.len() + 1 {
+            return range;
+        }
+        self.present()
+            .filter_map(|(_, reading)| reading.agreed)
+            .filter(|agreed| !is_ours(*agreed))
+            .fold(range, |(early, late), agreed| (early.min(agreed), late.max(agreed)))
     }
 
     fn corrected(&self, machine: TimestampMs) -> WallTime {

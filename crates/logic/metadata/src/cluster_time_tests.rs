@@ -138,3 +138,40 @@ fn a_clock_at_the_limit_does_not_flap() {
         assert_eq!(node.after(1, &[error, 0, 0]), (used, Some(used)));
     }
 }
+
+/// A pause stops both clocks of a machine. Each node then sees the other's clock and agreed time jump.
+#[test]
+fn differing_agreed_times_are_a_doubt_until_most_clocks_show_one() {
+    for (count, error) in [(2, WEEK), (2, -WEEK), (3, WEEK), (3, -WEEK), (2, 2_500)] {
+        let mut node = Node::new();
+        node.after(1, &vec![0; count]);
+        node.after(20, &[0, 0]);
+        for _ in 0..1_000 {
+            node.hear(2, error, Some(error));
+            assert_eq!(node.after(1, &[0]), (error.max(0), Some(error.min(0))));
+        }
+        node.hear(3, 0, None);
+        assert_eq!(node.after(1, &[0]), (0, Some(0)));
+    }
+}
+
+#[test]
+fn a_paused_node_is_certain_again_after_its_clock_was_corrected() {
+    let mut node = Node::new();
+    node.after(1, &[-WEEK; 2]);
+    for (own, agreed) in [(-WEEK, -WEEK), (0, -WEEK), (0, -WEEK), (0, -WEEK), (0, 0)] {
+        node.hear(2, 0, Some(0));
+        assert_eq!(node.after(1, &[own]), (0, Some(agreed)));
+    }
+}
+
+#[test]
+fn an_older_controller_erases_neither_a_doubt_nor_an_agreement() {
+    let mut node = Node::new();
+    node.time.set_older_controller(true);
+    assert_eq!(node.after(1, &[WEEK]), (WEEK, Some(WEEK)));
+    node.after(1, &[WEEK, 0]);
+    assert_eq!(node.after(20, &[WEEK]), (WEEK, Some(0)));
+    node.after(1, &[0, 0]);
+    assert_eq!(node.after(1_000, &[WEEK]), (WEEK, Some(0)));
+}

@@ -87,8 +87,10 @@ impl Comparison {
                 peers.without_clocks.retain(|address| addresses.contains(address));
                 (addresses, !peers.without_clocks.is_empty())
             };
-            self.clock
-                .update(|state| state.set_only_clock(is_only_node || has_older_controller));
+            self.clock.update(|state| {
+                state.set_only_clock(is_only_node);
+                state.set_older_controller(has_older_controller);
+            });
             for address in &addresses {
                 let exchange = || tokio::spawn(Arc::clone(&self).exchange(address.clone()));
                 tasks.entry(address.clone()).or_insert_with(exchange);
