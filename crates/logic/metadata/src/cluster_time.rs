@@ -1,11 +1,11 @@
 //! The cluster's time, as one node derives it from the wall clocks of all nodes (the promise TIME).
 //!
-//! - TIME-1: the cluster's time is the median of the clocks. A node whose clock differs uses that time instead.
-//! - TIME-2: an agreed time runs on by the monotonic clock. It jumps only after most clocks have shown the jump twice.
+//! - WALL-1: the cluster's time is the median of the clocks. A node whose clock differs uses that time instead.
+//! - WALL-2: an agreed time runs on by the monotonic clock. It jumps only after most clocks have shown the jump twice.
 //!   So two clocks that are wrong one after the other never count as a majority.
-//! - TIME-3: in doubt between two times, a node stores the later one, and lets things expire by the earlier one.
-//! - TIME-4: nothing expires by age before a second clock is known, unless the cluster has none.
-//! - TIME-5: a monotonic clock can stop or drift too. If the agreed times of two nodes differ, each node is in doubt
+//! - WALL-3: in doubt between two times, a node stores the later one, and lets things expire by the earlier one.
+//! - WALL-4: nothing expires by age before a second clock is known, unless the cluster has none.
+//! - WALL-5: a monotonic clock can stop or drift too. If the agreed times of two nodes differ, each node is in doubt
 //!   between them, unless most clocks show its own.
 //!
 //! A clock is given by its *origin*: its time minus this node's uptime, in milliseconds. The origin stays the same
@@ -19,7 +19,7 @@ use types::{BrokerId, TimestampMs, WallTime};
 pub const TOLERANCE_MS: i64 = 2_000;
 /// A smaller change of the node's own origin is noise, because two clocks are never read at the same moment.
 const NOISE_MS: i64 = 100;
-/// The least time between the two readings that prove a jump (TIME-2).
+/// The least time between the two readings that prove a jump (WALL-2).
 const PROOF_MS: i64 = 2_000;
 /// A node counts as present for this time after a reading of its clock.
 const PRESENT_MS: i64 = 10_000;
@@ -37,6 +37,14 @@ pub struct Reading {
     pub origin: i64,
     /// The origin of the cluster's time according to that node, if it knows one.
     pub agreed: Option<i64>,
+}
+
+/// The origins that turn a reading of the machine's clock into a [`WallTime`].
+#[derive(Debug, Clone, Copy)]
+pub struct Verdict {
+    machine: i64,
+    now: i64,
+    agreed: Option<i64>,
 }
 
 /// What one node knows about the clocks.
@@ -74,10 +82,15 @@ impl ClusterTime {
         }
     }
 
-    /// The time. `None` if the machine's clock has jumped since the last [`Self::decide`].
+    /// The result of the last [`Self::decide`].
     #[must_use]
-    pub fn time(&self, uptime_ms: i64, machine: TimestampMs) -> Option<WallTime> {
-        is_near(machine.0.saturating_sub(uptime_ms), self.own.origin, NOISE_MS).then(|| self.corrected(machine))
+    pub fn verdict(&self) -> Verdict {
+        let (now, agreed) = self.verdict;
+        Verdict {
+            machine: self.own.origin,
+            now,
+            agreed,
+        }
     }
 
     /// Notes a reading of another node's clock for the next [`Self::decide`].
@@ -88,7 +101,7 @@ impl ClusterTime {
         }
     }
 
-    /// Notes whether the cluster lacks another node that reports its clock (TIME-4).
+    /// Notes whether the cluster lacks another node that reports its clock (WALL-4).
     pub fn set_only_clock(&mut self, is_only_clock: bool) {
         self.is_only_clock = is_only_clock;
     }
@@ -127,7 +140,7 @@ impl ClusterTime {
         } else {
             self.verdict = (own, None);
         }
-        self.corrected(machine)
+        self.verdict().corrected(machine)
     }
 
     /// The recent readings, beginning with this node's.
@@ -196,7 +209,7 @@ impl ClusterTime {
         Some((agreed.min(median), agreed.max(median)))
     }
 
-    /// Widens a range of origins to the agreed times of the present nodes that dispute this node's (TIME-5).
+    /// Widens a range of origins to the agreed times of the present nodes that dispute this node's (WALL-5).
     fn with_disputed(&self, range: (i64, i64)) -> (i64, i64) {
         let is_ours = |origin: i64| {
             self.own
@@ -212,12 +225,20 @@ impl ClusterTime {
             .filter(|agreed| !is_ours(*agreed))
             .fold(range, |(early, late), agreed| (early.min(agreed), late.max(agreed)))
     }
+}
+
+impl Verdict {
+    /// The time. `None` if the machine's clock has jumped since this verdict.
+    #[must_use]
+    pub fn time(&self, uptime_ms: i64, machine: TimestampMs) -> Option<WallTime> {
+        is_near(machine.0.saturating_sub(uptime_ms), self.machine, NOISE_MS).then(|| self.corrected(machine))
+    }
 
     fn corrected(&self, machine: TimestampMs) -> WallTime {
-        let by = |origin: i64| TimestampMs(machine.0.saturating_add(origin.saturating_sub(self.own.origin)));
+        let by = |origin: i64| TimestampMs(machine.0.saturating_add(origin.saturating_sub(self.machine)));
         let time = WallTime {
-            now: by(self.verdict.0),
-            agreed: self.verdict.1.map_or(WallTime::UNCOMPARED, by),
+            now: by(self.now),
+            agreed: self.agreed.map_or(WallTime::UNCOMPARED, by),
         };
         #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::ExpiryByOwnClock) {

@@ -71,7 +71,7 @@ fn one_wrong_clock_is_outvoted_and_named() {
 
 #[test]
 fn a_jump_is_noticed_at_the_next_reading() {
-    let time = Node::new().time;
+    let time = Node::new().time.verdict();
     assert!(time.time(5, TimestampMs(RIGHT + 6)).is_some());
     assert_eq!(time.time(5, TimestampMs(RIGHT + WEEK)), None);
 }

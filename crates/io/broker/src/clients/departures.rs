@@ -19,7 +19,7 @@ use metadata::{BrokerRegistration, ImageDelta, MetadataImage};
 use parking_lot::Mutex;
 use replicas::{BrokerShared, ImageListener};
 use rpc::{DialOutcome, Network, PeerAddress};
-use tokio::sync::Notify;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use types::{BrokerId, MetadataOffset};
 
@@ -47,7 +47,8 @@ pub(crate) struct Departures {
     state: Mutex<State>,
     /// The number of the newest departure. A connection that is past it takes no lock.
     newest: AtomicU64,
-    announced: Notify,
+    /// Every waiting Fetch listens here. A watch channel spreads its waiters over several locks.
+    announced: watch::Sender<()>,
 }
 
 #[derive(Debug)]
@@ -121,7 +122,7 @@ impl Departures {
                 out: BTreeMap::new(),
             }),
             newest: AtomicU64::new(0),
-            announced: Notify::new(),
+            announced: watch::Sender::new(()),
         })
     }
 
@@ -157,13 +158,14 @@ impl Departures {
 
     /// Waits until a notice is due for the client.
     pub(crate) async fn due(&self, client: &ClientConnection, notice: Notice) {
+        let mut announced = self.announced.subscribe();
         loop {
-            let announced = self.announced.notified();
             let due = self.pending(client, notice).iter().map(|it| it.due(client)).min();
-            match due {
-                Some(due) => return sleep_until(due).await,
-                None => announced.await,
+            if let Some(due) = due {
+                return sleep_until(due).await;
             }
+            // This can't fail, because `self` has the sender.
+            let _ = announced.changed().await;
         }
     }
 
@@ -205,7 +207,7 @@ impl Departures {
             slots: self.metrics.connections.get().unsigned_abs().clamp(1, SLOTS_MAX),
         };
         state.out.insert(broker, Absence::Departed(departure));
-        self.announced.notify_waiters();
+        self.announced.send_replace(());
     }
 }
 

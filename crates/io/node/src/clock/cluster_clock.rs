@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use metadata::cluster_time::{ClusterTime, Reading};
-use parking_lot::RwLock;
+use arc_swap::ArcSwap;
+use metadata::cluster_time::{ClusterTime, Reading, Verdict};
+use parking_lot::Mutex;
 use rpc::proto::{ClockReading, Clocks};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -16,15 +17,19 @@ pub(super) const ROUND_TRIP_MAX_MS: u64 = 1_500;
 pub(crate) struct ClusterClock {
     machine: Arc<dyn Clock>,
     started: Instant,
-    state: RwLock<ClusterTime>,
+    state: Mutex<ClusterTime>,
+    /// A copy from `state`, so that requests read the time without a lock.
+    verdict: ArcSwap<Verdict>,
     /// Signals a jump of the machine's clock.
     pub(super) jumped: Notify,
 }
 
 impl ClusterClock {
     pub(crate) fn new(node: BrokerId, machine: Arc<dyn Clock>) -> Arc<Self> {
+        let state = ClusterTime::new(node, machine.now());
         Arc::new(Self {
-            state: RwLock::new(ClusterTime::new(node, machine.now())),
+            verdict: ArcSwap::from_pointee(state.verdict()),
+            state: Mutex::new(state),
             started: Instant::now(),
             machine,
             jumped: Notify::new(),
@@ -37,9 +42,15 @@ impl ClusterClock {
 
     /// Changes the state, and compares the clocks again.
     pub(super) fn update(&self, change: impl FnOnce(&mut ClusterTime)) -> WallTime {
-        let mut state = self.state.write();
+        let mut state = self.state.lock();
         change(&mut state);
-        state.decide(self.uptime_ms(), self.machine.now())
+        self.decide(&mut state, self.uptime_ms())
+    }
+
+    fn decide(&self, state: &mut ClusterTime, uptime_ms: i64) -> WallTime {
+        let time = state.decide(uptime_ms, self.machine.now());
+        self.verdict.store(Arc::new(state.verdict()));
+        time
     }
 
     /// This node's reading for a controller, whose uptime is `ahead_ms` longer than this node's.
@@ -68,8 +79,8 @@ impl ClusterClock {
     }
 
     fn readings(&self, count: usize) -> Clocks {
-        let (mut state, uptime_ms) = (self.state.write(), self.uptime_ms());
-        state.decide(uptime_ms, self.machine.now());
+        let (mut state, uptime_ms) = (self.state.lock(), self.uptime_ms());
+        self.decide(&mut state, uptime_ms);
         let readings = state.present().take(count).map(|(node, reading)| ClockReading {
             node_id: node.0,
             machine_ms: reading.origin.saturating_add(uptime_ms),
@@ -104,7 +115,7 @@ impl Clock for ClusterClock {
 
     fn time(&self) -> WallTime {
         let (uptime_ms, machine) = (self.uptime_ms(), self.machine.now());
-        let steady = self.state.read().time(uptime_ms, machine);
+        let steady = self.verdict.load().time(uptime_ms, machine);
         steady.unwrap_or_else(|| {
             self.jumped.notify_waiters();
             self.update(|_| {})
@@ -112,7 +123,7 @@ impl Clock for ClusterClock {
     }
 
     fn differences(&self) -> Vec<(BrokerId, i64)> {
-        self.state.read().differences()
+        self.state.lock().differences()
     }
 }
 
