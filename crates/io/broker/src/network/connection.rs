@@ -27,7 +27,7 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use login::Session;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 use wire::messages::{ApiKey, ApiVersionsRequest};
@@ -43,6 +43,8 @@ use crate::metrics::{ApiLabels, BrokerMetrics};
 
 /// Maximum requests in progress. Java's producer sends up to five at a time.
 const IN_FLIGHT_MAX: usize = 8;
+/// The time that a client gets to read its last responses and close its side.
+const LINGER: Duration = Duration::from_secs(1);
 
 /// Settings that all connections share.
 #[derive(Debug, Clone)]
@@ -108,14 +110,22 @@ impl Connection {
     }
 
     /// Serves until the connection ends.
-    pub(super) async fn run<R, W>(mut self, source: R, sink: W, shutdown: watch::Receiver<bool>)
+    pub(super) async fn run<R, W>(mut self, mut source: R, mut sink: W, shutdown: watch::Receiver<bool>)
     where
         R: AsyncRead + Unpin + Send,
         W: AsyncWrite + Unpin + Send,
     {
-        let end = misdirected::watch(self.converse(source, sink, shutdown)).await;
+        let end = misdirected::watch(self.converse(&mut source, &mut sink, shutdown)).await;
         self.dispatcher.on_connection_end(&self.client);
         self.log(&end);
+        if matches!(end, End::Misdirected | End::Session(_) | End::Fault(ApiFault::Stranded)) {
+            // The kernel resets a socket that is closed with unread input, and discards the responses on their way.
+            let drain = async {
+                sink.shutdown().await?;
+                tokio::io::copy(&mut source, &mut tokio::io::sink()).await
+            };
+            let _ = timeout(LINGER, drain).await;
+        }
     }
 
     async fn converse<R, W>(&mut self, mut source: R, mut sink: W, mut shutdown: watch::Receiver<bool>) -> End

@@ -290,6 +290,27 @@ async fn only_a_client_that_keeps_asking_for_the_same_foreign_partition_is_disco
             assert_eq!(session.next_answer().await, Some(partition));
             tokio::time::sleep(Duration::from_secs(pause_s)).await;
         }
+        tokio::time::sleep(LINGER).await;
         assert_eq!(session.task.is_finished(), answers < 10);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_misdirected_clients_input_is_discarded_until_it_closes_or_the_time_is_over() {
+    for closes in [true, false] {
+        let mut session = Session::new();
+        for _ in 0..4 {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            session.send(ApiKey::Produce, -1).await;
+            assert_eq!(session.next_answer().await, Some(-1));
+        }
+        let began = Instant::now();
+        assert_eq!(session.next_answer().await, None);
+        session.client.write_all(&vec![0; 1 << 18]).await.unwrap();
+        if closes {
+            session.client.shutdown().await.unwrap();
+        }
+        session.task.await.unwrap();
+        assert_eq!(began.elapsed() < LINGER, closes);
     }
 }

@@ -14,4 +14,6 @@ mod misdirected;
 pub use client_streams::ClientStreams;
 pub use connection_limits::connection_limits;
 pub(crate) use listener::{KafkaServer, ListenerSocket};
-pub(crate) use misdirected::note_misdirected;
+#[cfg(test)]
+pub(crate) use misdirected::{is_stuck, watch};
+pub(crate) use misdirected::{note_if_led_elsewhere, note_misdirected};

@@ -7,7 +7,7 @@ use records::{BatchBuilder, NewRecord};
 use replicas::BlockingPool;
 use storage::testing::MemoryFileSystem;
 use tokio::time::{Instant, sleep};
-use types::TimestampMs;
+use types::{ProducerEpoch, ProducerId, TimestampMs};
 use wire::messages::fetch_request::{FetchPartition as AskedPartition, FetchTopic};
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{FetchRequest, FetchResponse, MetadataRequest, ProduceRequest, ProduceResponse, TopicName};
@@ -15,6 +15,7 @@ use wire::messages::{FetchRequest, FetchResponse, MetadataRequest, ProduceReques
 use super::*;
 use crate::apis::exchange::text;
 use crate::apis::fixture::{LoneBroker, topic_id_of};
+use crate::network::{is_stuck, watch};
 
 const TOPICS: [&str; 2] = ["a", "b"];
 const SECOND: Duration = Duration::from_secs(1);
@@ -84,8 +85,17 @@ async fn listed(lone: &LoneBroker) -> usize {
 }
 
 async fn produce(lone: &LoneBroker, version: i16, partitions: &[i32]) -> ProduceResponse {
+    produce_with(lone, version, partitions, BatchBuilder::new).await
+}
+
+async fn produce_with(
+    lone: &LoneBroker,
+    version: i16,
+    partitions: &[i32],
+    builder: fn() -> BatchBuilder,
+) -> ProduceResponse {
     let data = partitions.iter().map(|index| {
-        let batch = BatchBuilder::new().with(NewRecord::new(TimestampMs(1), "k", "v"));
+        let batch = builder().with(NewRecord::new(TimestampMs(1), "k", "v"));
         PartitionProduceData::default()
             .with_index(*index)
             .with_records(Some(batch.finish().unwrap()))
@@ -202,4 +212,36 @@ async fn the_notices_of_many_connections_are_spread_over_time() {
     assert!((1..100).contains(&first), "{first}");
     sleep(2 * SECOND).await;
     assert_eq!(first + clients.iter().filter(is_due).count(), clients.len());
+}
+
+#[tokio::test(start_paused = true)]
+async fn notices_do_not_count_as_misdirected_requests() {
+    let lone = survivor(false).await;
+    Box::pin(watch(async {
+        for _ in 0..5 {
+            fence(&lone, true).await;
+            assert!(is_notified(&lone).await);
+            fence(&lone, false).await;
+            sleep(SECOND).await;
+        }
+        assert!(!is_stuck("Fetch"));
+    }))
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_batch_is_misdirected_only_if_another_broker_leads() {
+    let overtaking = || BatchBuilder::new().producer(ProducerId(7), ProducerEpoch(0), 3);
+    for partition in [0, 1] {
+        let lone = survivor(false).await;
+        Box::pin(watch(async {
+            for _ in 0..4 {
+                let response = produce_with(&lone, 12, &[partition], overtaking).await;
+                assert_eq!(response.responses[0].partition_responses[0].error_code, NOT_LEADER);
+                sleep(SECOND).await;
+            }
+            assert_eq!(is_stuck("Produce"), partition == 1);
+        }))
+        .await;
+    }
 }

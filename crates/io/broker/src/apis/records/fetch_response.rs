@@ -43,7 +43,7 @@ pub(crate) fn response(
     let mut leaders = NamedLeaders::default();
     let mut topics: Vec<FetchTopic> = Vec::new();
     for (target, mut answer) in answers {
-        if answer.error == ErrorCode::NotLeaderOrFollower {
+        if answer.error == ErrorCode::NotLeaderOrFollower && unhinted != Some(&target) {
             crate::network::note_misdirected(&target);
         }
         let elsewhere = matches!(

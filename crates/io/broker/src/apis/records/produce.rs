@@ -135,8 +135,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             request.client.is_sent_away.store(true, Ordering::Relaxed);
             return None;
         }
-        if wrong {
-            crate::network::note_misdirected(part.id);
+        if wrong && let Some(id) = part.id {
+            crate::network::note_if_led_elsewhere(&broker.shared, id);
         }
         // librdkafka reads the addresses only if the response also names a leader.
         part.id
