@@ -6,4 +6,4 @@ mod departures;
 
 pub(crate) use client_quotas::{Charge, ClientQuotas, QuotaClient, QuotaKind};
 pub use client_telemetry::ClientTelemetry;
-pub(crate) use departures::{Departure, Departures, KnownDepartures, Notice};
+pub(crate) use departures::{Departures, KnownDepartures, Notice};

@@ -52,7 +52,11 @@ async fn fence(lone: &LoneBroker, fenced: bool) {
 }
 
 async fn elect(lone: &LoneBroker, topic: &str, leader: i32) {
+    let image = lone.context().shared.image.load_full();
+    let before = image.topic(topic).unwrap().partition(types::PartitionIndex(1)).unwrap();
     let change = PartitionChange {
+        partition_epoch: before.partition_epoch.next().0,
+        leader_epoch: before.leader_epoch.next().0,
         topic_id: Bytes::copy_from_slice(topic_id_of(topic).0.as_bytes()),
         index: 1,
         leader: Some(leader),
@@ -243,5 +247,24 @@ async fn a_refused_batch_is_misdirected_only_if_another_broker_leads() {
             assert_eq!(is_stuck("Produce"), partition == 1);
         }))
         .await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn metadata_version_0_names_only_listed_brokers_as_replicas() {
+    let lone = survivor(false).await;
+    change(&lone, 2, |it| it.unreachable = Some(true)).await;
+    // The first response puts topic "a" into the cache.
+    for (topic, is_listed) in [("a", true), ("b", false)] {
+        elect(&lone, topic, -1).await;
+        let response = lone
+            .ask(0, &MetadataRequest::default().with_topics(Some(Vec::new())))
+            .await;
+        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        let mut named = partitions.flat_map(|it| it.replica_nodes.iter().chain(&it.isr_nodes));
+        assert_eq!(
+            (response.brokers.len() == 2, named.any(|id| id.0 == 2)),
+            (is_listed, is_listed)
+        );
     }
 }

@@ -25,7 +25,6 @@ use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::controller_call::account_of;
 use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, topic_id, topic_name, wire_topic};
 use crate::apis::is_internal;
-use crate::clients::Departure;
 use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, clients can request their authorized operations (KIP-430).
@@ -71,8 +70,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .map(|known| known.id)
         .filter(|id| broker.shared.peers.is_lost(*id))
         .collect();
+    let departed = broker.departures.omitted(&image);
     let view = View {
         lost,
+        departed: departed.iter().map(|gone| gone.broker).collect(),
         image: &image,
         peers: &broker.shared.peers,
         listener: &request.client.listener,
@@ -80,11 +81,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         access,
         with_operations: version >= OPERATIONS_SINCE && body.include_topic_authorized_operations,
     };
-    let departed = broker.departures.omitted(&image);
     if wanted.as_ref().is_none_or(|topics| !topics.is_empty()) {
         request.client.known_departures.on_metadata(&departed);
     }
-    let brokers = view.brokers(&departed);
+    let brokers = view.brokers();
     let controller = view.controller(&brokers, broker.shared.local);
     let response = MetadataResponse::default()
         .with_brokers(brokers)
@@ -179,6 +179,8 @@ struct View<'a> {
     peers: &'a Peers,
     /// The brokers that aren't named as leaders, because this broker has lost its connection to them.
     lost: BTreeSet<BrokerId>,
+    /// The brokers that aren't listed, although they may be unfenced (DEPART-2).
+    departed: BTreeSet<BrokerId>,
     listener: &'a str,
     version: i16,
     access: RequestAccess<'a>,
@@ -203,10 +205,10 @@ impl View<'_> {
     /// Lists the unfenced brokers, and those that were fenced in the last few seconds (PEER-2). If all are fenced, for
     /// example after a long network partition, it lists all of them. Given an empty list, librdkafka 2.12 would drop
     /// its connections, and might never bootstrap again. Departed brokers are left out (DEPART-2).
-    fn brokers(&self, departed: &[Departure]) -> Vec<MetadataResponseBroker> {
+    fn brokers(&self) -> Vec<MetadataResponseBroker> {
         let anybody_alive = self.image.brokers().any(|broker| !broker.fenced);
         let listed = self.image.brokers();
-        let listed = listed.filter(|broker| departed.iter().all(|gone| gone.broker != broker.id));
+        let listed = listed.filter(|broker| !self.departed.contains(&broker.id));
         let listed = listed.filter(|broker| !broker.fenced || !anybody_alive || self.peers.is_listed_still(broker.id));
         let answer = listed.filter_map(|broker| {
             let address = broker.listener(self.listener)?;
@@ -239,6 +241,7 @@ impl View<'_> {
         let brokers = BrokerStates {
             registered: self.image.brokers().cloned().collect(),
             lost: self.lost.clone(),
+            departed: self.departed.clone(),
         };
         let cached = cache.topics(format, brokers);
         let topics: Vec<_> = self.image.topics().collect();
@@ -354,9 +357,11 @@ impl View<'_> {
             partition: index,
         };
         let reachable = |id: &BrokerId| {
-            self.image
-                .broker(*id)
-                .is_some_and(|broker| !broker.fenced && broker.listener(self.listener).is_some())
+            (self.version > 0 || !self.departed.contains(id))
+                && self
+                    .image
+                    .broker(*id)
+                    .is_some_and(|broker| !broker.fenced && broker.listener(self.listener).is_some())
         };
         let leader = registration.leader.filter(|leader| {
             !self.lost.contains(leader)

@@ -27,6 +27,7 @@ pub(super) struct Format {
 pub(super) struct BrokerStates {
     pub(super) registered: Vec<Arc<BrokerRegistration>>,
     pub(super) lost: BTreeSet<BrokerId>,
+    pub(super) departed: BTreeSet<BrokerId>,
 }
 
 /// The encoded topics of one broker.
