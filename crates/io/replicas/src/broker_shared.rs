@@ -11,6 +11,7 @@ use storage::{DeletionTask, TailBudget};
 use tokio::sync::{Notify, mpsc};
 use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 
+use crate::clock::SteadyClock;
 use crate::findings::Findings;
 use crate::healing::DamageReports;
 use crate::logging;
@@ -39,6 +40,8 @@ pub struct BrokerShared {
     pub broker_epoch: AtomicI64,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
+    /// A clock without jumps, for lags and windows. Its times are never stored or compared with those of `clock`.
+    pub steady: Arc<dyn Clock>,
     /// The newest cluster metadata that this broker has applied.
     pub image: ArcSwap<MetadataImage>,
     /// Whether the metadata shows any replica in a full log directory. If none is, leaders skip the check that removes
@@ -131,6 +134,7 @@ impl BrokerShared {
         let shared = Arc::new(Self {
             local: config.node_id,
             broker_epoch: AtomicI64::new(BrokerEpoch::NONE.0),
+            steady: Arc::new(SteadyClock::starting_at(clock.now())),
             clock,
             image: ArcSwap::from_pointee(MetadataImage::new()),
             peers: Peers::default(),
@@ -215,5 +219,12 @@ impl BrokerShared {
     #[must_use]
     pub fn eligible(&self, partition: TopicIdPartition, broker: BrokerId) -> Option<BrokerEpoch> {
         self.image.load().eligible_for_isr(partition, broker)
+    }
+
+    /// Whether the controller has marked this follower as unreachable, and not this broker. A marked leader must keep
+    /// its successors in the ISR, because they may be unable to return.
+    pub(crate) fn is_marked_instead(&self, follower: BrokerId) -> bool {
+        let image = self.image.load();
+        image.is_reachable(self.local) && image.broker(follower).is_some_and(|it| it.unreachable)
     }
 }

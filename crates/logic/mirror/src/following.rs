@@ -111,8 +111,11 @@ pub struct Following {
     lag: Lag,
     gaps: Gaps,
     since: TimestampMs,
-    /// The source has written no tombstone before this time that the log needs and lacks.
+    /// The source has written no tombstone before this wall clock time that the log needs and lacks.
     complete_at: TimestampMs,
+    /// When the log was last empty, and so needed no tombstone.
+    empty_at: TimestampMs,
+    wall_ahead_ms: i64,
 }
 
 impl LocalLog {
@@ -137,7 +140,14 @@ impl Following {
             gaps: Gaps::default(),
             since: now,
             complete_at: copied_since,
+            empty_at: TimestampMs::default(),
+            wall_ahead_ms: 0,
         }
+    }
+
+    /// Notes how far the wall clock, which dates records, is ahead of the `now` of the other calls, which never jumps.
+    pub fn set_wall_ahead(&mut self, ms: i64) {
+        self.wall_ahead_ms = ms;
     }
 
     /// The next step, with a source's leader in `source_epoch`.
@@ -231,9 +241,11 @@ impl Following {
                 } else if first.base_offset < log.end || compaction.is_none() || self.has_diverged {
                     return Err(Problem::Diverged);
                 }
-                self.complete_at = self
-                    .complete_at
-                    .max(Some(own.max_timestamp).filter(|at| *at <= now).unwrap_or_default());
+                self.complete_at = self.complete_at.max(
+                    Some(own.max_timestamp)
+                        .filter(|at| *at <= now.plus_ms(self.wall_ahead_ms))
+                        .unwrap_or_default(),
+                );
                 if first.leader_epoch > own.leader_epoch {
                     self.phase = Phase::Confirm;
                     return Ok(Vec::new());
@@ -277,9 +289,11 @@ impl Following {
             Some(_) | None => {}
         }
         if log.is_empty() {
-            self.complete_at = now;
+            self.empty_at = now;
         }
-        let behind_ms = now.since(self.complete_at.max(self.lag.caught_up_at.unwrap_or_default()));
+        let behind_ms = now
+            .since(self.empty_at.max(self.lag.caught_up_at.unwrap_or_default()))
+            .min(now.plus_ms(self.wall_ahead_ms).since(self.complete_at));
         if compaction.is_some_and(|rules| behind_ms > rules.delete_retention_ms) && has_gap(log.end, batches) {
             return Err(Problem::MissedTombstones);
         }

@@ -257,3 +257,17 @@ fn a_last_batch_that_the_source_lacks_counts_only_if_its_epoch_reaches_the_log_e
         assert_eq!(copying.following.has_diverged(), end == 20);
     }
 }
+
+#[test]
+fn a_new_leader_judges_missed_tombstones_by_the_wall_clock() {
+    for (wall_ahead_ms, end) in [(0, 20), (-8 * DAY_MS, 40)] {
+        let mut copying = Copying::new();
+        copying.now = TimestampMs(9 * DAY_MS);
+        copying.compaction = Some(Compaction {
+            delete_retention_ms: DAY_MS,
+        });
+        copying.following = Following::new(TimestampMs(DAY_MS), copying.now);
+        copying.following.set_wall_ahead(wall_ahead_ms);
+        assert_eq!(copying.answer(records(0, 40, &[batch(10), batch(30)])), end);
+    }
+}

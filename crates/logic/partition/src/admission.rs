@@ -55,7 +55,7 @@ pub struct ProduceAttempt<'a> {
     pub acks: Acks,
     /// The leader epoch from the client's metadata, if the request carries one.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// The leader's current wall-clock time.
+    /// The leader's current time, by a clock without jumps.
     pub now: TimestampMs,
     /// When this partition last refused a batch with a retriable error.
     pub refused_at: Option<TimestampMs>,
@@ -139,7 +139,6 @@ pub fn admit(
 ) -> Result<Admission, AdmissionRefusal> {
     check_leader(leader, attempt)?;
     let header = attempt.header;
-    // If the clock was set back, `since` returns 0, so the election or refusal counts as recent.
     let is_recent = |then: TimestampMs| attempt.now.since(then) < UNSETTLED_MS;
     // Shortly after a refusal or an election, the retry of an earlier batch may be in flight. If there is no such
     // retry, refusing this batch only costs the producer an extra attempt.

@@ -60,7 +60,9 @@ impl TokenBucket {
             None => burst,
             Some(filled) => (self.tokens + limit * seconds(now.since(filled))).min(burst),
         };
-        self.filled = Some(self.filled.map_or(now, |filled| filled.max(now)));
+        // A time far in the future is from before the clock was set back. It would stop the refill until then.
+        let filled = self.filled.filter(|filled| filled.since(now) <= windows.total_ms());
+        self.filled = Some(filled.map_or(now, |filled| filled.max(now)));
     }
 }
 
@@ -108,6 +110,14 @@ mod tests {
         bucket.take(WINDOWS, TimestampMs(30_000), 0.0, 1.0);
         assert!(!bucket.is_idle(TimestampMs(3_629_999)));
         assert!(bucket.is_idle(TimestampMs(3_630_000)));
+    }
+
+    #[test]
+    fn the_bucket_refills_after_the_clock_was_set_far_back() {
+        let mut bucket = TokenBucket::default();
+        bucket.take(WINDOWS, TimestampMs(86_400_000), 1.0, 12.0);
+        assert_eq!(bucket.debt_ms(WINDOWS, TimestampMs(0), 1.0), 1_000);
+        assert_eq!(bucket.debt_ms(WINDOWS, TimestampMs(1_000), 1.0), 0);
     }
 
     proptest! {

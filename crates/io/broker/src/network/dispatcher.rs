@@ -61,7 +61,7 @@ async fn metered(
         polled
     })
     .await;
-    let (image, now) = (broker.shared.image.load(), broker.shared.clock.now());
+    let (image, now) = (broker.shared.image.load(), broker.shared.steady.now());
     let quota_client = client.quota_client(client_id.as_deref());
     client.mute(broker.quotas.charge_time(&image, quota_client, spent, now));
     handled

@@ -189,7 +189,7 @@ impl KafkaServer {
             return;
         }
         let _turn = accepted.turn.lock().await;
-        let now = self.broker.shared.clock.now();
+        let now = self.broker.shared.steady.now();
         let accept = |listener, limit| self.broker.quotas.accept(listener, limit, now);
         let waits = [
             of_all.map(|limit| accept(None, limit)),
@@ -288,7 +288,7 @@ impl KafkaServer {
         let (broker, peer) = (&self.broker, accepted.peer);
         let admitted = broker
             .quotas
-            .admit(&broker.shared.image.load(), peer.ip(), broker.shared.clock.now());
+            .admit(&broker.shared.image.load(), peer.ip(), broker.shared.steady.now());
         if let Err(wait) = admitted {
             // The connection is closed after a delay. Otherwise the client would reconnect at once (KIP-612).
             tokio::select! {

@@ -153,7 +153,7 @@ impl Partition {
         }
         self.shared.activity.set_busy(self.id, is_busy);
         if is_busy && let Role::Leader(leader) = &mut state.role {
-            leader.on_idle_until(self.shared.clock.now());
+            leader.on_idle_until(self.shared.steady.now());
         }
     }
 

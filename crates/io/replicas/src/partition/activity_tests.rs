@@ -4,17 +4,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::PartitionRegistration;
-use partition::{Acks, FollowRequest};
+use partition::{Acks, AdmissionRefusal, FollowRequest};
 use records::{Batch, BatchBuilder, NewRecord};
 use storage::testing::{MemoryFileSystem, Operation};
 use storage::{FileSystem, read_text};
 use tokio::time::sleep;
-use types::{BrokerEpoch, BrokerId, FollowId, LeaderEpoch, PartitionEpoch, PartitionIndex, TimestampMs};
+use types::{
+    BrokerEpoch, BrokerId, FollowId, LeaderEpoch, PartitionEpoch, PartitionIndex, ProducerEpoch, ProducerId,
+    TimestampMs,
+};
 
 use super::*;
-use crate::BlockingPool;
 use crate::partition::partition::LogEpochs;
 use crate::testing::LoneReplicas;
+use crate::{AppendError, BlockingPool};
 
 /// Every frequent task runs at least twice in this time.
 const ROUNDS: Duration = Duration::from_secs(122);
@@ -140,4 +143,45 @@ async fn a_leader_watches_a_follower_while_it_lacks_records() {
     assert!(is_busy(&partition) && !partition.has_unsynced());
     partition.retire();
     assert!(!is_busy(&partition));
+}
+
+#[derive(Debug)]
+struct Settable(parking_lot::Mutex<TimestampMs>);
+
+impl types::Clock for Settable {
+    fn now(&self) -> TimestampMs {
+        *self.0.lock()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leaders_windows_ignore_jumps_of_the_wall_clock() {
+    for days in [-8, 8] {
+        let began = TimestampMs(1_700_000_000_000);
+        let clock = Arc::new(Settable(began.into()));
+        let (image, disk) = (crate::testing::image(&["a"]), Arc::new(MemoryFileSystem::new()));
+        let lone =
+            LoneReplicas::with_clock(image, &["/one"], disk, BlockingPool::Inline, Arc::clone(&clock) as _).await;
+        let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+        let both = vec![BrokerId(1), BrokerId(2)];
+        partition.apply_registration(&PartitionRegistration {
+            leader: Some(BrokerId(1)),
+            leader_epoch: LeaderEpoch(7),
+            partition_epoch: PartitionEpoch(7),
+            ..PartitionRegistration::new(both.clone(), both)
+        });
+        *clock.0.lock() = began.plus_ms(days * 86_400_000);
+        for is_recent in [true, false] {
+            let batch = BatchBuilder::new().producer(ProducerId(7), ProducerEpoch(0), 3);
+            let batch = batch.with(NewRecord::new(began, "k", "v")).finish().unwrap();
+            let appended = partition.append(Batch::parse(&batch).unwrap(), Acks::Leader, None);
+            let must_retry = matches!(appended, Err(AppendError::Refused(AdmissionRefusal::MayOvertake(_))));
+            partition.tick();
+            assert_eq!(
+                (must_retry, partition.pending_proposal().is_none()),
+                (is_recent, is_recent)
+            );
+            sleep(ROUNDS).await;
+        }
+    }
 }

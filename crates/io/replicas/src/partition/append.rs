@@ -115,18 +115,18 @@ impl Partition {
         leader_epoch: Option<LeaderEpoch>,
     ) -> Result<Appended, AppendError> {
         let header = batch.header;
-        let now = self.shared.clock.now();
+        let (now, steady) = (self.shared.clock.now(), self.shared.steady.now());
         let _writer = self.writer_or_offline().map_err(AppendError::Log)?;
         let mut state = self.lock();
         // Coordinators name their epoch. They would unload their state after this refusal (STALL-1).
         let is_produced = matches!(kind, BatchKind::Records(_)) && leader_epoch.is_none();
         if is_produced && acks == Acks::All && self.is_stranded() {
-            state.refused_at = Some(now);
+            state.refused_at = Some(steady);
             return Err(AppendError::NotLeader);
         }
-        let decision = state.decide_append(kind, batch, acks, leader_epoch, now);
+        let decision = state.decide_append(kind, batch, acks, leader_epoch, AppendTimes { now, steady });
         if let Err(AppendError::Refused(AdmissionRefusal::NotEnoughReplicas { .. })) = &decision {
-            state.refused_at = Some(now);
+            state.refused_at = Some(steady);
         }
         let decision = decision.map_err(|error| match error {
             // The session lease has expired, so this broker may have been fenced and replaced as leader (LEASE-1). The
@@ -148,7 +148,7 @@ impl Partition {
         let mut state = match self.write_batches(&[bytes], now, state, is_leader) {
             Ok(Written::Done(state)) => state,
             Ok(Written::Deposed) => return Err(AppendError::NotLeader),
-            Err(error) => return Err(self.on_not_written(error, now)),
+            Err(error) => return Err(self.on_not_written(error)),
         };
         // The verification guards (KIP-890) are updated after the write. That way a marker also revokes the guards that
         // were created while the marker was being written.
@@ -165,10 +165,10 @@ impl Partition {
         Ok(appended)
     }
 
-    pub(super) fn on_not_written(&self, error: NotWritten, now: TimestampMs) -> AppendError {
+    pub(super) fn on_not_written(&self, error: NotWritten) -> AppendError {
         match error {
             NotWritten::Full => {
-                self.lock().refused_at = Some(now);
+                self.lock().refused_at = Some(self.shared.steady.now());
                 AppendError::DiskFull(self.health.load().path().to_owned())
             }
             NotWritten::Failed(error) => {
@@ -179,6 +179,13 @@ impl Partition {
     }
 }
 
+/// The moment of an append, by the wall clock and by the clock without jumps.
+#[derive(Clone, Copy)]
+struct AppendTimes {
+    now: TimestampMs,
+    steady: TimestampMs,
+}
+
 impl State {
     fn decide_append(
         &mut self,
@@ -186,7 +193,7 @@ impl State {
         batch: Batch,
         acks: Acks,
         leader_epoch: Option<LeaderEpoch>,
-        now: TimestampMs,
+        AppendTimes { now, steady }: AppendTimes,
     ) -> Result<Decision, AppendError> {
         let Role::Leader(leader) = &self.role else {
             return Err(AppendError::NotLeader);
@@ -204,7 +211,7 @@ impl State {
             header: &batch.header,
             acks,
             leader_epoch,
-            now,
+            now: steady,
             refused_at: self.refused_at,
         };
         let log_start_offset = self.log_start();

@@ -128,7 +128,7 @@ impl Partition {
         stream: Arc<dyn PushStream>,
         tail_lane: bool,
     ) -> FollowReply {
-        let now = self.shared.clock.now();
+        let now = self.shared.steady.now();
         let (mut reply, wakes) = {
             let mut state = self.lock();
             let state = &mut *state;
@@ -335,7 +335,7 @@ impl Partition {
         let follow_id = FollowId(ack.follow_id);
         let log_start = Offset(ack.log_start_offset);
         let (end, log_end) = (Offset(ack.end), Offset(ack.log_end));
-        let now = self.shared.clock.now();
+        let now = self.shared.steady.now();
         let wakes = {
             let mut state = self.lock();
             let state = &mut *state;

@@ -145,7 +145,7 @@ impl Partition {
                 Ok(Written::Deposed) => return Err(AppendError::NotLeader),
                 // The first batches may be in the log, if the others needed a new segment.
                 Err(error) => {
-                    let error = self.on_not_written(error, now);
+                    let error = self.on_not_written(error);
                     (self.lock(), Err(error))
                 }
             };

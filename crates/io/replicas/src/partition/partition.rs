@@ -335,7 +335,7 @@ impl Partition {
 
     /// On the leader: proposes to remove lagging replicas from the ISR and to add eligible ones.
     pub fn tick(&self) {
-        let now = self.shared.clock.now();
+        let now = self.shared.steady.now();
         let wakes = {
             let mut state = self.lock();
             let Role::Leader(leader) = &mut state.role else { return };

@@ -273,7 +273,7 @@ impl Partition {
                 && broker
                     .is_some_and(|broker| !broker.fenced && !broker.unreachable && broker.listener(listener).is_some())
         };
-        let now = self.shared.clock.now();
+        let now = self.shared.steady.now();
         let mut state = self.lock();
         let view = state.view();
         // If the client's leader epoch is wrong, the client isn't redirected. The normal read then reports the error.

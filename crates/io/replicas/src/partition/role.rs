@@ -44,7 +44,7 @@ impl Partition {
     /// Applies the partition's committed metadata (leader, ISR, epochs), unless newer metadata was applied already.
     pub fn apply_registration(&self, registration: &PartitionRegistration) -> RoleChange {
         let local = self.shared.local;
-        let now = self.shared.clock.now();
+        let now = self.shared.steady.now();
         let (wakes, change, flush) = {
             let mut state = self.lock();
             if state.retired {

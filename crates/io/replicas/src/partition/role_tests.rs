@@ -54,7 +54,7 @@ fn propose(partition: &Partition, event: impl FnOnce(&mut LeaderState, &LogEpoch
 fn propose_shrink(partition: &Partition) {
     let late = partition
         .shared
-        .clock
+        .steady
         .now()
         .plus_ms(2 * partition.shared.lag_time_max_ms);
     propose(partition, |leader, _| leader.on_tick(&|_| None, late));
@@ -70,7 +70,7 @@ fn propose_expansion(partition: &Partition) {
         acknowledgeable_end: Offset(0),
         last_epoch: LeaderEpoch::NONE,
     };
-    let now = partition.shared.clock.now();
+    let now = partition.shared.steady.now();
     propose(partition, |leader, log| {
         let answered = leader.on_follow(&request, log, &|_| Some(BrokerEpoch(2)), now);
         answered.unwrap().1

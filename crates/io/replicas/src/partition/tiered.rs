@@ -138,7 +138,7 @@ impl Partition {
     /// # Errors
     /// A disk error.
     pub fn due_upload(&self) -> Result<Option<Offset>, LogError> {
-        let (now, settings) = (self.shared.clock.now(), self.settings().tier);
+        let (now, settings) = (self.shared.steady.now(), self.settings().tier);
         let lag = Retention {
             ms: settings.copy_lag_ms,
             bytes: settings.copy_lag_bytes,

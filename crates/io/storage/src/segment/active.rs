@@ -372,10 +372,16 @@ impl ActiveSegment {
         if self.size_bytes == 0 {
             return false;
         }
-        let waited = match self.rolling_timestamp {
+        let mut waited = match self.rolling_timestamp {
             Some(first) => next.max_timestamp.0.saturating_sub(first.0),
             None => next.now.0.saturating_sub(self.created.0),
         };
+        if self.rolling_timestamp.unwrap_or(self.created).since(next.now) > config.segment_ms {
+            // The clock may have been set back. The distance from the creation can't make every append roll.
+            waited = waited
+                .max(next.now.since(self.created))
+                .max(self.created.since(next.now));
+        }
         let index_limit = u64::from(config.segment_index_bytes);
         self.size_bytes + next.bytes > u64::from(config.segment_bytes)
             || waited > config.segment_ms - self.roll_jitter_ms(config)

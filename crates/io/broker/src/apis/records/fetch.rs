@@ -91,7 +91,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut answers = reader.read_or_wait(&context.partitions, arrived).await;
     let read: usize = answers.iter().map(|(_, answer)| answer.records_bytes()).sum();
     let image = broker.shared.image.load();
-    let now = broker.shared.clock.now();
+    let now = broker.shared.steady.now();
     let charge = broker.quotas.charge(&image, QuotaKind::Fetch, client, read, now);
     let throttle_time_ms = charge.as_ref().map_or(0, Charge::throttle_time_ms);
     if let Some(charge) = charge.filter(|charge| !charge.wait().is_zero()) {

@@ -263,6 +263,19 @@ async fn a_reader_with_a_quota_gets_what_that_allows_however_much_there_is() {
     assert!(more.throttle_time_ms > 0 && more.responses.is_empty(), "{more:?}");
 }
 
+/// Only the monotonic clock advances during the sleep.
+#[tokio::test(start_paused = true)]
+async fn a_quotas_windows_pass_without_the_wall_clock() {
+    let lone = LoneBroker::with_topics(&["a"]).await;
+    lone.ask(9, &produce(9, 1, 0, &"x".repeat(1_000))).await;
+    limit_fetches(&lone, 150.0).await;
+    let request = fetch(vec![fetch_topic(11, "a", 0, 0)]);
+    for _ in 0..2 {
+        assert_eq!(lone.ask(11, &request).await.throttle_time_ms, 0);
+        tokio::time::sleep(Duration::from_secs(12)).await;
+    }
+}
+
 #[tokio::test]
 async fn a_batch_that_is_larger_than_the_quota_comes_and_is_waited_for() {
     let lone = LoneBroker::with_topics(&["a"]).await;

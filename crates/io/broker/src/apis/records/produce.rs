@@ -97,7 +97,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     // The quota is charged just before responding, so that the throttle time starts with the response.
     let throttle = || {
         let client = request.client.quota_client(header.client_id.as_deref());
-        let (image, now) = (broker.shared.image.load(), broker.shared.clock.now());
+        let (image, now) = (broker.shared.image.load(), broker.shared.steady.now());
         let charge = broker.quotas.charge(&image, QuotaKind::Produce, client, bytes, now);
         charge.map_or(0, |charge| {
             request.client.mute(charge.wait());

@@ -120,7 +120,7 @@ async fn fetch_within_quota(
             QuotaKind::Fetch,
             client,
             bytes,
-            shared.clock.now(),
+            shared.steady.now(),
         )
     };
     if let Some(wait) = charge(0).map(|debt| debt.wait()).filter(|wait| !wait.is_zero()) {

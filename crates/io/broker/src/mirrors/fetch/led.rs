@@ -112,7 +112,9 @@ impl Led {
         let compaction = settings.log.compaction.as_ref().map(|rules| Compaction {
             delete_retention_ms: rules.delete_retention_ms,
         });
+        let wall_ahead_ms = broker.shared.clock.now().0.saturating_sub(now.0);
         let batches = self.update(mirror, |state| {
+            state.following.set_wall_ahead(wall_ahead_ms);
             let is_current = state
                 .leader
                 .as_ref()

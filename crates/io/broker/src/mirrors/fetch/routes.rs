@@ -9,7 +9,7 @@ use mirror::{Problem, SourceMetadata};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-use types::{TimestampMs, TopicName};
+use types::TopicName;
 
 use super::led::Led;
 use super::link::{Assignment, Link, Member};
@@ -22,7 +22,7 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_
 /// The responses of all links together. A source at 80 ms needs 8 MB in flight for 100 MB/s.
 const IN_FLIGHT_BYTES: usize = 12 << 20;
 /// For this long after a topic's start, the source's brokers needn't all know it.
-const NEW_TOPIC_MS: i64 = 2_000;
+const NEW_TOPIC_MS: u64 = 2_000;
 
 /// The running links by address. Dropping one ends it.
 type Links = BTreeMap<String, (watch::Sender<Assignment>, JoinSet<()>)>;
@@ -130,7 +130,7 @@ fn assign(
             }
             Some(Ok(_)) => mirror.fetching.renewals.notify_one(),
             Some(Err(Problem::Deleted | Problem::Recreated))
-                if now.since(TimestampMs(led.topic.started_ms)) < NEW_TOPIC_MS =>
+                if broker.shared.clock.now().0.abs_diff(led.topic.started_ms) < NEW_TOPIC_MS =>
             {
                 led.on_problem(mirror, Problem::NoLeader, now);
             }

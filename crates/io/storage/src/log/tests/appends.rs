@@ -102,6 +102,23 @@ fn segments_roll_by_age() {
 }
 
 #[test]
+fn segments_roll_by_age_after_the_clock_was_set_back() {
+    // The clock was ahead since before the segment's creation, or only at its first append.
+    for times in [[0, -900, -899], [900, 101, 102]] {
+        let disk = MemoryFileSystem::new();
+        let config = LogConfig {
+            segment_ms: 100,
+            ..LogConfig::default()
+        };
+        let mut log = open(&disk, &config, unclean(Offset(0)));
+        for (offset, now) in (0..).zip(times.map(|ms| NOW.plus_ms(ms))) {
+            log.append(&[batch(offset, 1, 1, 20, now.0)], now).unwrap();
+        }
+        assert_eq!(log.segments().count(), 2);
+    }
+}
+
+#[test]
 fn jitter_makes_segments_roll_at_different_ages() {
     let disk = MemoryFileSystem::new();
     let config = LogConfig {

@@ -55,7 +55,10 @@ impl Situation<'_> {
     }
 
     pub(super) fn can_fill(&self, id: BrokerId) -> bool {
-        self.image.is_active(id) && self.image.accepts_replicas(id) && self.image.is_reachable(id) && !self.lacks_rack(id)
+        self.image.is_active(id)
+            && self.image.accepts_replicas(id)
+            && self.image.is_reachable(id)
+            && !self.lacks_rack(id)
     }
 
     pub(super) fn is_dead_for(&self, id: BrokerId, ms: i64) -> bool {
@@ -80,7 +83,11 @@ impl Situation<'_> {
 
     /// The milliseconds until the newest broker has waited for further ones.
     pub(super) fn delay_left_ms(&self) -> Option<i64> {
-        let newest = self.image.new_brokers().map(|(_, registered)| registered).max()?;
+        let times = self.image.new_brokers().map(|(_, registered)| registered);
+        // A time far in the future is from before the clock was set back.
+        let newest = times
+            .filter(|time| time.since(self.now) <= self.settings().new_broker_delay_ms)
+            .max()?;
         let left = self
             .settings()
             .new_broker_delay_ms

@@ -380,3 +380,13 @@ fn a_move_is_remembered_for_a_day_and_ends_with_its_topic() {
         assert_eq!(test.cluster.image.last_move(id).map(|moved| moved.left.clone()), left);
     }
 }
+
+#[test]
+fn a_registration_time_in_the_future_does_not_delay_a_new_broker() {
+    let mut test = Balanced::new(2, 6, &[1, 2]);
+    test.cluster.now = TimestampMs(600 * MINUTE);
+    test.cluster.start(3, false);
+    test.cluster.now = TimestampMs(3 * MINUTE);
+    test.settle();
+    assert_eq!(test.count(3), 4);
+}
