@@ -47,7 +47,7 @@ impl CopyOffer {
     }
 
     /// Whether no deleted key returns if this replica takes `offsets` from `other` (HEAL-4). `is_dense` says that the copy
-    /// has a record at each of them.
+    /// has a record at each of them. Equal removal horizons prove nothing, because both may be guesses.
     #[must_use]
     pub fn keeps_keys_deleted(&self, other: &Self, offsets: Range<Offset>, is_dense: bool) -> bool {
         let (own, theirs) = (self.removal_horizon, other.removal_horizon);
@@ -55,7 +55,7 @@ impl CopyOffer {
         // Above its horizon, this log may get uncompacted records from another part of the same repair.
         let log_is_clean =
             theirs <= offsets.start || is_dense || theirs.min(offsets.end) <= own.min(self.compacted_below);
-        own == theirs || (copy_is_clean && log_is_clean)
+        copy_is_clean && log_is_clean
     }
 
     /// Checks whether the replica with this offer may take the records from offset `from` on from `other`.
@@ -146,7 +146,9 @@ mod tests {
             ..offer(2, 2, horizon)
         };
         for (own, other, is_dense, expected) in [
-            ((50, 0), (50, 0), false, true),
+            ((50, 50), (50, 50), false, true),
+            ((50, 50), (50, 0), true, false),
+            ((50, 0), (50, 50), false, false),
             ((50, 60), (0, 50), false, true),
             ((50, 60), (0, 49), true, false),
             ((20, 60), (50, 60), false, true),

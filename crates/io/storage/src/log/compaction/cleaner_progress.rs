@@ -13,9 +13,6 @@ use super::removal_horizon::RemovalHorizon;
 #[derive(Debug)]
 pub(crate) struct CleanerProgress {
     first_dirty: Offset,
-    /// How far the log stays compacted through repairs, which bring back no key that was deleted below its removal
-    /// horizon (HEAL-4).
-    through_repairs: Offset,
     /// The directory's change counter at the end of the last compaction pass. It counts file creations, renames and
     /// removals. `first_dirty` may be checkpointed only after a directory sync has covered these changes (CLEAN-6).
     names_version: u64,
@@ -29,7 +26,6 @@ impl CleanerProgress {
     pub(crate) fn new(log_start_offset: Offset) -> Self {
         Self {
             first_dirty: log_start_offset,
-            through_repairs: Offset::ZERO,
             names_version: 0,
             installed: 0,
             horizon: RemovalHorizon::none(),
@@ -64,17 +60,13 @@ impl CleanerProgress {
         self.names_version = names_version;
     }
 
-    pub(crate) fn compacted_below(&self) -> Offset {
-        self.first_dirty.max(self.through_repairs)
-    }
-
+    /// A repair takes only copies that are compacted up to this log's removal horizon (HEAL-4). That progress stays in
+    /// the checkpoint, so a repair can go on after a restart.
     pub(crate) fn on_repair(&mut self, from: Offset, removal_horizon: Offset) {
-        self.through_repairs = self.compacted_below().min(removal_horizon);
-        self.first_dirty = self.first_dirty.min(from);
+        self.first_dirty = self.first_dirty.min(from.max(removal_horizon));
     }
 
     pub(crate) fn on_truncated(&mut self, log_end_offset: Offset) {
         self.first_dirty = self.first_dirty.min(log_end_offset);
-        self.through_repairs = self.through_repairs.min(log_end_offset);
     }
 }

@@ -67,7 +67,7 @@ impl Log {
     /// The log has no record that a tombstone below this offset hides.
     #[must_use]
     pub fn compacted_below(&self) -> Offset {
-        self.cleaner.compacted_below()
+        self.cleaner.first_dirty()
     }
 
     /// Sets the removal horizon. Returns the task that makes it durable, or `None` if it is durable already.

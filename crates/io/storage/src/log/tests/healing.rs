@@ -542,3 +542,13 @@ fn missing_records_at_a_log_start_inside_a_batch_begin_with_that_batch() {
     assert_eq!(log.log_start_offset(), Offset(4));
     assert_eq!(read_all(&log, Offset(4), 5000), read_all(&good, Offset(4), 5000));
 }
+
+#[test]
+fn a_repair_leaves_the_cleaner_checkpoint_at_the_removal_horizon() {
+    let good = whole(plain);
+    let (_, mut log) = harmed(plain, While::Running, |disk| flip(disk, &good, 1, (65, 0)));
+    log.set_first_dirty_offset(Offset(12));
+    drop(log.set_removal_horizon(Offset(9)));
+    heal(&mut log, Some(&good));
+    assert_eq!(log.cleaned_up_to(), Some(Offset(9)));
+}
