@@ -66,6 +66,7 @@ impl LogManager {
             log_start_offset: opened.log_start_offset().0,
             log_end_offset: opened.log_end_offset().0,
             epochs: epochs.collect(),
+            has_damaged_bytes: self.open_directory(at)?.has_damaged_bytes(&log.path)?,
             highest_producer_id: producers.filter(|id| !id.is_random()).max().map(|id| id.0),
         })
     }

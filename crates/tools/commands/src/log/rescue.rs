@@ -73,7 +73,7 @@ struct Rescued {
     log_end_offsets: Vec<i64>,
     /// The partitions of which no broker had a log.
     missing_partitions: Vec<i32>,
-    /// The number of logs with records that stay aside.
+    /// The number of logs with records or damaged bytes that stay aside.
     logs_left_aside: usize,
 }
 
@@ -165,8 +165,15 @@ impl RescueArgs {
             candidates.iter().all(|found| found.log.partition < PARTITIONS_MAX),
             "a log has an impossible partition number: see `klamm log list {source}`"
         );
-        if existing.contains(source) && candidates.iter().all(is_empty) && self.new_name.is_none() {
-            call_about(brokers, candidates.iter().map(|empty| &empty.log), Call::Discard).await?;
+        let has_records = candidates.iter().any(|found| found.summary.log_end_offset > 0);
+        if existing.contains(source) && !has_records && self.new_name.is_none() {
+            let (empty, damaged): (Vec<_>, Vec<_>) = candidates.iter().partition(|found| is_empty(found));
+            call_about(brokers, empty.iter().map(|empty| &empty.log), Call::Discard).await?;
+            if !damaged.is_empty() {
+                note(&format!(
+                    "the .damaged files of {source} stay aside until `klamm log discard {source}`"
+                ));
+            }
             return Ok(None);
         }
         ensure!(
@@ -256,8 +263,9 @@ fn any_of(brokers: &Brokers) -> Result<i32> {
     brokers.ids().first().copied().context("no broker is running")
 }
 
+/// Whether the log's directory may be discarded without asking.
 fn is_empty(candidate: &Candidate) -> bool {
-    candidate.summary.log_end_offset == 0
+    candidate.summary.log_end_offset == 0 && !candidate.summary.has_damaged_bytes
 }
 
 async fn inspect<'a>(brokers: &mut Brokers, logs: impl IntoIterator<Item = &'a AsideLog>) -> Result<Vec<Candidate>> {

@@ -82,6 +82,8 @@ fn a_removed_replica_keeps_what_the_others_lack_and_a_drain_names_it() {
     let listed = cluster.klamm_json(&["log", "list", "t"]).unwrap();
     let aside = Path::new(listed[0]["path"].as_str().unwrap());
     assert!(aside.join("00000000000000000000.damaged").exists() && segments(aside).is_empty());
+    let rescue = run(&cluster, "log rescue t").unwrap();
+    assert!(aside.join("00000000000000000000.damaged").exists(), "{rescue}");
 }
 
 #[test]
