@@ -38,6 +38,8 @@ pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 pub(crate) const REMOVAL_HORIZON: &str = "klamm.horizon";
 /// The file with the offset below which the log has deleted its segments (MISSING-1).
 pub(crate) const DELETED_BELOW: &str = "klamm.start";
+/// The file with the offset below which records were lost, and not deleted (MISSING-2).
+pub(crate) const LOST_BELOW: &str = "klamm.lost";
 /// The file that marks a log as moved to another log directory, or about to be moved (MOVE-3).
 pub(crate) const LEFT: &str = "klamm.left";
 

@@ -116,12 +116,12 @@ impl<S: BuildHasher + Clone> CompactionPass<S> {
     }
 
     /// Compacts a batch. The caller has checked its CRC. With `header_needed` the batch is kept even without records
-    /// (COMPACT-3).
+    /// (COMPACT-3). A batch for skipped offsets always stays (MOVED-2).
     ///
     /// # Errors
     /// The batch can't be decoded.
     pub fn compact(&self, batch: &Batch, header_needed: bool) -> Result<Compacted, BatchError> {
-        if batch.header.base_offset >= self.end {
+        if batch.header.base_offset >= self.end || crate::is_filler(&batch.header) {
             return Ok(Compacted::Kept);
         }
         let horizon = batch.header.delete_horizon();
@@ -401,5 +401,18 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_batch_for_skipped_offsets_stays() {
+        let pass = CompactionPass {
+            last: LastOffsets::new(RandomState::new(), RandomState::new(), 1 << 20),
+            end: Offset(9),
+            now: TimestampMs(0),
+            delete_retention_ms: 0,
+            all_in_sync: true,
+        };
+        let filler = Batch::parse(&BatchBuilder::new().finish().unwrap()).unwrap();
+        assert_eq!(pass.compact(&filler, false).unwrap(), Compacted::Kept);
     }
 }

@@ -46,6 +46,6 @@ pub use moved_log::{Coverage, MovedLog, RemainingLog};
 pub use nearest_replica::Redirects;
 pub use offset_waiters::OffsetWaiters;
 pub use old_log::{LeaderOffsets, inherited_horizon, is_too_old};
-pub use repair::{CopyOffer, CopyRefusal, Unmarked};
+pub use repair::{CopyOffer, CopyRefusal, Unmarked, is_filler};
 pub use transaction_guard::{TransactionGuards, VerificationGuard};
 pub use visibility::{FetchPosition, IsolationLevel, ReadRefusal, ReadRole, ReadView, Readable, ReplicaStanding};

@@ -2,6 +2,13 @@
 //!
 //! MOVED-1: a member of the ISR may have damage, known or not, and an unclean election may have cost it records. So the
 //! removed replica's log stays until each of its offsets was read on a remaining replica that continues this log.
+//!
+//! MOVED-2: offsets that the remaining replicas have given up are no proof. These are skipped offsets at which the
+//! removed replica has records, and those below a log start offset that rose because segments were missing.
+//!
+//! MOVED-3: records above the removed replica's high watermark may have been acknowledged. They need a copy too, unless
+//! a remaining replica has had all committed records since their leader epoch. A log that couldn't be opened has no
+//! known end or epoch, so it is only checked as far as the leader's log goes.
 
 use types::{LeaderEpoch, Offset};
 
@@ -14,6 +21,8 @@ pub struct MovedLog {
     pub epoch: LeaderEpoch,
     /// The log end offset.
     pub end: Offset,
+    /// The leader epoch of the last record, or [`LeaderEpoch::NONE`] if it is unknown.
+    pub last_epoch: LeaderEpoch,
 }
 
 /// What a remaining replica has answered to a read.
@@ -21,6 +30,10 @@ pub struct MovedLog {
 pub struct RemainingLog {
     /// Whether the replica leads.
     pub is_leader: bool,
+    /// Whether it is in the ISR. Another replica may be about to truncate its log.
+    pub is_in_sync: bool,
+    /// The offset below which any remaining replica has lost records. `None` while one of them doesn't tell.
+    pub lost_below: Option<Offset>,
     /// Its log start offset.
     pub start: Offset,
     /// Its log end offset.
@@ -40,11 +53,26 @@ pub enum Coverage {
     Below(Offset),
     /// The replica has no good copy of the first record.
     Lacking,
-    /// The read has failed, and the replica doesn't know why yet.
+    /// The answer proves nothing yet.
     Unknown,
 }
 
 impl MovedLog {
+    /// Counts the records as committed that may have been (MOVED-3). `complete_since` is the earliest leader epoch
+    /// since which a member of the ISR has had all committed records.
+    #[must_use]
+    pub fn at_worst(self, complete_since: Option<LeaderEpoch>) -> Self {
+        let is_witnessed = complete_since.is_some_and(|since| since <= self.last_epoch);
+        if is_witnessed || self.last_epoch == LeaderEpoch::NONE {
+            return self;
+        }
+        Self {
+            committed: self.end,
+            epoch: self.last_epoch,
+            ..self
+        }
+    }
+
     /// Judges the answer to a read at offset `from` (MOVED-1).
     #[must_use]
     pub fn coverage(&self, from: Offset, other: &RemainingLog, is_compacted: bool) -> Coverage {
@@ -53,10 +81,14 @@ impl MovedLog {
         let is_comparable = self.epoch != LeaderEpoch::NONE && other.start < self.committed;
         if other.end < self.committed || (is_comparable && !is_same) {
             Coverage::Lacking
-        } else if other.read_to > from {
+        } else if other.read_to > from && other.is_in_sync {
             Coverage::Below(other.read_to)
         } else if other.is_leader && other.start > from {
-            Coverage::Below(other.start)
+            match other.lost_below {
+                Some(lost_below) if lost_below > from => Coverage::Lacking,
+                Some(_) => Coverage::Below(other.start),
+                None => Coverage::Unknown,
+            }
         } else if other.is_leader && other.end <= from {
             Coverage::Below(self.end)
         } else if other.readable_from > from {
@@ -71,13 +103,66 @@ impl MovedLog {
 mod tests {
     use super::*;
 
+    const LOG: MovedLog = MovedLog {
+        committed: Offset(10),
+        epoch: LeaderEpoch(2),
+        end: Offset(12),
+        last_epoch: LeaderEpoch(2),
+    };
+    const LEADER: RemainingLog = RemainingLog {
+        is_leader: true,
+        is_in_sync: true,
+        lost_below: Some(Offset::ZERO),
+        start: Offset(4),
+        end: Offset(10),
+        epoch: LeaderEpoch(2),
+        read_to: Offset::ZERO,
+        readable_from: Offset(4),
+    };
+
+    #[test]
+    fn a_log_start_is_a_proof_only_for_records_that_were_not_lost() {
+        for (lost_below, expected) in [
+            (Some(1), Coverage::Below(Offset(4))),
+            (Some(2), Coverage::Lacking),
+            (None, Coverage::Unknown),
+        ] {
+            let lost_below = lost_below.map(Offset);
+            assert_eq!(
+                LOG.coverage(Offset(1), &RemainingLog { lost_below, ..LEADER }, false),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn an_end_that_the_leader_lacks_goes_only_if_it_was_never_committed() {
+        for (since, expected) in [
+            (Some(2), Coverage::Below(LOG.end)),
+            (Some(3), Coverage::Lacking),
+            (None, Coverage::Lacking),
+        ] {
+            assert_eq!(
+                LOG.at_worst(since.map(LeaderEpoch))
+                    .coverage(Offset(10), &LEADER, false),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn a_read_outside_the_isr_is_no_proof() {
+        let other = RemainingLog {
+            is_leader: false,
+            is_in_sync: false,
+            read_to: Offset(10),
+            ..LEADER
+        };
+        assert_eq!(LOG.coverage(Offset(4), &other, false), Coverage::Unknown);
+    }
+
     #[test]
     fn only_a_read_or_the_bounds_of_a_leader_that_continues_the_log_are_a_proof() {
-        let log = MovedLog {
-            committed: Offset(10),
-            epoch: LeaderEpoch(2),
-            end: Offset(12),
-        };
         let below = |offset| Coverage::Below(Offset(offset));
         for (from, is_leader, epoch, offsets, expected) in [
             (0, false, 2, [0, 10, 5, 0], below(5)),
@@ -98,8 +183,9 @@ mod tests {
                 epoch,
                 read_to,
                 readable_from,
+                ..LEADER
             };
-            assert_eq!(log.coverage(Offset(from), &other, false), expected, "{other:?}");
+            assert_eq!(LOG.coverage(Offset(from), &other, false), expected, "{other:?}");
         }
     }
 }

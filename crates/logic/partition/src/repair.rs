@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use records::BatchHeader;
+use records::{BatchHeader, NO_TIMESTAMP};
 use types::{LeaderEpoch, Offset, ProducerId};
 
 /// What one replica knows about a damaged range of offsets.
@@ -77,6 +77,13 @@ impl CopyOffer {
             Ok(())
         }
     }
+}
+
+/// Whether this batch only stands for offsets without records, such as skipped ones (REPAIR-2 of `storage`).
+#[must_use]
+pub fn is_filler(header: &BatchHeader) -> bool {
+    // A batch that compaction has emptied keeps its timestamp.
+    header.record_count == 0 && !header.has_producer_id() && header.max_timestamp == NO_TIMESTAMP
 }
 
 /// The transactions that have a batch, but no marker, among the batches seen so far (HEAL-4).

@@ -7,7 +7,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use partition::{CopyOffer, CopyRefusal};
+use partition::{CopyOffer, CopyRefusal, is_filler};
 use records::{Batch, Tail, batches};
 use rpc::proto::RecordsCopy;
 use storage::{Damage, LogError, RepairStep, SegmentRepair};
@@ -215,10 +215,7 @@ impl<'a> Repair<'a> {
 
     /// Whether the other replica has skipped a record that this broker's coordinator waits for.
     fn skips_awaited(&self, found: &Replacement) -> bool {
-        let last = found
-            .batches
-            .iter()
-            .rfind(|batch| SegmentRepair::is_filler(&batch.header));
+        let last = found.batches.iter().rfind(|batch| is_filler(&batch.header));
         last.is_some_and(|filler| self.partition.coordinator_awaits(filler.header.next_offset()))
     }
 

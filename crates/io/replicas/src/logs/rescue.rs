@@ -42,13 +42,13 @@ impl LogManager {
         })
     }
 
-    /// Opens a set-aside log as a start would, and describes it.
-    pub(crate) fn inspect(
+    /// Opens a set-aside log as a start would.
+    pub(crate) fn open_set_aside(
         &self,
         at: usize,
         log: &SetAsideLog,
         now: TimestampMs,
-    ) -> Result<LogSummary, LogManagerError> {
+    ) -> Result<Log, LogManagerError> {
         let (directory, input) = (self.open_directory(at)?, self.input_for(at, log, now)?);
         let topic_id = directory.topic_id_in(&log.path)?.unwrap_or(TopicId(Uuid::max()));
         let keep = LogConfig {
@@ -56,7 +56,23 @@ impl LogManager {
             delete: false,
             ..LogConfig::default()
         };
-        let opened = Log::open(directory.shared_file_system(), &log.path, topic_id, keep, input)?;
+        Ok(Log::open(
+            directory.shared_file_system(),
+            &log.path,
+            topic_id,
+            keep,
+            input,
+        )?)
+    }
+
+    /// Describes a set-aside log.
+    pub(crate) fn inspect(
+        &self,
+        at: usize,
+        log: &SetAsideLog,
+        now: TimestampMs,
+    ) -> Result<LogSummary, LogManagerError> {
+        let opened = self.open_set_aside(at, log, now)?;
         let epochs = opened.epochs().iter().map(|entry| EpochStart {
             epoch: entry.epoch.0,
             start_offset: entry.start_offset.0,

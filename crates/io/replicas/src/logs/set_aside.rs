@@ -136,7 +136,7 @@ impl LogManager {
         })
     }
 
-    pub(super) fn note_set_aside(&self, at: usize, logs: Vec<SetAsideLog>) {
+    pub(crate) fn note_set_aside(&self, at: usize, logs: Vec<SetAsideLog>) {
         let mut all = self.set_aside.lock();
         all.changed |= !logs.is_empty();
         let by_path = logs.into_iter().map(|log| (log.path.clone(), (at, log)));

@@ -2,14 +2,18 @@
 //! `partition`). A log with records that all of them lack is left to the operator.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use partition::{Coverage, MovedLog, RemainingLog};
-use storage::SetAsideLog;
+use metadata::{MOVE_UNCHECKED, PartitionRegistration};
+use partition::{Coverage, MovedLog, RemainingLog, is_filler};
+use records::{Batch, Tail, batches};
+use rpc::proto::RecordsCopy;
+use storage::{Log, ReadRequest, SetAsideLog};
 use tokio::time::timeout;
-use types::{LeaderEpoch, Offset, TopicId, TopicIdPartition};
+use types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicIdPartition};
 
 use super::ReplicaManager;
 use crate::healing::PeerCopies;
@@ -24,6 +28,32 @@ enum Verdict {
     Delete,
     /// The log stays for this reason.
     Keep(String),
+}
+
+/// What the remaining replicas know about the partition's past.
+#[derive(Default)]
+struct History {
+    /// See [`MovedLog::at_worst`].
+    complete_since: Option<LeaderEpoch>,
+    lost_below: Offset,
+    /// A replica that hasn't answered.
+    silent: Option<BrokerId>,
+}
+
+impl History {
+    async fn ask(copies: &mut PeerCopies<'_>, registration: &PartitionRegistration) -> Self {
+        let mut history = Self::default();
+        for &peer in &registration.replicas {
+            let Some(copy) = copies.ask(peer, Offset(-1)..Offset(-1), true).await else {
+                history.silent = Some(peer);
+                continue;
+            };
+            let since = copy.complete_since_epoch.filter(|_| registration.isr.contains(&peer));
+            history.complete_since = since.map(LeaderEpoch).into_iter().chain(history.complete_since).min();
+            history.lost_below = history.lost_below.max(lost_below(&copy));
+        }
+        history
+    }
 }
 
 pub(super) async fn run(replicas: Arc<ReplicaManager>) {
@@ -54,40 +84,60 @@ impl ReplicaManager {
             let copies = copies.get_or_insert_with(|| PeerCopies::new(self, id));
             copies.turn_to(id);
             let mut from = reached.get(&log.path).copied().unwrap_or(offsets.log_start_offset);
-            let is_settled = match self.check_moved(copies, id, moved, &mut from).await {
-                Some(verdict) => self.settle_moved(at, log.clone(), topic_id, verdict).await,
-                None => false,
+            let is_settled = match self.check_moved(copies, (at, &log), id, moved, &mut from).await {
+                Ok(verdict) => self.settle_moved(at, log.clone(), topic_id, verdict).await,
+                Err(awaited) => {
+                    self.note_awaited(at, log.clone(), awaited).await;
+                    false
+                }
             };
             if !is_settled {
                 open.insert(log.path, from);
             }
         }
+        self.report_set_aside();
         open
     }
 
-    /// Advances `from` over the offsets that have another good copy. `None` if a replica's answer is missing.
+    /// Advances `from` over the offsets that have another good copy. The error is the replica that the check waits for,
+    /// or `None` if it waits for a leader or other metadata.
     async fn check_moved(
         &self,
         copies: &mut PeerCopies<'_>,
+        log: (usize, &SetAsideLog),
         id: TopicIdPartition,
-        moved: MovedLog,
+        known: MovedLog,
         from: &mut Offset,
-    ) -> Option<Verdict> {
+    ) -> Result<Verdict, Option<BrokerId>> {
+        if *from >= known.end {
+            return Ok(Verdict::Delete);
+        }
+        let image = self.applied.lock().clone().ok_or(None::<BrokerId>)?;
+        let Some((registration, topic)) = image.partition(id).zip(image.topic_by_id(id.topic_id)) else {
+            return Ok(if image.was_deleted(id.topic_id) {
+                Verdict::Delete
+            } else {
+                Verdict::Keep("its replica has moved, and its topic has left the metadata".to_owned())
+            });
+        };
+        let is_compacted = self.settings(&image, &topic.name).log.compaction.is_some();
+        let history = History::ask(copies, registration).await;
+        let moved = known.at_worst(history.complete_since);
         'offsets: while *from < moved.end {
-            let image = self.applied.lock().clone()?;
-            let Some((registration, topic)) = image.partition(id).zip(image.topic_by_id(id.topic_id)) else {
-                return Some(if image.was_deleted(id.topic_id) {
-                    Verdict::Delete
-                } else {
-                    Verdict::Keep("its replica has moved, and its topic has left the metadata".to_owned())
-                });
-            };
-            let is_compacted = self.settings(&image, &topic.name).log.compaction.is_some();
-            let mut all_lack = registration.leader.is_some();
+            let mut awaited = history.silent;
             for &peer in &registration.replicas {
-                let answer = copies.ask(peer, *from..moved.committed, true).await;
+                let answer = self.read_remaining(copies, peer, *from..moved.committed, log).await;
+                let epoch = self.shared.image.load().partition(id).map(|now| now.partition_epoch);
+                if epoch != Some(registration.partition_epoch) {
+                    return Err(None);
+                }
                 let other = answer.map(|copy| RemainingLog {
                     is_leader: registration.leader == Some(peer),
+                    is_in_sync: registration.isr.contains(&peer),
+                    lost_below: history
+                        .silent
+                        .is_none()
+                        .then(|| history.lost_below.max(lost_below(&copy))),
                     start: Offset(copy.log_start_offset),
                     end: Offset(copy.log_end_offset),
                     epoch: LeaderEpoch(copy.epoch_before_end),
@@ -100,22 +150,86 @@ impl ReplicaManager {
                         continue 'offsets;
                     }
                     Some(Coverage::Lacking) => {}
-                    Some(Coverage::Unknown) | None => all_lack = false,
+                    Some(Coverage::Unknown) | None => awaited = awaited.or(Some(peer)),
                 }
             }
-            let reason =
-                format!("its replica has moved, but the other replicas lack records at or after offset {from}");
-            return all_lack.then_some(Verdict::Keep(reason));
+            if awaited.is_some() || registration.leader.is_none() {
+                return Err(awaited);
+            }
+            let doubt = if moved == known {
+                ""
+            } else {
+                ", which may have been acknowledged"
+            };
+            return Ok(Verdict::Keep(format!(
+                "its replica has moved, but the other replicas lack records at or after offset {from}{doubt}"
+            )));
         }
-        Some(Verdict::Delete)
+        Ok(Verdict::Delete)
+    }
+
+    /// Lets `peer` read the first of `offsets`. Those that it has skipped count as damaged there, unless the moved log
+    /// has no records at them either (MOVED-2).
+    async fn read_remaining(
+        &self,
+        copies: &mut PeerCopies<'_>,
+        peer: BrokerId,
+        offsets: Range<Offset>,
+        (at, log): (usize, &SetAsideLog),
+    ) -> Option<RecordsCopy> {
+        let from = offsets.start;
+        let mut copy = copies.ask(peer, offsets.clone(), true).await?;
+        if copy.lost_below.is_none() {
+            // Release 0.3 shows its skipped offsets only among all records.
+            copy = copies.ask(peer, offsets, false).await?;
+        }
+        let headers = batches(&copy.records, Tail::Whole).flatten().map(|batch| batch.header);
+        let skipped: Vec<_> = headers
+            .filter(is_filler)
+            .map(|it| it.base_offset.max(from)..it.next_offset())
+            .collect();
+        if skipped.is_empty() {
+            return Some(copy);
+        }
+        let _one = self.rescuing.lock().await;
+        let log = self.is_unchanged(log).then(|| log.clone())?;
+        let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
+        let search = self.pool_of(at).run(move || {
+            let own = logs.open_set_aside(at, &log, now).ok();
+            skipped
+                .into_iter()
+                .find(|offsets| own.as_ref().is_none_or(|own| may_have_records(own, offsets)))
+        });
+        if let Some(lacking) = self.unless_offline(at, search).await? {
+            copy.next_offset = lacking.start.0;
+            if lacking.start == from {
+                copy.readable_from = lacking.end.0;
+            }
+        }
+        Some(copy)
+    }
+
+    /// False if the operator has claimed or discarded the log during the check. The caller holds `rescuing`.
+    fn is_unchanged(&self, log: &SetAsideLog) -> bool {
+        let current = self.logs.set_aside_at(&log.path.to_string_lossy());
+        current.is_some_and(|(_, current)| current == *log)
+    }
+
+    /// Adds to the log's reason, in memory only, what its check waits for.
+    async fn note_awaited(&self, at: usize, mut log: SetAsideLog, awaited: Option<BrokerId>) {
+        let awaited = awaited.map_or_else(|| "the partition's leader".to_owned(), |id| format!("broker {id}"));
+        let reason = format!("{MOVE_UNCHECKED} (waits for {awaited})");
+        let _one = self.rescuing.lock().await;
+        if log.note.reason != reason && self.is_unchanged(&log) {
+            log.note.reason = reason;
+            self.logs.note_set_aside(at, vec![log]);
+        }
     }
 
     /// Carries the verdict out. Returns false if that must be tried again.
     async fn settle_moved(self: &Arc<Self>, at: usize, log: SetAsideLog, topic_id: TopicId, verdict: Verdict) -> bool {
         let _one = self.rescuing.lock().await;
-        // The operator may have claimed or discarded the log during the check.
-        let current = self.logs.set_aside_at(&log.path.to_string_lossy());
-        if current.is_none_or(|(_, current)| current != log) || self.logs.health(at).is_offline() {
+        if !self.is_unchanged(&log) || self.logs.health(at).is_offline() {
             return true;
         }
         let delay = self
@@ -144,3 +258,33 @@ impl ReplicaManager {
         true
     }
 }
+
+/// Release 0.3 doesn't tell, so it may have lost all records below its log start offset.
+fn lost_below(copy: &RecordsCopy) -> Offset {
+    Offset(copy.lost_below.unwrap_or(copy.log_start_offset))
+}
+
+/// False if the log is readable at `offsets`, and has no record there. Blocks on the disk.
+fn may_have_records(log: &Log, offsets: &Range<Offset>) -> bool {
+    let (mut from, up_to) = (offsets.start, log.log_end_offset());
+    while from < offsets.end.min(up_to) {
+        let read = log.read(ReadRequest {
+            from,
+            max_bytes: 1,
+            up_to,
+            min_one_batch: true,
+        });
+        let Some(Batch { header, .. }) = read.ok().and_then(|read| Batch::parse(&read.into_bytes()).ok()) else {
+            return true;
+        };
+        if header.record_count > 0 {
+            return header.base_offset < offsets.end;
+        }
+        from = header.next_offset();
+    }
+    false
+}
+
+#[cfg(test)]
+#[path = "moved_logs_tests.rs"]
+mod tests;

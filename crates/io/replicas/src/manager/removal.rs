@@ -48,6 +48,7 @@ impl ReplicaManager {
                 epoch: partition.copy_offer(status.high_watermark).epoch_before_end,
                 // No offset of a copied log is left to check.
                 end: if is_copied { Offset::ZERO } else { status.log_end_offset },
+                last_epoch: partition.copy_offer(status.log_end_offset).epoch_before_end,
             };
             Some(SetAsideNote {
                 moved: Some(moved),
@@ -195,8 +196,14 @@ impl ReplicaManager {
             let (name, fate) = (name_of(id, found.topic.clone()), fate(id, &found));
             let end = found.log.log_end_offset();
             let committed = found.high_watermark.min(end);
-            let epoch = found.log.epoch_at(committed.plus(-1)).unwrap_or(LeaderEpoch::NONE);
-            let moved = (fate == LogFate::Moved).then_some(MovedLog { committed, epoch, end });
+            let [epoch, last_epoch] =
+                [committed, end].map(|end| found.log.epoch_at(end.plus(-1)).unwrap_or(LeaderEpoch::NONE));
+            let moved = (fate == LogFate::Moved).then_some(MovedLog {
+                committed,
+                epoch,
+                end,
+                last_epoch,
+            });
             retiring.entry(found.directory).or_default().push(Retiring {
                 id,
                 delay: delay(&name.topic),
@@ -231,6 +238,7 @@ impl ReplicaManager {
                 committed: offsets.high_watermark,
                 epoch: LeaderEpoch::NONE,
                 end: Offset(i64::MAX),
+                last_epoch: LeaderEpoch::NONE,
             });
             let note = reason_of(fate).map(|reason| SetAsideNote { moved, ..note(reason) });
             retiring.entry(directory).or_default().push(Retiring {

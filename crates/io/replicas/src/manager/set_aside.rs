@@ -68,7 +68,9 @@ impl ReplicaManager {
     /// Updates the findings and the metric, if the set-aside logs have changed. Never blocks on the disk.
     pub fn report_set_aside(&self) {
         self.logs.report_set_aside(|logs| {
-            let count = i64::try_from(logs.len()).unwrap_or(i64::MAX);
+            // A log that only waits for its check needs no operator.
+            let kept = logs.iter().filter(|log| log.note.moved.is_none());
+            let count = i64::try_from(kept.count()).unwrap_or(i64::MAX);
             self.shared.metrics.set_aside_logs.set(count);
             let findings = logs.into_iter().map(finding).collect();
             self.shared.findings.set(FindingKind::LogSetAside, "", findings);

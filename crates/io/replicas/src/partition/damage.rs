@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use bytes::Bytes;
 use metadata::proto::Finding;
-use partition::CopyOffer;
+use partition::{CopyOffer, is_filler};
+use records::{Tail, batches};
 use rpc::proto::{ReadCopy, RecordsCopy};
-use storage::{Damage, Log, LogError, Remains, RepairedSegment, SegmentCheck, SegmentRepair};
+use storage::{Damage, Log, LogError, ReadOutcome, Remains, RepairedSegment, SegmentCheck, SegmentRepair};
 use types::{BrokerId, LeaderEpoch, Offset};
 
 use super::partition::{Partition, Role, State};
@@ -131,6 +133,7 @@ impl Partition {
         logging::warn!(partition = %self.name(), new_log_start_offset = %start,
             "no replica has the segments that are missing at the start of the log");
         let now = self.shared.clock.now();
+        self.with_log(|log| log.note_lost_below(start))?;
         let retired = self.with_log(|log| log.advance_log_start(start, now))?;
         self.shared.delete_later(retired.and_then(|retired| retired.deletion));
         let mut state = self.lock();
@@ -197,18 +200,27 @@ impl Partition {
         let (from, end) = (Offset(request.start_offset), Offset(request.end_offset));
         let before = self.copy_offer(end);
         let read = self.read_unbounded(from, COPY_BYTES, pool).await;
+        let read = read.map(|read| {
+            (
+                read.next_offset,
+                if request.check_only {
+                    fillers_in(&read)
+                } else {
+                    read.into_bytes()
+                },
+            )
+        });
         let is_eligible = DamageReports::is_eligible(&self.shared.image.load(), self.id, asker);
         let state = self.lock();
         let (log, offer) = (&state.log, offer(&state.log, end));
         // A truncation or a compaction during the read may have made the records and the offer disagree.
-        let read = read.filter(|_| offer == before);
+        let (next_offset, records) = read.filter(|_| offer == before).unwrap_or((from, Bytes::new()));
         RecordsCopy {
             has_log: !state.retired && offer == before,
-            next_offset: read.as_ref().map_or(from, |read| read.next_offset).0,
-            records: read
-                .filter(|_| !request.check_only)
-                .map(storage::ReadOutcome::into_bytes)
-                .unwrap_or_default(),
+            next_offset: next_offset.0,
+            records,
+            lost_below: Some(log.lost_below().0),
+            complete_since_epoch: state.complete_since.map(|epoch| epoch.0),
             log_start_offset: log.log_start_offset().0,
             log_end_offset: log.log_end_offset().0,
             epoch_before_end: offer.epoch_before_end.0,
@@ -235,6 +247,18 @@ impl Partition {
         let mut state = self.lock();
         (!state.retired).then(|| change(&mut state)).transpose()
     }
+}
+
+/// The batches that stand for skipped offsets.
+fn fillers_in(read: &ReadOutcome) -> Bytes {
+    let all = read
+        .slices
+        .iter()
+        .flat_map(|slice| batches(slice, Tail::Whole))
+        .flatten();
+    all.filter(|batch| is_filler(&batch.header))
+        .flat_map(|batch| batch.bytes)
+        .collect()
 }
 
 /// The first offset at or after `from` that isn't known to be deleted, damaged or beyond the log end.

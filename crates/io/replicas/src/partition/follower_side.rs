@@ -192,6 +192,8 @@ impl Partition {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();
         state.check_follow(FollowId(answer.follow_id))?;
+        let noted = state.log.note_lost_below(Offset(answer.lost_below));
+        noted.inspect_err(|error| self.report_fault(error))?;
         let log_end = state.log.log_end_offset();
         let horizon = inherited_horizon(state.log.removal_horizon(), log_end, Offset(answer.removal_horizon));
         self.store_removal_horizon(&mut state, horizon)?;

@@ -72,6 +72,8 @@ pub(crate) enum FollowReply {
         log_end: Offset,
         /// The leader's removal horizon.
         removal_horizon: Offset,
+        /// The offset below which the leader's records were lost, and not deleted.
+        lost_below: Offset,
     },
     /// The follower is too far behind for the stream of caught-up replicas. It must use the stream for lagging replicas
     /// (the catch-up lane).
@@ -203,6 +205,7 @@ impl Partition {
                     });
                     self.log_starts.notify_waiters();
                     FollowReply::Appends {
+                        lost_below: state.log.lost_below(),
                         log_end: state.log.log_end_offset(),
                         removal_horizon: own.removal_horizon,
                     }

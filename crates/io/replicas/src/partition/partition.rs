@@ -144,6 +144,8 @@ pub(super) struct State {
     pub(super) is_keeping: bool,
     /// The leader epoch of the latest unclean election that this process has seen.
     pub(super) unclean_epoch: LeaderEpoch,
+    /// Since this leader epoch, this process has always seen the replica in the ISR or ELR, and no unclean election.
+    pub(super) complete_since: Option<LeaderEpoch>,
     /// Whether a mirror writes to the partition in the current leader epoch.
     pub(super) mirroring: Mirroring,
     /// The leader epoch in which this leader has cut its mirrored log. It leads again only in a later one (HW-2).
@@ -228,6 +230,7 @@ impl Partition {
             progress: FollowProgress::default(),
             is_keeping: false,
             unclean_epoch: LeaderEpoch::NONE,
+            complete_since: None,
             mirroring: Mirroring::Never,
             resigned_in: None,
             tier: TierState::default(),

@@ -59,6 +59,9 @@ impl Partition {
             }
             state.partition_epoch = registration.partition_epoch;
             state.mirroring = registration.mirroring;
+            let is_complete = registration.recovery != LeaderRecovery::Recovering
+                && (registration.isr.contains(&local) || registration.elr.contains(&local));
+            state.complete_since = is_complete.then_some(state.complete_since.unwrap_or(registration.leader_epoch));
             if state.resigned_in == Some(registration.leader_epoch) {
                 return RoleChange::Leaderless;
             }

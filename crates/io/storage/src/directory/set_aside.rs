@@ -97,6 +97,7 @@ impl SetAsideNote {
             lines.push(format!("moved.committed={}", moved.committed));
             lines.push(format!("moved.epoch={}", moved.epoch.0));
             lines.push(format!("moved.end={}", moved.end));
+            lines.push(format!("moved.last.epoch={}", moved.last_epoch.0));
         }
         with_checksum(&(lines.join("\n") + "\n"))
     }
@@ -117,6 +118,7 @@ impl SetAsideNote {
                 committed: offset("moved.committed")?,
                 epoch: LeaderEpoch(value("moved.epoch")?.parse().ok()?),
                 end: offset("moved.end")?,
+                last_epoch: LeaderEpoch(value("moved.last.epoch")?.parse().ok()?),
             })
         };
         Some(Self {

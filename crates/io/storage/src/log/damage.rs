@@ -36,6 +36,8 @@ pub(crate) struct KnownDamage {
     was_incomplete: bool,
     /// Whether the file `klamm.gaps` exists.
     pub(super) has_gaps: bool,
+    /// The offset in `klamm.lost` (MISSING-2).
+    pub(super) lost_below: Offset,
     /// The offsets of the last batch that recovery has read, with the gap before it. No later batch confirms its epoch.
     pub(super) last_recovered: Range<Offset>,
 }
@@ -53,6 +55,7 @@ impl KnownDamage {
             was_incomplete: noted.is_some(),
             noted,
             last_recovered: Range::default(),
+            lost_below: Offset::ZERO,
             has_gaps: files.fs().exists(&files.directory().join(GAPS)).during("stat", &path)?,
         })
     }

@@ -6,11 +6,14 @@
 //!
 //! MISSING-1: before a log deletes its first segments, it writes their end to `klamm.start`. The checkpoint of the log
 //! start offset follows later, so after a kill only this file tells deleted segments from missing ones.
+//!
+//! MISSING-2: before the log start offset passes missing segments, `klamm.lost` has their end. A former replica may
+//! still have their records, and must not take them for deleted.
 
 use types::{Offset, TimestampMs};
 
-use crate::atomic_file::{read_text_leniently, write_in_place};
-use crate::file_names::{ACTIVE_CHECKSUMS, DELETED_BELOW, LOG};
+use crate::atomic_file::{read_text_leniently, write_file_atomically, write_in_place};
+use crate::file_names::{ACTIVE_CHECKSUMS, DELETED_BELOW, LOG, LOST_BELOW};
 use crate::file_system::OpenMode;
 use crate::log::{Log, OpenInput};
 use crate::log_error::{LogError, StorageContext};
@@ -20,6 +23,35 @@ use crate::segment::checksums::{SegmentChecksums, read_derived};
 use crate::segment::{ActiveSegment, ClosedSegment};
 
 impl Log {
+    /// The offset below which records were lost, and not deleted (MISSING-2).
+    #[must_use]
+    pub fn lost_below(&self) -> Offset {
+        self.damage.lost_below
+    }
+
+    /// Durably raises [`Self::lost_below`].
+    ///
+    /// # Errors
+    /// `Storage` if the file can't be written.
+    pub fn note_lost_below(&mut self, offset: Offset) -> Result<(), LogError> {
+        if offset > self.damage.lost_below {
+            let path = self.directory().join(LOST_BELOW);
+            write_file_atomically(self.files.fs(), &path, offset_file::encode(offset).as_bytes())
+                .during("write", &path)?;
+            self.damage.lost_below = offset;
+        }
+        Ok(())
+    }
+
+    /// Reads `klamm.lost`. If it is damaged, all records below the log start offset may have been lost.
+    pub(super) fn load_lost_below(&mut self) -> Result<(), LogError> {
+        let path = self.directory().join(LOST_BELOW);
+        if let Some(text) = read_text_leniently(self.files.fs(), &path).during("read", &path)? {
+            self.damage.lost_below = offset_file::decode(&text).unwrap_or(self.log_start_offset);
+        }
+        Ok(())
+    }
+
     /// Notes that the log is incomplete if it has no segment, or once had one after the segment at `last`.
     pub(super) fn check_last_segment(&mut self, last: Option<Offset>) -> Result<(), LogError> {
         let evidence = read_derived(self.files.fs(), &self.directory().join(ACTIVE_CHECKSUMS))?;

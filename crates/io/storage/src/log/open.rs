@@ -174,6 +174,7 @@ impl Log {
         log.restore_offsets(proofs, &input)?;
         if found {
             log.load_removal_horizon(input.high_watermark)?;
+            log.load_lost_below()?;
         }
         Ok(log)
     }

@@ -26,7 +26,7 @@ use crate::atomic_file::{ignore_not_found, write_file_atomically};
 use crate::checked_copy::write_with_copy;
 use crate::file_age::{changed, keep_young};
 use crate::file_names::{
-    ACTIVE_CHECKSUMS, DAMAGED_BYTES, DAMAGED_SEGMENTS, DERIVED, GAPS, LEADER_EPOCH_CHECKPOINT, LEFT, LOG,
+    ACTIVE_CHECKSUMS, DAMAGED_BYTES, DAMAGED_SEGMENTS, DERIVED, GAPS, LEADER_EPOCH_CHECKPOINT, LEFT, LOG, LOST_BELOW,
     PARTITION_METADATA, REMOVAL_HORIZON, SNAPSHOT, parse_segment_file,
 };
 use crate::file_system::{FileSystem, OpenMode};
@@ -223,7 +223,7 @@ impl LogCopy {
             let has_suffix = |suffix| parse_segment_file(&name, suffix).is_some();
             if has_suffix(SNAPSHOT)
                 || has_suffix(DAMAGED_BYTES)
-                || [ACTIVE_CHECKSUMS, REMOVAL_HORIZON, GAPS, DAMAGED_SEGMENTS].contains(&name.as_str())
+                || [ACTIVE_CHECKSUMS, REMOVAL_HORIZON, GAPS, DAMAGED_SEGMENTS, LOST_BELOW].contains(&name.as_str())
             {
                 self.copy_file(&name)?;
             }

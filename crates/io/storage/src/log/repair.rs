@@ -14,7 +14,8 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use records::{Batch, BatchBuilder, BatchHeader, EndTransactionMarker, NO_TIMESTAMP};
+use partition::is_filler;
+use records::{Batch, BatchBuilder, BatchHeader, EndTransactionMarker};
 use types::{LeaderEpoch, Offset, ProducerEpoch, TimestampMs};
 
 use crate::file_names::{CHECKSUMS, TXN_INDEX};
@@ -248,20 +249,13 @@ impl SegmentRepair {
                 Some((last, its_epoch)) if (last.end, *its_epoch) == (offsets.start, epoch) => last.end = offsets.end,
                 _ => self.epochs.push((offsets, epoch)),
             }
-            if Self::is_filler(header) {
+            if is_filler(header) {
                 self.skipped.push(header.base_offset..header.next_offset());
             }
             self.has_transactions |= header.is_transactional();
             self.write(header, bytes)?;
         }
         self.end_fill(end)
-    }
-
-    /// Whether this batch only stands for offsets without records, such as skipped ones (REPAIR-2).
-    #[must_use]
-    pub fn is_filler(header: &BatchHeader) -> bool {
-        // A batch that compaction has emptied keeps its timestamp.
-        header.record_count == 0 && !header.has_producer_id() && header.max_timestamp == NO_TIMESTAMP
     }
 
     /// Declares that the offsets from the last added batch up to `end` have no records (REPAIR-2).

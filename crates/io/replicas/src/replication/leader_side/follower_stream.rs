@@ -432,11 +432,13 @@ impl ReplicationServer {
             FollowReply::Appends {
                 log_end,
                 removal_horizon,
+                lost_below,
             } => {
                 stream.reply(ToFollower::Appends(FollowAppends {
                     follow_id,
                     leader_log_end: log_end.0,
                     removal_horizon: removal_horizon.0,
+                    lost_below: lost_below.0,
                 }));
                 stream.mark_ready(FollowId(follow_id));
                 return;
