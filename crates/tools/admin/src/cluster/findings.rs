@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
+use metadata::MOVE_UNCHECKED;
 use metadata::proto::{Finding, FindingKind, Findings, Message};
 use serde::Serialize;
 use wire::messages::DescribeLogDirsResponse;
@@ -79,6 +80,11 @@ impl AsideLog {
             size_bytes: finding.size_bytes,
             reason: finding.reason.clone(),
         })
+    }
+
+    /// Whether the log only waits for the remaining replicas to check their copies.
+    pub fn is_pending(&self) -> bool {
+        self.reason.starts_with(MOVE_UNCHECKED)
     }
 
     /// The topic id as `--id` takes it.

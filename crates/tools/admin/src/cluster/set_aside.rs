@@ -20,8 +20,27 @@ pub(super) fn care_for_set_aside(cluster: &ClusterDescription, bootstrap: &str) 
                 .filter_map(|finding| AsideLog::of(node.id, finding)),
         );
     }
+    let (pending, kept): (Vec<_>, Vec<_>) = logs.iter().partition(|log| log.is_pending());
+    let mut care = care_for_kept(cluster, &kept, bootstrap);
+    care.extend(pending.first().map(|first| Care {
+        kind: CareKind::LogSetAside,
+        problem: format!(
+            "{} log(s) wait aside on broker {}, such as {}-{}: {}",
+            pending.len(),
+            join_ids(&distinct(&pending, |log| log.broker)),
+            first.topic,
+            first.partition,
+            first.reason
+        ),
+        next: "wait, and keep these brokers running; start the other replicas' brokers if they are down".to_owned(),
+    }));
+    care
+}
+
+/// The problems for the logs that wait for the operator.
+fn care_for_kept(cluster: &ClusterDescription, logs: &[&AsideLog], bootstrap: &str) -> Vec<Care> {
     let mut topics: BTreeMap<&str, Vec<&AsideLog>> = BTreeMap::new();
-    for log in &logs {
+    for log in logs {
         topics.entry(&log.topic).or_default().push(log);
     }
     let command = |command: &str| format!("`klamm log {command} -b {bootstrap}`");

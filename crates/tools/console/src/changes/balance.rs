@@ -102,6 +102,9 @@ fn effect(job: Job, plan: &BalanceStatus) -> Markup {
         }
         (causes(plan))
         @if matches!(job, Job::Maintenance(_)) { p.muted { "Stop it only when its page says that this is safe." } }
+        @if matches!(job, Job::Drain { remove: true, .. }) {
+            p.muted { "Stop it only when it is empty, and the overview shows no log aside on it." }
+        }
         @if let Some(text) = job.warning(plan) { (warning(format::prose(&text))) }
     }
 }

@@ -55,7 +55,10 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
     if let Some(obstacle) = job.obstacle(&plan) {
         bail!("{obstacle}\nnothing was changed");
     }
-    let mut warning = check_left_behind(&mut client, job, "nothing was changed").await?;
+    let mut left = left_behind(&mut client, job).await?;
+    // A command that waits also waits for the logs whose check is pending.
+    let blocking = left.as_ref().filter(|left| wait.no_wait || !left.logs.is_empty());
+    check_removal(job, blocking, "nothing was changed")?;
     let listed = job
         .broker()
         .filter(|_| matches!(job, Job::Drain { .. }) && output.is_json());
@@ -75,7 +78,7 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
         )
     } else {
         options.agree(job, &text::plan(job, &plan))?;
-        carry_out(&mut client, job, wait).await?
+        carry_out(&mut client, job, wait, &mut left).await?
     };
     let drain = match before {
         Some((broker, before)) if *dry_run => Some(DrainResult::of(broker, &before, &targets(&status), &before)),
@@ -86,12 +89,11 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
         None => None,
     };
     if done {
-        warning = check_left_behind(
-            &mut client,
+        check_removal(
             job,
+            left.as_ref(),
             "Its replicas have moved. Don't stop it yet: that unregisters it",
-        )
-        .await?;
+        )?;
     }
     let report = Report {
         broker: job.broker(),
@@ -101,7 +103,7 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
         balance: Some(status),
     };
     output.write(&report, |report| text::report(job, report))?;
-    if let Some(warning) = warning {
+    if let Some(warning) = left.as_ref().and_then(LeftBehind::warning) {
         note(&warning);
     }
     ensure!(
@@ -111,23 +113,33 @@ pub(super) async fn run(job: Job, options: &JobOptions, wait: &WaitOptions) -> R
     Ok(())
 }
 
-/// The warning about a drained broker's set-aside logs. They are an error for `--remove`, whose text ends with `state`.
-async fn check_left_behind(client: &mut BalanceClient, job: Job, state: &str) -> Result<Option<String>> {
-    let Job::Drain { broker, remove, .. } = job else {
+/// The set-aside logs of the broker that the job drains.
+async fn left_behind(client: &mut BalanceClient, job: Job) -> Result<Option<LeftBehind>> {
+    let Job::Drain { broker, .. } = job else {
         return Ok(None);
     };
     let connection = client.connection().clone();
     let left = client
         .ask(async |cluster| LeftBehind::ask(&connection, cluster, broker).await)
         .await?;
-    match left.obstacle().filter(|_| remove) {
-        Some(obstacle) => bail!("{obstacle}\n{state}"),
-        None => Ok(left.warning()),
+    Ok(Some(left))
+}
+
+/// Set-aside logs are an error for `--remove`, whose text ends with `state`.
+fn check_removal(job: Job, left: Option<&LeftBehind>, state: &str) -> Result<()> {
+    match (job, left.and_then(LeftBehind::obstacle)) {
+        (Job::Drain { remove: true, .. }, Some(obstacle)) => bail!("{obstacle}\n{state}"),
+        _ => Ok(()),
     }
 }
 
 /// Starts the job. Returns whether it is done, and the last status.
-async fn carry_out(client: &mut BalanceClient, job: Job, wait: &WaitOptions) -> Result<(bool, BalanceStatus)> {
+async fn carry_out(
+    client: &mut BalanceClient,
+    job: Job,
+    wait: &WaitOptions,
+    left: &mut Option<LeftBehind>,
+) -> Result<(bool, BalanceStatus)> {
     const UNKNOWN: &str = "the job may have started (see `klamm cluster describe`)";
     let stop = StopSignal::listen()?;
     let request = job.request();
@@ -139,7 +151,7 @@ async fn carry_out(client: &mut BalanceClient, job: Job, wait: &WaitOptions) -> 
         Job::Cordon(_) | Job::Resume(_) | Job::Cancel => true,
         _ if wait.no_wait => false,
         _ => tokio::select! {
-            done = wait_for(client, job, &mut status, wait.within) => done?,
+            done = wait_for(client, job, &mut status, left, wait.within) => done?,
             _ = stop.received() => bail!("stopped waiting. {}", text::goes_on(job)),
         },
     };

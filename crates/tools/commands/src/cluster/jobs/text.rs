@@ -58,6 +58,9 @@ pub(super) fn goes_on(job: Job) -> String {
         .map_or_else(|| "balance --cancel".to_owned(), |id| format!("resume {id}"));
     let watch = match job {
         Job::Maintenance(id) => format!("Wait for `klamm cluster safe-to-stop {id}` before you stop the broker."),
+        Job::Drain { remove: true, .. } => "`klamm cluster describe` shows the progress. \
+            Stop the broker only when it is empty, and `klamm log list` shows no log on it."
+            .to_owned(),
         _ => "`klamm cluster describe` shows the progress.".to_owned(),
     };
     format!("The work goes on in the cluster, unless you end it with `klamm cluster {end}`.\n{watch}")

@@ -32,11 +32,12 @@ enum State {
     Withdrawn,
 }
 
-/// Keeps `status` current, and returns whether the job was done in time.
+/// Keeps `status` and a drain's `left` current, and returns whether the job was done in time.
 pub(super) async fn wait_for(
     client: &mut BalanceClient,
     job: Job,
     status: &mut BalanceStatus,
+    left: &mut Option<LeftBehind>,
     within: Option<Duration>,
 ) -> Result<bool> {
     let deadline = within.and_then(deadline_in);
@@ -49,7 +50,8 @@ pub(super) async fn wait_for(
             .ask_once(async |broker| poll(&connection, broker, job).await)
             .await
         {
-            Ok((state, newest)) => {
+            Ok((state, newest, found)) => {
+                *left = found.or(left.take());
                 *status = newest;
                 state
             }
@@ -75,22 +77,25 @@ pub(super) async fn wait_for(
     }
 }
 
-async fn poll(connection: &Connection, cluster: &mut Cluster, job: Job) -> Result<(State, BalanceStatus)> {
+async fn poll(
+    connection: &Connection,
+    cluster: &mut Cluster,
+    job: Job,
+) -> Result<(State, BalanceStatus, Option<LeftBehind>)> {
     let status = status_in(&cluster.call(&describe_request()).await?)?;
     let state = match (job, state_of(job, &status)) {
         (Job::Maintenance(id), State::Done) => readiness_to_stop(connection, cluster, id, &status).await?,
         // The result lists the partitions from this broker's metadata, which lags behind the controller's.
         (Job::Drain { broker, .. }, State::Done) if is_listed(cluster, broker).await? => State::Open(Vec::new()),
-        (Job::Drain { broker, .. }, State::Done)
-            if LeftBehind::ask(connection, cluster, broker).await?.is_unsettled =>
-        {
-            State::Open(vec![format!(
-                "waits for broker {broker} to give up the logs of its moved replicas"
-            )])
+        (Job::Drain { broker, remove, .. }, State::Done) => {
+            let left = LeftBehind::ask(connection, cluster, broker).await?;
+            let awaited = left.awaited(remove && status.broker(broker).is_some());
+            let state = awaited.map_or(State::Done, |cause| State::Open(vec![cause]));
+            return Ok((state, status, Some(left)));
         }
         (_, state) => state,
     };
-    Ok((state, status))
+    Ok((state, status, None))
 }
 
 async fn is_listed(cluster: &mut Cluster, broker: i32) -> Result<bool> {
