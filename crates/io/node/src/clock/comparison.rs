@@ -74,7 +74,7 @@ impl Comparison {
             .into_iter()
             .filter(|voter| voter.node_id != Some(node));
         let configured: BTreeSet<_> = configured
-            .map(|voter| PeerAddress::new(&voter.host, voter.port))
+            .map(|voter| PeerAddress::new(&voter.host, voter.port).of(voter.node_id))
             .collect();
         loop {
             let is_only_node = match &controller {
@@ -83,7 +83,10 @@ impl Comparison {
             };
             let (addresses, has_older_controller) = {
                 let mut peers = self.peers.lock();
-                let addresses = &configured | &peers.voters;
+                let unknown = configured
+                    .iter()
+                    .filter(|address| !peers.voters.iter().any(|voter| voter.is_at(address)));
+                let addresses: BTreeSet<_> = unknown.chain(&peers.voters).cloned().collect();
                 peers.without_clocks.retain(|address| addresses.contains(address));
                 (addresses, !peers.without_clocks.is_empty())
             };
