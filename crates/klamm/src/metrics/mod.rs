@@ -4,6 +4,7 @@
 mod bucket_table;
 #[cfg(test)]
 mod catalog;
+mod exporter_table;
 mod format;
 mod mirror_table;
 mod node_metrics;

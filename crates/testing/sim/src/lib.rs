@@ -44,6 +44,7 @@ mod panics;
 mod queues;
 mod reach;
 mod run;
+mod scenario;
 mod scope;
 mod steps;
 mod stream;

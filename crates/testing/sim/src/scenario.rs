@@ -1,0 +1,62 @@
+//! What a run consists of.
+
+use bugs::Bug;
+
+use crate::faults::FaultPlan;
+
+/// The clients of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Workload {
+    /// Producers, consumers and a consumer group.
+    Ordinary,
+    /// Transactional clients.
+    Transactions,
+    /// An administrator, with damaged files and lost metadata.
+    Keeping,
+    /// Producers and a share group.
+    Queues,
+    /// A streams group.
+    Streams,
+    /// Records, offsets and open transactions, while one node's wall clock is wrong.
+    Clocks,
+    /// Two clusters, of which one mirrors the other.
+    Mirror,
+    /// Tiered and copied topics, and restores from the bucket.
+    Bucket,
+    /// Brokers that come and go, and the moves of the balancer.
+    Balance,
+    /// Firewalls, long round trips and lost large packets, which last.
+    Reach,
+}
+
+/// The settings of a run.
+#[derive(Debug, Clone, Copy)]
+pub struct Scenario {
+    /// Source of all randomness.
+    pub seed: u64,
+    /// The number of nodes. Each is both broker and controller, but some workloads have only three controllers.
+    pub nodes: i32,
+    /// Partitions of the producers' topic.
+    pub partitions: i32,
+    /// The length of the phase in which faults are injected.
+    pub chaos_ms: u64,
+    /// The faults that may happen.
+    pub faults: FaultPlan,
+    /// Whether the topic has `flush.messages=1`. Only then may the power of all hosts fail at once.
+    pub synced: bool,
+    /// Whether other topics are created and deleted during the run.
+    pub churn: bool,
+    /// Whether the nodes start with Klamm's first release instead of the current one.
+    pub starts_old: bool,
+    /// The clients, and the guarantees that are checked for them.
+    pub workload: Workload,
+    /// The deliberate bug to enable, if any. Tests use it to prove that the checks find the bug.
+    pub bug: Option<Bug>,
+}
+
+impl Scenario {
+    /// Whether files may be damaged. Other rules then decide which faults the cluster must survive.
+    pub(crate) fn is_keeping(&self) -> bool {
+        self.workload == Workload::Keeping
+    }
+}
