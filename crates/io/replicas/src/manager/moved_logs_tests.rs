@@ -78,11 +78,15 @@ impl Remaining {
         logs.into_iter().map(|(_, log)| log.note.reason).collect()
     }
 
-    async fn skip_second_record(&self) {
+    fn damage_second_record(&self) {
         let path = Path::new("/one/a-0/00000000000000000000.log");
         let file = self.disk.open(path, OpenMode::READ_WRITE).unwrap();
         file.write_all_at(b"bad", self.disk.file_len(path).unwrap() / 3 + 65)
             .unwrap();
+    }
+
+    async fn skip_second_record(&self) {
+        self.damage_second_record();
         self.partition.suspect(&[Offset::ZERO].into());
         let request = SkipDamageRequest {
             topic: "a".to_owned(),
@@ -100,6 +104,14 @@ async fn a_lost_start_keeps_the_log_also_after_a_restart() {
     it.lone.replicas.write_checkpoints(0).unwrap();
     let reason = Remaining::on(it.disk.copy()).await.check().await;
     assert!(reason.ends_with("lack records at or after offset 0"), "{reason}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn batches_in_memory_do_not_vouch_for_a_damaged_file() {
+    let it = Remaining::with_three_records().await;
+    it.move_copy(0, 3);
+    it.damage_second_record();
+    assert_ne!(it.check().await, "");
 }
 
 #[tokio::test(start_paused = true)]

@@ -198,6 +198,11 @@ impl Partition {
     /// Answers the replica on broker `asker`, which repairs itself.
     pub(crate) async fn read_copy(&self, asker: BrokerId, request: &ReadCopy, pool: &BlockingPool) -> RecordsCopy {
         let (from, end) = (Offset(request.start_offset), Offset(request.end_offset));
+        if request.check_only && from >= Offset::ZERO {
+            // The asker deletes its own copy after the check, so batches in memory must not hide damage of the file.
+            let log = &mut self.lock().log;
+            log.release_tail_below(log.log_end_offset());
+        }
         let before = self.copy_offer(end);
         let read = self.read_unbounded(from, COPY_BYTES, pool).await;
         let read = read.map(|read| {
