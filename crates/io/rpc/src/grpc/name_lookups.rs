@@ -20,9 +20,11 @@ use tonic::codegen::{BoxFuture, Service};
 /// A lookup without an answer is repeated after this time, because the host may have got its name meanwhile. The
 /// earlier lookups continue, so a slow name server still works.
 const AGAIN: Duration = Duration::from_secs(1);
+/// A connection waits this long for a lookup, and then tries the host's last addresses.
+const LAST_KNOWN_AFTER: Duration = Duration::from_millis(500);
 /// Maximum number of running lookups of one host. It covers lookups that hang for half a minute.
 const THREADS_PER_HOST: usize = 32;
-/// Maximum number of hosts with running lookups. Peers can advertise any number of names.
+/// Maximum number of hosts with running lookups, and of those with known addresses. Peers can advertise any number of names.
 const HOSTS_MAX: usize = 1_024;
 
 type Answer = Result<Vec<IpAddr>, String>;
@@ -35,10 +37,11 @@ struct Running {
     answers: watch::Sender<Answer>,
 }
 
-/// The running lookups of a node. No answer is cached, because a host's address may change.
+/// The lookups of a node. Each connection asks again, because a host's address may change.
 #[derive(Debug, Clone)]
 pub(super) struct NameLookups {
     by_host: Arc<Mutex<HashMap<String, Running>>>,
+    last_known: Arc<Mutex<HashMap<String, Vec<IpAddr>>>>,
     ask: fn(&str) -> Answer,
 }
 
@@ -46,6 +49,7 @@ impl Default for NameLookups {
     fn default() -> Self {
         Self {
             by_host: Arc::default(),
+            last_known: Arc::default(),
             ask: ask_system,
         }
     }
@@ -68,6 +72,20 @@ impl NameLookups {
         }
         let addresses = answers.borrow().clone().map_err(io::Error::other)?;
         Ok(addresses.into_iter().map(|ip| SocketAddr::new(ip, port)).collect())
+    }
+
+    /// As `resolve`, so that nodes still connect while their name server is silent. The result may be outdated: a call
+    /// notices the wrong node (NAME-1), but a refused port proves nothing.
+    async fn resolve_or_last_known(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+        let mut lookup = std::pin::pin!(self.resolve(host, port));
+        if let Ok(answer) = timeout(LAST_KNOWN_AFTER, &mut lookup).await {
+            return answer;
+        }
+        let known = self.last_known.lock().get(host).cloned();
+        match known {
+            Some(addresses) => Ok(addresses.into_iter().map(|ip| SocketAddr::new(ip, port)).collect()),
+            None => lookup.await,
+        }
     }
 
     /// Starts a lookup, unless one has started recently. The receiver gets the host's next answer.
@@ -95,6 +113,13 @@ impl NameLookups {
     }
 
     fn finish(&self, host: &str, answer: Answer) {
+        if let Ok(addresses) = &answer {
+            let mut last_known = self.last_known.lock();
+            if last_known.len() >= HOSTS_MAX {
+                last_known.clear();
+            }
+            last_known.insert(host.to_owned(), addresses.clone());
+        }
         let mut by_host = self.by_host.lock();
         let Some(running) = by_host.get_mut(host) else { return };
         running.answers.send_modify(|last| *last = answer);
@@ -117,7 +142,7 @@ impl Service<Name> for NameLookups {
     fn call(&mut self, name: Name) -> Self::Future {
         let lookups = self.clone();
         // The connector replaces port 0 by the port of its address.
-        Box::pin(async move { Ok(lookups.resolve(name.as_str(), 0).await?.into_iter()) })
+        Box::pin(async move { Ok(lookups.resolve_or_last_known(name.as_str(), 0).await?.into_iter()) })
     }
 }
 
@@ -135,6 +160,7 @@ mod tests {
         static WAS_ASKED: AtomicBool = AtomicBool::new(false);
         NameLookups {
             by_host: Arc::default(),
+            last_known: Arc::default(),
             ask: |host| {
                 if host == "gone" || host == "late" && !WAS_ASKED.swap(true, Ordering::SeqCst) {
                     loop {
@@ -165,6 +191,17 @@ mod tests {
             tokio::task::spawn_blocking(|| ()).await.unwrap();
         });
         assert_eq!(lookups.by_host.lock().len(), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_connections_use_the_last_answer_while_the_name_server_is_silent() {
+        let mut lookups = lookups();
+        for ip in [[127, 0, 0, 2], [127, 0, 0, 3]].map(IpAddr::from) {
+            lookups.finish("gone", Ok(vec![ip]));
+            let found = timeout(AGAIN, lookups.call("gone".parse().unwrap())).await;
+            assert_eq!(found.unwrap().unwrap().next().unwrap().ip(), ip);
+        }
+        assert!(timeout(AGAIN, lookups.resolve("gone", 7)).await.is_err());
     }
 
     #[tokio::test]
