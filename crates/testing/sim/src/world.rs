@@ -87,6 +87,7 @@ impl World {
         let clients = Clients {
             network,
             nodes: scenario.nodes,
+            avoid_failed_broker: matches!(scenario.workload, Workload::Reach),
             history: history.clone(),
             ledger: Arc::default(),
             epochs: Arc::default(),

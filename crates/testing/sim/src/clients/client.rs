@@ -39,6 +39,7 @@ pub(crate) struct Client {
     leaders: BTreeMap<i32, Leader>,
     topic_id: Option<Uuid>,
     brokers: Vec<NodeId>,
+    failed_last: Option<NodeId>,
 }
 
 impl Client {
@@ -50,6 +51,7 @@ impl Client {
             connections: BTreeMap::new(),
             leaders: BTreeMap::new(),
             topic_id: None,
+            failed_last: None,
         }
     }
 
@@ -70,7 +72,10 @@ impl Client {
 
     /// A random broker from the metadata.
     pub(crate) fn any_broker(&mut self) -> NodeId {
-        let at = self.dice.random_range(0..self.brokers.len().max(1));
+        let mut at = self.dice.random_range(0..self.brokers.len().max(1));
+        if self.clients.avoid_failed_broker && self.brokers.get(at).is_some_and(|it| Some(*it) == self.failed_last) {
+            at = (at + 1) % self.brokers.len();
+        }
         self.brokers.get(at).copied().unwrap_or(1)
     }
 
@@ -85,6 +90,7 @@ impl Client {
             .network
             .connect_client(node, CONNECT)
             .await
+            .inspect_err(|_| self.failed_last = Some(node))
             .map_err(|_| Gone)?;
         let connection = Arc::new(Connection::new(link, wire, node, self.clients.history.clone()));
         self.connections.insert(node, Arc::clone(&connection));
@@ -93,6 +99,7 @@ impl Client {
 
     /// Closes a connection that failed.
     pub(crate) fn drop_connection(&mut self, node: NodeId) {
+        self.failed_last = Some(node);
         self.connections.remove(&node);
     }
 

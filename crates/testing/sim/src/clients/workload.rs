@@ -35,6 +35,8 @@ pub(crate) const CREATE_MS: i32 = 2_000;
 pub(crate) struct Clients {
     pub(crate) network: SimNetwork,
     pub(crate) nodes: NodeId,
+    /// Whether clients avoid the broker that has failed last, as real ones do. Runs that limit a stall need this.
+    pub(crate) avoid_failed_broker: bool,
     pub(crate) history: History,
     pub(crate) ledger: Arc<Mutex<Ledger>>,
     pub(crate) epochs: Arc<Mutex<Epochs>>,
