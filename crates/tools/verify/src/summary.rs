@@ -9,6 +9,9 @@ use serde::Serialize;
 use super::fault_summary::{FaultSummary, KindSummary, by_kind, fault, render_faults};
 use super::recorder::Recorded;
 
+const AFTER_TIMEOUTS: &str = "note: records timed out in the producers. librdkafka then resends others with a new producer \
+    epoch, which causes duplicates in any cluster, but no loss. If the machine is overloaded, lower --rate.";
+
 /// The name of the file in the folder of `--out`.
 pub(super) const SUMMARY_FILE: &str = "summary.json";
 
@@ -201,6 +204,10 @@ impl Summary {
             };
             lines.push(format!("{:<7} {word}: {}", property.id, property.promise));
             lines.extend(property.named.iter().map(|text| format!("          {text}")));
+        }
+        let is_broken = self.properties.iter().any(|it| it.id == "ACK-1" && it.violations > 0);
+        if is_broken && totals.errors.contains_key("MessageTimedOut") {
+            lines.push(AFTER_TIMEOUTS.to_owned());
         }
         lines.push(String::new());
         lines.push(self.verdict.clone());
