@@ -28,9 +28,9 @@ pub(crate) enum ApiFault {
     /// (Kafka: `closeConnection`).
     #[error("a produce request with acks=0 failed: {0}")]
     UnacknowledgedFailure(String),
-    /// A stranded leader has sent the client away, and its metadata would send the client back (STALL-1). Without this
-    /// connection, the client asks another broker.
-    #[error("this broker reaches neither its followers nor an active controller, so the client must ask another one")]
+    /// A stranded leader has sent the client away, and its metadata would send the client back (STALL-1). Or the broker
+    /// can get no producer id. Without this connection, the client asks another broker.
+    #[error("this broker reaches no active controller, so the client must ask another broker")]
     Stranded,
 }
 

@@ -21,6 +21,11 @@ fn reach_seeds() {
 }
 
 #[test]
+fn a_broker_that_can_get_no_producer_ids_sends_the_producer_to_another() {
+    assert_eq!(crate::run(Scenario::with_reach(976), 1).violation, None);
+}
+
+#[test]
 fn deliberate_bugs_of_reach_are_found() {
     for (bug, seed) in [
         (Bug::UnreachableControllerStays, 12),

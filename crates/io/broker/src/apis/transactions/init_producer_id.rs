@@ -10,7 +10,7 @@ use wire::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
 use super::producer_call::{ask_coordinator, code_of, new_producer_id};
 use crate::apis::access::RequestAccess;
-use crate::apis::exchange::{Handled, decode, respond, timeout};
+use crate::apis::exchange::{ApiFault, Handled, decode, respond, timeout};
 use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, clients understand PRODUCER_FENCED (KIP-588).
@@ -21,6 +21,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: InitProducerIdRequest = decode(&header, request.body)?;
     let outcome = init(&broker, access, &body).await;
+    // After a retriable error, a client may ask the same broker for as long as that is cut off.
+    let any_broker_can = body.transactional_id.is_none() && broker.shared.image.load().brokers().count() > 1;
+    if any_broker_can && outcome == Err(ErrorCode::CoordinatorLoadInProgress) && broker.shared.lease.is_over() {
+        return Err(ApiFault::Stranded);
+    }
     let producer = outcome.unwrap_or(ProducerIdAndEpoch::NONE);
     let response = InitProducerIdResponse::default()
         .with_error_code(code_of(&outcome, header.api_version >= FENCED_SINCE))
