@@ -42,8 +42,13 @@ impl Volumes {
             .0
             .iter()
             .find(|(volume, _)| volume.directories.contains(&directory));
+        // A large volume that is nearly full may still have far more room than a small one that isn't.
+        let dwarfs_another = |disk: &Disk| {
+            let mut others = self.0.iter().map(|(volume, _)| &volume.disk);
+            others.any(|other| !other.is_nearly_full() && disk.room() / 2 > other.room())
+        };
         Reverse(found.map_or(0, |(Volume { disk, .. }, unknown)| match arrival {
-            Arrival::Empty if !disk.is_nearly_full() => u64::MAX,
+            Arrival::Empty if !disk.is_nearly_full() || dwarfs_another(disk) => u64::MAX,
             Arrival::Empty | Arrival::Unknown => disk.room() / (unknown + 1),
             Arrival::Bytes(_) => disk.room(),
         }))
@@ -98,5 +103,6 @@ mod tests {
     fn new_partitions_avoid_only_a_nearly_full_disk() {
         assert_eq!(shares([(130, 130), (50, 50)], Arrival::Empty), [6, 6]);
         assert_eq!(shares([(130, 20), (50, 15)], Arrival::Empty), [0, 12]);
+        assert_eq!(shares([(2_000, 380), (50, 50)], Arrival::Empty), [6, 6]);
     }
 }
