@@ -32,7 +32,7 @@ impl FileShares {
 
     fn of(limit: usize) -> Self {
         let (logs, nodes, http) = (limit / 4, (limit / 32).clamp(16, 512), (limit / 128).clamp(4, 64));
-        let rest = (limit / 8).clamp(80, 1024);
+        let rest = (limit / 8).clamp(96, 1024);
         Self {
             logs,
             clients: limit.saturating_sub(logs + 3 * nodes + 2 * http + rest).max(16),
@@ -49,7 +49,7 @@ mod tests {
 
     #[test]
     fn the_shares_are_those_of_the_manual() {
-        for (limit, logs, clients) in [(256, 64, 56), (1024, 256, 528), (65_536, 16_384, 46_464)] {
+        for (limit, logs, clients) in [(256, 64, 40), (1024, 256, 528), (65_536, 16_384, 46_464)] {
             let shares = FileShares::of(limit);
             assert_eq!((shares.logs, shares.clients), (logs, clients));
         }

@@ -248,10 +248,12 @@ impl Node {
         let mut command = Command::new(&self.binary);
         if let Some(limit) = self.open_files {
             // The shell execs the binary, so the process id stays that of the node.
-            command = Command::new("sh");
+            command = Command::new("bash");
+            // The clients of other tests leave descriptors to a child, where they would count for the limit.
+            let close = "for fd in $(ls /proc/$$/fd); do [ $fd -le 2 ] || eval \"exec $fd>&-\"; done";
             command
                 .arg("-c")
-                .arg(format!("ulimit -n {limit} && exec \"$0\" \"$@\""))
+                .arg(format!("{close}; ulimit -n {limit} && exec \"$0\" \"$@\""))
                 .arg(&self.binary);
         }
         command.arg("server").arg(self.properties_path());
