@@ -70,7 +70,14 @@ fn a_survivor_without_a_stream_from_a_frozen_broker_frees_its_clients() {
 
     // The producer must forget the borrowed address.
     cluster.resume(3).unwrap();
-    cluster.wait_for_isr("t", 2, 30).unwrap();
+    // Only the leader is asked. A broker that has just woken still shows the ISR from before its freeze.
+    let in_sync = wait_until("broker 3 in the ISR", 30, || {
+        let (_, metrics) = cluster.node(2)?.http_get("metrics")?;
+        let name = "klamm_server_replica_manager_under_replicated_partitions ";
+        let count = metrics.lines().find_map(|line| line.strip_prefix(name));
+        Ok(matches!(count, Some("0" | "0.0")).then_some(()))
+    });
+    in_sync.unwrap();
     cluster.terminate(2).unwrap();
     pass_records("records through broker 3 again");
 }
