@@ -3,6 +3,7 @@
 //! Each kind of number has a type of its own, so passing an offset in place of an epoch doesn't compile. The inner
 //! values are public because the types enforce no invariants.
 
+mod check;
 mod checksum;
 mod clock;
 mod error_code;
@@ -11,6 +12,7 @@ mod offsets;
 mod topic;
 mod transaction;
 
+pub use check::{Answer, Check, Unchecked};
 pub use checksum::{crc32c, crc32c_append};
 pub use clock::{Clock, WallTime};
 pub use error_code::ErrorCode;
