@@ -28,6 +28,14 @@ pub fn blocking(subject: impl Display, text: impl Display, hint: impl Display) -
     new(MirrorSeverity::Blocking, [&subject, &text, &hint])
 }
 
+/// Something that couldn't be looked at (TRUE). It holds up what [`waiting`] holds up.
+pub fn unchecked(subject: impl Display, why: impl Display, hint: impl Display) -> MirrorFinding {
+    MirrorFinding {
+        is_unchecked: true,
+        ..waiting(subject, why, hint)
+    }
+}
+
 /// The highest severity of the findings.
 #[must_use]
 pub fn worst(findings: &[MirrorFinding]) -> MirrorSeverity {
@@ -55,5 +63,6 @@ fn new(severity: MirrorSeverity, texts: [&dyn Display; 3]) -> MirrorFinding {
         subject,
         text,
         hint,
+        is_unchecked: false,
     }
 }
