@@ -1,17 +1,13 @@
 //! Checks that the objects of the latest restore point exist with their sizes, and that the seal key opens it.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use admin::output::or_dash;
 use anyhow::{Result, bail, ensure};
-use bucket::catalogue::{self, NeededObject, PointName};
+use bucket::catalogue::{self, PointName};
 use bucket::{Bucket, load};
 use config::BucketConfig;
 use config::security::Secret;
-use futures::TryStreamExt as _;
 use metadata::MetadataImage;
 use serde::Serialize;
-use tier::points::generation_of;
 use tier::proto::{Point, Snapshot};
 use types::TopicIdPartition;
 
@@ -48,16 +44,23 @@ pub(super) async fn check_latest_point(
         (None, None) => return Ok("none: a running cluster makes points with klamm.bucket.copy=true".to_owned()),
     };
     let point: Point = load(bucket, &latest.name).await?;
-    let needed = catalogue::needed_objects(bucket, &point).await?;
-    let (count, time) = (needed.len(), time_text(latest.time));
+    let found = catalogue::check_point(bucket, &point).await;
+    found.failure.map_or(Ok(()), Err)?;
+    let (count, time) = (found.needed.len(), time_text(latest.time));
     let image = image_of(bucket, config, &point).await;
-    for (object, problem) in problems(bucket, needed).await? {
+    for (object, error) in found.lost {
         lost.push(LostObject {
-            name: object.name,
-            problem,
-            partition: object.partition.and_then(|id| partition_name(image.as_ref().ok()?, id)),
+            name: object.name().to_owned(),
+            problem: match error {
+                bucket::BucketError::Damaged { reason, .. } => reason,
+                _ => "missing".to_owned(),
+            },
+            partition: object
+                .partition()
+                .and_then(|id| partition_name(image.as_ref().ok()?, id)),
         });
     }
+    lost.sort_by(|a, b| a.name.cmp(&b.name));
     ensure!(
         lost.is_empty(),
         "the point of {time} lacks {} of its {count} objects: put them back from the bucket's versions, or restore another time",
@@ -91,26 +94,4 @@ async fn image_of(bucket: &dyn Bucket, config: &BucketConfig, point: &Point) -> 
 
 fn partition_name(image: &MetadataImage, id: TopicIdPartition) -> Option<String> {
     Some(format!("{}-{}", image.topic_by_id(id.topic_id)?.name, id.partition))
-}
-
-/// Compares the needed objects with the listings of their generations.
-async fn problems(bucket: &dyn Bucket, needed: Vec<NeededObject>) -> Result<Vec<(NeededObject, String)>> {
-    let generations: BTreeSet<_> = needed
-        .iter()
-        .map(|object| generation_of(&object.name).to_owned())
-        .collect();
-    let mut unseen: BTreeMap<_, _> = needed.into_iter().map(|object| (object.name.clone(), object)).collect();
-    let mut problems = Vec::new();
-    for generation in generations {
-        let mut listing = bucket.list(&generation);
-        while let Some(listed) = listing.try_next().await? {
-            if let Some(object) = unseen.remove(&listed.name)
-                && let Some(size) = object.size.filter(|size| *size != listed.size)
-            {
-                problems.push((object, format!("{} bytes instead of {size}", listed.size)));
-            }
-        }
-    }
-    problems.extend(unseen.into_values().map(|object| (object, "missing".to_owned())));
-    Ok(problems)
 }

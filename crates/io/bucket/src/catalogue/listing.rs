@@ -1,11 +1,9 @@
-//! Lists generations, their points, and the objects that a point needs.
+//! Lists generations and their points.
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::TryStreamExt;
 use tier::points::{POINTS, PointName};
-use tier::proto::{Manifest, Point, Snapshot};
-use types::TopicIdPartition;
 
-use crate::{Bucket, BucketError, load};
+use crate::{Bucket, BucketError};
 
 /// Small objects are read this many at a time.
 pub(super) const CONCURRENT_READS: usize = 16;
@@ -17,17 +15,6 @@ pub struct Generation {
     pub name: String,
     /// Oldest first. A cluster without `klamm.bucket.copy` has none.
     pub points: Vec<PointName>,
-}
-
-/// An object that a restore to a point reads.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NeededObject {
-    /// The object's full name.
-    pub name: String,
-    /// The size that a piece or a journal must have.
-    pub size: Option<u64>,
-    /// The partition of a manifest or a piece.
-    pub partition: Option<TopicIdPartition>,
 }
 
 /// All generations, ordered by the time of their latest point.
@@ -55,43 +42,4 @@ pub async fn points(bucket: &dyn Bucket, generation: &str) -> Result<Vec<PointNa
     }
     points.sort_unstable();
     Ok(points)
-}
-
-/// The snapshot, journals, manifests and pieces of a point. A missing snapshot or manifest is in the list, too, but not
-/// the objects that it names.
-///
-/// # Errors
-/// The bucket fails, or the snapshot or a manifest is damaged.
-pub async fn needed_objects(bucket: &dyn Bucket, point: &Point) -> Result<Vec<NeededObject>, BucketError> {
-    let mut needed = Vec::new();
-    let mut add = |name, size, partition| needed.push(NeededObject { name, size, partition });
-    add(point.snapshot.clone(), None, None);
-    for journal in &point.journals {
-        let size = journal.size_bytes.saturating_add(journal.trailer_bytes);
-        add(journal.name.clone(), Some(size), None);
-    }
-    let mut used = empty_if_missing(load::<Snapshot>(bucket, &point.snapshot).await)?.manifests;
-    used.retain(|marked| point.partition(marked.id()).is_some_and(|entry| entry.has_manifest));
-    let mut manifests = stream::iter(used)
-        .map(|marked| async move { (load::<Manifest>(bucket, &marked.name).await, marked) })
-        .buffered(CONCURRENT_READS);
-    while let Some((manifest, marked)) = manifests.next().await {
-        let partition = Some(marked.id());
-        add(marked.name, None, partition);
-        for piece in empty_if_missing(manifest)?.pieces {
-            add(
-                piece.name,
-                Some(piece.size_bytes.saturating_add(piece.trailer_bytes)),
-                partition,
-            );
-        }
-    }
-    Ok(needed)
-}
-
-fn empty_if_missing<M: Default>(loaded: Result<M, BucketError>) -> Result<M, BucketError> {
-    match loaded {
-        Err(BucketError::Missing(_)) => Ok(M::default()),
-        other => other,
-    }
 }

@@ -4,12 +4,14 @@
 mod adoption;
 mod journals;
 mod listing;
+mod point_check;
 mod seal;
 #[cfg(test)]
 mod tests;
 
 pub use self::adoption::{ADOPTION_QUIET, AdoptionError, adopt};
 pub use self::journals::{JournalBatches, load_journal_block, plan_journals};
-pub use self::listing::{Generation, NeededObject, generations, needed_objects, points};
+pub use self::listing::{Generation, generations, points};
+pub use self::point_check::{NeededObject, PointCheck, check_point};
 pub use self::seal::{SealError, encode_snapshot, open_snapshot};
 pub use tier::points::PointName;

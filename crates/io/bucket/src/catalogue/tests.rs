@@ -139,6 +139,7 @@ async fn a_point_needs_only_the_manifests_that_it_uses() {
     }
     let pieces = vec![Piece {
         name: "piece".into(),
+        end_offset: 1,
         ..Piece::default()
     }];
     bucket
@@ -152,9 +153,9 @@ async fn a_point_needs_only_the_manifests_that_it_uses() {
         .await
         .unwrap();
     bucket.put("s", tier::encode(&snapshot)).await.unwrap();
-    let needed = needed_objects(&*bucket, &point).await.unwrap();
+    let needed = check_point(&*bucket, &point).await.needed;
     assert_eq!(
-        Vec::from_iter(needed.iter().map(|object| &object.name)),
+        Vec::from_iter(needed.iter().map(NeededObject::name)),
         ["s", "used", "piece", "missing"]
     );
 }
