@@ -7,9 +7,8 @@
 //!   for a client that doesn't read its responses.
 //! - CONN-4: while a request waits for the node's memory budget, the connection still writes responses. Otherwise it
 //!   could deadlock, because the budget is freed only when earlier requests finish.
-//! - CONN-5: Metadata is handled after all earlier requests were answered. An earlier Produce request may wait until a
-//!   dead follower leaves the ISR. A Metadata response computed before that wait would list outdated leaders by the
-//!   time it is sent.
+//! - CONN-5: no response shows an older state than the one before it. So a request is handled after all earlier ones were
+//!   answered, as in Kafka. Only those of [`STARTED_EARLY`] don't wait.
 //! - CONN-6: after a client exceeded its quota, nothing is read from its connection until the throttle time is over.
 //! - CONN-7: nothing is read while a batch waits for its check, or a transaction's first batch for its coordinator.
 //!   Otherwise later batches would be appended before it (KAFKA-14920).
@@ -43,6 +42,13 @@ use crate::metrics::{ApiLabels, BrokerMetrics};
 
 /// Maximum requests in progress. Java's producer sends up to five at a time.
 const IN_FLIGHT_MAX: usize = 8;
+/// The requests that start while earlier ones wait. Their responses only say whether they have succeeded.
+const STARTED_EARLY: [ApiKey; 4] = [
+    ApiKey::Produce,
+    ApiKey::OffsetCommit,
+    ApiKey::ShareAcknowledge,
+    ApiKey::Heartbeat,
+];
 /// The time that a client gets to read its last responses and close its side.
 const LINGER: Duration = Duration::from_secs(1);
 
@@ -70,9 +76,7 @@ pub(super) struct Connection {
 
 /// A request that was read from the connection, but whose handler can't start yet.
 enum WaitingRequest {
-    /// A Fetch request waits for an earlier Fetch on this connection (CONN-3).
-    BehindFetch(Bytes),
-    /// Metadata and SaslHandshake wait for all earlier requests (CONN-5, CONN-8).
+    /// The request waits for all earlier requests (CONN-3, CONN-5, CONN-8).
     BehindAll(Bytes),
     /// The request waits for the node's memory budget.
     ForRoom(Bytes, BoxFuture<'static, Option<OwnedSemaphorePermit>>),
@@ -160,13 +164,8 @@ impl Connection {
                         return end;
                     }
                     last_active = Instant::now();
-                    let its_turn = |held: &mut WaitingRequest| match held {
-                        WaitingRequest::BehindFetch(_) => !in_flight.has_fetch(),
-                        WaitingRequest::BehindAll(_) => in_flight.is_empty(),
-                        WaitingRequest::ForRoom(..) => false,
-                    };
-                    match held.take_if(its_turn) {
-                        Some(WaitingRequest::BehindFetch(frame) | WaitingRequest::BehindAll(frame)) => self.admit(frame, &in_flight),
+                    match held.take_if(|held| matches!(held, WaitingRequest::BehindAll(_)) && in_flight.is_empty()) {
+                        Some(WaitingRequest::BehindAll(frame)) => self.admit(frame, &in_flight),
                         _ => continue,
                     }
                 }
@@ -240,10 +239,7 @@ impl Connection {
         frame: Bytes,
         in_flight: &InFlight,
     ) -> Result<(Bytes, Option<OwnedSemaphorePermit>), WaitingRequest> {
-        if is_fetch(&frame) && in_flight.has_fetch() {
-            return Err(WaitingRequest::BehindFetch(frame));
-        }
-        if (is(ApiKey::Metadata, &frame) || is(ApiKey::SaslHandshake, &frame)) && !in_flight.is_empty() {
+        if !in_flight.is_empty() && !STARTED_EARLY.iter().any(|api| is(*api, &frame)) {
             return Err(WaitingRequest::BehindAll(frame));
         }
         let length = frame.len();
@@ -264,7 +260,7 @@ impl Connection {
         in_flight: &mut InFlight,
     ) -> Result<(), End> {
         let started = Instant::now();
-        let (bytes, is_fetch) = (frame.len(), is_fetch(&frame));
+        let bytes = frame.len();
         let header = decode_header(&mut frame).map_err(|error| End::Fault(error.into()))?;
         self.remember(&header, &frame);
         let api = api_name(header.api_key);
@@ -275,12 +271,7 @@ impl Connection {
             client: Arc::clone(&self.client),
         };
         let work = self.dispatcher.dispatch(request);
-        let started = Started {
-            api,
-            started,
-            bytes,
-            is_fetch,
-        };
+        let started = Started { api, started, bytes };
         in_flight.start(started, work, room).await;
         Ok(())
     }
@@ -366,13 +357,8 @@ pub(super) async fn stopped(shutdown: &mut watch::Receiver<bool>) {
 async fn room(held: &mut Option<WaitingRequest>) -> Option<OwnedSemaphorePermit> {
     match held {
         Some(WaitingRequest::ForRoom(_, room)) => room.await,
-        Some(WaitingRequest::BehindFetch(_) | WaitingRequest::BehindAll(_)) | None => std::future::pending().await,
+        Some(WaitingRequest::BehindAll(_)) | None => std::future::pending().await,
     }
-}
-
-/// Whether the response to a request may carry records.
-fn is_fetch(frame: &[u8]) -> bool {
-    is(ApiKey::Fetch, frame) || is(ApiKey::ShareFetch, frame)
 }
 
 /// Whether a request is for this API. Its first two bytes are the API key.

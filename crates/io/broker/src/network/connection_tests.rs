@@ -217,6 +217,27 @@ async fn metadata_is_looked_up_when_everything_before_it_is_answered() {
 }
 
 #[tokio::test]
+async fn no_state_is_looked_up_while_an_earlier_request_waits() {
+    for (waiting, behind) in [
+        (ApiKey::Fetch, ApiKey::ListOffsets),
+        (ApiKey::Fetch, ApiKey::OffsetForLeaderEpoch),
+        (ApiKey::Produce, ApiKey::ListOffsets),
+        (ApiKey::Produce, ApiKey::Fetch),
+        (ApiKey::OffsetCommit, ApiKey::OffsetFetch),
+        (ApiKey::CreateTopics, ApiKey::DescribeConfigs),
+    ] {
+        let mut session = Session::new();
+        session.send(waiting, 1).await;
+        session.script.until_polled(&[1]).await;
+        session.send(behind, 2).await;
+        session.settle().await;
+        assert_eq!(session.script.polled(), [1], "{behind:?}");
+        session.script.answer(1, Scripted::frame(1));
+        session.script.until_polled(&[1, 2]).await;
+    }
+}
+
+#[tokio::test]
 async fn a_request_waits_for_the_nodes_budget() {
     let mut session = Session::new();
     let all = session.budget.try_take(usize::MAX).unwrap();

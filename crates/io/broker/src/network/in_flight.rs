@@ -18,8 +18,6 @@ pub(super) struct Started {
     pub(super) started: Instant,
     /// The request's size.
     pub(super) bytes: usize,
-    /// Whether it is a Fetch or a ShareFetch, whose response may be large.
-    pub(super) is_fetch: bool,
 }
 
 /// A finished request, whose response is to be written.
@@ -54,7 +52,6 @@ impl Progress {
 pub(super) struct InFlight {
     queue: VecDeque<(Started, Progress)>,
     bytes: usize,
-    fetches: usize,
 }
 
 impl InFlight {
@@ -67,7 +64,6 @@ impl InFlight {
         })
         .await;
         self.bytes += started.bytes;
-        self.fetches += usize::from(started.is_fetch);
         self.queue.push_back((started, progress));
     }
 
@@ -84,7 +80,6 @@ impl InFlight {
                 return Poll::Pending;
             };
             self.bytes -= started.bytes;
-            self.fetches -= usize::from(started.is_fetch);
             Poll::Ready(Done { started, handled })
         })
         .await
@@ -101,10 +96,5 @@ impl InFlight {
     /// The size of all requests in progress.
     pub(super) fn bytes(&self) -> usize {
         self.bytes
-    }
-
-    /// Whether a Fetch is in progress.
-    pub(super) fn has_fetch(&self) -> bool {
-        self.fetches > 0
     }
 }
