@@ -3,6 +3,9 @@
 //!
 //! A task is free when no other member of the same process holds it in any role (STR-3). To become active, it must also
 //! have been revoked by its active owner (STR-1).
+//!
+//! A member's own task changes its role in one step, because the client would otherwise close the task's stores. A standby
+//! stays until the active task is free. An active task becomes a standby in the step that revokes it.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +32,7 @@ pub(crate) fn next_tasks(
     let current = &member.current;
     let revoking_epoch = match current.state {
         MemberState::Stable | MemberState::Unreleased => current.epoch,
-        MemberState::Unrevoked if may_run(owned, &current.pending_revocation) => return Ok(None),
+        MemberState::Unrevoked if may_run(owned, &current.pending_revocation, &current.assigned) => return Ok(None),
         MemberState::Unrevoked => current.epoch.saturating_add(1).min(target_epoch),
         MemberState::Unknown if owned.is_some_and(Tasks::is_empty) => target_epoch,
         MemberState::Unknown => {
@@ -39,8 +42,9 @@ pub(crate) fn next_tasks(
     };
     let no_tasks = Tasks::new();
     let target = group.targets.get(member_id).unwrap_or(&no_tasks);
+    let stays = |task: &Task| target.contains(task) || target.contains(&task.in_role(Role::Active));
     let (kept, revoked): (HeldTasks, HeldTasks) =
-        (current.assigned.clone().into_iter()).partition(|(task, _)| target.contains(task));
+        (current.assigned.clone().into_iter()).partition(|(task, _)| stays(task));
     let mut next = CurrentTasks {
         epoch: target_epoch,
         previous_epoch: current.epoch,
@@ -48,7 +52,10 @@ pub(crate) fn next_tasks(
         assigned: kept,
         pending_revocation: HeldTasks::new(),
     };
-    if !revoked.is_empty() && may_run(owned, &revoked) {
+    let demoted = revoked.keys().map(|task| task.in_role(Role::Standby));
+    next.assigned
+        .extend(demoted.filter(|task| target.contains(task)).map(|task| (task, 0)));
+    if !revoked.is_empty() && may_run(owned, &revoked, &next.assigned) {
         next.epoch = revoking_epoch;
         next.state = MemberState::Unrevoked;
         next.pending_revocation = revoked;
@@ -60,15 +67,20 @@ pub(crate) fn next_tasks(
         }
         for task in wanted.into_iter().filter(|task| !unreleased.contains(task)) {
             let since = if task.role == Role::Active { target_epoch } else { 0 };
+            for role in Role::ALL {
+                next.assigned.remove(&task.in_role(role));
+            }
             next.assigned.insert(task.clone(), since);
         }
     }
     Ok((next != *current).then_some(next))
 }
 
-/// Whether the member may still be running any of `tasks`. It may, unless it reports otherwise.
-fn may_run(owned: Option<&Tasks>, tasks: &HeldTasks) -> bool {
-    owned.is_none_or(|owned| tasks.keys().any(|task| owned.contains(task)))
+/// Whether the member may still be running any of the `revoked` tasks. It may, unless it reports otherwise. A member that
+/// has missed a change of the role reports the earlier one.
+fn may_run(owned: Option<&Tasks>, revoked: &HeldTasks, assigned: &HeldTasks) -> bool {
+    let mut in_any_role = revoked.keys().flat_map(|task| Role::ALL.map(|role| task.in_role(role)));
+    owned.is_none_or(|owned| in_any_role.any(|task| owned.contains(&task) && !assigned.contains_key(&task)))
 }
 
 /// The tasks among `wanted` that another member must revoke first.

@@ -207,7 +207,16 @@ impl StreamsGroup {
             return Some(("STR-2", "a task of a ready group is no member's active target"));
         }
         let by_process = members().flat_map(|member| {
-            let held = member.current.held();
+            // An active task that is being revoked may already be assigned as a standby.
+            let CurrentTasks {
+                assigned,
+                pending_revocation,
+                ..
+            } = &member.current;
+            let revoked = pending_revocation.keys();
+            let held = assigned
+                .keys()
+                .chain(revoked.filter(|task| !assigned.contains_key(&task.in_role(Role::Standby))));
             held.map(|task| (&member.metadata.process_id, &task.id))
         });
         if !all_differ(by_process) {

@@ -40,6 +40,13 @@ pub struct Task {
 }
 
 impl Task {
+    pub(crate) fn in_role(&self, role: Role) -> Self {
+        Self {
+            role,
+            id: self.id.clone(),
+        }
+    }
+
     /// The tasks of one subtopology with these partitions.
     pub fn list<Partitions: IntoIterator<Item = i32>>(
         role: Role,

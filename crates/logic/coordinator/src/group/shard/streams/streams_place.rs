@@ -8,7 +8,9 @@ use types::ErrorCode;
 use super::StreamsGroupHeartbeatRequest;
 use super::streams_draft::Draft;
 use crate::group::consumer::AWAY;
-use crate::group::streams::{CurrentTasks, Refusal, StreamsGroup, StreamsMember, StreamsMemberMetadata, Tasks};
+use crate::group::streams::{
+    CurrentTasks, Refusal, Role, StreamsGroup, StreamsMember, StreamsMemberMetadata, Task, Tasks,
+};
 
 /// What placing a member has changed.
 pub(super) struct Placed {
@@ -129,7 +131,9 @@ fn make_place(
 /// may have been lost.
 fn check_epoch(member: &StreamsMember, received: i32, owned: Option<&Tasks>) -> Result<(), Refusal> {
     let current = &member.current;
-    let is_assigned = |owned: &Tasks| owned.iter().all(|task| current.assigned.contains_key(task));
+    // The lost response may have made a standby active.
+    let has = |task: &Task| current.assigned.contains_key(task);
+    let is_assigned = |owned: &Tasks| owned.iter().all(|task| has(task) || has(&task.in_role(Role::Active)));
     let known = current.epoch;
     if received == known || (received < known && received == current.previous_epoch && owned.is_some_and(is_assigned)) {
         return Ok(());

@@ -76,6 +76,21 @@ fn a_task_becomes_active_only_after_the_standby_in_its_process_is_revoked() {
     assert_eq!((b.tasks, sibling.tasks), (tasks(&[1], &[]), tasks(&[0], &[])));
 }
 
+#[test]
+fn a_members_own_task_changes_its_role_in_one_heartbeat() {
+    let mut shell = with_tasks(2);
+    let [mut a, mut b] = [("a", "p"), ("b", "q")].map(|(id, process)| Thread::new(id, process).with_standbys(1));
+    a.beat(&mut shell);
+    b.beat(&mut shell);
+    a.beat(&mut shell);
+    b.beat(&mut shell);
+    assert_eq!((&a.tasks, &b.tasks), (&tasks(&[0], &[1]), &tasks(&[], &[0])));
+    settle(&mut shell, &mut [&mut a, &mut b]);
+    a.leave(&mut shell, -1);
+    b.beat(&mut shell);
+    assert_eq!(b.tasks, tasks(&[0, 1], &[]));
+}
+
 #[cfg(feature = "bugs")]
 #[test]
 #[should_panic(expected = "STR-1")]

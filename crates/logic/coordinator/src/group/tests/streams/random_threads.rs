@@ -151,7 +151,9 @@ impl World {
         for thread in self.threads() {
             if let Some(member) = group.members.get(&thread.joining.member_id) {
                 let held: Tasks = member.current.held().cloned().collect();
-                assert!(thread.tasks.is_subset(&held), "{thread:?} runs more than {member:?}");
+                // A standby runs on until the thread learns of its promotion.
+                let is_held = |task| held.contains(task) || held.contains(&Task::in_role(task, Role::Active));
+                assert!(thread.tasks.iter().all(is_held), "{thread:?} runs more than {member:?}");
             }
         }
     }
