@@ -131,7 +131,7 @@ impl GroupShard {
                 == Some(configured.version);
         let own = (member_id, &current.assigned);
         let stale = stale_topology(&member.metadata, &topology);
-        let statuses = [stale, configured.obstacle.clone(), delay];
+        let statuses = [stale, delay, configured.obstacle.clone()];
         Ok(Beat {
             endpoints: (!are_endpoints_current).then(|| endpoints(&draft.group, own, &configured)),
             records: draft.records,

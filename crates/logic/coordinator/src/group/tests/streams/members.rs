@@ -186,6 +186,17 @@ fn a_static_member_comes_back_to_its_tasks_without_a_rebalance() {
 }
 
 #[test]
+fn a_delay_is_listed_before_missing_topics_as_in_kafka() {
+    let mut shell = with_tasks(1);
+    shell.cluster.delete("log");
+    let mut a = Thread::new("a", "p").with(|request| request.settings.initial_rebalance_delay_ms = 3_000);
+    assert_eq!(
+        codes(&a.beat(&mut shell)),
+        [StatusCode::AssignmentDelayed, StatusCode::MissingInternalTopics]
+    );
+}
+
+#[test]
 fn assignments_wait_for_the_initial_delay_and_for_the_interval() {
     let [mut a, mut b, mut c] = ["a", "b", "c"].map(|id| {
         Thread::new(id, id).with(|request| {
