@@ -34,8 +34,8 @@ pub struct AcquireRequest<'a> {
     pub batch_size: i64,
     /// The limit for the batches that have the acquired records.
     pub max_bytes: usize,
-    /// Whether the first batch may exceed `max_bytes`.
-    pub min_one_batch: bool,
+    /// Whether the response has no record yet. Only then may a batch exceed `max_bytes`, or a record get its last delivery.
+    pub is_first: bool,
 }
 
 /// A batch of the log. A control batch counts like any other: clients acknowledge its offset as a gap.
@@ -136,6 +136,12 @@ impl SharePartition {
         plan.acquired
     }
 
+    /// Whether this is a record's last delivery. The response then takes no record of another partition.
+    #[must_use]
+    pub fn is_last_delivery(&self, acquired: &AcquiredRange) -> bool {
+        self.rules.delivers_alone_after(acquired.delivery_count - 1)
+    }
+
     /// New records are acquired only below this offset (SHR-6). Finished records make room before their write is
     /// committed, so that members needn't wait for it. That lead is at most one window, because the next leader would
     /// deliver all these records again.
@@ -212,7 +218,7 @@ impl Plan {
         }
         let mut offers = share.offers(offsets).peekable();
         if offers.peek().is_some() {
-            let must_take = request.min_one_batch && self.bytes == 0;
+            let must_take = request.is_first && self.bytes == 0;
             self.bytes = self.bytes.saturating_add(size_bytes);
             if self.bytes > request.max_bytes && !must_take {
                 return ControlFlow::Break(());
@@ -223,7 +229,7 @@ impl Plan {
 
     fn take(&mut self, share: &SharePartition, request: &AcquireRequest<'_>, offer: &Offer) -> ControlFlow<()> {
         let has_same_companions = self.companions == offer.companions;
-        let mut most = self.most_beside_poison(share, offer);
+        let mut most = self.most_beside_poison(share, request, offer);
         if request.mode == AcquireMode::RecordLimit {
             let room_end = share.room_end().max(share.window.end());
             most = most
@@ -260,7 +266,7 @@ impl Plan {
     }
 
     /// How many records of the offer may join this delivery, as far as poison is concerned.
-    fn most_beside_poison(&mut self, share: &SharePartition, offer: &Offer) -> i64 {
+    fn most_beside_poison(&mut self, share: &SharePartition, request: &AcquireRequest<'_>, offer: &Offer) -> i64 {
         if self.companions != offer.companions {
             let has_suspect = share.has_suspect(&offer.companions);
             if self.is_isolated || (has_suspect && self.records > 0) {
@@ -269,7 +275,7 @@ impl Plan {
             (self.companions, self.is_isolated) = (offer.companions.clone(), has_suspect);
         }
         if share.rules.delivers_alone_after(offer.deliveries) {
-            self.cut_to = Some(1);
+            self.cut_to = Some(request.is_first.into());
         } else if let Ok(halvings @ 1..) = u32::try_from(offer.deliveries - share.rules.suspect_after() + 1) {
             let part = length(&offer.companions).checked_shr(halvings).unwrap_or(0);
             self.cut_to.get_or_insert(part.max(1));

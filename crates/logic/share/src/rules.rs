@@ -35,6 +35,6 @@ impl ShareRules {
 
     /// Whether a record with this number of deliveries is delivered alone, because it is the last time.
     pub(crate) fn delivers_alone_after(&self, deliveries: i16) -> bool {
-        self.delivery_limit > 2 && deliveries >= self.delivery_limit - 1
+        deliveries > 0 && deliveries >= self.delivery_limit - 1
     }
 }

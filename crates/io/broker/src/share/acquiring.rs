@@ -32,6 +32,8 @@ pub(super) enum Supply<T> {
 pub(super) struct Delivery {
     pub(super) acquired: Vec<AcquiredRange>,
     pub(super) batches: Vec<Bytes>,
+    /// Whether the record must be alone in the response.
+    pub(super) is_last: bool,
 }
 
 /// When to stop reading.
@@ -69,7 +71,12 @@ impl LedPartition {
             let delivered = acquired.last().map_or(from, |last| last.offsets.end);
             read_ahead.trim(share.start_offset(), delivered);
             let has_only_archived = acquired.is_empty() && share.wanted(1).is_some_and(|next| next.start > from);
-            (!has_only_archived).then_some(Delivery { acquired, batches })
+            let is_last = acquired.iter().any(|range| share.is_last_delivery(range));
+            (!has_only_archived).then_some(Delivery {
+                acquired,
+                batches,
+                is_last,
+            })
         };
         self.with_batches(replica, goal, acquire).await
     }

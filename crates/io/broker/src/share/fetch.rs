@@ -152,7 +152,7 @@ impl<A: Fn(TopicIdPartition) -> Result<(), ErrorCode>> Fetch<'_, A> {
                 return round;
             }
         }
-        let mut round = Round::default();
+        let (mut round, mut is_full) = (Round::default(), false);
         for target in targets {
             let request = AcquireRequest {
                 member: &self.session.member,
@@ -160,17 +160,18 @@ impl<A: Fn(TopicIdPartition) -> Result<(), ErrorCode>> Fetch<'_, A> {
                 max_records: self.limits.max_records - round.records,
                 batch_size: self.limits.batch_size,
                 max_bytes: self.limits.max_bytes.saturating_sub(round.bytes),
-                min_one_batch: round.bytes == 0,
+                is_first: round.bytes == 0,
             };
             // Also a partition that gets no turn is loaded, so that `latest` is resolved when its member arrives.
             let supply = match self.find(target) {
-                Ok(_) if request.max_records <= 0 || request.max_bytes == 0 => continue,
+                Ok(_) if is_full || request.max_records <= 0 || request.max_bytes == 0 => continue,
                 Ok((led, replica)) => led.acquire(&replica, &request).await,
                 Err(error) => Err(error),
             };
             let Some(delivery) = round.note(target.id, supply).filter(|got| !got.acquired.is_empty()) else {
                 continue;
             };
+            is_full = delivery.is_last;
             let answer = PartitionRecords {
                 id: target.id,
                 error: ErrorCode::None,

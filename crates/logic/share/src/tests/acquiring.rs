@@ -29,9 +29,9 @@ fn ranges_are_cut_between_batches_at_about_the_batch_size() {
 #[test]
 fn only_the_first_batch_may_exceed_the_byte_limit() {
     let (mut queue, member) = (Queue::new(RULES, 5, 10), "a".into());
-    let limited = |max_bytes, min_one_batch| AcquireRequest {
+    let limited = |max_bytes, is_first| AcquireRequest {
         max_bytes,
-        min_one_batch,
+        is_first,
         ..request(&member, AcquireMode::BatchOptimized, 500)
     };
     assert_eq!(queue.acquire(&limited(1, false)), []);
@@ -93,6 +93,33 @@ fn poison_is_delivered_with_ever_fewer_neighbours_and_at_last_alone() {
     assert_eq!(sizes, [64, 64, 64, 64, 32, 16, 1]);
     assert_eq!(queue.start(), 1);
     assert_eq!(queue.poll("a", 500), [(1..2, 7)]);
+}
+
+#[test]
+fn a_last_delivery_joins_no_record_of_any_partition_whatever_the_limit() {
+    for delivery_limit in [2, 3] {
+        let (mut queue, member) = (
+            Queue::new(
+                ShareRules {
+                    delivery_limit,
+                    ..RULES
+                },
+                2,
+                10,
+            ),
+            "a".into(),
+        );
+        for _ in 1..delivery_limit {
+            queue.poll("a", 10);
+            queue.ack("a", 0..10, Release);
+        }
+        let behind_others = AcquireRequest {
+            is_first: false,
+            ..request(&member, AcquireMode::BatchOptimized, 500)
+        };
+        assert_eq!(queue.acquire(&behind_others), []);
+        assert_eq!(queue.poll("a", 500), [(0..1, delivery_limit)]);
+    }
 }
 
 #[test]

@@ -40,7 +40,7 @@ pub(super) fn request(member: &Arc<str>, mode: AcquireMode, max_records: i64) ->
         max_records,
         batch_size: 500,
         max_bytes: usize::MAX,
-        min_one_batch: true,
+        is_first: true,
     }
 }
 
