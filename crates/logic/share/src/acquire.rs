@@ -38,7 +38,7 @@ pub struct AcquireRequest<'a> {
     pub is_first: bool,
 }
 
-/// A batch of the log. A control batch counts like any other: clients acknowledge its offset as a gap.
+/// A batch of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogBatch {
     /// The offsets that the batch spans.
@@ -47,6 +47,9 @@ pub struct LogBatch {
     pub size_bytes: usize,
     /// Whether the group reads only committed records, and the batch belongs to an aborted transaction.
     pub is_aborted: bool,
+    /// Whether it is a transaction marker. Clients acknowledge its offset as a gap, but librdkafka only if records come
+    /// with it. So a marker is delivered only behind a record, and only once.
+    pub is_control: bool,
 }
 
 /// Records that a member has acquired.
@@ -109,7 +112,8 @@ impl SharePartition {
             let gap = next..offsets.start;
             next = offsets.end;
             plan.skip(self, gap)?;
-            if batch.is_aborted {
+            let has_returned = || self.window.touching(&offsets).any(|range| range.deliveries > 0);
+            if batch.is_aborted || (batch.is_control && (plan.records == 0 || has_returned())) {
                 plan.skip(self, offsets)
             } else {
                 plan.take_batch(self, request, offsets, batch.size_bytes)

@@ -86,6 +86,7 @@ impl ReadAhead {
                     offsets: header.base_offset..header.next_offset(),
                     size_bytes: header.size_bytes(),
                     is_aborted: is_aborted(&header, read),
+                    is_control: header.is_control(),
                 };
                 self.offsets.end = batch.offsets.end;
                 self.batches.push_back(Cached {

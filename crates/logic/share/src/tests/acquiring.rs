@@ -150,6 +150,19 @@ fn gaps_of_compaction_and_aborted_batches_are_archived() {
 }
 
 #[test]
+fn a_marker_is_delivered_neither_alone_nor_twice() {
+    let mut queue = Queue::new(RULES, 4, 1);
+    (queue.log[1].is_control, queue.log[3].is_control) = (true, true);
+    assert_eq!(queue.poll("a", 3), [(0..3, 1)]);
+    assert_eq!(queue.poll("a", 3), []);
+    queue.ack("a", 0..3, Release);
+    assert_eq!(queue.poll("a", 3), [(0..1, 2), (2..3, 2)]);
+    queue.ack("a", 0..1, Accept);
+    queue.ack("a", 2..3, Accept);
+    assert_eq!(queue.stored_start, Offset(4));
+}
+
+#[test]
 fn a_gap_that_is_wider_than_the_window_is_passed() {
     let mut queue = Queue::new(RULES, 100, 10);
     queue.log.drain(1..99);

@@ -51,6 +51,7 @@ impl Queue {
             offsets: Offset(at * each)..Offset((at + 1) * each),
             size_bytes: BATCH_BYTES,
             is_aborted: false,
+            is_control: false,
         };
         Self {
             share: SharePartition::load(Offset::ZERO, &[], rules),
