@@ -42,6 +42,12 @@ pub(super) const SHARE_GROUPS: &[Row] = &[
         Broker(|_, broker| Some(broker.shares.over_limit as f64)),
     ),
     Row(
+        "klamm_share_deleted_records",
+        Counter,
+        "Offsets that retention or DeleteRecords removed before their group had finished them",
+        Broker(|_, broker| Some(broker.shares.deleted as f64)),
+    ),
+    Row(
         "klamm_share_failed_state_writes",
         Counter,
         "Writes of a share-partition's state that failed",

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use types::{Offset, TimestampMs};
 
-use crate::range::{InFlight, NO_COMPANIONS, State, length, overlap};
+use crate::range::{Durability, InFlight, NO_COMPANIONS, State, length, overlap};
 use crate::share_partition::SharePartition;
 
 /// How a member's limit on records is applied (KIP-1206).
@@ -148,9 +148,16 @@ impl SharePartition {
 
     /// New records are acquired only below this offset (SHR-6). Finished records make room before their write is
     /// committed, so that members needn't wait for it. That lead is at most one window, because the next leader would
-    /// deliver all these records again.
+    /// deliver all these records again. Deleted records that a member still holds take no room.
     fn room_end(&self) -> Offset {
         let bound = self.rules.window;
+        if self.window.start() < self.log_start {
+            let mut kept = self.window.touching(&(self.log_start..self.window.end()));
+            let open = kept.find(|range| !range.is_finished() || range.durability != Durability::Stored);
+            return open
+                .map_or(self.window.end(), |range| range.offsets.start.max(self.log_start))
+                .plus(bound);
+        }
         self.window.start().min(self.stored_start.plus(bound)).plus(bound)
     }
 

@@ -19,6 +19,8 @@ pub struct SharePartition {
     pub(crate) stored_start: Offset,
     /// The start offset of the write in flight.
     pub(crate) writing: Option<Offset>,
+    /// The log has no record below this offset.
+    pub(crate) log_start: Offset,
     pub(crate) totals: Totals,
 }
 
@@ -93,11 +95,16 @@ impl SharePartition {
     }
 
     /// Archives the records that retention or DeleteRecords has removed. Members keep the records that they hold.
-    pub fn on_log_start(&mut self, log_start_offset: Offset) {
-        if self.window.start() < log_start_offset {
-            self.archive_absent(&(self.window.start()..log_start_offset));
-            self.window.tidy();
+    /// Returns the number of unfinished offsets that the group has lost.
+    pub fn on_log_start(&mut self, log_start_offset: Offset) -> u64 {
+        self.log_start = log_start_offset;
+        if self.window.start() >= log_start_offset {
+            return 0;
         }
+        let deleted = self.archive_absent(&(self.window.start()..log_start_offset));
+        self.totals.deleted += deleted;
+        self.window.tidy();
+        deleted
     }
 
     /// The dead letters to write now. Each is returned once, and only when its ARCHIVING is stored. Before that, the
@@ -167,11 +174,14 @@ impl SharePartition {
             .then_some(("SHR-4", "the start offset is below one that was written"))
     }
 
-    /// Archives the available ones of these offsets, because there is nothing to deliver at them.
-    pub(crate) fn archive_absent(&mut self, offsets: &Range<Offset>) {
+    /// Archives the available ones of these offsets, because there is nothing to deliver at them. Returns their number.
+    pub(crate) fn archive_absent(&mut self, offsets: &Range<Offset>) -> u64 {
+        let mut archived = 0;
         let ranges = self.window.cut_out(offsets).iter_mut();
         for range in ranges.filter(|range| range.record_state() == RecordState::Available) {
+            archived += range.records();
             range.finish(State::Archived);
         }
+        archived
     }
 }

@@ -70,6 +70,7 @@ impl SharePartition {
             stored_start: window.start(),
             window,
             writing: None,
+            log_start: Offset::ZERO,
             totals: Totals::default(),
         }
     }

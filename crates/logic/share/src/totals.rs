@@ -19,6 +19,8 @@ pub struct Totals {
     pub expired: u64,
     /// Given up at the delivery limit.
     pub over_limit: u64,
+    /// Removed from the log before they were finished.
+    pub deleted: u64,
 }
 
 impl AddAssign for Totals {
@@ -30,5 +32,6 @@ impl AddAssign for Totals {
         self.renewed += other.renewed;
         self.expired += other.expired;
         self.over_limit += other.over_limit;
+        self.deleted += other.deleted;
     }
 }

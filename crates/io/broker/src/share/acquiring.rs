@@ -99,7 +99,12 @@ impl LedPartition {
                 let (Some(view), Some(share)) = (view, &mut state.share) else {
                     return Ok(Supply::NotServing);
                 };
-                share.on_log_start(view.log_start_offset);
+                let offsets = share.on_log_start(view.log_start_offset);
+                if offsets > 0 {
+                    tracing::warn!(group = &*self.key.group_id, topic = %replica.topic(), partition = %replica.id().partition, offsets,
+                        log_start_offset = %view.log_start_offset,
+                        "records were deleted before the share group had finished them");
+                }
                 let Some(wanted) = share.wanted(goal.records.unwrap_or(1)) else {
                     self.prompt_if_needed(state);
                     return Ok(Supply::Full);

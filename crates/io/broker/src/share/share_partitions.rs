@@ -55,6 +55,8 @@ pub struct ShareCounts {
     pub renewed: u64,
     /// Records whose locks have run out.
     pub expired: u64,
+    /// Records that were removed from the log before they were finished.
+    pub deleted: u64,
     /// Records that were given up at the delivery limit.
     pub over_limit: u64,
     /// Writes of a share-partition's state that have failed.
@@ -200,6 +202,7 @@ impl SharePartitions {
             rejected: totals.rejected,
             renewed: totals.renewed,
             expired: totals.expired,
+            deleted: totals.deleted,
             over_limit: totals.over_limit,
             failed_writes: self.services.failed_writes.load(Ordering::Relaxed),
         }

@@ -196,6 +196,20 @@ fn the_log_start_archives_all_but_acquired_records() {
 }
 
 #[test]
+fn deleted_records_are_counted_once_and_take_no_room_in_the_window() {
+    let mut queue = Queue::new(RULES, 100, 100);
+    queue.poll("a", 100);
+    assert_eq!(queue.share.on_log_start(Offset(9_050)), 8_950);
+    for first in [9_050, 9_150, 9_250] {
+        assert_eq!(queue.poll_exactly("b", 500), [(first..first + 100, 1)]);
+        queue.ack("b", first..first + 100, Accept);
+    }
+    queue.ack("a", 0..100, Release);
+    assert_eq!(queue.share.on_log_start(Offset(9_050)), 100);
+    assert_eq!((queue.start(), queue.share.take_totals().deleted), (9_350, 9_050));
+}
+
+#[test]
 fn single_acknowledgements_behind_a_stuck_record_take_one_range() {
     let mut queue = Queue::new(RULES, 1, 100);
     queue.poll_exactly("stuck", 1);
