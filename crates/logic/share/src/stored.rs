@@ -2,7 +2,7 @@
 //!
 //! One write is in flight at a time. All changes that come meanwhile go into the next one.
 
-use types::Offset;
+use types::{Offset, TimestampMs};
 
 use crate::range::{DeadLetterCause, Durability, InFlight, RecordState, State};
 use crate::rules::ShareRules;
@@ -45,7 +45,7 @@ pub enum WriteProgress {
 
 impl SharePartition {
     /// Loads a share-partition. The offsets between the stored batches were acquired and never finished, or never
-    /// acquired. They are available (SHR-1). Retry delays aren't stored, so they end here.
+    /// acquired. They are available (SHR-1).
     #[must_use]
     pub fn load(start_offset: Offset, batches: &[StateBatch], rules: ShareRules) -> Self {
         let mut window = Window::new(start_offset);
@@ -72,6 +72,18 @@ impl SharePartition {
             writing: None,
             log_start: Offset::ZERO,
             totals: Totals::default(),
+        }
+    }
+
+    /// Starts the retry delays of a loaded share-partition anew. Their ends aren't stored, and an early retry would use up
+    /// a delivery.
+    pub fn restart_delays(&mut self, now: TimestampMs) {
+        for range in self.window.ranges_mut() {
+            if let (State::Available, delay @ 1..) = (&range.state, self.rules.retry_delay_after(range.deliveries)) {
+                range.state = State::Delayed {
+                    until: now.plus_ms(delay),
+                };
+            }
         }
     }
 

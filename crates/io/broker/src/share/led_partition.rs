@@ -232,7 +232,8 @@ impl LedPartition {
     /// Starts serving. All waiting fetches are woken, because some of them wait for nothing else.
     pub(super) fn on_loaded(&self, load: impl FnOnce(share::ShareRules) -> SharePartition) {
         let mut state = self.lock();
-        state.share = Some(load(state.settings.rules));
+        let share = load(state.settings.rules);
+        state.share.insert(share).restart_delays(self.services.now());
         state.waiters.wake_all();
     }
 

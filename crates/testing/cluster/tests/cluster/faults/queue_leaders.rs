@@ -5,7 +5,7 @@ use super::queues::{queue, run, take};
 #[test]
 fn the_holes_between_accepted_records_come_once_each_after_a_kill_of_the_leader() {
     let mut cluster = queue();
-    // The delay keeps released records from the next members. It isn't stored, so it ends with the leadership.
+    // The delay keeps released records from the next members.
     run(
         &cluster,
         "config alter group workers -c klamm.share.retry.delay.ms=300000",
@@ -16,6 +16,8 @@ fn the_holes_between_accepted_records_come_once_each_after_a_kill_of_the_leader(
     assert_eq!(take(&cluster, "-n 1 --acknowledge release"), ["d1"]);
     assert_eq!(take(&cluster, "-n 1 --acknowledge reject"), ["e1"]);
 
+    // Running delays keep their time. The next leader applies the new setting.
+    run(&cluster, "config alter group workers -c klamm.share.retry.delay.ms=0");
     let leader = cluster.leader("jobs", 0).unwrap();
     cluster.kill9(leader).unwrap();
     assert_eq!(take(&cluster, "-n 1"), ["a2"]);

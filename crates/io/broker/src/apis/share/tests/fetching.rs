@@ -181,3 +181,17 @@ async fn a_share_partition_without_fetches_is_unloaded_and_keeps_its_counts() {
     assert_eq!(member.acknowledge(0, 0, Accept).await, ErrorCode::InvalidRecordState);
     assert_eq!(member.fetch(1).await, [(0, 0, 2)]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_delay_outlasts_the_leader_and_ends_for_good() {
+    let queue = Queue::new().await;
+    queue.set("klamm.share.retry.delay.ms", "200000").await;
+    queue.produce(1).await;
+    let mut member = queue.member("a");
+    assert_eq!(member.fetch(1).await, [(0, 0, 1)]);
+    member.must(Release, 0, 0).await;
+    queue.interrupt_leadership().await;
+    assert_eq!(queue.member("b").fetch(1).await, []);
+    sleep(Duration::from_secs(600)).await;
+    assert_eq!(at_once(queue.member("c").fetch(1)).await, [(0, 0, 2)]);
+}
