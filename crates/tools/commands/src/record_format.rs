@@ -1,6 +1,6 @@
 //! Output formats of consumed records: `%` fields as in kcat, or one JSON object per line.
 
-use rdkafka::message::{Headers as _, Message};
+use admin::clients::RawHeaders;
 use serde_json::{Map, Value, json};
 
 /// A parsed `--format`.
@@ -90,7 +90,7 @@ impl RecordFormat {
     }
 
     /// Appends the record and a line feed. Keys and values are written byte for byte.
-    pub(super) fn write<M: Message>(&self, record: &M, out: &mut Vec<u8>) {
+    pub(super) fn write<M: RawHeaders>(&self, record: &M, out: &mut Vec<u8>) {
         for element in &self.elements {
             match element {
                 FormatElement::Text(text) => out.extend_from_slice(text.as_bytes()),
@@ -113,21 +113,21 @@ impl RecordFormat {
 const WORDS: &str =
     "use %k key, %v value, %t topic, %p partition, %o offset, %T timestamp, %h headers, %% a percent sign";
 
-fn write_headers<M: Message>(record: &M, out: &mut Vec<u8>) {
-    let headers = record.headers().into_iter().flat_map(|headers| headers.iter());
-    for (at, header) in headers.enumerate() {
+fn write_headers<M: RawHeaders>(record: &M, out: &mut Vec<u8>) {
+    let headers = record.raw_headers();
+    for (at, (name, value)) in headers.enumerate() {
         if at > 0 {
             out.push(b',');
         }
-        out.extend_from_slice(header.key.as_bytes());
+        out.extend_from_slice(name);
         out.push(b'=');
-        out.extend_from_slice(header.value.unwrap_or_default());
+        out.extend_from_slice(value.unwrap_or_default());
     }
 }
 
 /// The record as one JSON object. Bytes that aren't UTF-8 are written in hexadecimal, under another field name:
 /// `valueHex` instead of `value`.
-pub(super) fn json_of<M: Message>(record: &M) -> Value {
+pub(super) fn json_of<M: RawHeaders>(record: &M) -> Value {
     let mut object = Map::new();
     object.insert("topic".to_owned(), json!(record.topic()));
     object.insert("partition".to_owned(), json!(record.partition()));
@@ -135,11 +135,11 @@ pub(super) fn json_of<M: Message>(record: &M) -> Value {
     object.insert("timestamp".to_owned(), json!(record.timestamp().to_millis()));
     insert_bytes(&mut object, "key", record.key());
     insert_bytes(&mut object, "value", record.payload());
-    let headers = record.headers().into_iter().flat_map(|headers| headers.iter());
-    let headers = headers.map(|header| {
+    let headers = record.raw_headers();
+    let headers = headers.map(|(name, value)| {
         let mut one = Map::new();
-        one.insert("name".to_owned(), json!(header.key));
-        insert_bytes(&mut one, "value", header.value);
+        insert_bytes(&mut one, "name", Some(name));
+        insert_bytes(&mut one, "value", value);
         Value::Object(one)
     });
     object.insert("headers".to_owned(), Value::Array(headers.collect()));

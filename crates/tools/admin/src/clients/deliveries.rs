@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use parking_lot::Mutex;
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
@@ -23,6 +24,7 @@ pub struct Deliveries {
     unreachable: UnreachableNote,
     delivered: AtomicU64,
     failed: AtomicU64,
+    refusal: Mutex<Option<RDKafkaErrorCode>>,
 }
 
 impl Deliveries {
@@ -37,6 +39,11 @@ impl Deliveries {
     /// The number of delivered records.
     pub fn delivered(&self) -> u64 {
         self.delivered.load(Ordering::Relaxed)
+    }
+
+    /// The error with which a topic has refused a batch for its content, since the last call.
+    pub fn take_refusal(&self) -> Option<RDKafkaErrorCode> {
+        self.refusal.lock().take()
     }
 
     /// The number of failed records.
@@ -74,6 +81,11 @@ impl ProducerContext<NoCustomPartitioner> for Deliveries {
                 }
             }
             Err((error, _)) => {
+                use RDKafkaErrorCode::{InvalidMessage, InvalidRecord, MessageBatchTooLarge, MessageSizeTooLarge};
+                let code = error.rdkafka_error_code();
+                if let Some(InvalidMessage | InvalidRecord | MessageBatchTooLarge | MessageSizeTooLarge) = code {
+                    *self.refusal.lock() = code;
+                }
                 // Print only the first five errors, because later ones tend to repeat them.
                 if self.failed.fetch_add(1, Ordering::Relaxed) < 5 {
                     note(&format!("a record was not delivered: {error}"));

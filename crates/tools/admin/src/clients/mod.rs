@@ -5,6 +5,7 @@ mod deliveries;
 mod input_lines;
 mod printed;
 mod quiet;
+mod raw_headers;
 mod unreachable_note;
 
 pub use codecs::CODECS;
@@ -12,4 +13,5 @@ pub use deliveries::{Deliveries, enqueue};
 pub use input_lines::InputLines;
 pub use printed::Printed;
 pub use quiet::{NO_GROUP, Quiet, is_group_refused, is_passing};
+pub use raw_headers::RawHeaders;
 pub use unreachable_note::UnreachableNote;

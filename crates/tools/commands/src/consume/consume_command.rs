@@ -6,7 +6,7 @@
 
 use std::process::ExitCode;
 
-use admin::clients::{NO_GROUP, Quiet, is_group_refused};
+use admin::clients::{NO_GROUP, Quiet, RawHeaders, is_group_refused};
 use admin::connection::{CLIENT_ID, Cluster, Connection};
 use admin::groups::TopicPartition;
 use admin::message_fields::str_bytes;
@@ -20,7 +20,6 @@ use clap::Args;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
-use rdkafka::message::Message;
 use tokio::runtime::Runtime;
 use types::ErrorCode;
 use wire::messages::FindCoordinatorRequest;
@@ -266,7 +265,7 @@ impl ConsumeArgs {
     pub(super) fn append(
         &self,
         format: &RecordFormat,
-        record: &impl Message,
+        record: &impl RawHeaders,
         delivery_count: Option<i16>,
         buffer: &mut Vec<u8>,
     ) -> Result<()> {

@@ -1,8 +1,8 @@
 //! The options that select the records to print.
 
+use admin::clients::RawHeaders;
 use admin::pair::parse_pair;
 use clap::Args;
-use rdkafka::message::{Headers as _, Message};
 use regex::bytes::Regex;
 
 /// Regular expressions, all of which a record must match. They match anywhere in the bytes, and never match a null.
@@ -23,15 +23,15 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    pub(super) fn matches(&self, record: &impl Message) -> bool {
+    pub(super) fn matches(&self, record: &impl RawHeaders) -> bool {
         let has = |pattern: &Regex, bytes: Option<&[u8]>| bytes.is_some_and(|bytes| pattern.is_match(bytes));
         let (key, value) = (record.key(), record.payload());
         self.filter.iter().all(|it| has(it, key) || has(it, value))
             && self.filter_key.iter().all(|it| has(it, key))
             && self.filter_value.iter().all(|it| has(it, value))
             && self.filter_header.iter().all(|(name, pattern)| {
-                let mut headers = record.headers().into_iter().flat_map(|headers| headers.iter());
-                headers.any(|header| header.key == name && has(pattern, header.value))
+                let mut headers = record.raw_headers();
+                headers.any(|(key, value)| key == name.as_bytes() && has(pattern, value))
             })
     }
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use admin::clients::RawHeaders;
 use anyhow::{Context as _, Result, bail};
-use rdkafka::message::Message;
 
 use super::record_lines::{LineWriter, line_properties};
 use crate::dump_log::{format_share_group_record, format_share_state_record, format_transaction_record};
@@ -44,7 +44,7 @@ impl MessageFormatter {
         }
     }
 
-    pub(super) fn write(&self, record: &impl Message, delivery_count: Option<i16>, out: &mut Vec<u8>) -> Result<()> {
+    pub(super) fn write(&self, record: &impl RawHeaders, delivery_count: Option<i16>, out: &mut Vec<u8>) -> Result<()> {
         match self {
             Self::Default(writer) => writer.write(record, delivery_count, out),
             Self::Internal(format) => {

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use admin::clients::RawHeaders;
 use admin::text_files::read_properties;
 use anyhow::{Result, bail};
 use rdkafka::Timestamp;
-use rdkafka::message::{Headers as _, Message};
 
 use crate::toolkit::options::Options;
 
@@ -196,7 +196,7 @@ impl LineWriter {
     }
 
     /// Formats the record as text and appends it to `out`. Only share consumers have a delivery count.
-    pub(super) fn write<M: Message>(&self, record: &M, delivery_count: Option<i16>, out: &mut Vec<u8>) {
+    pub(super) fn write<M: RawHeaders>(&self, record: &M, delivery_count: Option<i16>, out: &mut Vec<u8>) {
         let mut parts: Vec<Vec<u8>> = Vec::new();
         let literal = self.null_literal.as_bytes();
         if self.timestamp {
@@ -222,13 +222,13 @@ impl LineWriter {
         }
         if self.headers {
             let mut text = Vec::new();
-            for header in record.headers().into_iter().flat_map(|headers| headers.iter()) {
+            for (name, value) in record.raw_headers() {
                 if !text.is_empty() {
                     text.extend_from_slice(self.headers_separator.as_bytes());
                 }
-                text.extend_from_slice(header.key.as_bytes());
+                text.extend_from_slice(name);
                 text.push(b':');
-                text.extend_from_slice(header.value.unwrap_or(literal));
+                text.extend_from_slice(value.unwrap_or(literal));
             }
             parts.push(if text.is_empty() { b"NO_HEADERS".to_vec() } else { text });
         }

@@ -1,8 +1,11 @@
 //! Klamm's own commands for share groups, on one node.
 
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use cluster::{Cluster, ClusterBuilder, klamm_binary, wait_until};
+use rdkafka::message::{Header, OwnedHeaders};
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use serde_json::{Value, json};
 
 const DEAD_LETTERS: &str = "-c errors.deadletterqueue.topic.name=dlq.jobs";
@@ -183,4 +186,31 @@ fn dead_letters_go_back_once_from_their_copy_or_from_the_source() {
         let described = run(&cluster, "group describe workers");
         assert!(described.contains(problem), "{described}");
     }
+}
+
+#[test]
+fn an_unsendable_letter_is_named_and_holds_up_no_other() {
+    let cluster = queue(DEAD_LETTERS);
+    run(&cluster, &format!("produce jobs -p 1 a b {} c", "x".repeat(5_000)));
+    let latin = b"gr\xf6sse".to_vec();
+    #[expect(unsafe_code, reason = "rdkafka takes a header's name only as text")]
+    // SAFETY: rdkafka only passes the bytes on.
+    let key = unsafe { str::from_utf8_unchecked(&latin) };
+    let headers = OwnedHeaders::new().insert(Header { key, value: Some("1") });
+    let record = BaseRecord::<(), _>::to("jobs").partition(1).payload("odd");
+    let producer: BaseProducer = cluster.client().create().unwrap();
+    producer.send(record.headers(headers)).unwrap();
+    producer.flush(Duration::from_secs(30)).unwrap();
+    let read = json_of(&cluster, "consume jobs --last 1 -n 1");
+    assert_eq!(read["headers"][0]["nameHex"], "6772f6737365");
+    run(&cluster, "produce jobs -p 1 d");
+    reject(&cluster, 6);
+
+    run(&cluster, "config alter topic jobs -c max.message.bytes=1000");
+    assert_refused(&cluster, "group redrive workers", "offset 2 of dlq.jobs-0 is refused");
+    assert_eq!(
+        json_of(&cluster, "group redrive workers --skip-unsendable")["unsendable"],
+        2
+    );
+    assert_eq!(run(&cluster, &format!("{TAKE} -n 4")), "a\nb\nc\nd\n");
 }

@@ -18,7 +18,7 @@ use serde::Serialize;
 
 use super::letter::{Content, Letter};
 use super::reader::Reader;
-use super::sender::Sender;
+use super::sender::{Outgoing, Sender};
 
 /// A transaction ends after this many records, or when it has this many bytes.
 const RECORDS_MAX: usize = 1_000;
@@ -36,7 +36,7 @@ pub struct RedriveArgs {
     /// The topic with the letters [default: the group's errors.deadletterqueue.topic.name]
     #[arg(long, value_name = "TOPIC")]
     from: Option<String>,
-    /// Pass over letters whose record or topic is gone [default: stop at the first]
+    /// Pass over letters whose record is gone, or that their topic refuses [default: stop at the first]
     #[arg(long)]
     skip_unsendable: bool,
     /// Compression codec, for records that are too large for their topic without one
@@ -60,7 +60,7 @@ struct Redriven {
     partitions: Vec<RedrivenPartition>,
     /// Second letters of one record.
     duplicates: u64,
-    /// Letters whose record or topic is gone.
+    /// Letters that can't be sent.
     unsendable: u64,
     /// Records that aren't letters of this group.
     foreign: u64,
@@ -88,6 +88,8 @@ struct Run<'a> {
     sender: Option<Sender>,
     seen: BTreeSet<(i64, u64)>,
     sent: BTreeMap<TopicPartition, u64>,
+    /// The size of the largest record that each topic has taken, with and without a key.
+    largest: BTreeMap<(String, bool), usize>,
     result: Redriven,
 }
 
@@ -110,11 +112,11 @@ impl RedriveArgs {
         let partitions = described.iter().flat_map(|topic| &topic.partitions);
         let places: Vec<TopicPartition> = partitions.map(|it| (topic.clone(), it.partition)).collect();
 
-        let id = format!("klamm-redrive-{group}");
+        let id = self.progress_id();
         // Without the permission on this group, librdkafka would only report a time-out.
         committed_offsets(&mut brokers, &id).await?;
         let letters = Reader::new(&self.connection, &id, !self.dry_run)?;
-        let sender = (!self.dry_run).then(|| Sender::new(&self.connection, &id, letters.group()?, &self.codec));
+        let sender = (!self.dry_run).then(|| self.sender(&letters));
         let mut run = Run {
             args: &self,
             sender: sender.transpose()?,
@@ -124,6 +126,7 @@ impl RedriveArgs {
             extents: BTreeMap::new(),
             seen: BTreeSet::new(),
             sent: BTreeMap::new(),
+            largest: BTreeMap::new(),
             result: Redriven {
                 group: group.clone(),
                 dead_letter_topic: topic,
@@ -136,6 +139,14 @@ impl RedriveArgs {
             self.output.write(&run.into_result(), text)?;
         }
         ended
+    }
+
+    fn progress_id(&self) -> String {
+        format!("klamm-redrive-{}", self.name)
+    }
+
+    fn sender(&self, letters: &Reader) -> Result<Sender> {
+        Sender::new(&self.connection, &self.progress_id(), letters.group()?, &self.codec)
     }
 }
 
@@ -168,30 +179,57 @@ impl Run<'_> {
                 self.result.foreign += 1;
                 continue;
             };
-            match self.record_of(&mut letter).await? {
+            match self.record_of(&mut letter).await?.and_then(Content::if_sendable) {
                 Ok(content) if self.is_first(&letter, &content) => {
-                    bytes += content.size_bytes();
-                    records.push((letter.source, content));
+                    let record = Outgoing {
+                        letter_offset: offset,
+                        source: letter.source,
+                        content,
+                    };
+                    if self.is_untried(&record) {
+                        if !records.is_empty() {
+                            self.commit(&std::mem::take(&mut records), place, offset)?;
+                        }
+                        self.commit(&[record], place, unread.start)?;
+                    } else {
+                        bytes += record.content.size_bytes();
+                        records.push(record);
+                    }
                 }
                 Ok(_) => self.result.duplicates += 1,
                 Err(reason) => {
-                    let fault = format!("the letter at offset {offset} of {}-{} {reason}", place.0, place.1);
-                    if !self.args.skip_unsendable && !self.args.dry_run {
-                        self.commit(records, place, offset)?;
-                        bail!("{}\n--skip-unsendable passes over such letters", printable(&fault));
+                    if !self.args.skip_unsendable {
+                        self.commit(&std::mem::take(&mut records), place, offset)?;
                     }
-                    self.result.unsendable += 1;
-                    if self.result.unsendable <= NOTES_MAX {
-                        note(&printable(&fault));
-                    }
+                    self.pass_over(place, offset, &reason)?;
                 }
             }
             if records.len() >= RECORDS_MAX || bytes >= BYTES_MAX {
-                self.commit(std::mem::take(&mut records), place, unread.start)?;
+                self.commit(&std::mem::take(&mut records), place, unread.start)?;
                 bytes = 0;
             }
         }
-        self.commit(records, place, unread.start)
+        self.commit(&records, place, unread.start)
+    }
+
+    /// Whether the topic hasn't yet taken such a record. It then goes alone, because a refusal aborts the transaction,
+    /// and a group with `read_uncommitted` would get the other records twice.
+    fn is_untried(&self, Outgoing { source, content, .. }: &Outgoing) -> bool {
+        let largest = self.largest.get(&(source.0.clone(), content.key.is_some()));
+        largest.is_none_or(|largest| content.size_bytes() > *largest)
+    }
+
+    /// Names a letter that can't be sent. Fails unless the run may go on.
+    fn pass_over(&mut self, place: &TopicPartition, offset: i64, reason: &str) -> Result<()> {
+        let fault = format!("the letter at offset {offset} of {}-{} {reason}", place.0, place.1);
+        if !self.args.skip_unsendable && !self.args.dry_run {
+            bail!("{}\n--skip-unsendable passes over such letters", printable(&fault));
+        }
+        self.result.unsendable += 1;
+        if self.result.unsendable <= NOTES_MAX {
+            note(&printable(&fault));
+        }
+        Ok(())
     }
 
     /// The letter's record, or the reason why it can't be sent.
@@ -223,18 +261,35 @@ impl Run<'_> {
         self.seen.insert(letter.identity(content))
     }
 
-    fn commit(&mut self, records: Vec<(TopicPartition, Content)>, place: &TopicPartition, next: i64) -> Result<()> {
-        if let Some(sender) = &self.sender {
-            let failed = || {
-                format!(
-                    "sending the letters of {}-{} below offset {next} failed",
-                    place.0, place.1
-                )
+    fn commit(&mut self, records: &[Outgoing], place: &TopicPartition, next: i64) -> Result<()> {
+        if let Some(sender) = &self.sender
+            && let Err(error) = sender.send(records, place, next)
+        {
+            let Some(refusal) = sender.take_refusal().filter(|_| !records.is_empty()) else {
+                let (topic, partition) = place;
+                return Err(error.context(format!(
+                    "sending the letters of {topic}-{partition} below offset {next} failed"
+                )));
             };
-            sender.send(&records, place, next).with_context(failed)?;
+            // librdkafka would go on with a gap in its sequence numbers.
+            self.sender = Some(self.args.sender(&self.letters)?);
+            if let [record] = records {
+                let reason = format!("is refused by topic {}: {refusal}", record.source.0);
+                self.pass_over(place, record.letter_offset, &reason)?;
+            } else {
+                for record in records {
+                    self.commit(std::slice::from_ref(record), place, record.letter_offset + 1)?;
+                }
+            }
+            return self.commit(&[], place, next);
         }
-        for (source, _) in records {
-            *self.sent.entry(source).or_default() += 1;
+        for Outgoing { source, content, .. } in records {
+            *self.sent.entry(source.clone()).or_default() += 1;
+            let largest = self
+                .largest
+                .entry((source.0.clone(), content.key.is_some()))
+                .or_default();
+            *largest = content.size_bytes().max(*largest);
         }
         Ok(())
     }
@@ -265,7 +320,7 @@ fn text(result: &Redriven) -> String {
     }];
     for (count, what) in [
         (result.duplicates, "second letters of one record"),
-        (result.unsendable, "letters whose record or topic is gone"),
+        (result.unsendable, "letters that can't be sent"),
         (result.foreign, "records that aren't letters of this group"),
     ] {
         lines.extend((count > 0).then(|| format!("{what}: {count}")));

@@ -3,8 +3,8 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::str::FromStr;
 
+use admin::clients::RawHeaders;
 use admin::groups::TopicPartition;
-use rdkafka::message::{Headers as _, Message};
 use wire::dead_letter::{GROUP, OFFSET, PARTITION, TOPIC, is_letter_header};
 
 /// What a record's producer has given it.
@@ -12,7 +12,7 @@ use wire::dead_letter::{GROUP, OFFSET, PARTITION, TOPIC, is_letter_header};
 pub(super) struct Content {
     pub(super) key: Option<Vec<u8>>,
     pub(super) value: Option<Vec<u8>>,
-    pub(super) headers: Vec<(String, Option<Vec<u8>>)>,
+    pub(super) headers: Vec<(Vec<u8>, Option<Vec<u8>>)>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -24,9 +24,9 @@ pub(super) struct Letter {
 }
 
 impl Content {
-    pub(super) fn of(record: &impl Message) -> Self {
-        let headers = record.headers().into_iter().flat_map(|headers| headers.iter());
-        let headers = headers.map(|header| (header.key.to_owned(), header.value.map(<[u8]>::to_vec)));
+    pub(super) fn of(record: &impl RawHeaders) -> Self {
+        let headers = record.raw_headers();
+        let headers = headers.map(|(name, value)| (name.to_vec(), value.map(<[u8]>::to_vec)));
         Self {
             key: record.key().map(<[u8]>::to_vec),
             value: record.payload().map(<[u8]>::to_vec),
@@ -40,9 +40,17 @@ impl Content {
         size(&self.key) + size(&self.value) + headers.sum::<usize>()
     }
 
+    /// The content, or the reason why librdkafka's producer can't take it.
+    pub(super) fn if_sendable(self) -> Result<Self, String> {
+        match self.headers.iter().find(|(name, _)| str::from_utf8(name).is_err()) {
+            Some((name, _)) => Err(format!("has a header whose name isn't UTF-8: {}", name.escape_ascii())),
+            None => Ok(self),
+        }
+    }
+
     /// The value of the first header with this name.
     fn header<T: FromStr>(&self, name: &str) -> Option<T> {
-        let (_, value) = self.headers.iter().find(|(key, _)| key == name)?;
+        let (_, value) = self.headers.iter().find(|(key, _)| key == name.as_bytes())?;
         std::str::from_utf8(value.as_deref()?).ok()?.parse().ok()
     }
 }
@@ -53,7 +61,9 @@ impl Letter {
         content.header(GROUP).filter(|name: &String| name == group)?;
         let source = (content.header(TOPIC)?, content.header(PARTITION)?);
         let source_offset = content.header(OFFSET).filter(|offset| *offset >= 0)?;
-        content.headers.retain(|(name, _)| !is_letter_header(name));
+        content
+            .headers
+            .retain(|(name, _)| !str::from_utf8(name).is_ok_and(is_letter_header));
         Some(Self {
             source,
             source_offset,

@@ -8,6 +8,7 @@ use admin::groups::TopicPartition;
 use anyhow::{Context as _, Result};
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::ConsumerGroupMetadata;
+use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
 use rdkafka::topic_partition_list::Offset;
@@ -17,6 +18,13 @@ use crate::consume::list_of;
 
 /// The open transaction of a killed run holds `read_committed` consumers back for this time, or until the next run.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A record on its way back.
+pub(super) struct Outgoing {
+    pub(super) letter_offset: i64,
+    pub(super) source: TopicPartition,
+    pub(super) content: Content,
+}
 
 pub(super) struct Sender {
     producer: ThreadedProducer<Deliveries>,
@@ -44,12 +52,7 @@ impl Sender {
     }
 
     /// Writes the records, and commits `next` as the group's offset in the partition `letters`.
-    pub(super) fn send(
-        &self,
-        records: &[(TopicPartition, Content)],
-        letters: &TopicPartition,
-        next: i64,
-    ) -> Result<()> {
+    pub(super) fn send(&self, records: &[Outgoing], letters: &TopicPartition, next: i64) -> Result<()> {
         self.producer.begin_transaction()?;
         let committed = self.fill_and_commit(records, letters, next);
         if committed.is_err() {
@@ -59,18 +62,23 @@ impl Sender {
         committed
     }
 
-    fn fill_and_commit(
-        &self,
-        records: &[(TopicPartition, Content)],
-        letters: &TopicPartition,
-        next: i64,
-    ) -> Result<()> {
-        for ((topic, partition), content) in records {
+    /// The error with which a topic has refused a record of the failed transaction, if that was the cause.
+    pub(super) fn take_refusal(&self) -> Option<RDKafkaErrorCode> {
+        self.producer.context().take_refusal()
+    }
+
+    fn fill_and_commit(&self, records: &[Outgoing], letters: &TopicPartition, next: i64) -> Result<()> {
+        for Outgoing {
+            source: (topic, partition),
+            content,
+            ..
+        } in records
+        {
             let headers = content
                 .headers
                 .iter()
                 .fold(OwnedHeaders::new(), |headers, (key, value)| {
-                    let value = value.as_deref();
+                    let (key, value) = (&*String::from_utf8_lossy(key), value.as_deref());
                     headers.insert(Header { key, value })
                 });
             let mut record = BaseRecord::to(topic).partition(*partition).headers(headers);
