@@ -42,3 +42,7 @@ pub const MIRROR_TAG: i32 = 10_040;
 /// In a DescribeCluster request, this tag has a `BalanceCall` of `proto/balance.proto`. In the response, its value is
 /// the `BalanceReply`.
 pub const BALANCE_TAG: i32 = 10_050;
+
+/// In an AlterReplicaLogDirs request, this tag has a `MakePointRequest` of `proto/bucket.proto`. In the response, its
+/// value is the `MakePointResponse`.
+pub const POINT_TAG: i32 = 10_190;

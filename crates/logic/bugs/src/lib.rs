@@ -120,6 +120,12 @@ pub enum Bug {
     TierForgetsAborted,
     /// Coordinators go on deciding while a restore point takes its offsets.
     PointWithoutPause,
+    /// Points stay complete although a leader lacks records of an earlier point.
+    CopyFollowsLoss,
+    /// A broker uploads to another bucket than the others, and the points count on these objects.
+    UploadToOtherBucket,
+    /// A lost manifest of tiered records is never replaced, and the points that name it are complete.
+    LostManifestStaysComplete,
     /// A move of the balancer removes the old replica before the new one is in sync.
     BalanceDropsReplicaEarly,
     /// A new active controller doesn't continue a drain.
