@@ -90,6 +90,12 @@ pub enum Bug {
     ShareArchivedBeforeLetter,
     /// The state of a share-partition is written although the writer's leader epoch or state epoch is out of date.
     ShareStateNotFenced,
+    /// A share-partition keeps its state above a truncation of the log.
+    ShareStartAboveCut,
+    /// A mirror copies no start offsets of share groups, and lets them move.
+    ShareOffsetsStayBehind,
+    /// A group may move although it reads topics that the mirror doesn't copy.
+    GroupCheckSkipsOtherTopics,
     /// A member of a streams group gets an active task that another member hasn't given up yet.
     StreamsTaskGivenBeforeRevoked,
     /// A member of a streams group gets a task that its process still holds in another role.

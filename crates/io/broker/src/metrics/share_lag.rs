@@ -48,7 +48,7 @@ pub(super) async fn share_states(
         }
     }
     let summaries = stream::iter(keys).map(|key| async move {
-        let state = broker.share_state.summary(&key).await.ok()??;
+        let state = broker.share_leaders.summary(&key).await.ok()??;
         Some((key, state))
     });
     let answered = summaries.buffer_unordered(REQUESTS_MAX).take_until(sleep(SOURCE_WAIT));

@@ -257,7 +257,9 @@ impl LedPartition {
         let view = replica.read_view();
         // In the very next epoch, no other broker can have led in between. So the members keep their records.
         let is_unbroken = matches!(view.leader_epoch.0.checked_sub(state.leader_epoch.0), Some(0 | 1));
-        if view.role == ReadRole::Follower || !is_unbroken {
+        // A mirror truncates the log between two epochs of one leader.
+        let may_be_cut = view.leader_epoch != state.leader_epoch && replica.mirrored_log(view.leader_epoch).is_some();
+        if view.role == ReadRole::Follower || !is_unbroken || may_be_cut {
             self.end(state, Ending::Unloaded);
             return None;
         }

@@ -2,6 +2,9 @@
 //!
 //! SHARE-LOAD-1: the start offset of `share.auto.offset.reset` is stored before the first record goes out. Otherwise
 //! the next leader would resolve `latest` again, and skip records that were delivered and never acknowledged.
+//!
+//! SHARE-LOAD-2: the state of records that the log has lost is dropped before the first record goes out. After an unclean
+//! election or a mirror's truncation, other records have their offsets.
 
 use std::time::Duration;
 
@@ -72,14 +75,18 @@ impl LedPartition {
                 None => self.reset_offset().await?,
             };
             *resolved = Some((epochs.state, start_offset));
+            let last = self.services.end_of_epoch(self.key.partition, LeaderEpoch(i32::MAX))?;
             stored = ShareState {
                 state_epoch: epochs.state,
                 leader_epoch,
                 start_offset,
                 delivery_complete_count: 0,
                 batches: Vec::new(),
+                marks: self.services.state.marks(&self.key, Some(last.epoch)),
             };
             self.services.state.write(&self.key, stored.clone()).await?;
+        } else if self.services.state.has_marks() {
+            self.cut_to_log(&mut stored).await?;
         }
         let batches = stored.batches.iter().map(|batch| StateBatch {
             first: batch.first_offset,
@@ -91,6 +98,28 @@ impl LedPartition {
         let batches: Vec<StateBatch> = batches.collect();
         self.on_loaded(|rules| SharePartition::load(stored.start_offset, &batches, rules));
         Ok(epochs)
+    }
+
+    /// SHARE-LOAD-2. A state without an epoch can only be compared with the log end.
+    async fn cut_to_log(&self, stored: &mut ShareState) -> Result<(), ErrorCode> {
+        let epoch = stored.marks.log_epoch.unwrap_or(LeaderEpoch(i32::MAX));
+        let end = self.services.end_of_epoch(self.key.partition, epoch)?.end_offset;
+        let old_start_offset = stored.start_offset;
+        if stored.cut_to(end) {
+            let cut = ShareState {
+                start_offset: end,
+                batches: Vec::new(),
+                ..*stored
+            };
+            self.services.state.cut(&self.key, cut).await?;
+            tracing::warn!(
+                share_partition = ?self.key.to_string(),
+                %old_start_offset,
+                from_offset = %end,
+                "dropped a share group's state of records that the log doesn't have"
+            );
+        }
+        Ok(())
     }
 
     /// The offset that the group's `share.auto.offset.reset` stands for now.

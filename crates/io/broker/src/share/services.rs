@@ -9,7 +9,7 @@ use partition::IsolationLevel;
 use replicas::{Partition, ReplicaManager};
 use share::ShareRules;
 use tokio::time::Instant;
-use types::{ErrorCode, TimestampMs, TopicIdPartition};
+use types::{EpochEnd, ErrorCode, LeaderEpoch, TimestampMs, TopicIdPartition};
 
 use crate::dead_letters::DeadLetters;
 use crate::share_state::ShareStateClient;
@@ -70,6 +70,24 @@ impl Services {
             },
             offset_reset: settings.auto_offset_reset,
         }
+    }
+
+    /// The last epoch up to `epoch` in the log that this broker leads, with its end. An empty log counts as epoch 0.
+    pub(super) fn end_of_epoch(&self, id: TopicIdPartition, epoch: LeaderEpoch) -> Result<EpochEnd, ErrorCode> {
+        let replica = self.replica(id)?;
+        let (led_in, (_, end_offset)) = (replica.leader_epoch(), replica.log_end());
+        // Without the bucket's manifest, the local log gives an upper bound.
+        let end = self
+            .reader
+            .end_of_epoch(&replica, epoch)
+            .or_else(|| replica.end_of_epoch(epoch));
+        if led_in.is_none() || led_in != replica.leader_epoch() {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        Ok(end.unwrap_or(EpochEnd {
+            epoch: LeaderEpoch(0),
+            end_offset,
+        }))
     }
 
     /// This broker's replica of the partition.

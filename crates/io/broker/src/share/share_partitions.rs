@@ -15,7 +15,7 @@ use partition::ReadRole;
 use replicas::{ImageListener, Partition, ReplicaManager};
 use share::{AckBatch, SharePartition, Totals, WindowDescription};
 use tokio::time::Instant;
-use types::{ErrorCode, Offset, TopicIdPartition};
+use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 
 use super::led_partition::{AckFailure, LedPartition, PendingAck, nothing_held};
 use super::services::Services;
@@ -160,6 +160,11 @@ impl SharePartitions {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         Ok(view.visible_end(self.services.settings(group).isolation))
+    }
+
+    /// The log's last epoch up to `epoch`, with its end. Fails if this broker doesn't lead the partition.
+    pub(crate) fn end_of_epoch(&self, id: TopicIdPartition, epoch: LeaderEpoch) -> Result<EpochEnd, ErrorCode> {
+        self.services.end_of_epoch(id, epoch)
     }
 
     /// Starts loading a share-partition without a fetch, if this broker leads the partition.

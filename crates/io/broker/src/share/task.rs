@@ -15,7 +15,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use share::{DeadLetter, SharePartition, StoredState};
 use tokio::time::{sleep, sleep_until};
-use types::{ErrorCode, Offset, TimestampMs};
+use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 use super::led_partition::{Ending, LedPartition, LedState};
 use super::loading::{Epochs, RETRY_PAUSE};
@@ -124,7 +124,7 @@ impl<'a> Task<'a> {
         }
         if let Some(write) = state.serving()?.begin_write() {
             state.for_write_in_flight = std::mem::take(&mut state.for_next_write);
-            self.calls.push(self.write(write));
+            self.calls.push(self.write(write, state.leader_epoch));
         }
         for letter in state.serving()?.take_dead_letters() {
             self.calls.push(self.send(letter));
@@ -176,7 +176,7 @@ impl<'a> Task<'a> {
         }));
     }
 
-    fn write(&self, write: StoredState) -> BoxFuture<'a, Outcome> {
+    fn write(&self, write: StoredState, led_in: LeaderEpoch) -> BoxFuture<'a, Outcome> {
         let led = self.led;
         let batches = write.batches.iter().map(|batch| StateBatch {
             first_offset: batch.first,
@@ -184,12 +184,16 @@ impl<'a> Task<'a> {
             delivery_state: batch.state.code(),
             delivery_count: batch.delivery_count,
         });
+        // A mirrored log has the source's epochs, which are lower than its leader's.
+        let last = led.services.end_of_epoch(led.key.partition, led_in);
+        let log_epoch = last.map_or(led_in, |last| last.epoch);
         let write = ShareState {
             state_epoch: self.epochs.state,
             leader_epoch: self.epochs.leader,
             start_offset: write.start_offset,
             delivery_complete_count: write.delivery_complete_count,
             batches: batches.collect(),
+            marks: led.services.state.marks(&led.key, Some(log_epoch)),
         };
         Box::pin(async move {
             let written = led.services.state.write(&led.key, write).await;

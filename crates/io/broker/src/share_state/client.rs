@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use config::ShareStateConfig;
 use coordinator::share_state::{
-    FreshState, SharePartitionKey, ShareState, ShareStateRequest, ShareStateResponse, StateOperation, StateWrite,
+    FreshState, SharePartitionKey, ShareState, ShareStateRequest, ShareStateResponse, StateMarks, StateOperation,
+    StateWrite,
 };
 use metadata::levels::Level;
 use metadata::proto::CreateTopicItem;
@@ -12,7 +13,7 @@ use metadata::{ImageDelta, MetadataImage};
 use replicas::{BrokerShared, ControllerClient, ImageListener, ReplicaManager, SHARE_STATE_TOPIC};
 use rpc::proto::ShareCall;
 use tokio::time::{Instant, timeout};
-use types::{ErrorCode, LeaderEpoch, Offset};
+use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 use super::messages::{call_about, operation_to_call, state_from_message};
 use super::retries::retry;
@@ -73,6 +74,32 @@ impl ShareStateClient {
         self.ask(key, StateOperation::Write(write)).await.map(drop)
     }
 
+    /// Forgets the records from the start offset of `cut` on. It fails as [`Self::write`] does.
+    pub(crate) async fn cut(&self, key: &SharePartitionKey, cut: StateWrite) -> Result<(), ErrorCode> {
+        self.ask(key, StateOperation::Cut(cut)).await.map(drop)
+    }
+
+    /// Whether states have marks. A leader of an older release would change a state, and leave its marks behind.
+    pub(crate) fn has_marks(&self) -> bool {
+        self.shared.image.load().level() >= Level::HOSTS
+    }
+
+    /// The marks of a change that a client causes now.
+    pub(crate) fn marks(&self, key: &SharePartitionKey, log_epoch: Option<LeaderEpoch>) -> StateMarks {
+        if !self.has_marks() {
+            return StateMarks::default();
+        }
+        let image = self.shared.image.load();
+        let mirrored = image
+            .mirror_topic(key.partition.topic_id)
+            .filter(|topic| !topic.is_stopped());
+        let changed_in_mirror = mirrored.map(|topic| TimestampMs(topic.started_ms));
+        StateMarks {
+            log_epoch,
+            changed_in_mirror,
+        }
+    }
+
     /// Makes the state unless there is one. Returns the state epoch that is stored then.
     ///
     /// # Errors
@@ -87,6 +114,7 @@ impl ShareStateClient {
         let fresh = FreshState {
             state_epoch,
             start_offset,
+            marks: StateMarks::default(),
         };
         let stored = self.ask(key, StateOperation::Create(fresh)).await?;
         Ok(stored.ok_or(ErrorCode::UnknownServerError)?.state_epoch)
@@ -101,11 +129,13 @@ impl ShareStateClient {
         key: &SharePartitionKey,
         state_epoch: i32,
         start_offset: Offset,
+        marks: StateMarks,
     ) -> Result<(), ErrorCode> {
         self.ensure_topic().await?;
         let fresh = FreshState {
             state_epoch,
             start_offset,
+            marks,
         };
         self.ask(key, StateOperation::Reset(fresh)).await.map(drop)
     }
@@ -181,7 +211,7 @@ impl ShareStateClient {
             // Without the topic there are no states.
             return match operation {
                 StateOperation::Read(_) | StateOperation::Delete(_) | StateOperation::Summarize => Ok(None),
-                StateOperation::Write(_) => Err(ErrorCode::FencedStateEpoch),
+                StateOperation::Write(_) | StateOperation::Cut(_) => Err(ErrorCode::FencedStateEpoch),
                 StateOperation::Create(_) | StateOperation::Reset(_) => Err(ErrorCode::NotCoordinator),
             };
         };

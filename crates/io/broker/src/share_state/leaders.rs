@@ -9,7 +9,7 @@ use rpc::proto::NoArguments;
 use rpc::proto::share_call::Call;
 use share::{RangeDescription, RecordState};
 use tokio::time::timeout;
-use types::{ErrorCode, LeaderEpoch, Offset, TopicName};
+use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicName};
 use wire::{InFlightRange, InFlightState, ShareWindow};
 
 use super::ShareStateClient;
@@ -47,7 +47,7 @@ pub(crate) fn lag_of(state: &ShareState, end_offset: Offset) -> Option<i64> {
 pub(crate) struct ShareLeaders {
     pub(super) state: Arc<ShareStateClient>,
     pub(super) replicas: Arc<ReplicaManager>,
-    partitions: Arc<SharePartitions>,
+    pub(super) partitions: Arc<SharePartitions>,
 }
 
 impl ShareLeaders {
@@ -78,7 +78,7 @@ impl ShareLeaders {
             lag: -1,
             window: None,
         };
-        if let Some(state) = self.state.summary(key).await? {
+        if let Some(state) = self.summary(key).await? {
             progress.start_offset = state.start_offset;
             progress.leader_epoch = state.leader_epoch.max(LeaderEpoch(0));
             progress.is_read = state.leader_epoch != LeaderEpoch::NONE;
@@ -89,6 +89,60 @@ impl ShareLeaders {
             }
         }
         Ok(progress)
+    }
+
+    /// As [`ShareStateClient::summary`], after the cut that the partition's leader will make when it loads the state.
+    pub(crate) async fn summary(&self, key: &SharePartitionKey) -> Result<Option<ShareState>, ErrorCode> {
+        let Some(mut state) = self.state.summary(key).await? else {
+            return Ok(None);
+        };
+        let current = self
+            .state
+            .shared
+            .image
+            .load()
+            .partition(key.partition)
+            .map(|partition| partition.leader_epoch);
+        if let Some(epoch) = state.marks.log_epoch
+            && current > Some(epoch.max(state.leader_epoch))
+            && let Ok(end) = self.end_of_epoch(key, epoch).await
+        {
+            state.cut_to(end.end_offset);
+        }
+        Ok(Some(state))
+    }
+
+    /// The `log_epoch` of a state that is reset to `offset`. `None` if no leader has the records below it.
+    pub(crate) async fn epoch_below(&self, key: &SharePartitionKey, offset: Offset) -> Option<LeaderEpoch> {
+        if offset <= Offset::ZERO || !self.state.has_marks() {
+            return None;
+        }
+        let end = self.end_of_epoch(key, LeaderEpoch(i32::MAX)).await.ok()?;
+        (offset <= end.end_offset).then_some(end.epoch)
+    }
+
+    async fn end_of_epoch(&self, key: &SharePartitionKey, epoch: LeaderEpoch) -> Result<EpochEnd, ErrorCode> {
+        let calls = &self.state.calls;
+        let attempt = || async move {
+            let topic = self.topic_of(key);
+            let leader = topic.as_ref();
+            let leader = leader.and_then(|topic| calls.leadership(topic.as_str(), key.partition.partition));
+            let Some(leader) = leader.filter(|leader| leader.leader.is_some()) else {
+                return Some(Err(ErrorCode::LeaderNotAvailable));
+            };
+            if calls.is_local(leader) {
+                return self.partitions.end_of_epoch(key.partition, epoch).ok().map(Ok);
+            }
+            let reply = calls
+                .call(leader, call_about(key, Call::EndOfEpoch(epoch.0)))
+                .await
+                .ok()?;
+            Some(Ok(EpochEnd {
+                epoch: LeaderEpoch(reply.epoch),
+                end_offset: Offset(reply.end_offset),
+            }))
+        };
+        retry(calls, LEADER_WAIT, attempt).await
     }
 
     /// Makes the leader drop the share-partition, so that it reads the state again. Call it after the state was reset or

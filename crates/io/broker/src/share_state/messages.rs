@@ -1,9 +1,9 @@
 //! Converts the share coordinator's requests and states to the messages between brokers, and back.
 
-use coordinator::share_state::{FreshState, SharePartitionKey, ShareState, StateBatch, StateOperation};
+use coordinator::share_state::{FreshState, SharePartitionKey, ShareState, StateBatch, StateMarks, StateOperation};
 use rpc::proto::share_call::Call;
-use rpc::proto::{FreshShareState, NoArguments, ShareCall, StoredShareBatch, StoredShareState};
-use types::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
+use rpc::proto::{FreshShareState, NoArguments, ShareCall, ShareMarks, StoredShareBatch, StoredShareState};
+use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicIdPartition};
 
 /// The message for a call about a share-partition.
 pub(crate) fn call_about(key: &SharePartitionKey, call: Call) -> ShareCall {
@@ -27,12 +27,14 @@ pub(super) fn operation_to_call(operation: &StateOperation) -> Call {
     let fresh = |fresh: &FreshState| FreshShareState {
         state_epoch: fresh.state_epoch,
         start_offset: fresh.start_offset.0,
+        marks: marks_to_message(fresh.marks),
     };
     match operation {
         StateOperation::Create(state) => Call::Create(fresh(state)),
         StateOperation::Reset(state) => Call::Reset(fresh(state)),
         StateOperation::Read(leader_epoch) => Call::Read(leader_epoch.0),
         StateOperation::Write(write) => Call::Write(state_to_message(write)),
+        StateOperation::Cut(cut) => Call::Cut(state_to_message(cut)),
         StateOperation::Delete(state_epoch) => Call::Delete(*state_epoch),
         StateOperation::Summarize => Call::Summarize(NoArguments {}),
     }
@@ -42,6 +44,7 @@ pub(super) fn fresh_from_message(fresh: FreshShareState) -> FreshState {
     FreshState {
         state_epoch: fresh.state_epoch,
         start_offset: Offset(fresh.start_offset),
+        marks: marks_from_message(fresh.marks),
     }
 }
 
@@ -56,6 +59,7 @@ pub(super) fn state_to_message(state: &ShareState) -> StoredShareState {
         state_epoch: state.state_epoch,
         leader_epoch: state.leader_epoch.0,
         start_offset: state.start_offset.0,
+        marks: marks_to_message(state.marks),
         delivery_complete_count: state.delivery_complete_count,
         batches: state.batches.iter().map(batch).collect(),
     }
@@ -73,7 +77,23 @@ pub(super) fn state_from_message(state: &StoredShareState) -> ShareState {
         state_epoch: state.state_epoch,
         leader_epoch: LeaderEpoch(state.leader_epoch),
         start_offset: Offset(state.start_offset),
+        marks: marks_from_message(state.marks),
         delivery_complete_count: state.delivery_complete_count,
         batches: state.batches.iter().map(batch).collect(),
+    }
+}
+
+fn marks_to_message(marks: StateMarks) -> Option<ShareMarks> {
+    (marks != StateMarks::default()).then(|| ShareMarks {
+        log_epoch: marks.log_epoch.map(|epoch| epoch.0),
+        changed_in_mirror: marks.changed_in_mirror.map(|start| start.0),
+    })
+}
+
+fn marks_from_message(marks: Option<ShareMarks>) -> StateMarks {
+    let marks = marks.unwrap_or_default();
+    StateMarks {
+        log_epoch: marks.log_epoch.map(LeaderEpoch),
+        changed_in_mirror: marks.changed_in_mirror.map(TimestampMs),
     }
 }

@@ -27,10 +27,16 @@ impl ShareLeaders {
             Call::Reset(fresh) => StateOperation::Reset(fresh_from_message(fresh)),
             Call::Read(leader_epoch) => StateOperation::Read(LeaderEpoch(leader_epoch)),
             Call::Write(write) => StateOperation::Write(state_from_message(&write)),
+            Call::Cut(cut) => StateOperation::Cut(state_from_message(&cut)),
             Call::Delete(state_epoch) => StateOperation::Delete(state_epoch),
             Call::Summarize(_) => StateOperation::Summarize,
             Call::DescribeWindow(_) => {
                 reply.window = self.describe_here(&key)?.encode();
+                return Ok(reply);
+            }
+            Call::EndOfEpoch(epoch) => {
+                let end = self.partitions.end_of_epoch(key.partition, LeaderEpoch(epoch))?;
+                (reply.epoch, reply.end_offset) = (end.epoch.0, end.end_offset.0);
                 return Ok(reply);
             }
             Call::Forget(_) => {

@@ -4,8 +4,8 @@
 //! changes. A state is its last snapshot together with the later updates.
 //!
 //! - SST-1: a write is accepted only from the last leader epoch that has read the state, and only with its state epoch.
-//! - SST-2: only a reset or a deletion lowers the start offset or a delivery count, or makes a finished record available.
-//!   So a late or repeated write is harmless.
+//! - SST-2: only a reset, a cut or a deletion lowers the start offset or a delivery count, or makes a finished record
+//!   available. So a late or repeated write is harmless.
 //! - SST-3: every request that relies on a state writes a record, and is answered when that is committed. A deposed
 //!   coordinator can't commit, so it can't answer from an outdated state. Only a summary may be outdated.
 //! - SST-4: a record is deleted only if each state that depends on it has a later snapshot that is committed.
@@ -21,4 +21,4 @@ mod tests;
 pub use operations::{FreshState, ShareStateCluster, ShareStateRequest, ShareStateResponse, StateOperation};
 pub use record::{RecordKey, ShareSnapshotValue, ShareUpdateValue};
 pub use shard::{ShareStateSettings, ShareStateShard};
-pub use state::{NO_START_OFFSET, SharePartitionKey, ShareState, StateBatch, StateWrite};
+pub use state::{NO_START_OFFSET, SharePartitionKey, ShareState, StateBatch, StateMarks, StateWrite};

@@ -3,7 +3,7 @@
 use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicId};
 
 use super::record::{RecordKey, ShareSnapshotValue, ShareUpdateValue};
-use super::state::{NO_START_OFFSET, SharePartitionKey, ShareState, StateBatch, StateWrite, combine};
+use super::state::{NO_START_OFFSET, SharePartitionKey, ShareState, StateBatch, StateMarks, StateWrite, combine};
 use crate::encoding::MAX_STRING_BYTES;
 use crate::{CoordinatorRecord, CoordinatorResponse};
 
@@ -29,6 +29,8 @@ pub struct FreshState {
     pub state_epoch: i32,
     /// The first offset to deliver, or [`NO_START_OFFSET`].
     pub start_offset: Offset,
+    /// Where the state comes from.
+    pub marks: StateMarks,
 }
 
 /// What to do with the state of a share-partition.
@@ -42,6 +44,8 @@ pub enum StateOperation {
     Read(LeaderEpoch),
     /// Merges a leader's change into the state.
     Write(StateWrite),
+    /// Forgets the records from the write's start offset on, where its `log_epoch` ends in the leader's log.
+    Cut(StateWrite),
     /// Deletes the state, unless its state epoch is above this one.
     Delete(i32),
     /// Answers with the state without its batches.
@@ -118,8 +122,9 @@ impl Subject<'_> {
             (StateOperation::Delete(_), _) => Ok((Some(tombstone(self.key)), None)),
             (StateOperation::Read(_), None) => Ok((None, None)),
             (StateOperation::Read(leader_epoch), Some(entry)) => self.read(entry, leader_epoch),
-            (StateOperation::Write(_), None) => Err(ErrorCode::FencedStateEpoch),
+            (StateOperation::Write(_) | StateOperation::Cut(_), None) => Err(ErrorCode::FencedStateEpoch),
             (StateOperation::Write(write), Some(entry)) => self.write(entry, write),
+            (StateOperation::Cut(cut), Some(entry)) => self.cut(entry, &cut),
         }
     }
 
@@ -133,7 +138,10 @@ impl Subject<'_> {
         if !(0..count).contains(&self.key.partition.partition.0) {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
-        let state = ShareState::fresh(fresh.state_epoch, fresh.start_offset);
+        let state = ShareState {
+            marks: fresh.marks,
+            ..ShareState::fresh(fresh.state_epoch, fresh.start_offset)
+        };
         let record = snapshot(self.key, self.entry, state.clone(), self.now, self.now);
         Ok((Some(record), Some(state)))
     }
@@ -154,17 +162,18 @@ impl Subject<'_> {
         Ok((Some(self.record_of(entry, change)), Some(state)))
     }
 
-    fn write(&self, entry: &Entry, write: StateWrite) -> Decision {
-        let stored = &entry.stored.state;
-        if is_fencing() {
-            if write.leader_epoch < stored.leader_epoch {
-                return Err(ErrorCode::FencedLeaderEpoch);
-            }
-            // A leader that hasn't read this state has its window from a deleted one, which may have had the same epoch.
-            if write.state_epoch != stored.state_epoch || write.leader_epoch > stored.leader_epoch {
-                return Err(ErrorCode::FencedStateEpoch);
-            }
+    fn cut(&self, entry: &Entry, cut: &StateWrite) -> Decision {
+        let mut state = entry.stored.state.clone();
+        check_writer(&state, cut)?;
+        // A late call must not cut what was finished in a later epoch.
+        if state.marks.log_epoch == cut.marks.log_epoch {
+            state.cut_to(cut.start_offset.max(Offset::ZERO));
         }
+        Ok((Some(snapshot(self.key, Some(entry), state, self.now, self.now)), None))
+    }
+
+    fn write(&self, entry: &Entry, write: StateWrite) -> Decision {
+        check_writer(&entry.stored.state, &write)?;
         if !write.batches.iter().all(StateBatch::is_valid) {
             return Err(ErrorCode::InvalidRequest);
         }
@@ -178,6 +187,7 @@ impl Subject<'_> {
         if self.needs_snapshot {
             let mut state = stored.clone();
             state.leader_epoch = change.leader_epoch;
+            state.marks.merge(change.marks);
             state.merge(start_offset, delivery_complete_count, &change.batches);
             return snapshot(self.key, Some(entry), state, self.now, self.now);
         }
@@ -187,6 +197,7 @@ impl Subject<'_> {
             start_offset,
             delivery_complete_count,
             batches: combine(change.batches, start_offset),
+            marks: change.marks,
         };
         CoordinatorRecord {
             key: RecordKey::Update(self.key.clone()).encode(),
@@ -217,6 +228,20 @@ fn snapshot(
         key: RecordKey::Snapshot(key.clone()).encode(),
         value: Some(value.encode()),
     }
+}
+
+/// SST-1.
+fn check_writer(stored: &ShareState, write: &StateWrite) -> Result<(), ErrorCode> {
+    if is_fencing() {
+        if write.leader_epoch < stored.leader_epoch {
+            return Err(ErrorCode::FencedLeaderEpoch);
+        }
+        // A leader that hasn't read this state has its window from a deleted one, which may have had the same epoch.
+        if write.state_epoch != stored.state_epoch || write.leader_epoch > stored.leader_epoch {
+            return Err(ErrorCode::FencedStateEpoch);
+        }
+    }
+    Ok(())
 }
 
 fn is_fencing() -> bool {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use types::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition, Uuid};
 
-use super::state::{SharePartitionKey, ShareState, StateBatch};
+use super::state::{SharePartitionKey, ShareState, StateBatch, StateMarks};
 use crate::encoding::{Reader, RecordError, Writer};
 
 const SNAPSHOT: i16 = 0;
@@ -11,6 +11,9 @@ const UPDATE: i16 = 1;
 /// The tag of `DeliveryCompleteCount`. Like Kafka, the encoder leaves out its default.
 const COMPLETE_COUNT_TAG: u32 = 0;
 const COMPLETE_COUNT_DEFAULT: i32 = -1;
+/// The tags of [`StateMarks`], far above Kafka's.
+const LOG_EPOCH_TAG: u32 = 10_000;
+const MIRROR_TAG: u32 = 10_001;
 /// The size of an encoded state batch without tagged fields.
 const BATCH_BYTES: usize = 20;
 
@@ -84,7 +87,7 @@ impl ShareSnapshotValue {
         let (snapshot_epoch, state_epoch, leader_epoch) = (reader.i32()?, reader.i32()?, LeaderEpoch(reader.i32()?));
         let start_offset = Offset(reader.i64()?);
         let (create_timestamp, write_timestamp) = (TimestampMs(reader.i64()?), TimestampMs(reader.i64()?));
-        let (batches, delivery_complete_count) = read_end(&mut reader)?;
+        let (batches, delivery_complete_count, marks) = read_end(&mut reader)?;
         Ok(Self {
             snapshot_epoch,
             state: ShareState {
@@ -93,6 +96,7 @@ impl ShareSnapshotValue {
                 start_offset,
                 delivery_complete_count,
                 batches,
+                marks,
             },
             create_timestamp,
             write_timestamp,
@@ -109,7 +113,12 @@ impl ShareSnapshotValue {
             .i64(self.state.start_offset.0)
             .i64(self.create_timestamp.0)
             .i64(self.write_timestamp.0);
-        write_end(writer, &self.state.batches, self.state.delivery_complete_count)
+        write_end(
+            writer,
+            &self.state.batches,
+            self.state.delivery_complete_count,
+            self.state.marks,
+        )
     }
 }
 
@@ -126,6 +135,8 @@ pub struct ShareUpdateValue {
     pub delivery_complete_count: i32,
     /// The changed batches.
     pub batches: Vec<StateBatch>,
+    /// Where the change comes from.
+    pub marks: StateMarks,
 }
 
 impl ShareUpdateValue {
@@ -137,13 +148,14 @@ impl ShareUpdateValue {
         let (mut reader, _) = Reader::versioned(bytes, 0, 0)?;
         let (snapshot_epoch, leader_epoch) = (reader.i32()?, LeaderEpoch(reader.i32()?));
         let start_offset = Offset(reader.i64()?);
-        let (batches, delivery_complete_count) = read_end(&mut reader)?;
+        let (batches, delivery_complete_count, marks) = read_end(&mut reader)?;
         Ok(Self {
             snapshot_epoch,
             leader_epoch,
             start_offset,
             delivery_complete_count,
             batches,
+            marks,
         })
     }
 
@@ -154,12 +166,12 @@ impl ShareUpdateValue {
             .i32(self.snapshot_epoch)
             .i32(self.leader_epoch.0)
             .i64(self.start_offset.0);
-        write_end(writer, &self.batches, self.delivery_complete_count)
+        write_end(writer, &self.batches, self.delivery_complete_count, self.marks)
     }
 }
 
-/// Reads the fields with which both values end: the batches, and the number of finished records.
-fn read_end(reader: &mut Reader<'_>) -> Result<(Vec<StateBatch>, i32), RecordError> {
+/// Reads the fields with which both values end: the batches, the number of finished records, and the marks.
+fn read_end(reader: &mut Reader<'_>) -> Result<(Vec<StateBatch>, i32, StateMarks), RecordError> {
     let count = reader.count(BATCH_BYTES)?;
     let mut batches = Vec::with_capacity(count);
     for _ in 0..count {
@@ -172,15 +184,17 @@ fn read_end(reader: &mut Reader<'_>) -> Result<(Vec<StateBatch>, i32), RecordErr
         reader.tags(|_, _| {})?;
     }
     let mut complete_count = Ok(COMPLETE_COUNT_DEFAULT);
-    reader.tags(|tag, field| {
-        if tag == COMPLETE_COUNT_TAG {
-            complete_count = field.i32();
-        }
+    let mut marks = StateMarks::default();
+    reader.tags(|tag, field| match tag {
+        COMPLETE_COUNT_TAG => complete_count = field.i32(),
+        LOG_EPOCH_TAG => marks.log_epoch = field.i32().ok().map(LeaderEpoch),
+        MIRROR_TAG => marks.changed_in_mirror = field.i64().ok().map(TimestampMs),
+        _ => {}
     })?;
-    Ok((batches, complete_count?))
+    Ok((batches, complete_count?, marks))
 }
 
-fn write_end(writer: Writer, batches: &[StateBatch], complete_count: i32) -> Bytes {
+fn write_end(writer: Writer, batches: &[StateBatch], complete_count: i32, marks: StateMarks) -> Bytes {
     let writer = batches.iter().fold(writer.count(batches.len()), |writer, batch| {
         writer
             .i64(batch.first_offset.0)
@@ -195,5 +209,12 @@ fn write_end(writer: Writer, batches: &[StateBatch], complete_count: i32) -> Byt
             Bytes::copy_from_slice(&complete_count.to_be_bytes()),
         )
     });
-    writer.tags(tag.as_slice()).finish()
+    let log_epoch = marks
+        .log_epoch
+        .map(|epoch| (LOG_EPOCH_TAG, Bytes::copy_from_slice(&epoch.0.to_be_bytes())));
+    let mirror = marks
+        .changed_in_mirror
+        .map(|start| (MIRROR_TAG, Bytes::copy_from_slice(&start.0.to_be_bytes())));
+    let tags: Vec<_> = [tag, log_epoch, mirror].into_iter().flatten().collect();
+    writer.tags(&tags).finish()
 }

@@ -123,6 +123,7 @@ impl ShareStateShard {
         entry.updates = entry.updates.saturating_add(1);
         let state = &mut entry.stored.state;
         state.leader_epoch = state.leader_epoch.max(update.leader_epoch);
+        state.marks.merge(update.marks);
         state.merge(update.start_offset, update.delivery_complete_count, &update.batches);
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use types::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicIdPartition};
+use types::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition};
 
 /// The start offset of a share-partition whose leader hasn't applied `share.auto.offset.reset` yet. In a write it means
 /// that the start offset doesn't change.
@@ -66,6 +66,23 @@ impl StateBatch {
     }
 }
 
+/// What Klamm stores beside Kafka's fields, from level 4 on.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct StateMarks {
+    /// The state is only about records of this leader epoch and earlier ones. So whatever it says beyond the end of
+    /// that epoch is about records that a truncation has dropped (KIP-320).
+    pub log_epoch: Option<LeaderEpoch>,
+    /// A client has changed the state while the mirror that started at this time had the topic (MIR-5).
+    pub changed_in_mirror: Option<TimestampMs>,
+}
+
+impl StateMarks {
+    pub(super) fn merge(&mut self, written: Self) {
+        self.log_epoch = self.log_epoch.max(written.log_epoch);
+        self.changed_in_mirror = written.changed_in_mirror.or(self.changed_in_mirror);
+    }
+}
+
 /// The stored state of a share-partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShareState {
@@ -79,6 +96,8 @@ pub struct ShareState {
     pub delivery_complete_count: i32,
     /// The states from the start offset on, ascending and disjoint. An offset without a batch is available.
     pub batches: Vec<StateBatch>,
+    /// Where the state comes from.
+    pub marks: StateMarks,
 }
 
 /// A leader's change of a state. It has the epochs with which the leader has read, and only the changed batches.
@@ -93,7 +112,33 @@ impl ShareState {
             start_offset: start_offset.max(NO_START_OFFSET),
             delivery_complete_count: if start_offset < Offset::ZERO { -1 } else { 0 },
             batches: Vec::new(),
+            marks: StateMarks::default(),
         }
+    }
+
+    /// Forgets the records from `end` on, because others take their offsets. Returns whether the state had any.
+    pub fn cut_to(&mut self, end: Offset) -> bool {
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::ShareStartAboveCut) {
+            return false;
+        }
+        if self.start_offset <= end && self.batches.iter().all(|batch| batch.last_offset < end) {
+            return false;
+        }
+        self.start_offset = self.start_offset.min(end);
+        self.batches.retain_mut(|batch| {
+            batch.last_offset = batch.last_offset.min(end.plus(-1));
+            batch.first_offset <= batch.last_offset
+        });
+        let finished = self
+            .batches
+            .iter()
+            .filter(|batch| matches!(batch.delivery_state, ACKNOWLEDGED | ARCHIVED));
+        let finished: i64 = finished
+            .map(|batch| batch.last_offset.0 - batch.first_offset.0 + 1)
+            .sum();
+        self.delivery_complete_count = finished.try_into().unwrap_or(i32::MAX);
+        true
     }
 
     /// Whether any record waits for its dead letter.

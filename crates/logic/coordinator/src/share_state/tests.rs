@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition, Uuid};
 
-use super::StateOperation::{Create, Delete, Read, Reset, Summarize, Write};
+use super::StateOperation::{Create, Cut, Delete, Read, Reset, Summarize, Write};
 use super::state::{ACKNOWLEDGED, ARCHIVED, ARCHIVING, AVAILABLE};
 use super::*;
 use crate::{CoordinatorRecord, CoordinatorShard, ReplyToken, Wait};
@@ -47,6 +47,7 @@ fn fresh(state_epoch: i32, start: i64) -> FreshState {
     FreshState {
         state_epoch,
         start_offset: Offset(start),
+        marks: StateMarks::default(),
     }
 }
 
@@ -58,6 +59,7 @@ fn state(start: i64, delivery_complete_count: i32, batches: &[StateBatch]) -> Sh
         start_offset: Offset(start),
         delivery_complete_count,
         batches: batches.to_vec(),
+        marks: StateMarks::default(),
     }
 }
 
@@ -154,6 +156,30 @@ fn a_state_is_listed_while_a_record_waits_for_its_dead_letter() {
 }
 
 #[test]
+fn a_cut_forgets_the_dropped_records_and_a_late_one_changes_nothing() {
+    let of_epoch = |epoch, state: ShareState| ShareState {
+        marks: StateMarks {
+            log_epoch: Some(LeaderEpoch(epoch)),
+            changed_in_mirror: Some(TimestampMs(7)),
+        },
+        ..state
+    };
+    let mut shell = Shell::in_use();
+    let batches = [batch(4, 7, ACKNOWLEDGED, 1), batch(9, 9, AVAILABLE, 4)];
+    shell.ask(0, Write(of_epoch(1, state(3, 4, &batches)))).unwrap();
+    for (end, left) in [(6, state(3, 2, &[batch(4, 5, ACKNOWLEDGED, 1)])), (2, state(2, 0, &[]))] {
+        shell.ask(0, Cut(of_epoch(1, state(end, 0, &[])))).unwrap();
+        assert_eq!(shell.after_failover(), Some(of_epoch(1, left)));
+    }
+    let (later, late) = (of_epoch(5, state(8, 0, &[])), Cut(of_epoch(1, state(2, 0, &[]))));
+    shell.ask(0, Write(later.clone())).unwrap();
+    shell.ask(0, late.clone()).unwrap();
+    assert_eq!(shell.after_failover(), Some(later));
+    shell.ask(0, Read(LeaderEpoch(6))).unwrap();
+    assert_eq!(shell.ask(0, late), Err(ErrorCode::FencedLeaderEpoch));
+}
+
+#[test]
 fn records_have_kafkas_bytes() {
     let batches = [batch(10, 12, ACKNOWLEDGED, 1), batch(14, 14, AVAILABLE, 3)];
     let snapshot = ShareSnapshotValue {
@@ -168,6 +194,7 @@ fn records_have_kafkas_bytes() {
         start_offset: Offset(-1),
         delivery_complete_count: -1,
         batches: batches[..1].to_vec(),
+        marks: StateMarks::default(),
     };
     for (key, expected) in [
         (

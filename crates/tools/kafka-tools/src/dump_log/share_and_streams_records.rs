@@ -198,7 +198,7 @@ fn format(layout: Option<Layout>, key: &[u8], value: Option<&[u8]>) -> Result<Op
 
 #[cfg(test)]
 mod tests {
-    use coordinator::share_state::{ShareUpdateValue, StateBatch};
+    use coordinator::share_state::{ShareUpdateValue, StateBatch, StateMarks};
     use types::{LeaderEpoch, Offset};
 
     use super::*;
@@ -211,6 +211,10 @@ mod tests {
             leader_epoch: LeaderEpoch(2),
             start_offset: Offset(3),
             delivery_complete_count: 1,
+            marks: StateMarks {
+                log_epoch: Some(LeaderEpoch(2)),
+                changed_in_mirror: None,
+            },
             batches: vec![StateBatch {
                 first_offset: Offset(5),
                 last_offset: Offset(5),

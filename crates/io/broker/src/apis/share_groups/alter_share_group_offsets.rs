@@ -43,7 +43,7 @@ async fn alter(
     let image = broker.shared.image.load_full();
     let found: Vec<Vec<Found>> = body.topics.iter().map(|topic| find(access, &image, topic)).collect();
     let offsets: BTreeMap<TopicIdPartition, Offset> = found.iter().flatten().flatten().copied().collect();
-    let altered = broker.share_groups.alter(&body.group_id.0, offsets).await?;
+    let altered = broker.share_groups.alter(&body.group_id.0, offsets, false).await?;
     let topics = body.topics.into_iter().zip(found).map(|(topic, found)| {
         let is_forbidden = found.contains(&Err(ErrorCode::TopicAuthorizationFailed));
         let known = image

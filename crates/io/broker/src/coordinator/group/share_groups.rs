@@ -72,7 +72,7 @@ impl ShareGroups {
     }
 
     /// Sets the start offsets of a group without members, and discards its records in flight. A partition's result is
-    /// `Ok` only if its leader has dropped the old state.
+    /// `Ok` only if its leader has dropped the old state. `is_copy` tells a mirror from a client.
     ///
     /// # Errors
     /// The group's shard has refused, or has failed to store the partitions.
@@ -80,13 +80,14 @@ impl ShareGroups {
         self: &Arc<Self>,
         group_id: &str,
         offsets: BTreeMap<TopicIdPartition, Offset>,
+        is_copy: bool,
     ) -> Result<AlteredOffsets, ShareRefusal> {
         let turn = self.turn(group_id).await;
         let (this, group_id) = (Arc::clone(self), Arc::from(group_id));
         // A client that disconnects must not stop this between the reset and the call to the leader.
         let work = tokio::spawn(async move {
             let _turn = turn;
-            this.reset(&group_id, &offsets).await
+            this.reset(&group_id, &offsets, is_copy).await
         });
         work.await.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable.into()))
     }
@@ -106,6 +107,7 @@ impl ShareGroups {
         &self,
         group_id: &Arc<str>,
         offsets: &BTreeMap<TopicIdPartition, Offset>,
+        is_copy: bool,
     ) -> Result<AlteredOffsets, ShareRefusal> {
         self.work(group_id).await?;
         let mut partitions = Assignment::new();
@@ -125,7 +127,11 @@ impl ShareGroups {
         for chunk in offsets.chunks(CALLS_AT_ONCE) {
             let calls = chunk.iter().map(|(id, offset)| async move {
                 let key = SharePartitionKey::new(Arc::clone(group_id), *id);
-                let reset = self.state.reset(&key, state_epoch, *offset).await;
+                let mut marks = self.state.marks(&key, self.leaders.epoch_below(&key, *offset).await);
+                if is_copy {
+                    marks.changed_in_mirror = None;
+                }
+                let reset = self.state.reset(&key, state_epoch, *offset, marks).await;
                 // A reset that has timed out may still have been stored.
                 let forgotten = self.leaders.forget(&key).await;
                 (*id, reset.and(forgotten))

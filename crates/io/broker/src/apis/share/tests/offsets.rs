@@ -1,5 +1,6 @@
 //! The start offset and the lag that an administrator sees.
 
+use coordinator::share_state::StateMarks;
 use types::Offset;
 use wire::messages::describe_share_group_offsets_request::{
     DescribeShareGroupOffsetsRequestGroup, DescribeShareGroupOffsetsRequestTopic,
@@ -29,7 +30,10 @@ async fn a_partition_that_never_had_a_record_shows_only_a_start_offset_that_was_
     assert_eq!(start_and_lag(&queue).await, (-1, -1));
 
     let state = &queue.lone.context().share_state;
-    state.reset(&key(), 2, Offset::ZERO).await.unwrap();
+    state
+        .reset(&key(), 2, Offset::ZERO, StateMarks::default())
+        .await
+        .unwrap();
     assert_eq!(start_and_lag(&queue).await, (0, 0));
 }
 

@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 
+use coordinator::share_state::StateMarks;
 use share::AckType::{Accept, Reject, Release};
 use tokio::time::sleep;
 use types::{ErrorCode, Offset, PartitionIndex};
@@ -112,12 +113,12 @@ async fn a_leader_that_was_not_told_of_a_reset_is_fenced_by_its_write_or_finds_o
     queue.produce(3).await;
     let (mut member, state) = (queue.member("a"), &queue.lone.context().share_state);
     assert_eq!(member.fetch(9).await, [(0, 2, 1)]);
-    state.reset(&key(), 2, Offset(1)).await.unwrap();
+    state.reset(&key(), 2, Offset(1), StateMarks::default()).await.unwrap();
     assert_eq!(member.acknowledge(0, 2, Accept).await, ErrorCode::NotLeaderOrFollower);
     assert_eq!(member.fetch(9).await, [(1, 2, 1)]);
     member.must(Accept, 1, 2).await;
 
-    state.reset(&key(), 3, Offset(0)).await.unwrap();
+    state.reset(&key(), 3, Offset(0), StateMarks::default()).await.unwrap();
     let request = member.request(9).with_max_wait_ms(100_000);
     let response = queue.lone.ask(VERSION, &request).await;
     assert_eq!(acquired(&response), [(0, 2, 1)]);
@@ -130,7 +131,11 @@ async fn a_waiting_fetch_follows_a_reset_at_once() {
     let (mut member, broker) = (queue.member("a"), queue.lone.context());
     let mut waiting = pin!(member.fetch(9));
     assert_waits(&mut waiting).await;
-    broker.share_state.reset(&key(), 2, Offset(1)).await.unwrap();
+    broker
+        .share_state
+        .reset(&key(), 2, Offset(1), StateMarks::default())
+        .await
+        .unwrap();
     broker.share_partitions.unload(GROUP, key().partition);
     assert_eq!(at_once(waiting).await, [(1, 2, 1)]);
 }
