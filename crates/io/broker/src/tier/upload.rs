@@ -229,6 +229,10 @@ impl<'a> Job<'a> {
                 return Ok(());
             }
         }
+        if self.began.0.elapsed() >= tier.config.keep / 2 {
+            let reason = "an upload took over half of klamm.bucket.keep.ms: raise that key for so slow a link";
+            return Err(bucket::BucketError::Unavailable(reason.to_owned()).into());
+        }
         Err(Stop::Overtaken)
     }
 

@@ -23,7 +23,8 @@ use crate::BucketError;
 
 /// Callers try again without end, and report the failure meanwhile. So the store gives up early.
 const RETRIES: usize = 3;
-const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+/// On a slow link, a part may fail after minutes. Without a retry, its whole piece would go up again.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(super) type Store = Arc<dyn ObjectStore>;
 

@@ -18,6 +18,7 @@ use super::errors::{failure, is_missing, may_be_out_of_range, read_failure};
 use super::threads::{Call, Threads};
 use super::transport::Transport;
 use super::upload::{PART_BYTES, PARTS_IN_FLIGHT, PartedUpload};
+use super::window::Window;
 use crate::{Bucket, BucketError, Object, Upload};
 
 /// The most names that S3 lists or deletes with one request.
@@ -39,6 +40,8 @@ pub fn open(config: &BucketConfig, variables: Vec<(String, String)>) -> io::Resu
 pub(super) struct Objects {
     pub(super) backend: Arc<Backend>,
     pub(super) threads: Arc<Threads>,
+    pub(super) uploads: Arc<Window>,
+    downloads: Arc<Window>,
 }
 
 impl fmt::Debug for Objects {
@@ -51,8 +54,10 @@ impl fmt::Debug for Objects {
 impl Objects {
     pub(super) fn new(backend: Backend) -> io::Result<Self> {
         Ok(Self {
+            threads: Arc::new(Threads::start(backend.file_of("").is_some())?),
             backend: Arc::new(backend),
-            threads: Arc::new(Threads::start()?),
+            uploads: Arc::new(Window::new()),
+            downloads: Arc::new(Window::new()),
         })
     }
 
@@ -75,7 +80,11 @@ impl Objects {
             name.to_owned(),
             range.end.min(range.start.saturating_add(PART_BYTES as u64)),
         );
-        self.call(move |store| async move {
+        // An object that is read without a range is metadata, and mostly small.
+        let bytes = if range.end == u64::MAX { 0 } else { end - range.start };
+        let backend = Arc::clone(&self.backend);
+        self.threads.transfer(&self.downloads, bytes as usize, async move {
+            let store = backend.store().await?;
             let part = read(&store, &name.as_str().into(), range.start..end).await;
             part.map_err(|error| read_failure(&name, error))
         })

@@ -14,10 +14,10 @@ use tokio::task::spawn_blocking;
 use super::errors::failure;
 use super::objects::Objects;
 use super::page_cache;
-use super::threads::Call;
+use super::threads::{Call, LONG_LIMIT};
 use crate::{BucketError, Upload};
 
-/// The most bytes of one request, so that it ends within its time-out. Some stores need parts of equal size.
+/// The most bytes of one request. Some stores need parts of equal size.
 pub const PART_BYTES: usize = 8 << 20;
 /// The requests that one upload or one read has in flight.
 pub(super) const PARTS_IN_FLIGHT: usize = 4;
@@ -70,9 +70,11 @@ impl PartedUpload {
     async fn send_part(&mut self) -> Result<(), BucketError> {
         let multipart = self.multipart().await?;
         self.wait_for_parts(PARTS_IN_FLIGHT - 1).await?;
+        let bytes = self.buffered;
         let part = multipart.lock().await.put_part(self.take_payload());
+        let part = part.map_err(failure);
         self.in_flight
-            .push_back(self.objects.threads.run(part.map_err(failure)));
+            .push_back(self.objects.threads.transfer(&self.objects.uploads, bytes, part));
         Ok(())
     }
 
@@ -116,16 +118,24 @@ impl Upload for PartedUpload {
     async fn finish(mut self: Box<Self>) -> Result<(), BucketError> {
         self.check_whole()?;
         let Some(multipart) = self.multipart.clone() else {
-            let (path, payload) = (self.path.clone(), self.take_payload());
-            let put = self
-                .objects
-                .call(|store| async move { store.put(&path, payload).await.map_err(failure) });
-            return put.await.map(drop);
+            let (bytes, path, payload) = (self.buffered, self.path.clone(), self.take_payload());
+            let backend = Arc::clone(&self.objects.backend);
+            let put = async move {
+                backend
+                    .store()
+                    .await?
+                    .put(&path, payload)
+                    .await
+                    .map(drop)
+                    .map_err(failure)
+            };
+            return self.objects.threads.transfer(&self.objects.uploads, bytes, put).await;
         };
         self.send_part().await?;
         self.wait_for_parts(0).await?;
         let complete = async move { multipart.lock().await.complete().await.map_err(failure) };
-        self.objects.threads.run(complete).await?;
+        // A network file system may send the whole object only now.
+        self.objects.threads.run_within(LONG_LIMIT, complete).await?;
         self.multipart = None;
         if let Some(file) = self.objects.backend.file_of(self.path.as_ref()) {
             let release = move || page_cache::release(&file);

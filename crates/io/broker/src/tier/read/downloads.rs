@@ -27,6 +27,8 @@ const BLOCK_ROOM_MIN: u64 = 64 << 10;
 const REQUESTS_MAX: usize = 64;
 /// How often a cache that isn't empty looks for expired entries.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(250);
+/// How often a search looks whether its block has arrived, if another read downloads it.
+const LOADING_POLL: Duration = Duration::from_millis(50);
 
 /// What downloads need of the broker.
 #[async_trait]
@@ -183,21 +185,34 @@ impl Downloads {
         located: Located,
     ) -> Result<Bytes, BucketError> {
         let place = Place::new(source.key(), located.offsets.clone());
-        let cached = self.cache().blocks.find(source.key(), located.offsets.start);
-        if let Some(Content::Ready(block)) = cached
+        let cached = || self.cache().blocks.find(source.key(), located.offsets.start);
+        while matches!(cached(), Some(Content::Loading)) {
+            sleep(LOADING_POLL).await;
+        }
+        if let Some(Content::Ready(block)) = cached()
             && block.place == place
         {
             return Ok(block.batches.clone());
         }
         let room = self.room_for(&located.block).await;
-        let batches = self.download(source, &located).await?;
-        if let Some(room) = room {
-            let block = located.with_batches(source, batches.clone(), Arc::clone(&catalog.epochs), 0);
-            let blocks = &mut self.cache().blocks;
-            blocks.on_loaded(block, room);
-            blocks.on_read(place, true);
-        }
-        Ok(batches)
+        let (this, source, epochs) = (Arc::clone(self), source.clone(), Arc::clone(&catalog.epochs));
+        self.cache().blocks.begin(place);
+        // The download outlives a search that times out. Otherwise no retry would get further on a slow link.
+        let download = tokio::spawn(async move {
+            let downloaded = this.download(&source, &located).await;
+            this.cache().blocks.remove(place);
+            if let (Ok(batches), Some(room)) = (&downloaded, room) {
+                let block = located.with_batches(&source, batches.clone(), epochs, 0);
+                let blocks = &mut this.cache().blocks;
+                blocks.on_loaded(block, room);
+                blocks.on_read(place, true);
+            }
+            this.host.wake(source.id);
+            downloaded
+        });
+        download
+            .await
+            .map_err(|error| BucketError::Unavailable(error.to_string()))?
     }
 
     /// Waits for the room that a block needs during its download (REMOTE-3).
