@@ -30,6 +30,11 @@ pub trait Bucket: Debug + Send + Sync + 'static {
 
     /// Deletes objects. A missing one is no error.
     async fn delete(&self, names: Vec<String>) -> Result<(), BucketError>;
+
+    /// Whether deleted objects stay as versions. Only S3 tells, in its response to a write.
+    fn keeps_versions(&self) -> Option<bool> {
+        None
+    }
 }
 
 /// An object that is being written. Dropping it aborts the upload.

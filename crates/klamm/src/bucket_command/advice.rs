@@ -15,6 +15,14 @@ const ADVICE: &[(&[&str], &str)] = &[
         &["SignatureDoesNotMatch", "AuthenticationFailed", "secret.key"],
         "correct klamm.bucket.secret.key",
     ),
+    (
+        &["KMS."],
+        "check klamm.bucket.encryption.kms.key.id, and that the key is enabled in the bucket's region",
+    ),
+    (
+        &["AccessDenied"],
+        "allow the keys to list, read, write and delete below the prefix, and to use the bucket's KMS key. If its policy demands encryption, set klamm.bucket.encryption",
+    ),
     (&["RequestTimeTooSkewed"], "correct this machine's clock"),
     (
         &[
@@ -29,6 +37,10 @@ const ADVICE: &[(&[&str], &str)] = &[
     (
         &["certificate"],
         "add the store's CA to the machine's certificates, or name its file in SSL_CERT_FILE",
+    ),
+    (
+        &["Bad Request", "Not Implemented"],
+        "the store refuses the request: check klamm.bucket.encryption, the region and the endpoint's scheme",
     ),
     (
         &["Service Unavailable", "Too Many Requests"],

@@ -88,6 +88,8 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.bucket.access.key",
     "klamm.bucket.copy",
     "klamm.bucket.credentials",
+    "klamm.bucket.encryption",
+    "klamm.bucket.encryption.kms.key.id",
     "klamm.bucket.endpoint",
     "klamm.bucket.keep.ms",
     "klamm.bucket.point.interval.ms",

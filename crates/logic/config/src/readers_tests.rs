@@ -37,6 +37,8 @@ const FILE: &str = "process.roles=broker,controller\nnode.id=2\nlog.dirs=/a,/b\n
 /// Keys that this test can't change on their own, because other keys would have to change with them. Each is listed
 /// with the configuration field that it sets.
 const WITH_OTHERS: &[(&str, &str)] = &[
+    ("klamm.bucket.encryption", "encryption"),
+    ("klamm.bucket.encryption.kms.key.id", "kms_key_id"),
     ("log.dir", "log_dirs"),
     ("process.roles", "roles"),
     ("remote.log.storage.system.enable", "bucket"),

@@ -2,22 +2,25 @@
 
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use config::security::Secret;
 use config::{BucketConfig, BucketUrl, StoreKind};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, Checksum};
 use object_store::azure::{AzureAccessKey, AzureCredential, MicrosoftAzureBuilder};
 use object_store::client::HttpConnector;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::local::LocalFileSystem;
 use object_store::prefix::PrefixStore;
-use object_store::{ClientOptions, ObjectStore, RetryConfig, StaticCredentialProvider};
+use object_store::{
+    ClientOptions, ObjectStore, ObjectStoreExt as _, PutPayload, RetryConfig, StaticCredentialProvider,
+};
 use reqwest::Url;
 use tokio::sync::OnceCell;
 
-use super::errors::failure;
+use super::errors::{failure, is_malformed};
 use super::guard::{Guard, GuardedConnector};
 use crate::BucketError;
 
@@ -25,6 +28,8 @@ use crate::BucketError;
 const RETRIES: usize = 3;
 /// On a slow link, a part may fail after minutes. Without a retry, its whole piece would go up again.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(600);
+const NO_FEDERATION: &str = "Klamm can't use Google's external_account files: name a service account's key in \
+    GOOGLE_APPLICATION_CREDENTIALS, or unset it to use the machine's own identity";
 
 pub(super) type Store = Arc<dyn ObjectStore>;
 
@@ -33,7 +38,10 @@ pub(super) struct Backend {
     config: BucketConfig,
     variables: Vec<(String, Secret)>,
     connector: Arc<dyn HttpConnector>,
-    store: OnceCell<Store>,
+    /// Without and with checksums on writes. S3's Object Lock demands them, and some of S3's relatives refuse them.
+    stores: [OnceCell<Store>; 2],
+    sends_checksums: AtomicBool,
+    pub(super) keeps_versions: OnceLock<bool>,
 }
 
 impl Backend {
@@ -43,19 +51,73 @@ impl Backend {
         connector: Arc<dyn HttpConnector>,
     ) -> Self {
         let variables = variables.into_iter().filter(|_| config.has_cloud_credentials);
-        Self {
+        let mut backend = Self {
             config: config.clone(),
             variables: variables.map(|(name, value)| (name, Secret::new(value))).collect(),
             connector,
-            store: OnceCell::new(),
+            stores: Default::default(),
+            sends_checksums: AtomicBool::new(false),
+            keeps_versions: OnceLock::new(),
+        };
+        if config.endpoint.is_none() {
+            backend.config.endpoint = backend
+                .endpoint_variable()
+                .map(|url| url.trim_end_matches('/').to_owned());
         }
+        backend
     }
 
     pub(super) async fn store(&self) -> Result<Store, BucketError> {
+        self.store_with(self.sends_checksums()).await
+    }
+
+    pub(super) async fn store_with(&self, checksums: bool) -> Result<Store, BucketError> {
         if let BucketUrl::Directory(path) = &self.config.url {
             check_directory(path).await?;
         }
-        self.store.get_or_try_init(|| async { self.build() }).await.cloned()
+        let store = &self.stores[usize::from(checksums)];
+        store.get_or_try_init(|| async { self.build(checksums) }).await.cloned()
+    }
+
+    pub(super) fn sends_checksums(&self) -> bool {
+        self.sends_checksums.load(Ordering::Relaxed)
+    }
+
+    /// Turns checksums on or off if S3 has refused the form of a write. Returns whether it has.
+    pub(super) fn on_write_error(&self, had_checksum: bool, error: &object_store::Error) -> bool {
+        let is_refused = self.is_s3() && is_malformed(error);
+        if is_refused {
+            self.sends_checksums.store(!had_checksum, Ordering::Relaxed);
+        }
+        is_refused
+    }
+
+    /// Writes an object with one request.
+    pub(super) async fn put(&self, path: &object_store::path::Path, payload: PutPayload) -> Result<(), BucketError> {
+        let checksums = self.sends_checksums();
+        let mut written = self.store_with(checksums).await?.put(path, payload.clone()).await;
+        if written
+            .as_ref()
+            .is_err_and(|error| self.on_write_error(checksums, error))
+        {
+            written = self.store_with(!checksums).await?.put(path, payload).await;
+        }
+        let version = written.map_err(failure)?.version;
+        if self.is_s3() {
+            self.keeps_versions
+                .get_or_init(|| version.is_some_and(|id| id != "null"));
+        }
+        Ok(())
+    }
+
+    fn is_s3(&self) -> bool {
+        matches!(
+            self.config.url,
+            BucketUrl::Store {
+                kind: StoreKind::S3,
+                ..
+            }
+        )
     }
 
     /// The object's file, if the store is a directory.
@@ -66,7 +128,7 @@ impl Backend {
         }
     }
 
-    fn build(&self) -> Result<Store, BucketError> {
+    fn build(&self, checksums: bool) -> Result<Store, BucketError> {
         let (kind, name, prefix) = match &self.config.url {
             BucketUrl::Store { kind, name, prefix } => (*kind, name, prefix),
             BucketUrl::Directory(path) => {
@@ -75,13 +137,23 @@ impl Backend {
             }
         };
         let endpoint = self.endpoint(kind);
-        let url = Url::parse(&endpoint).map_err(|error| BucketError::Unavailable(format!("{endpoint}: {error}")))?;
+        // An address from a variable may hold a key, so the error doesn't quote it.
+        let is_valid = |url: &Url| url.has_host() && !endpoint.contains(['@', '?', ' ']);
+        let url = Url::parse(&endpoint).ok().filter(is_valid).ok_or_else(|| {
+            BucketError::Unavailable("the store's endpoint isn't an address like https://HOST:PORT".to_owned())
+        })?;
+        if self
+            .endpoint_variable()
+            .is_some_and(|named| named.trim_end_matches('/') == endpoint)
+        {
+            tracing::info!(%url, "the bucket's endpoint is that of the cloud's variables");
+        }
         let guard = Guard {
             inner: Arc::clone(&self.connector),
             only: (!self.config.has_cloud_credentials).then_some(url),
         };
         let store = match kind {
-            StoreKind::S3 => self.s3(name, &endpoint, guard),
+            StoreKind::S3 => self.s3(name, &endpoint, guard, checksums),
             StoreKind::Google => self.google(name, &endpoint, guard),
             StoreKind::Azure => self.azure(name, &endpoint, guard),
         };
@@ -96,7 +168,24 @@ impl Backend {
         })
     }
 
-    fn s3(&self, name: &str, endpoint: &str, guard: GuardedConnector) -> Result<Store, BucketError> {
+    /// The endpoint that the cloud's variables name.
+    fn endpoint_variable(&self) -> Option<&str> {
+        let BucketUrl::Store { kind, .. } = &self.config.url else {
+            return None;
+        };
+        let is_ignored = self.variable("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS");
+        let names: &[&str] = match kind {
+            StoreKind::S3 if is_ignored.is_some_and(|value| value.eq_ignore_ascii_case("true")) => &[],
+            StoreKind::S3 => &["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"],
+            StoreKind::Google => &["GOOGLE_BASE_URL"],
+            StoreKind::Azure => &["AZURE_STORAGE_ENDPOINT"],
+        };
+        names
+            .iter()
+            .find_map(|name| self.variable(name).filter(|url| !url.is_empty()))
+    }
+
+    fn s3(&self, name: &str, endpoint: &str, guard: GuardedConnector, checksums: bool) -> Result<Store, BucketError> {
         let mut builder = self
             .with_variables("AWS_", AmazonS3Builder::new(), AmazonS3Builder::with_config)
             .with_bucket_name(name)
@@ -108,6 +197,17 @@ impl Backend {
             .with_client_options(self.options())
             .with_retry(retries())
             .with_http_connector(guard);
+        if checksums {
+            builder = builder.with_checksum_algorithm(Checksum::SHA256);
+        }
+        for (key, value) in [
+            ("aws_server_side_encryption", &self.config.encryption),
+            ("aws_sse_kms_key_id", &self.config.kms_key_id),
+        ] {
+            if let Some(value) = value {
+                builder = builder.with_config(key.parse::<AmazonS3ConfigKey>().map_err(failure)?, value);
+            }
+        }
         if let Some(secret) = self.static_secret() {
             builder = builder.with_credentials(Arc::new(StaticCredentialProvider::new(AwsCredential {
                 key_id: self.access_key().to_owned(),
@@ -139,7 +239,12 @@ impl Backend {
                     object_store::Error::Generic { store: "HTTP", .. } => failure(error),
                     _ => unusable_key("the JSON key of a service account"),
                 }),
-            None => builder.build().map_err(failure),
+            None => builder.build().map_err(|error| match error {
+                error if error.to_string().contains("`external_account") => {
+                    BucketError::Denied(NO_FEDERATION.to_owned())
+                }
+                error => failure(error),
+            }),
         };
         Ok(Arc::new(built?))
     }

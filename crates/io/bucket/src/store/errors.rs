@@ -14,6 +14,14 @@ use crate::BucketError;
 
 /// The codes of a 404 that isn't about one object.
 const NO_BUCKET: [&str; 2] = ["NoSuchBucket", "ContainerNotFound"];
+/// S3 also answers 400 for a slow upload or an expired token.
+const MALFORMED: [&str; 5] = [
+    "InvalidRequest",
+    "InvalidArgument",
+    "MissingContentMD5",
+    "BadRequest",
+    "NotImplemented",
+];
 const LONGEST_CODE: usize = 64;
 
 /// The error of a call that expects no particular object.
@@ -61,10 +69,18 @@ pub(super) fn may_be_out_of_range(error: &object_store::Error) -> bool {
     !is_missing(error) && cause::<RetryError>(error).is_none_or(is_refused)
 }
 
+/// Whether the store has refused a request's form, as for a header that is missing or unknown.
+pub(super) fn is_malformed(error: &object_store::Error) -> bool {
+    let status = cause::<RetryError>(error).and_then(RetryError::status);
+    matches!(status, Some(StatusCode::BAD_REQUEST | StatusCode::NOT_IMPLEMENTED))
+        && code(error).is_none_or(|code| MALFORMED.contains(&code))
+}
+
 fn code(error: &object_store::Error) -> Option<&str> {
     let (_, rest) = cause::<RetryError>(error)?.body()?.split_once("<Code>")?;
     let (code, _) = rest.split_once("</Code>")?;
-    (code.len() <= LONGEST_CODE && code.bytes().all(|byte| byte.is_ascii_alphanumeric())).then_some(code)
+    (code.len() <= LONGEST_CODE && code.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'.'))
+        .then_some(code)
 }
 
 fn cause<T: Error + 'static>(error: &object_store::Error) -> Option<&T> {

@@ -173,6 +173,10 @@ impl Bucket for Objects {
         Ok(top.await?.common_prefixes.iter().map(Path::to_string).collect())
     }
 
+    fn keeps_versions(&self) -> Option<bool> {
+        self.backend.keeps_versions.get().copied()
+    }
+
     async fn delete(&self, names: Vec<String>) -> Result<(), BucketError> {
         for page in names.chunks(PAGE) {
             let paths = page.iter().map(|name| Path::from(name.as_str())).collect();

@@ -25,7 +25,7 @@ const IDENTITY: &str = "http://identity.invalid";
 const S3: &str = "url=s3://logs/a access.key=id secret.key=hush";
 const BEGUN: &str = "<InitiateMultipartUploadResult><UploadId>7</UploadId></InitiateMultipartUploadResult>";
 
-/// The status and the body for a request, which is written as `METHOD URL BYTES`.
+/// The status and the body for a request, which is written as `METHOD URL BYTES HEADER=VALUE..`.
 type Answer = fn(&str) -> (u16, &'static str);
 
 #[derive(Debug, Clone)]
@@ -68,17 +68,27 @@ impl HttpConnector for Recorder {
 #[async_trait]
 impl HttpService for Recorder {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let line = format!(
+        let mut line = format!(
             "{} {} {}",
             request.method(),
             request.uri(),
             request.body().content_length()
         );
+        for name in [
+            "checksum-sha256",
+            "server-side-encryption",
+            "server-side-encryption-aws-kms-key-id",
+        ] {
+            if let Some(value) = request.headers().get(format!("x-amz-{name}")) {
+                line = format!("{line} {name}={}", value.to_str().unwrap());
+            }
+        }
         let (status, body) = (self.answer)(&line);
         self.requests.send_modify(|requests| requests.push(line));
         let mut response = HttpResponse::new(body.to_owned().into());
         *response.status_mut() = status.try_into().unwrap();
         response.headers_mut().insert("etag", 1.into());
+        response.headers_mut().insert("x-amz-version-id", 1.into());
         Ok(response)
     }
 }
@@ -152,6 +162,73 @@ async fn cloud_credentials_come_from_the_identity_service() {
     let requests = recorder.requests();
     assert!(requests[0].contains(IDENTITY));
     assert_eq!(requests.last(), Some(&format!("PUT {STORE}/logs/x 3")));
+}
+
+#[tokio::test]
+async fn a_bucket_with_object_lock_gets_checksums_from_its_first_refusal_on() {
+    let recorder = Recorder::new(|request| {
+        let is_refused = request.starts_with("PUT") && !request.contains("checksum-sha256");
+        (
+            if is_refused { 400 } else { 200 },
+            "<R><UploadId>7</UploadId><ETag>1</ETag></R>",
+        )
+    });
+    let bucket = recorder.bucket(S3);
+    bucket.put("x", "abc".into()).await.unwrap();
+    bucket.put("y", "abc".into()).await.unwrap();
+    assert_eq!((recorder.requests().len(), bucket.keeps_versions()), (3, Some(true)));
+    let (bucket, large) = (recorder.bucket(S3), Bytes::from(vec![0; PART_BYTES + 1]));
+    bucket.put("x", large.clone()).await.unwrap_err();
+    bucket.put("x", large).await.unwrap();
+}
+
+#[tokio::test]
+async fn static_keys_can_ask_for_encryption() {
+    let recorder = Recorder::new(|_| (200, ""));
+    let bucket = recorder.bucket(&format!("{S3} encryption=aws:kms encryption.kms.key.id=alias/a"));
+    bucket.put("x", "abc".into()).await.unwrap();
+    let headers = "server-side-encryption=aws:kms server-side-encryption-aws-kms-key-id=alias/a";
+    assert_eq!(recorder.requests(), [format!("PUT {STORE}/logs/a/x 3 {headers}")]);
+}
+
+#[tokio::test]
+async fn the_clouds_variables_name_the_endpoint() {
+    for (of_s3, expected) in [("", "http://all.invalid"), (STORE, STORE)] {
+        let variables = [
+            ("AWS_ACCESS_KEY_ID", "id"),
+            ("AWS_SECRET_ACCESS_KEY", "hush"),
+            ("AWS_METADATA_ENDPOINT", IDENTITY),
+            ("AWS_ENDPOINT_URL", "http://all.invalid/"),
+            ("AWS_ENDPOINT_URL_S3", of_s3),
+        ];
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let (recorder, config) = (
+            Recorder::new(|_| (200, "")),
+            config(["url=s3://logs", "credentials=cloud"]),
+        );
+        let bucket = Objects::new(Backend::new(&config, variables.into(), Arc::new(recorder.clone()))).unwrap();
+        bucket.put("x", "abc".into()).await.unwrap();
+        assert_eq!(recorder.requests(), [format!("PUT {expected}/logs/x 3")]);
+    }
+}
+
+#[tokio::test]
+async fn an_external_account_is_refused_with_a_way_on() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, r#"{"type": "external_account"}"#).unwrap();
+    let variables = vec![(
+        "GOOGLE_APPLICATION_CREDENTIALS".to_owned(),
+        file.path().display().to_string(),
+    )];
+    let (recorder, config) = (
+        Recorder::new(|_| (200, "")),
+        config(["url=gs://logs", "credentials=cloud"]),
+    );
+    let error = Backend::new(&config, variables, Arc::new(recorder))
+        .store()
+        .await
+        .unwrap_err();
+    assert!(error.to_string().contains("a service account's key"), "{error}");
 }
 
 #[tokio::test]

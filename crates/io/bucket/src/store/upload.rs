@@ -35,11 +35,14 @@ pub(super) struct PartedUpload {
     in_flight: VecDeque<Call<()>>,
     /// Whether a write has failed or was cancelled. The object would have a gap.
     is_broken: bool,
+    /// All parts have a checksum, or none.
+    has_checksums: bool,
 }
 
 impl PartedUpload {
     pub(super) fn new(objects: Objects, name: &str) -> Self {
         Self {
+            has_checksums: objects.backend.sends_checksums(),
             objects,
             path: name.into(),
             chunks: Vec::new(),
@@ -55,14 +58,26 @@ impl PartedUpload {
         self.chunks.drain(..).collect()
     }
 
+    /// The caller's next upload has the form that the store wants.
+    fn on_error(&self) -> impl FnOnce(object_store::Error) -> BucketError + use<> {
+        let (backend, had_checksum) = (Arc::clone(&self.objects.backend), self.has_checksums);
+        move |error| {
+            backend.on_write_error(had_checksum, &error);
+            failure(error)
+        }
+    }
+
     async fn multipart(&mut self) -> Result<Multipart, BucketError> {
         if let Some(multipart) = &self.multipart {
             return Ok(Arc::clone(multipart));
         }
         let path = self.path.clone();
-        let begin = self
-            .objects
-            .call(|store| async move { store.put_multipart(&path).await.map_err(failure) });
+        let (backend, on_error) = (Arc::clone(&self.objects.backend), self.on_error());
+        let checksums = self.has_checksums;
+        let begin = self.objects.threads.run(async move {
+            let store = backend.store_with(checksums).await?;
+            store.put_multipart(&path).await.map_err(on_error)
+        });
         let multipart = Arc::new(Mutex::new(begin.await?));
         Ok(Arc::clone(self.multipart.insert(multipart)))
     }
@@ -72,7 +87,7 @@ impl PartedUpload {
         self.wait_for_parts(PARTS_IN_FLIGHT - 1).await?;
         let bytes = self.buffered;
         let part = multipart.lock().await.put_part(self.take_payload());
-        let part = part.map_err(failure);
+        let part = part.map_err(self.on_error());
         self.in_flight
             .push_back(self.objects.threads.transfer(&self.objects.uploads, bytes, part));
         Ok(())
@@ -120,15 +135,7 @@ impl Upload for PartedUpload {
         let Some(multipart) = self.multipart.clone() else {
             let (bytes, path, payload) = (self.buffered, self.path.clone(), self.take_payload());
             let backend = Arc::clone(&self.objects.backend);
-            let put = async move {
-                backend
-                    .store()
-                    .await?
-                    .put(&path, payload)
-                    .await
-                    .map(drop)
-                    .map_err(failure)
-            };
+            let put = async move { backend.put(&path, payload).await };
             return self.objects.threads.transfer(&self.objects.uploads, bytes, put).await;
         };
         self.send_part().await?;

@@ -12,6 +12,10 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "Whether the bucket holds a copy of all topics, with restore points.";
     "klamm.bucket.credentials": String = "static", OneOf(&["static", "cloud"]); ReadOnly Acts;
         "With static, the node uses the two keys and connects only to the store. With cloud, it asks its environment and the cloud's metadata service.";
+    "klamm.bucket.encryption": String = null, Any; ReadOnly Acts;
+        "The server-side encryption that each write to S3 asks for: AES256, aws:kms or aws:kms:dsse. Without it, the bucket's default applies.";
+    "klamm.bucket.encryption.kms.key.id": String = null, Any; ReadOnly Acts;
+        "The id, alias or ARN of the key for aws:kms and aws:kms:dsse. Without it, S3 uses the key that AWS manages.";
     "klamm.bucket.endpoint": String = null, Any; ReadOnly Acts;
         "The address of a store that isn't the cloud's own, as in https://store.example.com:9000.";
     "klamm.bucket.keep.ms": Long = "86400000", AtLeast(3_600_000); ReadOnly Acts;

@@ -22,6 +22,8 @@ pub(super) const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
 const COPY: &str = "klamm.bucket.copy";
 const RESTORE: &str = "klamm.bucket.restore";
 const SEAL_KEY: &str = "klamm.bucket.seal.key";
+const ENCRYPTION: &str = "klamm.bucket.encryption";
+const KMS_KEY_ID: &str = "klamm.bucket.encryption.kms.key.id";
 const URL_FORMS: &str = "expected s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///DIRECTORY";
 /// A reader of the bucket can try keys without limit, so a short one protects nothing.
 const SHORTEST_SEAL_KEY: usize = 32;
@@ -35,6 +37,10 @@ pub struct BucketConfig {
     pub endpoint: Option<String>,
     /// The region of an S3 bucket.
     pub region: Option<String>,
+    /// The value of S3's header `x-amz-server-side-encryption`.
+    pub encryption: Option<String>,
+    /// The KMS key for that encryption.
+    pub kms_key_id: Option<String>,
     /// Whether the node may ask its environment and the cloud's metadata service for credentials.
     pub has_cloud_credentials: bool,
     /// S3's access key id, or Azure's account name.
@@ -160,6 +166,8 @@ impl BucketConfig {
             url: read_url(reader)?,
             endpoint: read_endpoint(reader),
             region: reader.given(REGION).map(str::to_owned),
+            encryption: reader.given(ENCRYPTION).map(str::to_owned),
+            kms_key_id: reader.given(KMS_KEY_ID).map(str::to_owned),
             has_cloud_credentials: reader.given("klamm.bucket.credentials") == Some("cloud"),
             access_key: reader.given(ACCESS_KEY).map(Secret::new),
             secret_key: reader.given(SECRET_KEY).map(Secret::new),
@@ -186,7 +194,34 @@ impl BucketConfig {
         if let BucketUrl::Store { kind, .. } = config.url {
             config.check_keys(kind, reader);
         }
+        config.check_encryption(reader);
         Some(config)
+    }
+
+    /// Encryption that is asked for and wouldn't happen refuses the start (promise ACCESS).
+    fn check_encryption(&self, reader: &mut Reader<'_>) {
+        let is_s3 = matches!(
+            self.url,
+            BucketUrl::Store {
+                kind: StoreKind::S3,
+                ..
+            }
+        );
+        let has_kms = matches!(self.encryption.as_deref(), Some("aws:kms" | "aws:kms:dsse"));
+        match self.encryption.as_deref() {
+            Some(kind) if !is_s3 => reader.invalid(
+                ENCRYPTION,
+                kind,
+                "only for s3://: set the encryption in the store itself",
+            ),
+            Some(kind) if !has_kms && kind != "AES256" => {
+                reader.invalid(ENCRYPTION, kind, "expected AES256, aws:kms or aws:kms:dsse")
+            }
+            _ => {}
+        }
+        if let Some(id) = self.kms_key_id.as_deref().filter(|_| !has_kms) {
+            reader.invalid(KMS_KEY_ID, id, "needs klamm.bucket.encryption=aws:kms or aws:kms:dsse");
+        }
     }
 
     fn check_keys(&self, kind: StoreKind, reader: &mut Reader<'_>) {

@@ -39,6 +39,8 @@ fn a_wrong_value_is_refused_by_its_key_without_showing_a_secret() {
         (ACCESS_KEY, "hush\\nhush"),
         (SECRET_KEY, ""),
         (SEAL_KEY, "hush"),
+        (ENCRYPTION, "true"),
+        (KMS_KEY_ID, "alias/a"),
         ("klamm.bucket.credentials", "auto"),
         ("klamm.bucket.keep.ms", "1000"),
         ("rsm.config.encryption.enabled", "true"),

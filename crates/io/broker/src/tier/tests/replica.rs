@@ -52,6 +52,8 @@ fn bucket_in(folder: &TempDir) -> BucketConfig {
         url: BucketUrl::Directory(folder.path().to_owned()),
         endpoint: None,
         region: None,
+        encryption: None,
+        kms_key_id: None,
         has_cloud_credentials: false,
         access_key: None,
         secret_key: None,
