@@ -14,7 +14,7 @@ pub(super) const MIRRORS: &[Row] = &[
     Row(
         "klamm_mirror_lag_records",
         Gauge,
-        "Offsets that are still to copy. No series until the source has answered for each partition led here",
+        "Offsets that are still to copy. No series while that is unknown for a partition led here",
         MirrorTopic(|topic| topic.lag_records),
     ),
     Row(

@@ -3,7 +3,14 @@
 //! MIR-11: the lag in seconds grows while the source is silent, because only an answer moves this time. No response, log
 //! line or metric shows a secret.
 
+use metadata::proto::MirrorPartition;
 use types::{Offset, TimestampMs};
+
+/// The offsets to copy, if that is known. A 0 is only the source's last word while it is silent, or throttles the mirror.
+#[must_use]
+pub fn known_lag(status: &MirrorPartition) -> Option<i64> {
+    status.lag_records.filter(|records| *records > 0 || status.lag_ms == 0)
+}
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Lag {

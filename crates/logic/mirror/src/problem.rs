@@ -62,7 +62,11 @@ impl Problem {
     pub fn finding(&self, mirror: &str, topic: &str, partition: i32) -> MirrorFinding {
         let subject = format!("partition {topic}-{partition}");
         if !self.is_failure() {
-            return waiting(subject, self, "");
+            let is_unchecked = !matches!(self, Self::Local(_));
+            return MirrorFinding {
+                is_unchecked,
+                ..waiting(subject, self, "")
+            };
         }
         let which = format!("{mirror} --topics '{}'", regex::escape(topic));
         let keep = format!("`klamm mirror stop {which} --force` keeps the records here");

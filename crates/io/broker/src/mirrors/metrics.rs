@@ -73,7 +73,7 @@ impl MirrorTopicSnapshot {
     fn of(name: &str, state: MirrorState, partitions: &[MirrorPartition]) -> Self {
         let following = || partitions.iter().filter(|_| state != MirrorState::Stopped);
         let problems = following().filter_map(|one| one.problem.as_ref());
-        let lag_records: Option<f64> = following().map(|one| Some(one.lag_records? as f64)).sum();
+        let lag_records: Option<f64> = following().map(|one| Some(mirror::known_lag(one)? as f64)).sum();
         Self {
             name: name.to_owned(),
             state: match state {
@@ -133,6 +133,11 @@ mod tests {
         ];
         let topic = MirrorTopicSnapshot::of("orders", MirrorState::Mirroring, &partitions);
         assert_eq!((topic.lag_ms, topic.lag_records, topic.bytes_left), (5_000, None, None));
+        let outdated = [partition(Some(0), 5_000, Problem::NoLeader)];
+        assert_eq!(
+            MirrorTopicSnapshot::of("orders", MirrorState::Mirroring, &outdated).lag_records,
+            None
+        );
     }
 
     #[test]

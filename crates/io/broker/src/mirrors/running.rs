@@ -122,7 +122,7 @@ impl Running {
     pub(super) fn finding_of(&self, refusal: &Refusal) -> MirrorFinding {
         let name = &self.name;
         if refusal.is_passing() {
-            finding::waiting(format!("mirror {name}"), refusal, "")
+            finding::unchecked(format!("mirror {name}"), refusal, "")
         } else {
             finding::blocking(
                 format!("mirror {name}"),

@@ -58,8 +58,9 @@ pub async fn compare_records(
         for index in 0..topic.partition_count.cast_signed() {
             let (place, stop) = ((topic.name.clone(), index), topic.stop_offset(index));
             let is_stopped = topic.state == State::Stopped;
-            let skipped = |severity, why| {
-                Finding::new(
+            let skipped = |severity: Severity, why| Finding {
+                is_unchecked: severity > Severity::Note,
+                ..Finding::new(
                     severity,
                     subject(&place),
                     format!("its records weren't compared: {why}"),

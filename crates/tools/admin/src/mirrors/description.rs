@@ -6,9 +6,10 @@ use anyhow::Result;
 use metadata::proto::mirror_call::Call;
 use metadata::proto::{MirrorDescription, MirrorPartition, MirrorState, MirrorTopicDescription, NoArguments};
 use serde::Serialize;
+use types::Check;
 use wire::messages::DescribeClusterRequest;
 
-use super::{Finding, MirrorError, Severity, findings_of, reply_in, request_for};
+use super::{Finding, MirrorError, Severity, check_of, findings_of, reply_in, request_for};
 use crate::brokers::Brokers;
 
 /// A partition with records to copy has caught up if it had all of the source's within this many seconds.
@@ -122,6 +123,9 @@ pub struct MirrorStatus {
     pub findings: Vec<Finding>,
     /// The topics, ordered by name.
     pub topics: Vec<TopicStatus>,
+    /// Whether it has caught up or stopped, and has no problem.
+    #[serde(flatten)]
+    pub check: Check,
 }
 
 /// A topic of a mirror.
@@ -195,6 +199,21 @@ impl From<MirrorDescription> for MirrorStatus {
             .into_iter()
             .map(|setting| (setting.key, setting.value))
             .collect();
+        let findings = findings_of(mirror.findings);
+        let mut check = check_of(&findings);
+        if topics.is_empty() {
+            check.fail("it has no topics");
+        }
+        for topic in topics.iter().filter(|topic| !topic.totals.is_caught_up) {
+            if topic.state == State::Paused || topic.totals.lag_records > Some(0) {
+                check.fail(format_args!("topic {} hasn't caught up", topic.name));
+            } else {
+                check.miss(
+                    format_args!("topic {}", topic.name),
+                    "its end on the source isn't known",
+                );
+            }
+        }
         let is_copying = !totals.is_caught_up && totals.bytes_left > 0 && mirror.bytes_per_second > 0;
         Self {
             name: mirror.name,
@@ -205,7 +224,8 @@ impl From<MirrorDescription> for MirrorStatus {
             bytes_per_second: mirror.bytes_per_second,
             seconds_left: is_copying.then(|| totals.bytes_left as f64 / mirror.bytes_per_second as f64),
             settings,
-            findings: findings_of(mirror.findings),
+            findings,
+            check,
             topics,
         }
     }
@@ -249,6 +269,7 @@ impl TopicStatus {
 
 impl PartitionStatus {
     fn of(own: MirrorPartition, mut state: State) -> Self {
+        let lag_records = mirror::known_lag(&own);
         let problem = own.problem.map(Finding::from);
         let mut totals = Totals {
             bytes_copied: own.size_bytes,
@@ -257,7 +278,7 @@ impl PartitionStatus {
         };
         if state != State::Stopped {
             totals.bytes_left = own.bytes_left;
-            totals.lag_records = own.lag_records.map(|lag| lag.try_into().unwrap_or(0));
+            totals.lag_records = lag_records.map(|lag| lag.try_into().unwrap_or(0));
             totals.lag_seconds = own.lag_ms as f64 / 1e3;
             // The lag in seconds is also short just after the start, when most bytes are still to come.
             let is_close = totals.lag_seconds <= CAUGHT_UP_SECONDS && own.bytes_left < own.size_bytes / 100;
@@ -325,6 +346,17 @@ mod tests {
                 .totals
                 .is_caught_up
         );
+    }
+
+    #[test]
+    fn an_old_answer_of_a_throttling_source_is_no_proof() {
+        let throttled = MirrorPartition {
+            lag_ms: 10_000,
+            ..behind(0)
+        };
+        let MirrorStatus { totals, check, .. } = status(MirrorState::Mirroring, vec![behind(0), throttled]);
+        assert_eq!((totals.lag_records, totals.is_caught_up), (None, false));
+        assert_eq!(check.answer(), types::Answer::Unchecked);
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use metadata::proto::{MirrorFinding, MirrorSeverity};
 use serde::Serialize;
+use types::Check;
 
 use super::{counted, some_names};
 
@@ -31,6 +32,9 @@ pub struct Finding {
     pub text: String,
     /// The next step, or nothing.
     pub hint: String,
+    /// The subject couldn't be checked, and `text` says why.
+    #[serde(skip)]
+    pub is_unchecked: bool,
 }
 
 impl Finding {
@@ -46,6 +50,15 @@ impl Finding {
             subject: subject.into(),
             text: text.into(),
             hint: hint.into(),
+            is_unchecked: false,
+        }
+    }
+
+    /// Something that the command couldn't look at (TRUE).
+    pub fn unchecked(subject: impl Into<String>, why: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self {
+            is_unchecked: true,
+            ..Self::new(Severity::Waiting, subject, why, hint)
         }
     }
 
@@ -76,13 +89,36 @@ impl From<MirrorFinding> for Finding {
             Ok(MirrorSeverity::Waiting) => Severity::Waiting,
             Ok(MirrorSeverity::Blocking) | Err(_) => Severity::Blocking,
         };
-        Self::new(severity, finding.subject, finding.text, finding.hint)
+        Self {
+            is_unchecked: finding.is_unchecked,
+            ..Self::new(severity, finding.subject, finding.text, finding.hint)
+        }
     }
 }
 
 /// The findings of a reply.
 pub fn findings_of(findings: Vec<MirrorFinding>) -> Vec<Finding> {
     findings.into_iter().map(Finding::from).collect()
+}
+
+/// The answer that the findings give. Notes don't count.
+pub fn check_of(findings: &[Finding]) -> Check {
+    let mut check = Check::default();
+    for Finding {
+        severity,
+        subject,
+        text,
+        is_unchecked,
+        ..
+    } in findings
+    {
+        if *is_unchecked {
+            check.miss(subject, text);
+        } else if *severity > Severity::Note {
+            check.fail(format_args!("{subject}: {text}"));
+        }
+    }
+    check
 }
 
 /// The findings with one cause.
@@ -96,6 +132,8 @@ pub struct FoldedFinding {
     pub text: String,
     /// The next step for the first, or nothing. It says so if the others have their own.
     pub hint: String,
+    /// Their subjects couldn't be checked.
+    pub is_unchecked: bool,
 }
 
 /// Folds the findings with one cause. The gravest come first.
@@ -105,7 +143,7 @@ pub fn fold(findings: &[Finding]) -> Vec<FoldedFinding> {
         // Without a name, only its numbers tell a finding from a like one.
         let own = finding.kind_and_name().1.is_empty().then_some(&finding.text);
         causes
-            .entry((Reverse(finding.severity), finding.cause(), own))
+            .entry((Reverse(finding.severity), finding.is_unchecked, finding.cause(), own))
             .or_default()
             .push(finding);
     }
@@ -141,11 +179,14 @@ fn folded(mut like: Vec<&Finding>) -> Option<FoldedFinding> {
         subject,
         text,
         hint,
+        is_unchecked: first.is_unchecked,
     })
 }
 
 #[cfg(test)]
 mod tests {
+    use types::Answer;
+
     use super::*;
 
     #[test]
@@ -171,6 +212,17 @@ mod tests {
             .collect();
         let many = "1,000 partitions (t-0, t-1, t-2, t-3, t-4 and 995 more): 7 offsets are left (in t-0, and 999 more like it)";
         assert_eq!(lines, ["partition t-3: it differs", many]);
+    }
+
+    #[test]
+    fn findings_give_three_answers() {
+        let findings = findings_of(vec![
+            mirror::finding::note("user a", "it is missing", ""),
+            mirror::finding::unchecked("broker 2", "it is silent", ""),
+            mirror::finding::waiting("topic t", "it is behind", ""),
+        ]);
+        let answers = [1, 2, 3].map(|count| check_of(&findings[..count]).answer());
+        assert_eq!(answers, [Answer::Yes, Answer::Unchecked, Answer::No]);
     }
 
     #[test]

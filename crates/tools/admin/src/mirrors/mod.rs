@@ -20,7 +20,7 @@ pub use client::{MirrorClient, MirrorError, is_passing, reply_in, request_for};
 pub use compare::{Compared, compare_records};
 pub use copy_back::{CopiedBack, ReturnedTopic, copy_back};
 pub use description::{MirrorStatus, PartitionStatus, State, TopicStatus, Totals, describe_mirrors};
-pub use findings::{Finding, FoldedFinding, Severity, findings_of, fold};
+pub use findings::{Finding, FoldedFinding, Severity, check_of, findings_of, fold};
 pub use login::portable_security;
 pub use metadata::proto::mirror_call::Call;
 pub use metadata::proto::{

@@ -8,8 +8,9 @@ use metadata::proto::mirror_call::Call;
 use metadata::proto::{MirrorReply, MirrorState, MirrorTopicDescription, NoArguments, StopMirror};
 use serde::Serialize;
 use tokio::time::timeout;
+use types::Check;
 
-use super::{Finding, MirrorClient, Severity, findings_of, is_passing};
+use super::{Finding, MirrorClient, check_of, findings_of, is_passing};
 use crate::explain::explain;
 
 /// The pause between two attempts.
@@ -39,6 +40,9 @@ pub struct StopOutcome {
     pub resumed: Vec<String>,
     /// What the stop last waited for, or what it has aborted.
     pub findings: Vec<Finding>,
+    /// Whether the topics are stopped with nothing missing. A forced stop checks nothing.
+    #[serde(flatten)]
+    pub check: Option<Check>,
 }
 
 /// Stops the selected topics when nothing is missing. It gives up when the time is over or `cancelled` completes.
@@ -66,19 +70,14 @@ pub async fn planned_stop(
             }
         };
         match answer {
-            Some(Ok(reply)) if reply.is_done => return Ok(stopped(reply)),
+            Some(Ok(reply)) if reply.is_done => return Ok(checked(stopped(reply))),
             Some(Ok(reply)) => (is_first, findings) = (false, findings_of(reply.findings)),
             Some(Err(error)) if !client.has_connected() => return Err(error),
             Some(Err(error)) if is_passing(&error) => {
-                findings = vec![Finding::new(Severity::Waiting, "cluster", explain(&error), "")]
+                findings = vec![Finding::unchecked("cluster", explain(&error), "")]
             }
             Some(Err(error)) => return Err(after_refusal(client, error).await),
-            None => findings.push(Finding::new(
-                Severity::Waiting,
-                "source",
-                "the comparison with it hasn't ended",
-                "",
-            )),
+            None => findings.push(Finding::unchecked("source", "the comparison with it hasn't ended", "")),
         }
         if is_over {
             return give_up(client, findings).await.context(UNKNOWN);
@@ -107,6 +106,18 @@ fn stopped(reply: MirrorReply) -> StopOutcome {
         stopped: reply.topics,
         resumed: Vec::new(),
         findings: findings_of(reply.findings),
+        check: None,
+    }
+}
+
+fn checked(outcome: StopOutcome) -> StopOutcome {
+    let mut check = check_of(&outcome.findings);
+    if check.is_yes() && !outcome.is_done {
+        check.fail("the topics aren't stopped");
+    }
+    StopOutcome {
+        check: Some(check),
+        ..outcome
     }
 }
 
@@ -125,7 +136,7 @@ async fn give_up(client: &mut MirrorClient, findings: Vec<Finding>) -> Result<St
     if !outcome.is_done {
         outcome.findings = findings;
     }
-    Ok(outcome)
+    Ok(checked(outcome))
 }
 
 /// A refusal may come after the topics were set to STOPPING, for example from the source's login.

@@ -1,10 +1,13 @@
 //! `klamm mirror check`. The exit code is 0 if nothing is missing.
 
+use admin::explain::explain;
 use admin::mirrors::{
-    Call, CheckMirror, Compared, Severity, bytes_text, compare_records, counted, shared_producer_ids,
+    Call, CheckMirror, Compared, Finding, MirrorReply, Severity, bytes_text, check_of, compare_records, counted,
+    shared_producer_ids,
 };
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail};
 use clap::Args;
+use types::Answer;
 
 use super::arguments::{Selected, SourceAccess};
 use super::report::{Report, listed, paragraphs};
@@ -26,8 +29,35 @@ pub struct CheckArgs {
 
 impl CheckArgs {
     pub(super) async fn run(self) -> Result<()> {
+        let (mut report, mirror) = (Report::from(MirrorReply::default()), &self.selected.mirror);
+        let looked = self.look(&mut report).await;
+        let text = paragraphs([
+            report.outlook(),
+            report.compared.as_ref().map(compared_text).unwrap_or_default(),
+        ]);
+        let subject = format!("mirror {}", mirror.name);
+        if let Err(error) = &looked {
+            report.findings.push(Finding::unchecked(&subject, explain(error), ""));
+        }
+        let check = check_of(&report.findings);
+        let answer = check.answer();
+        (report.is_done, report.check) = (check.is_yes(), Some(check));
+        let written = mirror
+            .output
+            .write(&report, |report| paragraphs([text, self.verdict(report)]));
+        looked.map_err(|error| error.context(format!("couldn't check {subject}")))?;
+        match answer {
+            Answer::Yes => written,
+            Answer::Unchecked => bail!("couldn't check everything, so something may be missing"),
+            Answer::No if report.has(Severity::Blocking) => bail!("the check has failed: see to what needs care"),
+            Answer::No => bail!("something is still missing: run the check again in a moment"),
+        }
+    }
+
+    /// After an error, the report has what was found until then.
+    async fn look(&self, report: &mut Report) -> Result<()> {
         let (mut client, connection) = (self.selected.client(), &self.selected.mirror.connection);
-        let mut report = Report::from(
+        *report = Report::from(
             client
                 .call(Call::Check(CheckMirror {
                     groups: self.groups.clone(),
@@ -44,23 +74,7 @@ impl CheckArgs {
             let mut sides = self.source.connect(connection, &mirror).await?;
             report.compared = Some(compare_records(&mut sides, &mirror, &mut report.findings).await?);
         }
-        report.is_done &= !report.has(Severity::Blocking) && !report.has(Severity::Waiting);
-        let written = self.selected.mirror.output.write(&report, |report| {
-            paragraphs([
-                report.outlook(),
-                report.compared.as_ref().map(compared_text).unwrap_or_default(),
-                self.verdict(report),
-            ])
-        });
-        ensure!(
-            !report.has(Severity::Blocking),
-            "the check has failed: see to what needs care"
-        );
-        ensure!(
-            report.is_done,
-            "something is still missing: run the check again in a moment"
-        );
-        written
+        Ok(())
     }
 
     fn verdict(&self, report: &Report) -> String {

@@ -4,6 +4,7 @@ use admin::mirrors::{Compared, Finding, Severity, bytes_text, counted, findings_
 use admin::printable::printable;
 use metadata::proto::MirrorReply;
 use serde::Serialize;
+use types::Check;
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -17,6 +18,8 @@ pub(super) struct Report {
     pub(super) cuts: Vec<Cut>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) compared: Option<Compared>,
+    #[serde(flatten)]
+    pub(super) check: Option<Check>,
 }
 
 /// What a start would copy.
@@ -65,6 +68,7 @@ impl From<MirrorReply> for Report {
             }),
             cuts: cuts.collect(),
             compared: None,
+            check: None,
         }
     }
 }
@@ -124,12 +128,14 @@ pub(super) fn listed(names: &[String], noun: &str) -> String {
 pub(super) fn findings_text(findings: &[Finding]) -> String {
     let (mut lines, mut last) = (Vec::new(), None);
     for finding in fold(findings) {
-        if last.replace(finding.severity) != Some(finding.severity) {
-            lines.push(String::from(match finding.severity {
-                Severity::Blocking => "Needs care:",
-                Severity::Waiting => "Waiting for:",
-                Severity::Note => "Notes:",
-            }));
+        let heading = match finding.severity {
+            _ if finding.is_unchecked => "Couldn't check:",
+            Severity::Blocking => "Needs care:",
+            Severity::Waiting => "Waiting for:",
+            Severity::Note => "Notes:",
+        };
+        if last.replace(heading) != Some(heading) {
+            lines.push(heading.to_owned());
         }
         lines.push(format!(
             "- {}: {}",

@@ -131,6 +131,9 @@ impl StartArgs {
                 .collect();
             if behind.is_empty() {
                 waiting.progress.clear();
+                if !mirror.findings.is_empty() {
+                    note(&format!("{}\n", findings_text(&mirror.findings)));
+                }
                 return self.say(&format!(
                     "Progress: {}\nnext: {}",
                     progress_text(&mirror),

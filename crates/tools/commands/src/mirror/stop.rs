@@ -121,7 +121,10 @@ fn losses(mirror: &MirrorStatus) -> String {
             counted(lag, "record"),
             seconds_text(mirror.totals.lag_seconds)
         ),
-        None => "an unknown number of records".to_owned(),
+        None => format!(
+            "an unknown number of records, from the last {} or longer",
+            seconds_text(mirror.totals.lag_seconds)
+        ),
     };
     let mut lines = vec![
         format!(

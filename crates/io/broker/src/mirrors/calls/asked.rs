@@ -9,7 +9,7 @@ use metadata::proto::mirror_call::Call;
 use metadata::proto::{MirrorCall, MirrorFinding, MirrorReply, MirrorTopic, Origin};
 use metadata::{BrokerRegistration, TopicImage};
 use mirror::Pattern;
-use mirror::finding::waiting;
+use mirror::finding::unchecked;
 use rpc::PeerAddress;
 use tokio::time::timeout;
 use types::{BrokerId, ErrorCode};
@@ -116,8 +116,12 @@ impl<'a> Asked<'a> {
         for (peer, answer) in peers.iter().zip(join_all(calls).await) {
             match answer {
                 Ok(Ok(reply)) => replies.push(reply),
-                Ok(Err(refusal)) => findings.push(waiting(format!("broker {}", peer.id), refusal, "")),
-                Err(_) => findings.push(waiting(format!("broker {}", peer.id), "it hasn't answered in time", "")),
+                Ok(Err(refusal)) => findings.push(unchecked(format!("broker {}", peer.id), refusal, "")),
+                Err(_) => findings.push(unchecked(
+                    format!("broker {}", peer.id),
+                    "it hasn't answered in time",
+                    "",
+                )),
             }
         }
         (replies, findings)

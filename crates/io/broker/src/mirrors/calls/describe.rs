@@ -111,7 +111,7 @@ pub(in crate::mirrors) async fn statuses(asked: &Asked<'_>) -> Statuses {
 }
 
 pub(super) fn without_leader(name: &TopicPartition) -> MirrorFinding {
-    finding::waiting(
+    finding::unchecked(
         format!("partition {name}"),
         "no leader answers for it here",
         "`klamm cluster describe` shows the brokers",

@@ -83,6 +83,16 @@ async fn stop_if_complete(asked: &Asked<'_>, mirror: &Running, quiet_ms: u32) ->
     } else {
         compare(asked, &setup, Demand::Final).await?
     };
+    for (topic, state) in asked.selected() {
+        if state.is_stopped() && state.stop_offsets.is_empty() {
+            let hint = format!("`klamm mirror check {}` shows what only the source has", asked.name);
+            findings.push(note(
+                format!("topic {}", topic.name),
+                "it was stopped by force before, so records may be missing",
+                hint,
+            ));
+        }
+    }
     let (mut stopped, mut fingerprints) = (Vec::new(), Vec::new());
     for (topic, state) in &topics {
         let ends = topic

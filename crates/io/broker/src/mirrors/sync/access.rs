@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use access::Acl;
 use metadata::proto::change_mirror_request::Change;
 use metadata::proto::{CopyAcls, MirrorFinding};
-use mirror::finding::{blocking, note, waiting};
+use mirror::finding::{blocking, note, unchecked};
 use mirror::{AclChanges, LocalAcls, Pattern, differing_quotas, missing_users};
 use types::ErrorCode;
 
@@ -130,7 +130,7 @@ async fn acls_to_copy(
             "the mirror's user may not read them",
             format!("allow it Describe on the cluster there, {WITHOUT_ACLS}"),
         )),
-        Err(code) => findings.push(waiting(
+        Err(code) => findings.push(unchecked(
             subject,
             format!("reading them fails with {}", code.name()),
             format!("check the source, {WITHOUT_ACLS}"),

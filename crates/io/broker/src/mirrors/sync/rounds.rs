@@ -38,8 +38,8 @@ async fn copy_metadata(broker: &BrokerContext, mirror: &Running) -> Result<Vec<M
     Ok(findings)
 }
 
-/// `describe` shows what needs the operator. `check` shows the rest.
+/// `describe` shows what needs the operator, and what couldn't be looked at. `check` shows the rest.
 fn lasting(mut findings: Vec<MirrorFinding>) -> Vec<MirrorFinding> {
-    findings.retain(|finding| finding.severity() == MirrorSeverity::Blocking);
+    findings.retain(|finding| finding.severity() == MirrorSeverity::Blocking || finding.is_unchecked);
     findings
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use metadata::MetadataImage;
 use metadata::proto::change_mirror_request::Change;
 use metadata::proto::{CopiedTopic, CopyTopics, Mirror, MirrorCut, MirrorFinding, Origin};
-use mirror::finding::{blocking, note, waiting};
+use mirror::finding::{blocking, note, unchecked};
 use mirror::{Pattern, SourceMetadata, SourceTopic, Standing, config_changes};
 use types::{ErrorCode, TopicName};
 
@@ -204,7 +204,7 @@ fn refused(name: &str, code: ErrorCode) -> MirrorFinding {
             "give it Read and DescribeConfigs on the topic, on the source",
         )
     } else {
-        waiting(subject, format!("the source answers {}", code.name()), "")
+        unchecked(subject, format!("the source answers {}", code.name()), "")
     }
 }
 

@@ -34,7 +34,7 @@ fn problem(visit: &Visit, finding: &FoldedFinding) -> Markup {
         li {
             span class=(tone.class()) { (tone.icon()) }
             div {
-                strong { (format::name(&finding.subject)) ": " (format::name(&finding.text)) }
+                strong { @if finding.is_unchecked { "Couldn't check " } (format::name(&finding.subject)) ": " (format::name(&finding.text)) }
                 @if !finding.hint.is_empty() { div.mirror-hint { (hint(visit, &finding.hint)) } }
             }
         }

@@ -17,6 +17,10 @@ pub(super) fn figures(mirror: &MirrorStatus) -> Markup {
     let late = Stat::new("Left behind", count(mirror.totals.records_after_stop)).remark("records on the source");
     match mirror.state {
         State::Empty => html! {},
+        State::Stopped if mirror.totals.records_after_stop == 0 && !mirror.check.is_yes() => ui::stats([
+            topics,
+            Stat::new("Left behind", format::or_dash(None::<String>)).remark("not checked"),
+        ]),
         State::Stopped => ui::stats([topics, late]),
         _ => {
             let late = (mirror.totals.records_after_stop > 0).then_some(late);

@@ -45,6 +45,7 @@ fn mirror(state: State, totals: Totals) -> MirrorStatus {
         seconds_left: Some(300.0),
         settings: [].into(),
         findings: Vec::new(),
+        check: types::Check::default(),
         topics: vec![topic("orders", state, totals)],
     }
 }
@@ -116,6 +117,23 @@ fn a_silent_source_is_one_problem_and_never_looks_complete() {
     assert_in_order(&page, &["is held up", "records unknown", "500 partitions"]);
     assert_eq!(page.matches("no answer").count(), 1);
     assert!(!page.contains("% copied"));
+}
+
+#[test]
+fn a_stop_whose_source_does_not_answer_is_not_shown_as_complete() {
+    let mut stopped = mirror(State::Stopped, CAUGHT_UP);
+    stopped.check.miss("partition orders-0", "no answer");
+    let page = shown("/mirrors", &[stopped]);
+    assert_in_order(
+        &page,
+        &[
+            "has stopped",
+            "unknown",
+            "Left behind",
+            "not checked",
+            "klamm mirror check old",
+        ],
+    );
 }
 
 #[test]

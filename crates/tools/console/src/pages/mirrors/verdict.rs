@@ -16,6 +16,7 @@ pub(super) enum Verdict {
     Stopping,
     Blocked,
     Empty,
+    StoppedUnchecked,
     Stopped,
     Paused,
     Waiting,
@@ -32,10 +33,11 @@ impl Verdict {
             State::Stopping => Self::Stopping,
             _ if has(Severity::Blocking) => Self::Blocked,
             State::Empty => Self::Empty,
+            State::Stopped if !mirror.check.is_yes() => Self::StoppedUnchecked,
             State::Stopped => Self::Stopped,
             _ if topics_in(mirror, State::Paused) > 0 => Self::Paused,
             _ if has(Severity::Waiting) => Self::Waiting,
-            _ if !mirror.totals.is_caught_up => Self::CatchingUp,
+            _ if !mirror.totals.is_caught_up || !mirror.check.is_yes() => Self::CatchingUp,
             _ => Self::CaughtUp,
         }
     }
@@ -43,7 +45,7 @@ impl Verdict {
     pub(super) fn tone(self) -> Tone {
         match self {
             Self::Failed | Self::RecordsAfterStop | Self::Blocked => Tone::Bad,
-            Self::Stopping | Self::Paused | Self::Waiting => Tone::Warning,
+            Self::Stopping | Self::Paused | Self::Waiting | Self::StoppedUnchecked => Tone::Warning,
             Self::Empty => Tone::Plain,
             Self::CatchingUp => Tone::Accent,
             Self::Stopped | Self::CaughtUp => Tone::Good,
@@ -68,6 +70,10 @@ impl Verdict {
             ),
             Self::Blocked => ("needs care".into(), "It can't copy everything."),
             Self::Empty => ("has no topics".into(), "Nothing is copied yet."),
+            Self::StoppedUnchecked => (
+                "has stopped".into(),
+                "It is unknown whether the source has got records since.",
+            ),
             Self::Stopped => ("has stopped".into(), "Its topics take writes here."),
             Self::Paused => (
                 format!("is paused for {}", topics(State::Paused)),
@@ -114,6 +120,16 @@ impl Verdict {
                     line("start").flag("--dry-run"),
                 ),
                 ("Then start:", line("start")),
+            ],
+            Self::StoppedUnchecked => vec![
+                (
+                    "While the source runs, check that it has no further records:",
+                    line("check"),
+                ),
+                (
+                    "If it is gone for good, delete the mirror. Its topics stay:",
+                    line("delete"),
+                ),
             ],
             Self::Stopped => vec![(
                 "When you no longer need the way back, delete the mirror. Its topics stay:",
