@@ -110,6 +110,8 @@ pub enum Bug {
     MirrorSharesProducerIds,
     /// A planned stop doesn't wait for the source's last records.
     MirrorStopsEarly,
+    /// A planned stop takes the source's high watermark for its end, although that stands still below the min ISR.
+    StopBelowMinIsr,
     /// Local retention drops records that aren't in the bucket yet.
     TierDropsAboveMark,
     /// A replica leads although its log doesn't continue the tiered records.

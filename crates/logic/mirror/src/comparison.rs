@@ -16,7 +16,7 @@ use crate::finding::{blocking, waiting};
 pub struct SourceOffsets {
     /// Log start offset.
     pub start: Offset,
-    /// High watermark.
+    /// The high watermark in a fetch, and the log end offset in a check.
     pub end: Offset,
 }
 
@@ -41,7 +41,12 @@ pub fn compare_partition(own: &MirrorPartition, source: SourceOffsets, demand: D
     let (text, hint) = if own.problem.is_some() {
         return own.problem.clone();
     } else if missing > 0 {
-        (format!("{missing} offsets aren't copied yet"), "")
+        let is_unserved = own.is_following && own.source_end_offset == Some(own.log_end_offset);
+        let hint = "if this lasts, the source holds them back: see to its ISR and min.insync.replicas, or its quotas";
+        (
+            format!("{missing} offsets aren't copied yet"),
+            if is_unserved { hint } else { "" },
+        )
     } else if !own.is_following {
         ("its end isn't compared with the source's yet".to_owned(), "")
     } else if own.replicated_offset < Some(source.end.0) {

@@ -21,7 +21,7 @@ pub use acls::{AclChanges, LocalAcls};
 pub use comparison::{Demand, Quiet, SourceOffsets, compare_partition, late_records, missing_start};
 pub use following::{Answer, Compaction, Following, LocalLog, Position, Step};
 pub use groups::{GroupGap, SourceGroup, group_findings, offset_limit, relax_group_findings};
-pub use lag::known_lag;
+pub use lag::{Unserved, known_lag};
 pub use problem::Problem;
 pub use selection::{Filter, Pattern, Rules, Standing};
 pub use settings::{

@@ -14,7 +14,7 @@ use super::asked::{Asked, Selected, names};
 use super::describe::{name_of, statuses, without_leader};
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::Setup;
-use crate::mirrors::source::{EARLIEST, LATEST, Source};
+use crate::mirrors::source::{EARLIEST, Source};
 use crate::mirrors::sync::{compare_access, compare_groups, copy_acls, copy_topics, find_fences};
 
 /// How long `check` waits for the records that were on their way when it began.
@@ -123,10 +123,7 @@ impl Comparison {
             }
         }
         let starts = source.list_offsets(&leaders, EARLIEST).await;
-        for ((name, start), end) in starts
-            .into_iter()
-            .zip(source.list_offsets(&leaders, LATEST).await.into_values())
-        {
+        for ((name, start), end) in starts.into_iter().zip(source.log_ends(&leaders).await.into_values()) {
             match (start, end) {
                 (Ok(start), Ok(end)) => _ = self.source.insert(name, SourceOffsets { start, end }),
                 (Err(problem), _) | (_, Err(problem)) => {

@@ -12,6 +12,7 @@ use types::{TimestampMs, TopicIdPartition};
 
 use super::led::Led;
 use super::routes::route;
+use super::unserved::watch_unserved;
 use super::upkeep::{follow_log_starts, renew_epochs, watch_stopped};
 use crate::context::BrokerContext;
 use crate::mirrors::running::Running;
@@ -41,6 +42,7 @@ pub(in crate::mirrors) async fn run(broker: Arc<BrokerContext>, mirror: Arc<Runn
         route(&broker, &mirror),
         renew_epochs(&broker, &mirror),
         follow_log_starts(&broker, &mirror),
+        watch_unserved(&broker, &mirror),
         watch_stopped(&broker, &mirror)
     );
 }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use metadata::proto::{MirrorPartition, MirrorTopic};
-use mirror::{Answer, Compaction, Following, LocalLog, Position, Problem, SourceLeader, SourceMetadata, Step};
+use mirror::{
+    Answer, Compaction, Following, LocalLog, Position, Problem, SourceLeader, SourceMetadata, Step, Unserved,
+};
 use parking_lot::Mutex;
 use replicas::{AppendError, MirrorCut, MirroredLog, Partition};
 use types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
@@ -30,6 +32,7 @@ pub(super) struct Led {
 pub(super) struct LedState {
     pub(super) following: Following,
     pub(super) leader: Option<SourceLeader>,
+    pub(super) unserved: Unserved,
     /// The cut after which this leader has resigned.
     pub(super) cut: Option<MirrorCut>,
     /// After the stop: the offsets that the source has got since.
@@ -56,6 +59,7 @@ impl Led {
             state: Mutex::new(LedState {
                 following,
                 leader: None,
+                unserved: Unserved::default(),
                 cut: None,
                 records_after_stop: 0,
             }),
@@ -225,7 +229,7 @@ impl Led {
         let left =
             i128::from(log.size_bytes) * i128::from(lag_records.unwrap_or(0)) / i128::from((end.0 - start.0).max(1));
         let (topic, partition) = (self.name.topic.as_str(), self.name.partition.0);
-        MirrorPartition {
+        let status = MirrorPartition {
             topic: topic.to_owned(),
             partition,
             leader: broker.shared.local.0,
@@ -247,7 +251,8 @@ impl Led {
                 .map(|problem| problem.finding(&self.topic.mirror, topic, partition)),
             records_after_stop: state.records_after_stop,
             ..MirrorPartition::default()
-        }
+        };
+        state.unserved.added_to(status, broker.mirrors.now())
     }
 
     pub(super) fn status(&self, broker: &BrokerContext) -> MirrorPartition {

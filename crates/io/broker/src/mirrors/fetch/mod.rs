@@ -9,6 +9,7 @@ mod link;
 mod routes;
 mod session;
 mod truncation;
+mod unserved;
 mod upkeep;
 
 pub(super) use fetching::{Fetching, run};

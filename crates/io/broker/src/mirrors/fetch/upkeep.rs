@@ -19,7 +19,6 @@ use crate::context::BrokerContext;
 use crate::mirrors::calls::{Asked, statuses};
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::{Running, UNUSABLE_PAUSE, ask_controller};
-use crate::mirrors::source::LATEST;
 
 /// The least time between two rounds of a task. The partitions that become due meanwhile share the next round.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -222,7 +221,7 @@ async fn count_late_records(
             .iter()
             .filter_map(|led| Some((led.name.clone(), led.leader_in(&metadata).ok()?)))
             .collect();
-        let ends = source.list_offsets(&leaders, LATEST).await;
+        let ends = source.log_ends(&leaders).await;
         for led in stopped {
             if let (Some(Ok(end)), Some(stop), Some(leader)) =
                 (ends.get(&led.name), led.stop_offset(broker), leaders.get(&led.name))

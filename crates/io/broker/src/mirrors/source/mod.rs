@@ -10,4 +10,4 @@ mod topics;
 pub(super) use cluster::{CALL_TIMEOUT, Source, by_topic, checked, wire_name};
 pub(super) use group_list::{GroupKind, GroupList, PROBE};
 pub(super) use group_offsets::SourceGroups;
-pub(super) use offsets::{EARLIEST, LATEST, list_offsets_request, listed_offsets};
+pub(super) use offsets::{EARLIEST, list_offsets_request, listed_offsets};

@@ -43,6 +43,34 @@ impl Source {
         join_all(calls).await.into_iter().flatten().collect()
     }
 
+    /// The log end offset of each partition, which is the end of its leader's epoch (MIR-7). The high watermark stands
+    /// still while a follower hangs, or below the min ISR (KIP-966). The leader still acknowledges `acks=1` then.
+    pub(in crate::mirrors) async fn log_ends(
+        &self,
+        leaders: &BTreeMap<TopicPartition, SourceLeader>,
+    ) -> Answers<Offset> {
+        let mut ends = self.list_offsets(leaders, LATEST).await;
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::StopBelowMinIsr) {
+            return ends;
+        }
+        let mut answering = leaders.clone();
+        answering.retain(|name, _| matches!(ends.get(name), Some(Ok(_))));
+        let epochs: BTreeMap<_, _> = answering
+            .iter()
+            .map(|(name, leader)| (name.clone(), leader.epoch))
+            .collect();
+        for (name, answer) in self.epoch_ends(&answering, &epochs).await {
+            match (ends.get_mut(&name), answer) {
+                (Some(Ok(end)), Ok(found)) => *end = found.end_offset.max(*end),
+                // The log has no record of this epoch. A listed high watermark covers the earlier ones (KIP-207).
+                (_, Ok(_) | Err(Problem::Refused(ErrorCode::OffsetNotAvailable))) | (None, _) => {}
+                (Some(end), Err(problem)) => *end = Err(problem),
+            }
+        }
+        ends
+    }
+
     /// Where each partition's epoch in `epochs` ends.
     pub(in crate::mirrors) async fn epoch_ends(
         &self,

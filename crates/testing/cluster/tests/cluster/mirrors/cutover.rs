@@ -4,7 +4,7 @@ use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::producer::Producer as _;
 
 use super::clients::{ORDERS, PATIENCE, delivered, send};
-use super::sites::{STOP, create, nodes, two_sites};
+use super::sites::{STOP, Site, create, nodes, two_sites};
 
 const OPEN: &str = "a transaction is open on the source";
 
@@ -97,4 +97,24 @@ fn a_failback_asks_before_it_deletes_a_log_that_the_sources_start_has_passed() {
     old.comes_to_have(ORDERS, "0:a 1:only-here");
     old.run("mirror start back --truncate --yes --wait");
     old.comes_to_have(ORDERS, "3:d");
+}
+
+#[test]
+fn a_stop_waits_for_the_records_above_the_sources_high_watermark() {
+    let [mut old, new] = [nodes(2).voters(1), nodes(1)].map(|builder| Site(builder.start().unwrap()));
+    old.run("topic create orders -p 1 -r 2 -c min.insync.replicas=2 -c retention.ms=-1");
+    old.write(ORDERS, "a");
+    new.run(&format!(
+        "{} --set groups.exclude=.*",
+        create("old", &old.0.bootstrap())
+    ));
+    new.run("mirror start old --wait");
+    old.0.terminate(2).unwrap();
+    delivered(send(&old.producer(&[("acks", "1")]), ORDERS, "b")).unwrap();
+    new.comes_to_say("mirror describe old", "copied, 1 record and");
+    let stop = new.spawn(STOP);
+    stop.wait_for("the source holds them back");
+    old.0.restart(2).unwrap();
+    stop.end(0, "Stopped 1 topic");
+    new.comes_to_have(ORDERS, "0:a 1:b");
 }
