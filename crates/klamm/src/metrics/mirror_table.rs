@@ -32,8 +32,8 @@ pub(super) const MIRRORS: &[Row] = &[
     Row(
         "klamm_mirror_records_after_stop",
         Gauge,
-        "Offsets that the source has beyond the stop. This cluster lacks their records",
-        MirrorTopic(|topic| Some(topic.records_after_stop)),
+        "Offsets that the source has beyond the stop. This cluster lacks their records. No series in place of an unchecked 0",
+        MirrorTopic(|topic| Some(topic.records_after_stop).filter(|count| *count > 0.0 || topic.is_counted)),
     ),
     Row(
         "klamm_mirror_partitions",

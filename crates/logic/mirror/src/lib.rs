@@ -5,6 +5,7 @@
 
 mod accept;
 mod acls;
+mod after_stop;
 mod comparison;
 pub mod finding;
 mod following;
@@ -18,6 +19,7 @@ mod topic_configs;
 mod users;
 
 pub use acls::{AclChanges, LocalAcls};
+pub use after_stop::{AfterStop, ends_before_stop, records_of_new_topic};
 pub use comparison::{Demand, Quiet, SourceOffsets, compare_partition, late_records, missing_start};
 pub use following::{Answer, Compaction, Following, LocalLog, Position, Step};
 pub use groups::{GroupGap, SourceGroup, group_findings, offset_limit, relax_group_findings};

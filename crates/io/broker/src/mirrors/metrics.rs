@@ -40,6 +40,8 @@ pub struct MirrorTopicSnapshot {
     pub bytes_left: Option<f64>,
     /// The offsets that the source has beyond the stop.
     pub records_after_stop: f64,
+    /// Whether the source has answered for each stopped partition, so that a 0 there is known.
+    pub is_counted: bool,
 }
 
 /// The mirrors, ordered by name. It takes no partition's lock (SCRAPE-1).
@@ -87,6 +89,7 @@ impl MirrorTopicSnapshot {
             lag_ms: following().map(|one| one.lag_ms).max().unwrap_or(0),
             lag_records,
             bytes_left: lag_records.map(|_| following().map(|one| one.bytes_left as f64).sum()),
+            is_counted: partitions.iter().all(|one| one.uncounted.is_empty()),
             records_after_stop: partitions.iter().map(|one| one.records_after_stop as f64).sum(),
         }
     }

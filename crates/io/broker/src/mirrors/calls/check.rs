@@ -5,8 +5,11 @@ use std::time::Duration;
 
 use metadata::Mirroring;
 use metadata::proto::{CheckMirror, MirrorFinding, MirrorReply, MirrorSeverity, MirrorState};
-use mirror::finding::{blocking, waiting, worst};
-use mirror::{Demand, SourceMetadata, SourceOffsets, compare_partition, late_records, missing_start};
+use mirror::finding::{blocking, note, unchecked, waiting, worst};
+use mirror::{
+    AfterStop, Demand, SourceMetadata, SourceOffsets, compare_partition, ends_before_stop, late_records, missing_start,
+    records_of_new_topic,
+};
 use tokio::time::{Instant, sleep};
 use types::TopicPartition;
 
@@ -36,6 +39,7 @@ pub(super) async fn check(asked: &Asked<'_>, call: &CheckMirror) -> Result<Mirro
     let setup = asked.mirror()?.setup(asked.broker).await?;
     let mut findings = if call.groups.is_empty() {
         let mut findings = compare(asked, &setup, Demand::Complete).await?.findings;
+        findings.extend(not_mirrored(asked, &setup.source).await?);
         findings.extend(compare_access(asked.broker, &setup.source).await?);
         findings
     } else {
@@ -81,7 +85,7 @@ pub(super) async fn compare(asked: &Asked<'_>, setup: &Setup, demand: Demand) ->
     // Only the answer for a named topic tells a missing permission from a deletion.
     let named: Vec<_> = comparison.topics.iter().map(|(topic, _)| topic.name.clone()).collect();
     let metadata = setup.source.metadata(Some(&named)).await?;
-    comparison.list_offsets(&asked.name, &setup.source, &metadata).await;
+    comparison.list_offsets(asked, &setup.source, &metadata).await;
     let deadline = Instant::now() + PATIENCE;
     loop {
         let findings = comparison.compare_partitions(asked, demand).await;
@@ -93,10 +97,48 @@ pub(super) async fn compare(asked: &Asked<'_>, setup: &Setup, demand: Demand) ->
     }
 }
 
+/// Names the source's topics that the answer isn't about, although the call and the settings select them.
+async fn not_mirrored(asked: &Asked<'_>, source: &Source) -> Result<Vec<MirrorFinding>, Refusal> {
+    let (all, own) = (
+        source.metadata(None).await?,
+        BTreeSet::from_iter(names(&asked.selected())),
+    );
+    let others = all
+        .topics
+        .keys()
+        .filter(|name| !own.contains(*name) && asked.topics.matches(name) && source.settings.topics.takes(name));
+    let text = "the source has it, and the mirror doesn't copy it";
+    Ok(others.map(|name| note(format!("topic {name}"), text, "")).collect())
+}
+
+/// The findings for stopped topics that the source has mirrored from this cluster since.
+async fn after_failback(asked: &Asked<'_>, source: &Source, topics: BTreeSet<String>) -> Vec<MirrorFinding> {
+    let image = asked.broker.mirrors.image();
+    let Some(own) = image.cluster_id().filter(|_| !topics.is_empty()) else {
+        return Vec::new();
+    };
+    let followed = source.topics_mirrored_from(&own.0).await;
+    let findings = topics.iter().map(|name| match (&followed, format!("topic {name}")) {
+        (Ok(followed), subject) if followed.contains(name) => note(
+            subject,
+            "the source follows this cluster now",
+            "`klamm mirror check` there shows what it lacks",
+        ),
+        (Ok(_), subject) => unchecked(
+            subject,
+            "the source has taken it back, so its records beyond the stop may be from either cluster",
+            "`klamm mirror start` with --truncate and --topics follows the source again",
+        ),
+        (Err(refusal), subject) => unchecked(subject, refusal, ""),
+    });
+    findings.collect()
+}
+
 impl Comparison {
-    /// Each partition that isn't stopped gets its source's offsets, or a finding.
-    async fn list_offsets(&mut self, mirror: &str, source: &Source, metadata: &SourceMetadata) {
-        let mut leaders = BTreeMap::new();
+    /// Each partition gets its source's offsets, or a finding.
+    async fn list_offsets(&mut self, asked: &Asked<'_>, source: &Source, metadata: &SourceMetadata) {
+        let (mirror, mut leaders) = (asked.name.as_str(), BTreeMap::new());
+        let (mut anew, mut reversed) = (BTreeSet::new(), BTreeSet::new());
         for (topic, state) in &self.topics {
             let (name, subject) = (topic.name.as_str(), format!("topic {}", topic.name));
             if state.state() == MirrorState::Paused {
@@ -111,20 +153,44 @@ impl Comparison {
                 self.findings
                     .push(waiting(subject, "it has more partitions on the source", ""));
             }
-            for (index, _) in topic
+            for (index, partition) in topic
                 .partitions()
-                .filter(|(_, partition)| partition.mirroring != Mirroring::Never)
+                .filter(|(_, partition)| state.is_stopped() || partition.mirroring != Mirroring::Never)
             {
-                match metadata.leader(name, &state.source_topic_id, index) {
-                    Ok(leader) => _ = leaders.insert(name_of(name, index.0), leader),
-                    Err(problem) if state.is_stopped() && problem.is_failure() => {}
+                let place = name_of(name, index.0);
+                let found = if state.is_stopped() {
+                    AfterStop::of(metadata, &place, &state.source_topic_id, partition.leader_epoch)
+                } else {
+                    metadata
+                        .leader(name, &state.source_topic_id, index)
+                        .map(AfterStop::Same)
+                };
+                let is_added = partition.mirroring == Mirroring::Never;
+                match found {
+                    Ok(AfterStop::Same(leader)) if !is_added => _ = leaders.insert(place, leader),
+                    Ok(AfterStop::Same(leader) | AfterStop::Anew(leader)) => {
+                        anew.insert(place.clone());
+                        leaders.insert(place, leader);
+                    }
+                    Ok(AfterStop::Reversed) => _ = reversed.insert(name.to_owned()),
+                    Ok(AfterStop::Deleted) if is_added => {}
+                    Ok(AfterStop::Deleted) => {
+                        self.findings
+                            .push(note(format!("partition {place}"), "the source no longer has it", ""))
+                    }
+                    Err(problem) if state.is_stopped() => self.findings.push(MirrorFinding {
+                        is_unchecked: true,
+                        ..problem.finding(mirror, name, index.0)
+                    }),
                     Err(problem) => self.findings.push(problem.finding(mirror, name, index.0)),
                 }
             }
         }
+        self.findings.extend(after_failback(asked, source, reversed).await);
         let starts = source.list_offsets(&leaders, EARLIEST).await;
         for ((name, start), end) in starts.into_iter().zip(source.log_ends(&leaders).await.into_values()) {
             match (start, end) {
+                (_, Ok(end)) if anew.contains(&name) => self.findings.extend(records_of_new_topic(&name, end)),
                 (Ok(start), Ok(end)) => _ = self.source.insert(name, SourceOffsets { start, end }),
                 (Err(problem), _) | (_, Err(problem)) => {
                     self.findings
@@ -146,6 +212,7 @@ impl Comparison {
             self.source
                 .iter()
                 .filter_map(|(name, source)| match own.get(name).map(|own| (own, own.stop_offset)) {
+                    Some((_, Some(stop_offset))) if source.end.0 < stop_offset => Some(ends_before_stop(name)),
                     Some((_, Some(stop_offset))) => late_records(name, source.end.0 - stop_offset),
                     Some((own, None)) => compare_partition(own, *source, demand)
                         .or_else(|| missing_start(own, *source).filter(|_| adopted.contains(&name.topic))),

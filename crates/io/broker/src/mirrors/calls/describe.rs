@@ -65,6 +65,15 @@ pub(super) async fn describe(asked: &Asked<'_>) -> Result<MirrorReply, Refusal> 
                 match statuses.partitions.remove(&name) {
                     Some(status) => {
                         mirror.findings.extend(status.problem.clone());
+                        if !status.uncounted.is_empty() {
+                            let why = format!(
+                                "writes to the source after the stop aren't counted: {}",
+                                status.uncounted
+                            );
+                            mirror
+                                .findings
+                                .push(finding::unchecked(format!("partition {name}"), why, ""));
+                        }
                         topic.partitions.push(status);
                     }
                     None => mirror.findings.push(without_leader(&name)),

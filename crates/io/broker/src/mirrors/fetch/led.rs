@@ -37,6 +37,8 @@ pub(super) struct LedState {
     pub(super) cut: Option<MirrorCut>,
     /// After the stop: the offsets that the source has got since.
     pub(super) records_after_stop: i64,
+    /// Why that count may be too low, or empty.
+    pub(super) uncounted: String,
 }
 
 impl Led {
@@ -62,6 +64,12 @@ impl Led {
                 unserved: Unserved::default(),
                 cut: None,
                 records_after_stop: 0,
+                uncounted: if topic.is_stopped() {
+                    "the source hasn't answered yet"
+                } else {
+                    ""
+                }
+                .to_owned(),
             }),
             partition,
             epoch,
@@ -250,6 +258,7 @@ impl Led {
                 .problem()
                 .map(|problem| problem.finding(&self.topic.mirror, topic, partition)),
             records_after_stop: state.records_after_stop,
+            uncounted: state.uncounted.clone(),
             ..MirrorPartition::default()
         };
         state.unserved.added_to(status, broker.mirrors.now())

@@ -8,7 +8,7 @@ use metadata::MetadataImage;
 use metadata::control::has_epoch_margin;
 use metadata::proto::control_request::Request;
 use metadata::proto::{DivergedLog, RenewMirrorEpochsRequest, RenewedEpoch};
-use mirror::late_records;
+use mirror::{AfterStop, Problem, late_records};
 use replicas::{AppendError, MirrorCut};
 use tokio::time::{sleep, timeout};
 use types::{LeaderEpoch, Offset, TopicPartition};
@@ -199,7 +199,12 @@ pub(super) async fn watch_stopped(broker: &BrokerContext, mirror: &Running) {
         // After the stop, a source that is gone is no problem.
         let interval = count_late_records(broker, mirror, &stopped)
             .await
-            .unwrap_or(UNUSABLE_PAUSE);
+            .unwrap_or_else(|refusal| {
+                for led in &stopped {
+                    led.state.lock().uncounted.clone_from(&refusal.message);
+                }
+                UNUSABLE_PAUSE
+            });
         let findings = stopped
             .iter()
             .filter_map(|led| late_records(&led.name, led.state.lock().records_after_stop));
@@ -217,19 +222,34 @@ async fn count_late_records(
     let source = &mirror.setup(broker).await?.source;
     if !stopped.is_empty() {
         let metadata = source.metadata(Some(&topics_of(stopped))).await?;
-        let leaders: BTreeMap<_, _> = stopped
-            .iter()
-            .filter_map(|led| Some((led.name.clone(), led.leader_in(&metadata).ok()?)))
-            .collect();
-        let ends = source.log_ends(&leaders).await;
+        let side = |led: &Led| AfterStop::of(&metadata, &led.name, &led.topic.source_topic_id, led.epoch);
+        let mut leaders = BTreeMap::new();
         for led in stopped {
-            if let (Some(Ok(end)), Some(stop), Some(leader)) =
-                (ends.get(&led.name), led.stop_offset(broker), leaders.get(&led.name))
-            {
-                // A source whose epoch has passed the stop epoch follows this cluster now (MIR-4).
-                let late = if leader.epoch > led.epoch { 0 } else { end.0 - stop.0 };
-                led.state.lock().records_after_stop = late.max(0);
+            if let Ok(AfterStop::Same(leader) | AfterStop::Anew(leader)) = side(led) {
+                leaders.insert(led.name.clone(), leader);
             }
+        }
+        let mut ends = source.log_ends(&leaders).await;
+        for led in stopped {
+            let late = match (side(led), ends.remove(&led.name).unwrap_or(Err(Problem::NoLeader))) {
+                (Ok(AfterStop::Deleted), _) => Ok(0),
+                (Ok(AfterStop::Reversed), _) => {
+                    led.state.lock().records_after_stop = 0;
+                    Err("it has followed this cluster since".to_owned())
+                }
+                (Err(problem), _) | (_, Err(problem)) => Err(problem.to_string()),
+                (Ok(AfterStop::Anew(_)), Ok(end)) => Ok(end.0),
+                (Ok(AfterStop::Same(_)), Ok(end)) => match led.stop_offset(broker) {
+                    Some(stop) if stop <= end => Ok(end.0 - stop.0),
+                    Some(_) => Err("it ends before the stop".to_owned()),
+                    None => Err("the stop offset isn't known".to_owned()),
+                },
+            };
+            let mut state = led.state.lock();
+            state.uncounted = late
+                .map(|late| state.records_after_stop = late)
+                .err()
+                .unwrap_or_default();
         }
     }
     Ok(source.settings.refresh_interval)

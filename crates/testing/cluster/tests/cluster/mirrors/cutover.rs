@@ -40,6 +40,20 @@ fn a_stop_gives_up_or_waits_with_its_producers_and_a_late_producer_is_reported()
     new.refuses("mirror check old", "the source has 2 offsets beyond the stop");
     new.comes_to_say("mirror describe old", "the source has 2 offsets beyond the stop");
     assert_eq!(new.status()["recordsAfterStop"], 2);
+
+    for site in [&old, &new] {
+        site.run("topic alter orders --partitions 3");
+    }
+    old.write(("orders", 2), "added");
+    new.refuses("mirror check old", "orders-2: it was added");
+
+    drop(open);
+    old.run("topic delete orders");
+    new.says("mirror check old", "the source no longer has it");
+    old.run("topic create orders --partitions 1 --config retention.ms=-1");
+    old.write(ORDERS, "x y z");
+    new.refuses("mirror check old", "created again on the source, and has got 3 offsets");
+    new.comes_to_say("mirror describe old --output json", r#""recordsAfterStop": 3"#);
 }
 
 #[test]
@@ -65,6 +79,7 @@ fn after_a_forced_stop_the_old_primary_drops_its_tail_follows_and_takes_over_aga
     new.says("mirror stop old --force --yes", "Stopped 1 topic");
     new.wait_for_offset(ORDERS, 3);
     new.write(ORDERS, "b c");
+    assert_eq!(new.status()["answer"], "unchecked");
 
     old.0.restart(1).unwrap();
     old.wait_for_offset(ORDERS, 4);
@@ -73,7 +88,9 @@ fn after_a_forced_stop_the_old_primary_drops_its_tail_follows_and_takes_over_aga
     old.refuses("mirror start back --truncate", "drops up to 2 records in 1 partition");
     old.comes_to_have(ORDERS, "0:a 1:torn 3:lost");
     old.run("mirror start back --truncate --yes --wait");
+    new.says("mirror check old", "the source follows this cluster now");
     old.run("mirror stop back --quiet-for 100ms");
+    new.refuses("mirror check old --output json", r#""answer": "unchecked""#);
     old.says("mirror check back --records", "the same in 2 partitions");
     old.write(ORDERS, "d");
     old.comes_to_have(ORDERS, "0:a 3:b 4:c 5:d");
@@ -114,6 +131,7 @@ fn a_stop_waits_for_the_records_above_the_sources_high_watermark() {
     new.comes_to_say("mirror describe old", "copied, 1 record and");
     let stop = new.spawn(STOP);
     stop.wait_for("the source holds them back");
+    stop.wait_for("KafkaJS");
     old.0.restart(2).unwrap();
     stop.end(0, "Stopped 1 topic");
     new.comes_to_have(ORDERS, "0:a 1:b");
