@@ -112,6 +112,8 @@ pub enum Bug {
     MirrorStopsEarly,
     /// A planned stop takes the source's high watermark for its end, although that stands still below the min ISR.
     StopBelowMinIsr,
+    /// A mirror removes its ACLs when the source has returned without its metadata.
+    AclsFollowEmptySource,
     /// Local retention drops records that aren't in the bucket yet.
     TierDropsAboveMark,
     /// A replica leads although its log doesn't continue the tiered records.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use metadata::MetadataImage;
 use metadata::control::SOURCE_EPOCH_MAX;
 use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex};
 
@@ -42,6 +43,25 @@ pub struct SourceLeader {
 }
 
 impl SourceMetadata {
+    /// Whether the source has lost all topics that `mirror` follows, and so perhaps all its metadata. This must be an
+    /// answer for all topics.
+    #[must_use]
+    pub fn has_lost_topics(&self, image: &MetadataImage, mirror: &str) -> bool {
+        let (mut newest_lost, mut oldest_kept) = (None, i64::MAX);
+        for (topic, state) in image.topics_of_mirror(mirror) {
+            let found = self.topics.get(topic.name.as_str());
+            // Without topic ids, only the logs tell a new topic from the old one.
+            let is_replaced = state.source_topic_id.is_empty() && !state.diverged.is_empty();
+            if !is_replaced && matches!(found, Some(Ok(found)) if image.has_same_origin(topic.id, &found.id)) {
+                oldest_kept = oldest_kept.min(state.started_ms);
+            } else if !state.is_stopped() {
+                newest_lost = newest_lost.max(Some(state.started_ms));
+            }
+        }
+        // A topic that a client has created after the loss proves nothing.
+        newest_lost.is_some_and(|lost| lost < oldest_kept)
+    }
+
     /// The leader of a partition, if its topic still has the id `topic_id`. An empty id matches any.
     ///
     /// # Errors

@@ -19,16 +19,27 @@ pub struct AclChanges {
     pub findings: Vec<MirrorFinding>,
 }
 
+impl AclChanges {
+    /// Removes nothing, because the source has lost its topics. The absence of an ACL is no proof of its removal then.
+    pub fn keep_after_loss(&mut self) {
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::AclsFollowEmptySource) {
+            return;
+        }
+        let count = std::mem::take(&mut self.removed).len();
+        self.findings.push(blocking(
+            "ACLs of the source",
+            format!("it has lost its topics, so {count} ACLs that it lacks stay here"),
+            "`klamm mirror stop` with --force fails over with them. If they were revoked, run `klamm acl remove` here",
+        ));
+    }
+}
+
 impl LocalAcls<'_> {
     /// The changes for a source with exactly these ACLs.
     #[must_use]
     pub fn changes(&self, source: &BTreeSet<Acl>) -> AclChanges {
         let (mut changes, present) = (AclChanges::default(), BTreeSet::from_iter(self.all.iter()));
-        let any_moved = self.topics.values().flatten().copied().any(has_moved);
-        let is_in_use = |acl: &Acl| {
-            any_moved
-                && (acl.resource_type != ResourceType::Topic || self.topics_of(acl).any(|(_, state)| has_moved(state)))
-        };
         for acl in source.iter().filter(|acl| !present.contains(acl) && self.follows(acl)) {
             if let Err(error) = acl.validate() {
                 changes.findings.push(blocking(
@@ -36,13 +47,7 @@ impl LocalAcls<'_> {
                     format!("it can't be copied: {error}"),
                     "remove it on the source, or add its principal to the mirror's acls.exclude",
                 ));
-            } else if acl.permission == Permission::Deny && is_in_use(acl) {
-                changes.findings.push(note(
-                    subject(acl),
-                    "it isn't copied, because the cutover has begun",
-                    "unless it only fences the source, create it here with `klamm acl deny`",
-                ));
-            } else {
+            } else if acl.permission == Permission::Allow || !self.is_in_use(acl) {
                 changes.created.push(acl.clone());
             }
         }
@@ -52,7 +57,7 @@ impl LocalAcls<'_> {
             .copied()
             .filter(|acl| !source.contains(acl) && self.follows(acl))
         {
-            if acl.permission == Permission::Allow && is_in_use(acl) {
+            if acl.permission == Permission::Allow && self.is_in_use(acl) {
                 changes.findings.push(note(
                     subject(acl),
                     "the source no longer has it. It stays here, because the cutover has begun",
@@ -62,10 +67,27 @@ impl LocalAcls<'_> {
                 changes.removed.push(acl.clone());
             }
         }
+        let created = BTreeSet::from_iter(changes.created.clone());
+        for deny in source
+            .iter()
+            .filter(|acl| acl.permission == Permission::Deny && !present.contains(acl) && !created.contains(*acl))
+        {
+            self.pair(deny, &mut changes);
+        }
+        self.keep_limits(source, &mut changes);
         self.protect_cluster(&mut changes);
         changes.created.sort_by_key(|acl| acl.permission == Permission::Allow);
         changes.removed.sort_by_key(|acl| acl.permission == Permission::Deny);
         changes
+    }
+
+    /// Whether the ACL may be about clients that have moved here.
+    pub(super) fn is_in_use(&self, acl: &Acl) -> bool {
+        if acl.resource_type == ResourceType::Topic {
+            self.topics_of(acl).any(|(_, state)| has_moved(state))
+        } else {
+            self.topics.values().flatten().copied().any(has_moved)
+        }
     }
 
     /// Whether the source decides about this ACL.

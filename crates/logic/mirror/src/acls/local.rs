@@ -20,6 +20,10 @@ pub struct LocalAcls<'a> {
     pub(super) all: &'a Acls,
     /// The ACLs that the mirror has created.
     pub(super) copied: BTreeSet<&'a Acl>,
+    /// The ACLs that no mirror has created.
+    pub(super) own: Vec<&'a Acl>,
+    /// The topics that took writes here, and follow the source now.
+    pub(super) adopted: BTreeSet<&'a str>,
     /// All topics. Only the mirror's have a state.
     pub(super) topics: BTreeMap<&'a str, Option<MirrorState>>,
 }
@@ -32,12 +36,21 @@ impl<'a> LocalAcls<'a> {
             let own = image.mirror_topic(topic.id).filter(|state| state.mirror == mirror);
             (topic.name.as_str(), own.map(|state| state.state()))
         });
+        let adopted = image
+            .topics_of_mirror(mirror)
+            .filter(|(_, state)| state.is_adopted && !state.is_stopped());
         Self {
             mirror,
             principals,
             allows_without_acl,
             all: image.acls(),
             copied: image.acls_of_mirror(mirror).collect(),
+            own: image
+                .acls()
+                .iter()
+                .filter(|acl| image.mirror_of_acl(acl).is_none())
+                .collect(),
+            adopted: adopted.map(|(topic, _)| topic.name.as_str()).collect(),
             topics: topics.collect(),
         }
     }

@@ -2,7 +2,9 @@
 
 mod changes;
 mod fences;
+mod leftovers;
 mod local;
+mod overlaps;
 #[cfg(test)]
 mod tests;
 

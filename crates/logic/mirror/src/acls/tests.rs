@@ -55,6 +55,8 @@ impl Here<'_> {
             allows_without_acl: self.allows_without_acl,
             all: &all,
             copied: copied.iter().collect(),
+            own: all.iter().filter(|acl| !copied.contains(acl)).collect(),
+            adopted: ["orders"].into(),
             topics: [
                 ("native", None),
                 ("orders", Some(self.orders)),
@@ -187,4 +189,53 @@ fn lasting_rules_and_missing_writers_are_notes() {
 fn an_invalid_acl_is_reported() {
     let changes = Here::default().changes(&["DENY app ALL CLUSTER other"]);
     assert_eq!((changes.created.len(), changes.findings[0].severity()), (0, Blocking));
+}
+
+#[test]
+fn an_allow_comes_with_its_deny_or_not_at_all() {
+    let allow = "ALLOW bob READ TOPIC *";
+    let here = Here {
+        orders: MirrorState::Stopped,
+        ..Here::default()
+    };
+    for deny in [
+        "DENY bob READ TOPIC orders",
+        "DENY * ALL TOPIC ord*",
+        "DENY bob DESCRIBE TOPIC native",
+    ] {
+        assert_eq!(here.changes(&[allow, deny]).created, [acl(deny), acl(allow)]);
+        // The DENY would refuse a client that runs here.
+        let changes = Here {
+            own: &["ALLOW * ALL TOPIC *"],
+            ..here
+        }
+        .changes(&[allow, deny]);
+        assert_eq!((changes.created.len(), changes.findings[0].severity()), (0, Blocking));
+        let changes = Here {
+            copied: &[allow],
+            ..here
+        }
+        .changes(&[allow, deny]);
+        assert_eq!((changes.created.len(), changes.findings[0].severity()), (0, Note));
+    }
+    let copied = &[allow, "DENY bob READ TOPIC visits"];
+    assert!(Here { copied, ..here }.changes(&[]).removed.is_empty());
+}
+
+#[test]
+fn a_failback_names_the_acls_that_the_source_has_revoked() {
+    let leftovers = |own: &str, orders| {
+        let findings = Here {
+            own: &[WRITER, own],
+            orders,
+            ..Here::default()
+        }
+        .with(|local| local.leftovers(&acls(&[WRITER]), &Pattern::default()));
+        Vec::from_iter(findings.iter().map(MirrorFinding::severity))
+    };
+    for own in ["ALLOW eve READ TOPIC ord*", "ALLOW eve READ GROUP g"] {
+        assert_eq!(leftovers(own, MirrorState::Mirroring), [Blocking]);
+        assert_eq!(leftovers(own, MirrorState::Stopping), [Note]);
+    }
+    assert!(leftovers("ALLOW eve READ TOPIC native", MirrorState::Mirroring).is_empty());
 }

@@ -18,7 +18,7 @@ use super::describe::{name_of, statuses, without_leader};
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::Setup;
 use crate::mirrors::source::{EARLIEST, Source};
-use crate::mirrors::sync::{compare_access, compare_groups, copy_acls, copy_topics, find_fences};
+use crate::mirrors::sync::{compare_access, compare_groups, copy_acls, copy_topics, find_fences, find_leftovers};
 
 /// How long `check` waits for the records that were on their way when it began.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -75,6 +75,9 @@ pub(super) async fn compare(asked: &Asked<'_>, setup: &Setup, demand: Demand) ->
     comparison
         .findings
         .extend(find_fences(asked.broker, setup, &asked.topics));
+    comparison
+        .findings
+        .extend(find_leftovers(asked.broker, setup, &asked.topics).await?);
     comparison.topics = asked.selected();
     comparison
         .topics

@@ -16,6 +16,7 @@ use super::check::{Comparison, POLL, compare};
 use super::describe::{name_of, statuses, without_leader};
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::{Running, change_mirror};
+use crate::mirrors::sync::find_leftovers;
 
 /// How long a forced stop waits for the leaders' lists of what they have aborted.
 const ABORTS_WAIT: Duration = Duration::from_secs(3);
@@ -54,6 +55,7 @@ pub(super) async fn attempt(asked: &Asked<'_>, call: StopMirror) -> Result<Mirro
                 "the topics were resumed or paused during the stop",
             ));
         }
+        refuse_leftovers(asked, &mirror).await?;
         set_state(asked, MirrorState::Stopping).await?;
     }
     mirror.stopping.lock().extend(topics.iter().map(|(topic, _)| topic.id));
@@ -68,6 +70,25 @@ pub(super) async fn attempt(asked: &Asked<'_>, call: StopMirror) -> Result<Mirro
         topics: names(&asked.selected()),
         ..MirrorReply::default()
     })
+}
+
+/// Once the stop has begun, an ACL that the source lacks may be a fence there. So a revoked one must be found before.
+async fn refuse_leftovers(asked: &Asked<'_>, mirror: &Running) -> Result<(), Refusal> {
+    let setup = mirror.setup(asked.broker).await?;
+    let findings = find_leftovers(asked.broker, &setup, &asked.topics).await?;
+    match findings
+        .iter()
+        .find(|finding| finding.severity() > MirrorSeverity::Note)
+    {
+        Some(MirrorFinding { subject, text, .. }) => Err(Refusal::new(
+            ErrorCode::InvalidRequest,
+            format!(
+                "{subject}: {text}. `klamm mirror check {}` has the next step",
+                asked.name
+            ),
+        )),
+        None => Ok(()),
+    }
 }
 
 async fn stop_if_complete(asked: &Asked<'_>, mirror: &Running, quiet_ms: u32) -> Result<Vec<MirrorFinding>, Refusal> {

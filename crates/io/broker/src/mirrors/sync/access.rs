@@ -36,6 +36,13 @@ pub(in crate::mirrors) async fn copy_acls(
         acls.extend(second);
         changes = with_local(broker, setup, |local| local.changes(&acls));
     }
+    if !changes.removed.is_empty() {
+        // The topics are asked last, so that they show every loss that the ACLs have shown.
+        let topics = setup.source.metadata(None).await?;
+        if topics.has_lost_topics(&broker.mirrors.image(), &setup.record.name) {
+            changes.keep_after_loss();
+        }
+    }
     let entries = |acls: &[Acl]| acls.iter().map(Into::into).collect();
     let mut requests = Vec::new();
     requests.extend(
@@ -60,6 +67,26 @@ pub(in crate::mirrors) async fn copy_acls(
         .await?;
     }
     Ok(changes.findings)
+}
+
+/// Names this cluster's own ACLs that the source lacks, if `topics` took writes here before they followed it.
+pub(in crate::mirrors) async fn find_leftovers(
+    broker: &BrokerContext,
+    setup: &Setup,
+    topics: &Pattern,
+) -> Result<Vec<MirrorFinding>, Refusal> {
+    let mut findings = Vec::new();
+    if with_local(broker, setup, |local| local.has_adopted(topics))
+        && let Some(acls) = acls_to_copy(broker, &setup.source, &mut findings).await?
+        && !setup
+            .source
+            .metadata(None)
+            .await?
+            .has_lost_topics(&broker.mirrors.image(), &setup.record.name)
+    {
+        findings = with_local(broker, setup, |local| local.leftovers(&acls, topics));
+    }
+    Ok(findings)
 }
 
 /// Names the ACLs that would refuse the clients of `topics` after their stop.

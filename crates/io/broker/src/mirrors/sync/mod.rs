@@ -6,7 +6,7 @@ mod rounds;
 mod shards;
 mod topics;
 
-pub(super) use access::{compare_access, copy_acls, find_fences};
+pub(super) use access::{compare_access, copy_acls, find_fences, find_leftovers};
 pub(super) use groups::{compare_groups, copy_own_groups};
 pub(super) use rounds::run;
 pub(super) use shards::lower_to_cuts;

@@ -6,7 +6,7 @@ use metadata::proto::{MirrorFinding, MirrorSeverity};
 use mirror::Pattern;
 use tokio::time::sleep;
 
-use super::{copy_acls, copy_own_groups, copy_topics};
+use super::{copy_acls, copy_own_groups, copy_topics, find_leftovers};
 use crate::context::BrokerContext;
 use crate::mirrors::calls::Asked;
 use crate::mirrors::refusal::Refusal;
@@ -35,6 +35,7 @@ async fn copy_metadata(broker: &BrokerContext, mirror: &Running) -> Result<Vec<M
     let metadata = setup.source.metadata(None).await?;
     let mut findings = copy_acls(broker, &setup).await?;
     findings.extend(copy_topics(broker, &setup, &metadata, &Pattern::default()).await?);
+    findings.extend(find_leftovers(broker, &setup, &Pattern::default()).await?);
     Ok(findings)
 }
 

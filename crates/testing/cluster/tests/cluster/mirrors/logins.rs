@@ -200,3 +200,33 @@ fn the_acl_that_fences_the_source_does_not_lock_the_new_cluster() {
     stop.end(0, "Stopped 1 topic");
     new.run("acl check app write --topic orders");
 }
+
+#[test]
+fn a_source_without_its_topics_removes_no_acl() {
+    let (old, new) = two_sites(&nodes_with_acls(1));
+    old.run("acl allow app read --topic orders");
+    new.run("mirror start old --wait");
+    old.run("topic delete orders");
+    old.run("topic create later");
+    new.comes_to_say("topic list", "later");
+    old.run("acl remove app read --topic orders");
+    new.comes_to_say("mirror describe old", "it has lost its topics");
+    new.run("mirror stop old --force --yes");
+    new.run("acl check app read --topic orders");
+}
+
+#[test]
+fn a_failback_waits_until_a_revoked_acl_is_gone() {
+    let (old, new) = two_sites(&nodes_with_acls(1));
+    old.run("acl allow eve read --topic orders");
+    new.run("mirror start old --wait");
+    new.run("mirror stop old --force --yes");
+    new.run("acl remove eve read --topic orders");
+    old.run(&create("back", &new.0.bootstrap()));
+    old.run("mirror start back --truncate --wait");
+    for call in ["check", "stop"] {
+        old.refuses(&format!("mirror {call} back"), "may have been revoked");
+    }
+    old.run("acl remove eve read --topic orders");
+    old.run("mirror stop back --quiet-for 0");
+}
