@@ -80,6 +80,12 @@ impl SettingsError {
 }
 
 impl MirrorSettings {
+    /// Whether a topic may start. Kafka doesn't mark the state of its tiered storage as an internal topic.
+    #[must_use]
+    pub fn takes_topic(&self, name: &str) -> bool {
+        name != "__remote_log_metadata" && self.topics.takes(name)
+    }
+
     /// Checks a mirror's settings.
     ///
     /// # Errors

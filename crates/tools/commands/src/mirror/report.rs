@@ -33,6 +33,7 @@ pub(super) struct Plan {
     bytes: Option<u64>,
     needed_bytes: Option<u64>,
     usable_bytes: Option<u64>,
+    pub(super) closed_topics: Vec<String>,
 }
 
 /// The offsets that `--truncate` drops from a partition.
@@ -65,6 +66,7 @@ impl From<MirrorReply> for Report {
                 bytes: plan.bytes,
                 needed_bytes: plan.needed_bytes,
                 usable_bytes: plan.usable_bytes,
+                closed_topics: plan.closed_topics,
             }),
             cuts: cuts.collect(),
             compared: None,
@@ -98,7 +100,7 @@ impl Plan {
             return format!("{source}\nTopics:   no new ones");
         }
         let size = self.bytes.map_or_else(
-            || "unknown: the source doesn't tell the mirror's user its sizes".to_owned(),
+            || "unknown: the source doesn't tell all sizes".to_owned(),
             |bytes| format!("{} in new topics", bytes_text(bytes)),
         );
         let needed = self

@@ -32,7 +32,7 @@ pub struct StartArgs {
     /// Also follow in topics that both clusters have from each other, and drop the records that the source lacks
     #[arg(long)]
     truncate: bool,
-    /// Don't ask before --truncate drops records
+    /// Don't ask before --truncate drops records, or closes topics to producers
     #[arg(short, long, requires = "truncate")]
     yes: bool,
     /// Show the progress until the topics have caught up. Ctrl-C ends only the display
@@ -61,7 +61,12 @@ impl StartArgs {
                 ""
             };
             output.write(&plan, |plan| {
-                paragraphs([plan.outlook(), cuts_text(&plan.cuts), verdict.to_owned()])
+                paragraphs([
+                    plan.outlook(),
+                    closed_text(plan),
+                    cuts_text(&plan.cuts),
+                    verdict.to_owned(),
+                ])
             })?;
             let force = if self.truncate {
                 ""
@@ -97,12 +102,15 @@ impl StartArgs {
 
     fn announce(&self, plan: &Report) -> Result<()> {
         self.say(&format!("{}\n", plan.outlook()))?;
-        if !plan.cuts.is_empty() {
-            note(&format!("{}\n", cuts_text(&plan.cuts)));
+        let warning = paragraphs([closed_text(plan), cuts_text(&plan.cuts)]);
+        if !warning.is_empty() {
+            note(&format!("{warning}\n"));
         }
         let is_passed = plan.findings.iter().any(|finding| finding.text == PASSED_BY_SOURCE);
-        if self.yes || (plan.cuts.is_empty() && !is_passed) {
+        if self.yes || (warning.is_empty() && !is_passed) {
             Ok(())
+        } else if plan.cuts.is_empty() && !is_passed {
+            confirm("Close these topics to producers?")
         } else {
             confirm("Drop these records?")
         }
@@ -168,6 +176,16 @@ impl StartArgs {
         } else {
             write_line(text)
         }
+    }
+}
+
+fn closed_text(report: &Report) -> String {
+    match &report.plan {
+        Some(plan) if !plan.closed_topics.is_empty() => format!(
+            "--truncate closes {} to the producers here. To leave topics that have moved, name the others with --topics.",
+            listed(&plan.closed_topics, "topic")
+        ),
+        Some(_) | None => String::new(),
     }
 }
 

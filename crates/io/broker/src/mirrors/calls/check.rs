@@ -109,7 +109,7 @@ async fn not_mirrored(asked: &Asked<'_>, source: &Source) -> Result<Vec<MirrorFi
     let others = all
         .topics
         .keys()
-        .filter(|name| !own.contains(*name) && asked.topics.matches(name) && source.settings.topics.takes(name));
+        .filter(|name| !own.contains(*name) && asked.topics.matches(name) && source.settings.takes_topic(name));
     let text = "the source has it, and the mirror doesn't copy it";
     Ok(others.map(|name| note(format!("topic {name}"), text, "")).collect())
 }

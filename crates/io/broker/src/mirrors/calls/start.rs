@@ -150,6 +150,20 @@ async fn measure(
             "add disks or brokers, or choose fewer topics with --topics",
         ));
     }
+    // The bytes on the source's disks are only a lower bound then.
+    let is_sized = plan.tiered.is_empty();
+    let advice = "compare its size with the free space yourself";
+    for name in &plan.tiered {
+        let text = "it is tiered on the source, so its size is unknown, and the room for it isn't checked";
+        findings.push(note(format!("topic {name}"), text, advice));
+    }
+    if new.clone().next().is_some() && (sizes.is_none() || usable_bytes.is_none()) {
+        findings.push(note(
+            "disks",
+            "the room for the copy isn't checked, because a size is unknown",
+            advice,
+        ));
+    }
     let brokers = asked.broker.mirrors.image().brokers().count();
     if let Some(factor) = new
         .clone()
@@ -176,8 +190,9 @@ async fn measure(
             .sum::<usize>()
             .try_into()
             .unwrap_or(u32::MAX),
-        bytes: sum(false),
-        needed_bytes: sum(true),
+        bytes: sum(false).filter(|_| is_sized),
+        needed_bytes: sum(true).filter(|_| is_sized),
+        closed_topics: closed(asked.broker, plan),
         usable_bytes,
     }
 }
@@ -224,6 +239,19 @@ async fn gather(asked: &Asked<'_>, call: Call) -> (Vec<MirrorCut>, Vec<MirrorFin
     }
     cuts.sort_by(|left, right| (&left.topic, left.partition).cmp(&(&right.topic, right.partition)));
     (cuts, findings)
+}
+
+/// The topics that the start takes from their producers. A source whose epochs have passed this cluster's has taken the
+/// topic over (MIR-4), as in each step of a failback.
+fn closed(broker: &BrokerContext, plan: &TopicPlan) -> Vec<String> {
+    let image = broker.mirrors.image();
+    let closed = plan.topics.iter().filter(|(copied, _)| {
+        image.topic(&copied.name).is_some_and(|own| {
+            let mut epochs = own.partitions().zip(&copied.source_epochs);
+            !image.is_mirrored(own.id) && epochs.any(|((_, partition), source)| partition.leader_epoch.0 >= *source)
+        })
+    });
+    closed.map(|(copied, _)| copied.name.clone()).collect()
 }
 
 fn started(plan: &TopicPlan) -> Vec<String> {

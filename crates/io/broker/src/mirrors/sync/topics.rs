@@ -1,6 +1,6 @@
 //! Compares the source's topics and configs with this cluster's, and has the controller copy them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::MetadataImage;
 use metadata::proto::change_mirror_request::Change;
@@ -23,6 +23,8 @@ const EXCLUDE: &str = "the mirror's setting topics.exclude leaves it out";
 pub(in crate::mirrors) struct TopicPlan {
     pub(in crate::mirrors) topics: Vec<(CopiedTopic, Standing)>,
     pub(in crate::mirrors) findings: Vec<MirrorFinding>,
+    /// The new topics that may have records outside the source's disks.
+    pub(in crate::mirrors) tiered: BTreeSet<String>,
     adopts: bool,
 }
 
@@ -65,7 +67,7 @@ impl TopicPlan {
                 .as_ref()
                 .map_or(Standing::New, |topic| Standing::of(&image, mirror, name, topic));
             let is_allowed =
-                standing == Standing::Running || (settings.topics.takes(name) && standing != Standing::Idle);
+                standing == Standing::Running || (settings.takes_topic(name) && standing != Standing::Idle);
             match topic {
                 _ if !is_allowed || !takes(name, &standing) => {}
                 Ok(topic) => match obstacle(mirror, name, topic, &standing, adopts) {
@@ -81,6 +83,13 @@ impl TopicPlan {
             let Some((topic, standing)) = chosen.remove(name) else {
                 return;
             };
+            let tiering = configs
+                .as_ref()
+                .ok()
+                .and_then(|configs| configs.get("remote.storage.enable"));
+            if standing == Standing::New && tiering.is_some_and(|config| config.value.eq_ignore_ascii_case("true")) {
+                plan.tiered.insert(name.to_owned());
+            }
             let own = image.topic_config(&TopicName::new(name));
             let changes =
                 match configs.map(|configs| config_changes(configs, own, &defaults, &settings.topic_properties)) {
@@ -178,7 +187,10 @@ impl TopicPlan {
 fn obstacle(mirror: &str, name: &str, topic: &SourceTopic, standing: &Standing, adopts: bool) -> Option<MirrorFinding> {
     let (subject, follow) = (
         format!("topic {name}"),
-        format!("`klamm mirror start {mirror} --truncate` makes it follow the source"),
+        format!(
+            "`klamm mirror start {mirror} --truncate --topics '{}'` closes it to producers, and drops what the source lacks",
+            name.replace('.', "\\.")
+        ),
     );
     Some(match standing {
         _ if TopicName::new(name).validate().is_err() => blocking(subject, "its name is invalid", EXCLUDE),

@@ -97,3 +97,12 @@ fn a_topic_that_the_source_has_created_anew_fails_and_can_still_be_failed_over()
     new.write(ORDERS, "d");
     new.comes_to_have(ORDERS, "0:a 1:d");
 }
+
+#[test]
+fn a_topic_that_has_moved_is_not_closed_without_a_question() {
+    let (_old, new) = two_sites(&nodes(1));
+    new.run("mirror start old --wait");
+    new.run(STOP);
+    new.refuses("mirror start old --truncate", "closes 1 topic (orders)");
+    assert_eq!(new.status()["state"], "STOPPED");
+}

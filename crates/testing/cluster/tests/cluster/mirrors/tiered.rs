@@ -27,7 +27,9 @@ fn after_stop(buckets: &[tempfile::TempDir; 2], stop: &str) -> [Site; 2] {
     old.run("topic create orders --partitions 1 --config retention.ms=-1");
     old.write(ORDERS, "a b");
     tier_up_to(&old, 2);
-    new.run(&create("old", &old.0.bootstrap()));
+    old.run("topic create __remote_log_metadata");
+    let plan = new.says(&create("old", &old.0.bootstrap()), "To copy:  unknown");
+    assert!(plan.contains("1 topic (orders)") && !plan.contains("needed"));
     new.run("mirror start old --wait");
     new.catch_up();
     new.run(stop);
