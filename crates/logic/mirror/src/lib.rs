@@ -30,5 +30,5 @@ pub use settings::{
     KEYS as MIRROR_KEYS, MirrorSettings, SettingsError, altered_settings, is_mirror_key, shown_settings,
 };
 pub use source::{SourceLeader, SourceMetadata, SourceTopic};
-pub use topic_configs::{ConfigChanges, SourceConfig, config_changes};
+pub use topic_configs::{ConfigChanges, SourceConfig, config_changes, undone_key};
 pub use users::{differing_quotas, missing_users};

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use config::BrokerDefaults;
 use config::topic::validate_topic_config;
 use metadata::ConfigMap;
-use metadata::proto::MirrorSetting;
+use metadata::proto::{Mirror, MirrorSetting};
 
-use crate::Filter;
+use crate::{Filter, Pattern};
 
 /// These keys delete records. They are always set on the topic, because each broker may have other defaults.
 const ALWAYS_SET: [&str; 3] = ["cleanup.policy", "retention.bytes", "retention.ms"];
@@ -109,6 +109,27 @@ pub fn config_changes(
         }
     }
     Ok(changes)
+}
+
+/// A key whose change from `before` to `after` the mirror would undo.
+#[must_use]
+pub fn undone_key<'a>(mirror: &Mirror, before: &'a ConfigMap, after: &'a ConfigMap) -> Option<&'a String> {
+    let setting = mirror
+        .settings
+        .iter()
+        .find(|setting| setting.key == "topic.properties.exclude");
+    let exclude = setting.and_then(|setting| Pattern::parse(&setting.key, setting.value.trim()).ok());
+    let filter = Filter {
+        exclude: exclude.unwrap_or_default(),
+        ..Filter::default()
+    };
+    before.keys().chain(after.keys()).find(|key| {
+        let is_local = OF_THE_CLUSTER
+            .iter()
+            .chain(&OF_THE_DISKS)
+            .any(|start| key.starts_with(start));
+        before.get(*key) != after.get(*key) && !is_local && filter.takes(key)
+    })
 }
 
 #[cfg(test)]

@@ -69,7 +69,7 @@ pub(crate) async fn alter(
 async fn check(broker: &BrokerContext, access: &RequestAccess<'_>, item: &AlterConfigsItem) -> Outcome {
     access.check_config(Operation::AlterConfigs, item.resource_type, &item.resource_name)?;
     if item.resource_type() != ConfigResourceType::Broker {
-        return Ok(());
+        return check_mirrored(broker, item);
     }
     let local = broker.shared.local;
     let image = broker.shared.image.load_full();
@@ -96,6 +96,31 @@ async fn check(broker: &BrokerContext, access: &RequestAccess<'_>, item: &AlterC
         .transpose()
         .map(drop)
         .map_err(|error| ApiError::new(ErrorCode::InvalidRequest, error.to_string()))
+}
+
+/// Refuses a change of a mirrored topic that the mirror would undo.
+fn check_mirrored(broker: &BrokerContext, item: &AlterConfigsItem) -> Outcome {
+    let image = broker.shared.image.load_full();
+    // The controller refuses an invalid change with its own error.
+    if item.resource_type() == ConfigResourceType::Topic
+        && let Some(topic) = image.topic(&item.resource_name)
+        && let Some(state) = image.mirror_topic(topic.id).filter(|state| !state.is_stopped())
+        && let Some(record) = image.mirror(&state.mirror)
+        && let Ok((resource, after)) = altered(
+            &image,
+            item,
+            &KafkaConfigRules::for_own(broker.replicas.configs(&image)),
+        )
+        && let Some(key) = mirror::undone_key(record, image.config(&resource), &after)
+    {
+        let message = format!(
+            "mirror {} copies {key} from its source: change it there, or after the stop, or add it to the mirror's \
+             topic.properties.exclude",
+            record.name
+        );
+        return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+    }
+    Ok(())
 }
 
 /// Whether the item may change a keystore or a truststore of one broker. Setting the same location again reloads the

@@ -58,6 +58,11 @@ fn a_throttle_holds_back_a_copy_and_batches_above_the_topics_limit_arrive() {
     start.end(0, "caught up with 20.60 MiB");
     new.says("mirror check old --records", "20.60 MiB byte for byte");
     new.says("topic describe orders", "max.message.bytes=1000");
+    for change in ["--config retention.ms=5", "--delete-config max.message.bytes"] {
+        new.refuses(&format!("config alter topic orders {change}"), "mirror old copies");
+    }
+    new.run("mirror alter old --set topic.properties.exclude=retention.ms");
+    new.run("config alter topic orders --config retention.ms=5 --config flush.messages=1");
 }
 
 #[test]
