@@ -29,6 +29,6 @@ pub use selection::{Filter, Pattern, Rules, Standing};
 pub use settings::{
     KEYS as MIRROR_KEYS, MirrorSettings, SettingsError, altered_settings, is_mirror_key, shown_settings,
 };
-pub use source::{SourceLeader, SourceMetadata, SourceTopic};
+pub use source::{SourceLeader, SourceMetadata, SourceTopic, is_other_generation};
 pub use topic_configs::{ConfigChanges, SourceConfig, config_changes, undone_key};
 pub use users::{differing_quotas, missing_users};

@@ -33,6 +33,12 @@ pub struct SourceTopic {
     pub is_read_denied: bool,
 }
 
+/// Whether two clusters with one id are known to be two: a restore keeps the id, and begins a new generation.
+#[must_use]
+pub fn is_other_generation(own: &str, other: &str) -> bool {
+    !own.is_empty() && !other.is_empty() && own != other
+}
+
 /// The leader of a source's partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceLeader {

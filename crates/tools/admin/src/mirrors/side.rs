@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use types::ErrorCode;
 use wire::ClientError;
 
-use super::MirrorStatus;
+use super::{Call, MirrorClient, MirrorStatus, NoArguments};
 use crate::brokers::Brokers;
 use crate::connection::Connection;
 use crate::error_advice::{CONNECT_ADVICE, Refusal, accepted};
@@ -72,11 +72,24 @@ impl Sides {
             printable(&found.id),
             printable(&mirror.source_cluster_id)
         );
+        let here = Side::connect("this cluster", own).await?;
+        ensure!(
+            here.id != found.id || mirror::is_other_generation(&generation(own).await?, &generation(source).await?),
+            "{} leads to this cluster, and not to its test copy\n{advice}",
+            printable(&source.bootstrap())
+        );
         Ok(Self {
-            own: Side::connect("this cluster", own).await?,
+            own: here,
             source: found,
         })
     }
+}
+
+async fn generation(connection: &Connection) -> Result<String> {
+    let reply = MirrorClient::new(connection, "", "")
+        .call(Call::List(NoArguments {}))
+        .await?;
+    Ok(reply.generation)
 }
 
 impl Side {

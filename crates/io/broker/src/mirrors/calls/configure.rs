@@ -2,9 +2,8 @@
 
 use metadata::control::check_new_mirror;
 use metadata::proto::change_mirror_request::Change;
-use metadata::proto::{ConfigureMirror, Mirror, MirrorReply, MirrorSource};
+use metadata::proto::{ConfigureMirror, Mirror, MirrorReply, MirrorSetting, MirrorSource};
 use mirror::altered_settings;
-use types::ErrorCode;
 
 use super::asked::{Asked, done};
 use super::start::foresee;
@@ -15,17 +14,19 @@ use crate::mirrors::source::Source;
 pub(super) async fn create(asked: &Asked<'_>, call: &ConfigureMirror) -> Result<MirrorReply, Refusal> {
     let (broker, image) = (asked.broker, asked.broker.mirrors.image());
     check_new_mirror(&image, &asked.name).map_err(|error| Refusal::new(error.code, error.message))?;
-    let settings = altered_settings(&[], &call.settings, &[]);
+    let mut settings = altered_settings(&[], &call.settings, &[]);
     let cluster_id = Source::new(broker, &settings, None)
         .await?
         .metadata(Some(&[]))
         .await?
         .cluster_id;
     if image.cluster_id().is_some_and(|own| own.0 == cluster_id) {
-        let message = format!(
-            "the source has this cluster's id, {cluster_id}. Check the address. If it is another cluster, set this one up with an id of its own"
-        );
-        return Err(Refusal::new(ErrorCode::InconsistentClusterId, message));
+        // A test copy has the ACLs of an earlier time, so also revoked ones.
+        let no_acls = MirrorSetting {
+            key: "acls.exclude".to_owned(),
+            value: ".*".to_owned(),
+        };
+        settings = altered_settings(&[no_acls], &call.settings, &[]);
     }
     let (_, reply) = foresee(asked, &*Source::new(broker, &settings, Some(&cluster_id)).await?, false).await?;
     if !call.validate_only {

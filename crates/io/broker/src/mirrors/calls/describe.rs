@@ -49,6 +49,10 @@ pub(super) fn list(asked: &Asked<'_>) -> Result<MirrorReply, Refusal> {
     });
     Ok(MirrorReply {
         mirrors: mirrors.collect(),
+        generation: image
+            .bucket()
+            .map(|bucket| bucket.generation.clone())
+            .unwrap_or_default(),
         ..done()
     })
 }

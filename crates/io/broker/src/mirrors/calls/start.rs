@@ -20,6 +20,10 @@ use crate::mirrors::sync::{TopicPlan, compare_access, copy_acls};
 pub(super) async fn start(asked: &Asked<'_>, call: StartMirror) -> Result<MirrorReply, Refusal> {
     let (broker, mirror) = (asked.broker, asked.mirror()?);
     let source = &mirror.setup(broker).await?.source;
+    if source.is_test_copy() && asked.pattern.is_empty() {
+        let message = "the source is a test copy of this cluster: name the topics to bring back with --topics";
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    }
     let (mut plan, mut reply) = foresee(asked, source, call.truncate).await?;
     let mut obstacles = Vec::new();
     if call.truncate {
@@ -78,7 +82,11 @@ pub(super) async fn foresee(
     adopts: bool,
 ) -> Result<(TopicPlan, MirrorReply), Refusal> {
     let metadata = source.metadata_with_permissions().await?;
-    let takes = |name: &str, _: &Standing| asked.topics.matches(name);
+    // A test copy also has all topics that were never lost.
+    let skips_related = source.is_test_copy() && asked.pattern.is_empty();
+    let takes = |name: &str, standing: &Standing| {
+        asked.topics.matches(name) && !(skips_related && *standing == Standing::Related)
+    };
     let mut plan = TopicPlan::of(asked.broker, &asked.name, (source, &metadata), &takes, adopts).await?;
     let mut findings = std::mem::take(&mut plan.findings);
     if !metadata.topics.keys().any(|name| asked.topics.matches(name)) {
@@ -151,13 +159,13 @@ async fn measure(
         ));
     }
     // The bytes on the source's disks are only a lower bound then.
-    let is_sized = plan.tiered.is_empty();
+    let is_sized = plan.tiered.is_empty() && !source.is_test_copy();
     let advice = "compare its size with the free space yourself";
     for name in &plan.tiered {
         let text = "it is tiered on the source, so its size is unknown, and the room for it isn't checked";
         findings.push(note(format!("topic {name}"), text, advice));
     }
-    if new.clone().next().is_some() && (sizes.is_none() || usable_bytes.is_none()) {
+    if new.clone().next().is_some() && (sizes.is_none() || source.is_test_copy() || usable_bytes.is_none()) {
         findings.push(note(
             "disks",
             "the room for the copy isn't checked, because a size is unknown",
@@ -192,7 +200,7 @@ async fn measure(
             .unwrap_or(u32::MAX),
         bytes: sum(false).filter(|_| is_sized),
         needed_bytes: sum(true).filter(|_| is_sized),
-        closed_topics: closed(asked.broker, plan),
+        closed_topics: closed(asked.broker, source, plan),
         usable_bytes,
     }
 }
@@ -243,12 +251,13 @@ async fn gather(asked: &Asked<'_>, call: Call) -> (Vec<MirrorCut>, Vec<MirrorFin
 
 /// The topics that the start takes from their producers. A source whose epochs have passed this cluster's has taken the
 /// topic over (MIR-4), as in each step of a failback.
-fn closed(broker: &BrokerContext, plan: &TopicPlan) -> Vec<String> {
+fn closed(broker: &BrokerContext, source: &Source, plan: &TopicPlan) -> Vec<String> {
     let image = broker.mirrors.image();
     let closed = plan.topics.iter().filter(|(copied, _)| {
         image.topic(&copied.name).is_some_and(|own| {
             let mut epochs = own.partitions().zip(&copied.source_epochs);
-            !image.is_mirrored(own.id) && epochs.any(|((_, partition), source)| partition.leader_epoch.0 >= *source)
+            !image.is_mirrored(own.id)
+                && (source.is_test_copy() || epochs.any(|((_, partition), epoch)| partition.leader_epoch.0 >= *epoch))
         })
     });
     closed.map(|(copied, _)| copied.name.clone()).collect()

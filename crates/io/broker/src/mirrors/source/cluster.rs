@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use metadata::proto::MirrorSetting;
-use mirror::MirrorSettings;
+use metadata::proto::mirror_call::Call;
+use metadata::proto::{MirrorCall, MirrorSetting, NoArguments};
+use mirror::{MirrorSettings, is_other_generation};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use types::{ErrorCode, TopicName};
@@ -15,9 +16,9 @@ use wire::messages::{self, FetchRequest};
 use wire::protocol::{Request, StrBytes};
 use wire::{Client, Connector};
 
-use super::topics::metadata_request;
+use super::topics::{MIRRORS_BYTES_MAX, metadata_request};
 use crate::context::BrokerContext;
-use crate::mirrors::connections::Connections;
+use crate::mirrors::connections::{Connections, carried, carrier};
 use crate::mirrors::refusal::Refusal;
 
 /// The limit for the answer to a question.
@@ -35,6 +36,8 @@ pub(in crate::mirrors) struct Source {
     pub(in crate::mirrors) settings: MirrorSettings,
     /// `None` while the mirror is being created.
     cluster_id: Option<String>,
+    /// This cluster's id, and its generation in the bucket.
+    own: (String, String),
     connections: Connections,
     response_bytes_max: usize,
     /// The addresses in the last Metadata response.
@@ -54,7 +57,15 @@ impl Source {
         let connector = broker.replicas.pool().run(move || Connector::new(&security)).await;
         let connector = connector.ok_or_else(|| Refusal::new(ErrorCode::RequestTimedOut, "the broker stops"))?;
         let connector = connector.map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error))?;
+        let image = broker.mirrors.image();
         Ok(Arc::new(Self {
+            own: (
+                image.cluster_id().map(|id| id.0.clone()).unwrap_or_default(),
+                image
+                    .bucket()
+                    .map(|bucket| bucket.generation.clone())
+                    .unwrap_or_default(),
+            ),
             cluster_id: cluster_id.map(str::to_owned),
             connections: broker.mirrors.peers.with_login(connector, &settings.client_id),
             response_bytes_max: broker.config.network.socket_request_max_bytes as usize,
@@ -92,8 +103,32 @@ impl Source {
                     found.as_str()
                 ),
             )),
+            _ if self.own.0 == found.as_str() => self.prove_test_copy(&mut client).await.map(|()| client),
             Some(_) | None => Ok(client),
         }
+    }
+
+    /// Whether the source was restored from this cluster's bucket, or this cluster from the source's.
+    pub(in crate::mirrors) fn is_test_copy(&self) -> bool {
+        self.cluster_id.as_ref() == Some(&self.own.0)
+    }
+
+    /// A broker with this cluster's id must show that it isn't one of this cluster.
+    async fn prove_test_copy(&self, client: &mut Client) -> Result<(), Refusal> {
+        let list = MirrorCall {
+            call: Some(Call::List(NoArguments {})),
+            ..MirrorCall::default()
+        };
+        let response = client.call(&carrier(&list), CALL_TIMEOUT).await?;
+        let (reply, (id, generation)) = (carried(&response, MIRRORS_BYTES_MAX)?.unwrap_or_default(), &self.own);
+        if is_other_generation(generation, &reply.generation) {
+            return Ok(());
+        }
+        let message = format!(
+            "the source has this cluster's id, {id}, and is no test copy from its bucket. Check the address. If it is \
+             another cluster, set this one up with an id of its own"
+        );
+        Err(Refusal::new(ErrorCode::InconsistentClusterId, message))
     }
 
     /// Makes the next connection to this address resolve its name again.

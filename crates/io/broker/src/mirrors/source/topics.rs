@@ -26,7 +26,7 @@ const CONFIGS_AT_ONCE: usize = 500;
 /// Kafka's number for a config that is set on the topic itself.
 const TOPIC_CONFIG: i8 = 1;
 /// The limit for a source's list of its own mirrors. It is enough for 50,000 topics.
-const MIRRORS_BYTES_MAX: usize = 2 << 20;
+pub(super) const MIRRORS_BYTES_MAX: usize = 2 << 20;
 
 /// The effective configs of one topic.
 type Configs = Result<BTreeMap<String, SourceConfig>, ErrorCode>;

@@ -101,3 +101,31 @@ fn a_smaller_test_copy_of_a_chosen_time_runs_beside_the_original() {
     next.0.wait_for_brokers(1, 60).unwrap();
     next.comes_to_have(ORDERS, "0:apple 1:birch");
 }
+
+#[test]
+fn a_deleted_topic_returns_from_a_test_copy_with_its_offsets() {
+    let backup = Backup::new();
+    let original = Site(backup.behind(nodes(1)).start().unwrap());
+    original.run("topic create orders visits -p 1");
+    original.write(ORDERS, "apple birch");
+    original.commit("billing", ORDERS, 1);
+    let (time, _) = backup.next_point();
+    original.run("topic delete orders");
+
+    let mut copy = Site(backup.behind(nodes(1)).prepare_only().unwrap());
+    restart_with(&mut copy.0, RESTORE, &time.to_string());
+    copy.0.wait_for_brokers(1, 60).unwrap();
+    copy.comes_to_have(ORDERS, "0:apple 1:birch");
+    let create = |from: &Site| format!("mirror create copy --from {}", from.0.bootstrap());
+    original.spawn(&create(&original)).end(1, "this cluster's id");
+    original.says(&create(&copy), "1 topic (orders)");
+    original.says("mirror describe copy", "acls.exclude=.*");
+    original
+        .spawn("mirror start copy --truncate --yes")
+        .end(1, "with --topics");
+    original.run("mirror start copy --topics orders --wait");
+    original.run("mirror stop copy --quiet-for 0");
+    original.write(ORDERS, "cedar");
+    original.comes_to_have(ORDERS, "0:apple 1:birch 2:cedar");
+    assert_eq!(original.committed("billing", ORDERS), 1);
+}
