@@ -69,7 +69,8 @@ impl StopArgs {
             if std::mem::take(&mut is_first) {
                 let time = seconds_text(self.within.as_secs_f64());
                 note(&format!(
-                    "Stopping. Producers that come here wait for the stop. It gives up after {time}, or with Ctrl-C.\n"
+                    "Stopping. It gives up after {time}, or with Ctrl-C. Producers that come here must retry until it ends.\n\
+                     Those with few retries, as KafkaJS has by default, would drop records: start them after the stop.\n"
                 ));
             }
             waiting.show(findings);
