@@ -68,6 +68,7 @@ impl Controller {
     async fn try_restore(&self) -> Result<(), String> {
         let mut point = self.point_to_restore().await?;
         tracing::info!(
+            cluster_id = %point.cluster_id,
             point = point.request.point,
             time = point.time,
             "restoring the cluster from the bucket"

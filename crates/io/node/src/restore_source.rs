@@ -1,44 +1,53 @@
 //! Reads restore points for the controller.
 //!
 //! RESTORE-5: a new cluster starts empty only if the bucket has no points, or with `klamm.bucket.restore=none`.
+//! RESTORE-7: a restore begins only if its point has all objects with their sizes, or with the option `partial`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use bucket::catalogue::{generations, open_snapshot};
+use bucket::catalogue::{PointName, check_point, lineages, newest_whole, open_snapshot};
 use bucket::{Bucket, BucketError, load};
 use config::{BucketConfig, RestoreChoice, ServerConfig};
 use controller::{RestorePoint, RestoreSource};
+use futures::TryStreamExt;
 use metadata::MetadataImage;
 use metadata::levels::Release;
 use metadata::proto::{RestoreRequest, RestoredLog};
 use parking_lot::Mutex;
+use tier::points::generation_of;
 use tier::proto::{Point, Snapshot};
-use tier::restore::{Lineage, choose_point, describe};
+use tier::restore::{Lineage, address, choose_point, describe, heirs, may_begin};
 use tokio::time::Instant;
 use types::{Clock, ClusterId, MetadataOffset, TimestampMs};
 
 use crate::environment::NodeEnvironment;
 
-/// After a refusal, the bucket isn't asked again for this time. The founder asks twice a second.
+/// After a refusal, the bucket isn't asked again for this time, or for as long as the attempt took. The founder asks twice
+/// a second.
 const REFUSAL_LASTS: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 struct BucketPoints {
     bucket: Arc<dyn Bucket>,
     config: BucketConfig,
+    /// What this node advertises as a broker.
+    address: String,
     has_authorizer: bool,
     release: Release,
     clock: Arc<dyn Clock>,
+    /// The last refusal, and when it ends.
     refusal: Mutex<Option<(Instant, String)>>,
 }
 
 /// `None` if the node has no bucket.
 pub(crate) fn restore_source(config: &ServerConfig, environment: &NodeEnvironment) -> Option<Arc<dyn RestoreSource>> {
+    let endpoints = config.listeners.advertised.iter().map(|listener| &listener.endpoint);
     Some(Arc::new(BucketPoints {
         bucket: environment.bucket.clone()?,
         config: config.bucket.clone()?,
+        address: address(endpoints.map(|it| (it.host.as_str(), it.port))),
         has_authorizer: environment.security.authorizer().is_some(),
         release: environment.release.clone(),
         clock: Arc::clone(&environment.clock),
@@ -53,11 +62,13 @@ impl RestoreSource for BucketPoints {
             return Ok(None);
         }
         let refusal = self.refusal.lock().clone();
-        if let Some((_, reason)) = refusal.filter(|(at, _)| at.elapsed() < REFUSAL_LASTS) {
+        if let Some((_, reason)) = refusal.filter(|(end, _)| Instant::now() < *end) {
             return Err(reason);
         }
+        let began = Instant::now();
         let chosen = self.choose_anew().await;
-        chosen.inspect_err(|reason| *self.refusal.lock() = Some((Instant::now(), reason.clone())))
+        let end = Instant::now() + REFUSAL_LASTS.max(began.elapsed());
+        chosen.inspect_err(|reason| *self.refusal.lock() = Some((end, reason.clone())))
     }
 
     async fn load(&self, name: &str) -> Result<RestorePoint, String> {
@@ -68,24 +79,29 @@ impl RestoreSource for BucketPoints {
 
 impl BucketPoints {
     async fn choose_anew(&self) -> Result<Option<RestorePoint>, String> {
-        let url = &self.config.url;
-        let all = self.lineages().await.map_err(|error| {
-            format!(
-                "no cluster yet: {url} may have restore points, but {error}. Run `klamm bucket check`, or set \
-                 klamm.bucket.restore=none to start empty"
-            )
-        })?;
+        let (url, options) = (&self.config.url, &self.config.restore_options);
+        let all = lineages(&*self.bucket, &self.config).await;
+        let all = all.map_err(|error| self.unreadable(&error))?;
         match &self.config.restore {
             Some(RestoreChoice::Point {
                 until: None,
                 generation: None,
-            }) if all.is_empty() => {
-                tracing::warn!(%url, effect = "the cluster starts empty", "the bucket has no restore point");
-                Ok(None)
-            }
+            }) if all.is_empty() => self.check_empty_start().await.map(|()| None),
             Some(RestoreChoice::Point { until, generation }) => {
-                let point = choose_point(&all, *until, generation.as_deref()).map_err(|error| error.to_string())?;
-                self.load(&point.name).await.map(Some)
+                let point =
+                    choose_point(&all, *until, generation.as_deref(), options).map_err(|error| error.to_string())?;
+                let left_out = heirs(&all, point, &self.address, options).map_err(|error| error.to_string())?;
+                self.check(&all, point).await?;
+                let loaded = self.load(&point.name).await?;
+                if !left_out.is_empty() {
+                    tracing::warn!(
+                        point = point.name,
+                        left_out = describe(left_out),
+                        hint = "unless these are test copies, empty the disks and set klamm.bucket.restore=latest@GENERATION",
+                        "the restore leaves out newer points of clusters that were restored earlier"
+                    );
+                }
+                Ok(Some(loaded))
             }
             _ if all.is_empty() => Ok(None),
             _ => Err(format!(
@@ -96,20 +112,77 @@ impl BucketPoints {
         }
     }
 
-    /// The generations that have points.
-    async fn lineages(&self) -> Result<Vec<Lineage>, BucketError> {
-        let mut all = Vec::new();
-        for generation in generations(&*self.bucket).await? {
-            let points = generation.points;
-            let Some(last) = points.last() else { continue };
-            let ancestors = match load::<Point>(&*self.bucket, &last.name).await {
-                // The other points must stay usable. Without ancestors, the operator has to name a generation.
-                Err(BucketError::Missing(_) | BucketError::Damaged { .. }) => Vec::new(),
-                point => point?.ancestors,
-            };
-            all.push(Lineage { points, ancestors });
+    fn unreadable(&self, error: &BucketError) -> String {
+        format!(
+            "no cluster yet: {} may have restore points, but {error}. Run `klamm bucket check`, or set \
+             klamm.bucket.restore=none to start empty",
+            self.config.url
+        )
+    }
+
+    /// Whether `latest` may start an empty cluster beside a bucket without points.
+    async fn check_empty_start(&self) -> Result<(), String> {
+        let url = &self.config.url;
+        let objection = if self.config.restore_options.strict {
+            "klamm.bucket.restore is strict".to_owned()
+        } else if let Some(name) = self.any_piece().await.map_err(|error| self.unreadable(&error))? {
+            format!("it has records such as {name}, which can't be restored without a point")
+        } else {
+            tracing::warn!(%url, effect = "the cluster starts empty",
+                hint = "if a restore was meant, correct klamm.bucket.url and empty the disks; with latest,strict the nodes wait",
+                "the bucket has no restore point");
+            return Ok(());
+        };
+        Err(format!(
+            "no cluster yet: {url} has no restore point, and {objection}. Check klamm.bucket.url, or set \
+             klamm.bucket.restore=none to start empty"
+        ))
+    }
+
+    async fn any_piece(&self) -> Result<Option<String>, BucketError> {
+        for generation in self.bucket.folders().await? {
+            let mut listing = self.bucket.list(&format!("{generation}/pieces"));
+            if let Some(piece) = listing.try_next().await? {
+                return Ok(Some(piece.name));
+            }
         }
-        Ok(all)
+        Ok(None)
+    }
+
+    /// RESTORE-7. The error names an earlier point that is whole.
+    async fn check(&self, all: &[Lineage], chosen: &PointName) -> Result<(), String> {
+        let (fault, last_resort) = match load::<Point>(&*self.bucket, &chosen.name).await {
+            Err(error) if error.is_loss() => (error.to_string(), ""),
+            loaded => {
+                let point = loaded.map_err(|error| self.unreadable(&error))?;
+                let found = check_point(&*self.bucket, &point).await;
+                if may_begin(&found.check, &self.config.restore_options) {
+                    return Ok(());
+                } else if let Some(error) = &found.failure {
+                    return Err(self.unreadable(error));
+                }
+                let has_metadata = found.lost.iter().all(|(object, _)| object.name() != point.snapshot);
+                let partial = ". To restore what is left of this point, append ,partial to klamm.bucket.restore";
+                (found.check.to_string(), if has_metadata { partial } else { "" })
+            }
+        };
+        let generation = generation_of(&chosen.name);
+        let own = all.iter().find(|one| one.name() == generation);
+        let mut earlier = own.map(|one| one.points.clone()).unwrap_or_default();
+        earlier.retain(|point| point.is_complete && point < chosen);
+        let whole = match newest_whole(&*self.bucket, &earlier).await {
+            Ok(Some(point)) => format!(
+                "For the newest whole point, set klamm.bucket.restore={}@{generation} and restart the nodes",
+                RestoreChoice::time_text(point.time)
+            ),
+            Ok(None) => "No earlier point was found whole".to_owned(),
+            Err(error) => format!("The earlier points couldn't be checked, because {error}"),
+        };
+        Err(format!(
+            "no cluster yet: the restore point of {} in generation {generation} isn't whole: {fault}. The restore \
+             begins when the objects are back. {whole}{last_resort}",
+            RestoreChoice::time_text(chosen.time)
+        ))
     }
 
     async fn read(&self, name: &str) -> Result<RestorePoint, Box<dyn std::error::Error + Send + Sync>> {

@@ -18,7 +18,8 @@ pub(super) fn properties(directory: &Path, data: &Path, nodes: u16) -> Result<Ve
     Ok(vec![
         format!("klamm.bucket.url=file://{}", absolute.display()),
         "klamm.bucket.copy=true".to_owned(),
-        "klamm.bucket.restore=latest".to_owned(),
+        // Each run may have other ports.
+        "klamm.bucket.restore=latest,any-address".to_owned(),
         format!("klamm.bucket.restore.brokers={nodes}"),
         // Short intervals show each effect within seconds.
         "klamm.bucket.point.interval.ms=2000".to_owned(),

@@ -130,6 +130,10 @@ pub enum Bug {
     TierForgetsAborted,
     /// Coordinators go on deciding while a restore point takes its offsets.
     PointWithoutPause,
+    /// A test copy on other addresses counts as the successor of the lost cluster.
+    LatestTakesTrial,
+    /// A restore begins with a point that lacks objects.
+    RestoreWithoutCheck,
     /// Points stay complete although a leader lacks records of an earlier point.
     CopyFollowsLoss,
     /// A broker uploads to another bucket than the others, and the points count on these objects.

@@ -2,10 +2,12 @@
 //!
 //! RESTORE-4: the operator decides if a guess could lose records or tear transactions. That is so between a cluster and
 //! its test copy, and between an incomplete point and a complete one that is much older.
+//!
+//! Nothing marks a test copy. So a restored cluster replaces its ancestor only if it has taken over its addresses.
 
-use config::RestoreChoice;
+use config::{RestoreChoice, RestoreOptions};
 use thiserror::Error;
-use types::TimestampMs;
+use types::{Check, TimestampMs};
 
 use crate::points::{PointName, generation_of};
 
@@ -14,12 +16,16 @@ use crate::points::{PointName, generation_of};
 const INCOMPLETE_SKIPPED_MS: i64 = 60_000;
 
 /// The points of one generation.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Lineage {
     /// Oldest first.
     pub points: Vec<PointName>,
     /// The generations from which this one was restored.
     pub ancestors: Vec<String>,
+    /// The name of the point from which it was restored, if that is known.
+    pub origin: Option<String>,
+    /// The [`address`] of each broker at the last point. Empty if they are unknown.
+    pub brokers: Vec<String>,
 }
 
 /// Why no point is chosen. The texts describe the points.
@@ -31,6 +37,17 @@ pub enum Unchosen {
     /// No generation has replaced all others.
     #[error("several clusters have written restore points: append @GENERATION to klamm.bucket.restore, for one of {0}")]
     Ambiguous(String),
+    /// The key still has the value of an earlier restore.
+    #[error(
+        "klamm.bucket.restore selects a point that was restored here before, and newer records are in {heirs}: set \
+         it to latest@GENERATION for one of these, or append {options} to return to the old point again"
+    )]
+    Outdated {
+        /// The generations that have continued the point's one.
+        heirs: String,
+        /// The options that ignore them.
+        options: String,
+    },
     /// The newest point is incomplete, and no complete one is near.
     #[error(
         "the restore point of {newest} is incomplete, so it may have parts of transactions: set \
@@ -45,22 +62,65 @@ pub enum Unchosen {
 }
 
 impl Lineage {
+    /// The generation's name.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.points.first().map_or("", |point| generation_of(&point.name))
+    }
+
     fn newest(&self, until: Option<TimestampMs>) -> Option<&PointName> {
         self.points
             .iter()
             .rfind(|point| until.is_none_or(|until| point.time <= until))
     }
 
-    /// Whether this generation has continued an ancestor, after that had ended with `last`.
-    fn replaces(&self, last: &PointName) -> bool {
-        self.ancestors.iter().any(|name| name == generation_of(&last.name)) && self.began() > Some(last.time)
+    fn is_ignored(&self, options: &RestoreOptions) -> bool {
+        options.ignored.iter().any(|name| name == self.name())
     }
 
-    /// The time in the generation's name. Its first points may have been swept.
-    fn began(&self) -> Option<TimestampMs> {
-        let (time, _) = generation_of(&self.points.first()?.name).split_once('-')?;
-        time.parse().ok().map(TimestampMs)
+    fn descends_from(&self, generation: &str) -> bool {
+        self.ancestors.iter().any(|name| name == generation)
     }
+
+    /// Whether this generation has continued `other` after its end, with the addresses of most of its brokers.
+    fn replaces(&self, other: &Self, options: &RestoreOptions) -> bool {
+        let shared = other.brokers.iter().filter(|broker| self.brokers.contains(broker));
+        let is_in_place = options.any_address || shared.count() * 2 > other.brokers.len();
+        #[cfg(feature = "bugs")]
+        let is_in_place = is_in_place || bugs::is_planted(bugs::Bug::LatestTakesTrial);
+        let ended = other.points.last().map(|point| point.time);
+        is_in_place && self.descends_from(other.name()) && began(self.name()) > ended
+    }
+}
+
+/// The time in a generation's name. Its first points may have been swept.
+#[must_use]
+pub fn began(generation: &str) -> Option<TimestampMs> {
+    generation.split_once('-')?.0.parse().ok().map(TimestampMs)
+}
+
+/// The hosts and ports that one broker advertises, as one text.
+pub fn address<'a>(listeners: impl Iterator<Item = (&'a str, u16)>) -> String {
+    let mut all: Vec<_> = listeners.map(|(host, port)| format!("{host}:{port}")).collect();
+    all.sort_unstable();
+    all.join(" ")
+}
+
+/// The generations that had begun at `until`, and that no other one had replaced. One whose points of that time are
+/// swept is among them, so that no other is taken for it.
+#[must_use]
+pub fn candidates<'a>(
+    all: &'a [Lineage],
+    until: Option<TimestampMs>,
+    generation: Option<&str>,
+    options: &RestoreOptions,
+) -> Vec<&'a Lineage> {
+    let mut begun: Vec<_> = all.iter().filter(|one| !one.is_ignored(options)).collect();
+    begun.retain(|one| generation.is_none_or(|name| name == one.name()));
+    begun.retain(|one| one.newest(until).is_some() || began(one.name()) <= until);
+    let mut last = begun.clone();
+    last.retain(|one| !begun.iter().any(|heir| heir.replaces(one, options)));
+    last
 }
 
 /// The newest point at or before `until`, in `generation` if that is given.
@@ -71,16 +131,14 @@ pub fn choose_point<'a>(
     all: &'a [Lineage],
     until: Option<TimestampMs>,
     generation: Option<&str>,
+    options: &RestoreOptions,
 ) -> Result<&'a PointName, Unchosen> {
-    let mut matching: Vec<_> = all.iter().filter_map(|one| Some((one, one.newest(until)?))).collect();
-    matching.retain(|(_, point)| generation.is_none_or(|name| name == generation_of(&point.name)));
-    let mut last = matching.clone();
-    last.retain(|(_, point)| !matching.iter().any(|(heir, _)| heir.replaces(point)));
-    let (lineage, newest) = match *last.as_slice() {
-        [] => return Err(Unchosen::NoMatch(describe(all))),
-        [only] => only,
-        _ => return Err(Unchosen::Ambiguous(describe(last.iter().map(|(one, _)| *one)))),
-    };
+    let mut found = candidates(all, until, generation, options);
+    if found.len() > 1 {
+        return Err(Unchosen::Ambiguous(describe(found)));
+    }
+    let only = found.pop().and_then(|one| Some((one, one.newest(until)?)));
+    let (lineage, newest) = only.ok_or_else(|| Unchosen::NoMatch(describe(all)))?;
     match lineage
         .points
         .iter()
@@ -95,14 +153,60 @@ pub fn choose_point<'a>(
     }
 }
 
+/// The generations that were restored from that of `point`, and whose own records a restore of it leaves out. `own` is
+/// the [`address`] of the restoring node.
+///
+/// # Errors
+/// One of them began with this very point, and ran on the addresses of the original or of this node. So the key's value
+/// is probably left over from that restore (RESTORE-4).
+pub fn heirs<'a>(
+    all: &'a [Lineage],
+    point: &PointName,
+    own: &str,
+    options: &RestoreOptions,
+) -> Result<Vec<&'a Lineage>, Unchosen> {
+    let generation = generation_of(&point.name);
+    let original = all.iter().find(|one| one.name() == generation);
+    let mut found: Vec<_> = all.iter().filter(|one| one.descends_from(generation)).collect();
+    found.retain(|heir| !heir.is_ignored(options) && heir.points.iter().any(|point| point.is_complete));
+    let repeated = found.iter().filter(|heir| {
+        let is_here = heir.brokers.iter().any(|broker| broker == own);
+        heir.origin.as_ref() == Some(&point.name)
+            && (is_here || original.is_some_and(|original| heir.replaces(original, options)))
+    });
+    let words: Vec<_> = repeated.map(|heir| format!(",ignore={}", heir.name())).collect();
+    if words.is_empty() {
+        return Ok(found);
+    }
+    Err(Unchosen::Outdated {
+        heirs: describe(found),
+        options: words.concat(),
+    })
+}
+
+/// Whether a restore may begin after this check of its point's objects (TRUE).
+#[must_use]
+pub fn may_begin(check: &Check, options: &RestoreOptions) -> bool {
+    #[cfg(feature = "bugs")]
+    if bugs::is_planted(bugs::Bug::RestoreWithoutCheck) {
+        return true;
+    }
+    check.is_yes() || options.partial
+}
+
 /// Names each generation with the times of its points.
 pub fn describe<'a>(all: impl IntoIterator<Item = &'a Lineage>) -> String {
     let described = all.into_iter().filter_map(|one| {
         let (first, last) = (one.points.first()?, one.points.last()?);
         let origin = one.ancestors.last().map(|parent| format!(", restored from {parent}"));
         let (name, origin) = (generation_of(&last.name), origin.unwrap_or_default());
+        let place = match one.brokers.as_slice() {
+            [] => String::new(),
+            [only] => format!(", one broker at {}", only.escape_debug()),
+            [one, others @ ..] => format!(", {} brokers, one at {}", others.len() + 1, one.escape_debug()),
+        };
         Some(format!(
-            "generation {name} ({} to {}{origin})",
+            "generation {name} ({} to {}{origin}{place})",
             time_of(first),
             time_of(last)
         ))
@@ -130,12 +234,14 @@ mod tests {
         Lineage {
             points: points.collect(),
             ancestors: ancestors.split_whitespace().map(str::to_owned).collect(),
+            origin: None,
+            brokers: ["x", "y", "z"].map(str::to_owned).into(),
         }
     }
 
     fn chosen<'a>(all: &'a [Lineage], second: Option<i64>, generation: Option<&str>) -> Result<&'a str, Unchosen> {
         let until = second.map(|second| TimestampMs(second * 1000));
-        choose_point(all, until, generation).map(|point| point.name.as_str())
+        choose_point(all, until, generation, &RestoreOptions::default()).map(|point| point.name.as_str())
     }
 
     #[test]
@@ -168,5 +274,60 @@ mod tests {
         assert_eq!(chosen(&all, Some(21), None), Ok("a/10"));
         assert!(matches!(chosen(&all, None, None), Err(Unchosen::Incomplete { .. })));
         assert_eq!(chosen(&all, Some(500), None), Ok("a/500"));
+    }
+
+    /// A lost cluster, and one that was restored from its last point on these addresses.
+    fn restored_on(brokers: &str) -> [Lineage; 2] {
+        let heir = Lineage {
+            origin: Some("a/20".to_owned()),
+            brokers: brokers.split_whitespace().map(str::to_owned).collect(),
+            ..lineage("25000-b", "a", &[30])
+        };
+        [lineage("a", "", &[10, 20]), heir]
+    }
+
+    #[test]
+    fn a_trial_after_the_loss_does_not_replace_the_lost_cluster() {
+        let trusting = RestoreOptions {
+            any_address: true,
+            ..RestoreOptions::default()
+        };
+        for brokers in ["spare", "x", "u v w", ""] {
+            let all = restored_on(brokers);
+            assert!(matches!(chosen(&all, None, None), Err(Unchosen::Ambiguous(_))));
+            assert_eq!(choose_point(&all, None, None, &trusting), Ok(&all[1].points[0]));
+        }
+        assert_eq!(chosen(&restored_on("x y new"), None, None), Ok("25000-b/30"));
+    }
+
+    #[test]
+    fn no_other_generation_stands_in_for_swept_points() {
+        let beside_copy = [lineage("1000-a", "", &[900]), lineage("15000-b", "1000-a", &[20])];
+        assert!(matches!(
+            chosen(&beside_copy, Some(500), None),
+            Err(Unchosen::Ambiguous(_))
+        ));
+        let restored = [lineage("1000-a", "", &[10]), lineage("15000-b", "1000-a", &[900])];
+        assert!(matches!(chosen(&restored, Some(500), None), Err(Unchosen::NoMatch(_))));
+    }
+
+    #[test]
+    fn the_value_of_an_earlier_restore_waits() {
+        let left_out = |brokers: &str, index: usize, own: &str, ignored: &str| {
+            let all = restored_on(brokers);
+            let options = RestoreOptions {
+                ignored: vec![ignored.to_owned()],
+                ..RestoreOptions::default()
+            };
+            heirs(&all, &all[0].points[index], own, &options)
+                .ok()
+                .map(|found| found.len())
+        };
+        assert_eq!(left_out("x y z", 1, "", ""), None);
+        assert_eq!(left_out("u v w", 1, "u", ""), None);
+        assert_eq!(left_out("x y z", 1, "x", "25000-b"), Some(0));
+        // The real restore after a trial, and the return to an earlier time.
+        assert_eq!(left_out("spare", 1, "x", ""), Some(1));
+        assert_eq!(left_out("x y z", 0, "x", ""), Some(1));
     }
 }

@@ -67,6 +67,7 @@ impl Tier {
         tokio::spawn(local_retention::run(Arc::clone(tier)));
         tokio::spawn(retention::run(Arc::clone(tier)));
         tokio::spawn(restore::run(Arc::clone(context), Arc::clone(tier)));
+        tokio::spawn(restore::report_missed(Arc::clone(tier)));
         tokio::spawn(recover::run(Arc::clone(tier)));
     }
 

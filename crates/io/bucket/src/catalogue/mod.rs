@@ -3,6 +3,7 @@
 
 mod adoption;
 mod journals;
+mod lineages;
 mod listing;
 mod point_check;
 mod seal;
@@ -11,6 +12,7 @@ mod tests;
 
 pub use self::adoption::{ADOPTION_QUIET, AdoptionError, adopt};
 pub use self::journals::{JournalBatches, load_journal_block, plan_journals};
+pub use self::lineages::{lineages, newest_whole};
 pub use self::listing::{Generation, generations, points};
 pub use self::point_check::{NeededObject, PointCheck, check_point};
 pub use self::seal::{SealError, encode_snapshot, open_snapshot};

@@ -25,7 +25,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "klamm.bucket.region": String = null, Any; ReadOnly Acts;
         "The region of an S3 bucket. Without it, us-east-1 applies, or AWS_REGION with the cloud's credentials.";
     "klamm.bucket.restore": String = null, Any; ReadOnly Acts;
-        "The restore point to which a blank cluster returns: latest, a time, or none to start empty. @GENERATION may follow latest or a time. A cluster that has metadata ignores it.";
+        "The restore point to which a blank cluster returns: latest, a time, or none to start empty. @GENERATION may follow latest or a time, and then options as in latest,strict: strict, partial, lazy, any-address, ignore=GENERATION. A cluster that has metadata ignores it.";
     "klamm.bucket.restore.brokers": Int = null, AtLeast(1); ReadOnly Acts;
         "The number of brokers that a restore waits for. Without it, it waits for as many as had replicas. Fewer brokers may lower replication factors.";
     "klamm.bucket.seal.key": Password = null, Any; ReadOnly Acts;

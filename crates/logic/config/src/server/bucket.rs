@@ -7,7 +7,7 @@ use std::time::Duration;
 use sasl::Secret;
 
 use super::aiven;
-use super::restore_choice::{RESTORE_FORMS, RestoreChoice};
+use super::restore_choice::{RESTORE_FORMS, RestoreChoice, RestoreOptions};
 use crate::error::{ConfigErrors, Warning};
 use crate::reader::Reader;
 use crate::sources::properties::Properties;
@@ -55,6 +55,8 @@ pub struct BucketConfig {
     pub seal_key: Option<Secret>,
     /// The point to which a blank cluster returns.
     pub restore: Option<RestoreChoice>,
+    /// How that point is chosen and restored.
+    pub restore_options: RestoreOptions,
     /// The number of brokers that a restore waits for, if it isn't that of the lost cluster.
     pub restore_brokers: Option<usize>,
     /// How often a leader looks for records to upload.
@@ -162,6 +164,10 @@ impl BucketConfig {
 
     fn read_own(reader: &mut Reader<'_>) -> Option<Self> {
         aiven::refuse_encryption(reader);
+        let (restore, options) = reader
+            .given(RESTORE)
+            .and_then(RestoreChoice::parse_with_options)
+            .unzip();
         let config = Self {
             url: read_url(reader)?,
             endpoint: read_endpoint(reader),
@@ -174,7 +180,8 @@ impl BucketConfig {
             copy: reader.boolean(COPY),
             keep: reader.milliseconds("klamm.bucket.keep.ms"),
             seal_key: reader.given(SEAL_KEY).map(Secret::new),
-            restore: reader.given(RESTORE).and_then(RestoreChoice::parse),
+            restore,
+            restore_options: options.unwrap_or_default(),
             restore_brokers: reader
                 .number("klamm.bucket.restore.brokers")
                 .and_then(|count| count.try_into().ok()),

@@ -13,7 +13,7 @@ mod together;
 pub use bucket::{BucketConfig, BucketUrl, StoreKind};
 pub use groups::GroupConfig;
 pub use overrides::GroupLayers;
-pub use restore_choice::RestoreChoice;
+pub use restore_choice::{RestoreChoice, RestoreOptions};
 pub use server_config::{
     LogConfig, NetworkConfig, ProcessRoles, QuotaConfig, ReplicationConfig, ServerConfig, SessionConfig,
     TopicCreationConfig, TransactionConfig, refuse_unknown_keys,

@@ -4,7 +4,8 @@ use chrono::DateTime;
 use types::TimestampMs;
 
 pub(super) const RESTORE_FORMS: &str = "expected none, latest, a time with its zone as in 2026-01-31T12:00:00Z, or \
-    milliseconds since 1970; @GENERATION may follow latest or a time";
+    milliseconds since 1970; @GENERATION may follow latest or a time, and then, each after a comma: strict, partial, lazy, \
+    any-address, ignore=GENERATION";
 
 /// How a blank cluster begins beside a bucket with restore points.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,8 +21,45 @@ pub enum RestoreChoice {
     },
 }
 
+/// The words after the choice, as in `latest,strict`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
+pub struct RestoreOptions {
+    /// `strict`: `latest` waits beside an empty bucket.
+    pub strict: bool,
+    /// `partial`: the restore begins although the point lacks objects.
+    pub partial: bool,
+    /// `lazy`: topics that aren't tiered leave their pieces in the bucket, too.
+    pub lazy: bool,
+    /// `any-address`: a cluster that was restored on other addresses is no test copy.
+    pub any_address: bool,
+    /// `ignore=GENERATION`: the points of these generations don't count.
+    pub ignored: Vec<String>,
+}
+
 impl RestoreChoice {
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(super) fn parse_with_options(text: &str) -> Option<(Self, RestoreOptions)> {
+        let mut words = text.split(',').map(str::trim);
+        let (choice, mut options) = (Self::parse(words.next()?)?, RestoreOptions::default());
+        for word in words {
+            match word {
+                _ if choice == Self::Empty => return None,
+                "strict" => options.strict = true,
+                "partial" => options.partial = true,
+                "lazy" => options.lazy = true,
+                "any-address" => options.any_address = true,
+                _ => {
+                    let generation = word.strip_prefix("ignore=").filter(|name| !name.is_empty())?;
+                    options.ignored.push(generation.to_owned());
+                }
+            }
+        }
+        Some((choice, options))
+    }
+
+    /// Reads a value without options. `None` if it has another form.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
         let (time, generation) = match text.split_once('@') {
             None if text == "none" => return Some(Self::Empty),
             None => (text, None),
@@ -65,6 +103,16 @@ mod tests {
         }
         for text in ["true", "-1", "latest@", "none@ab", "@ab", "2026-01-31T12:00:00"] {
             assert_eq!(RestoreChoice::parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn options_follow_a_point() {
+        let (choice, options) = RestoreChoice::parse_with_options("latest@a, strict,ignore=b,ignore=c").unwrap();
+        assert_eq!(Some(choice), RestoreChoice::parse("latest@a"));
+        assert!(options.strict && !options.partial && options.ignored == ["b", "c"]);
+        for text in ["strict", "none,strict", "latest,", "latest,strikt", "latest,ignore="] {
+            assert_eq!(RestoreChoice::parse_with_options(text), None, "{text}");
         }
     }
 }

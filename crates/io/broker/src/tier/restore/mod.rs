@@ -3,9 +3,11 @@
 //! RESTORE-6: a replica leads only after all its records of the point are synced. If an object is lost, its partitions
 //! wait and have a finding, and the others go on. After a kill, the load begins again.
 
+mod missed;
 mod replica;
 mod requests;
 mod task;
 mod wave;
 
+pub(super) use missed::report_missed;
 pub(super) use task::run;

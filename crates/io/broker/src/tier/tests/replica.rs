@@ -61,6 +61,7 @@ fn bucket_in(folder: &TempDir) -> BucketConfig {
         keep: HOUR,
         seal_key: None,
         restore: None,
+        restore_options: config::RestoreOptions::default(),
         restore_brokers: None,
         task_interval: HOUR,
         point_interval: HOUR,
