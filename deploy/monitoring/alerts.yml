@@ -230,6 +230,14 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the cluster makes no restore points"
           action: "Run `klamm cluster describe`. The log of the broker with the lowest id has the cause."
+      - alert: KlammRestorePointUnread
+        expr: max by (job) (klamm_bucket_drill_interval_seconds) unless min by (job) (klamm_bucket_drill_point_age_seconds - klamm_bucket_drill_interval_seconds) < 86400
+        for: 7d
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }}: the drill is a week late with reading a restore point whole"
+          action: "Run `klamm cluster describe`. If it names no problem, raise `klamm.bucket.drill.bytes.per.second` well above the producers' rate."
       - alert: KlammCertificateExpires
         expr: klamm_security_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         for: 1h

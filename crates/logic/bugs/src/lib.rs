@@ -124,6 +124,8 @@ pub enum Bug {
     TierStartsLocally,
     /// The sweeper deletes old pieces although a manifest lists them.
     TierSweepsNeededPieces,
+    /// The sweeper takes a piece or a journal of the wrong size for whole.
+    SweepIgnoresSizes,
     /// A replica that was elected cleanly reads the bucket before it leads.
     TierElectionNeedsBucket,
     /// A piece's trailer lacks the aborted transactions.

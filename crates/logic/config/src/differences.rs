@@ -88,6 +88,8 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.bucket.access.key",
     "klamm.bucket.copy",
     "klamm.bucket.credentials",
+    "klamm.bucket.drill.bytes.per.second",
+    "klamm.bucket.drill.interval.ms",
     "klamm.bucket.encryption",
     "klamm.bucket.encryption.kms.key.id",
     "klamm.bucket.endpoint",

@@ -24,8 +24,8 @@ pub fn sweep_interval(keep: Duration) -> Duration {
 /// The objects of a cluster's generation and of its ancestors.
 #[derive(Debug)]
 pub struct Listing {
-    /// When each object was written.
-    pub objects: BTreeMap<String, TimestampMs>,
+    /// When each object was written, and its size.
+    pub objects: BTreeMap<String, (TimestampMs, u64)>,
     /// The generations in which the sweeper may delete, oldest first.
     pub swept: Vec<String>,
     /// A moment before the listing began.
@@ -38,8 +38,8 @@ impl Listing {
     /// Whether `heir` has adopted its ancestors, and none of them has written since.
     #[must_use]
     pub fn is_adoption_valid(&self, heir: &str) -> bool {
-        self.objects.get(&adoption_name(heir)).is_some_and(|adopted| {
-            let mut later = self.objects.iter().filter(|(_, written)| *written > adopted);
+        self.objects.get(&adoption_name(heir)).is_some_and(|(adopted, _)| {
+            let mut later = self.objects.iter().filter(|(_, (written, _))| written > adopted);
             later.all(|(name, _)| generation_of(name) == heir || !is_root(name))
         })
     }
@@ -81,7 +81,10 @@ impl Listing {
     }
 
     fn swept_objects(&self) -> impl Iterator<Item = (TimestampMs, &str)> {
-        let objects = self.objects.iter().map(|(name, written)| (*written, name.as_str()));
+        let objects = self
+            .objects
+            .iter()
+            .map(|(name, (written, _))| (*written, name.as_str()));
         objects.filter(|(_, name)| self.rank(name).is_some() && kind_of(name).is_some_and(|kind| KINDS.contains(&kind)))
     }
 }
@@ -156,7 +159,7 @@ mod tests {
         Listing {
             objects: objects
                 .iter()
-                .map(|(name, time)| (name.to_string(), TimestampMs(*time)))
+                .map(|(name, time)| (name.to_string(), (TimestampMs(*time), 0)))
                 .collect(),
             swept: swept.iter().map(ToString::to_string).collect(),
             now: TimestampMs(1_000),
@@ -176,7 +179,7 @@ mod tests {
             "f/pieces/a",
         ];
         let mut listing = listing(&["g"], &old.map(|name| (name, 899)));
-        listing.objects.insert("g/pieces/young".into(), TimestampMs(900));
+        listing.objects.insert("g/pieces/young".into(), (TimestampMs(900), 0));
         let mut needs = Needs::default();
         needs.note("g/pieces/needed".into(), TimestampMs(900));
         needs.note("g/pieces/needed".into(), TimestampMs(1));

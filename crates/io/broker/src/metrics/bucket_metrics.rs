@@ -31,6 +31,8 @@ pub(super) struct BucketCounts {
     pub(super) topics: BTreeMap<TopicName, BucketTraffic>,
     /// The time of the last restore point that this broker has made, and how long it paused the coordinators.
     pub(super) last_point: Option<(TimestampMs, Duration)>,
+    /// The time of the last restore point that the drill has read whole.
+    pub(super) read_point: Option<TimestampMs>,
     /// The objects that the sweeper has deleted.
     pub(super) deleted_objects: u64,
 }
@@ -79,6 +81,10 @@ impl BucketMetrics {
 
     pub(crate) fn on_point(&self, time: TimestampMs, pause: Duration) {
         self.counts.lock().last_point = Some((time, pause));
+    }
+
+    pub(crate) fn on_point_read(&self, time: TimestampMs) {
+        self.counts.lock().read_point = Some(time);
     }
 
     pub(crate) fn on_deleted(&self, count: u64) {

@@ -18,6 +18,10 @@ pub struct BucketSnapshot {
     pub point_interval: Option<Duration>,
     /// The time of the last restore point that this process has made, and how long it paused the coordinators.
     pub last_point: Option<(TimestampMs, Duration)>,
+    /// The shortest time between two drills, if the cluster makes them.
+    pub drill_interval: Option<Duration>,
+    /// The age of the last restore point that this process has read whole.
+    pub read_point_age: Option<Duration>,
     /// The objects that the sweeper has deleted.
     pub deleted_objects: u64,
     /// Whether requests fail.
@@ -54,10 +58,13 @@ pub(super) fn bucket_snapshot(broker: &BrokerContext) -> Option<BucketSnapshot> 
         }
     }
     let findings = &broker.shared.findings;
+    let age = |time| Duration::from_millis(broker.shared.clock.now().since(time).max(0).unsigned_abs());
     Some(BucketSnapshot {
         topics,
         point_interval: config.copy.then_some(config.point_interval),
         last_point: counts.last_point,
+        drill_interval: config.drill.filter(|_| config.copy).map(|budget| budget.interval),
+        read_point_age: counts.read_point.map(age),
         deleted_objects: counts.deleted_objects,
         is_failing: findings.count(FindingKind::BucketFails) > 0,
         lost_objects: findings.count(FindingKind::BucketObjectLost),
@@ -75,6 +82,7 @@ pub(crate) fn bucket_progress(broker: &BrokerContext) -> Option<BucketProgress> 
         point_age_ms: snapshot
             .last_point
             .map(|(time, _)| now.since(time).max(0).unsigned_abs()),
+        read_point_age_ms: snapshot.read_point_age.map(millis),
         uptime_ms: millis(broker.metrics.bucket.started.elapsed()),
     })
 }

@@ -60,7 +60,7 @@ pub(super) async fn check_piece(tier: &Tier, partition: &Partition, piece: &Piec
             .collect();
         let loaded = try_join_all(loads).await;
         if let Err(BucketError::Damaged { name, .. }) = &loaded {
-            tier.damaged.lock().insert(partition.id(), name.clone());
+            tier.note_damaged(partition.id(), name);
         }
         loaded?;
     }

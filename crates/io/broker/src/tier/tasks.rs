@@ -29,8 +29,8 @@ pub(crate) struct Tier {
     pub(super) manifests: manifests::Manifests,
     /// The partitions whose objects the next upload checks.
     pub(super) suspects: Mutex<BTreeSet<TopicIdPartition>>,
-    /// For each partition, the last piece in which this broker has found a damaged block.
-    pub(super) damaged: Mutex<BTreeMap<TopicIdPartition, String>>,
+    /// For each partition, the objects that were found damaged since its last check.
+    pub(super) damaged: Mutex<BTreeMap<TopicIdPartition, BTreeSet<String>>>,
     pub(super) warnings: RepeatedWarnings,
     pub(super) points: Points,
 }
@@ -84,6 +84,11 @@ impl Tier {
     /// Makes the leader check the partition's objects, and upload lost ones again if it still has their records.
     pub(super) fn suspect(&self, id: TopicIdPartition) {
         self.suspects.lock().insert(id);
+    }
+
+    /// Makes the next check of the partition replace an object, even if its trailer is whole.
+    pub(super) fn note_damaged(&self, id: TopicIdPartition, name: &str) {
+        self.damaged.lock().entry(id).or_default().insert(name.to_owned());
     }
 
     /// Sets or withdraws the finding about `subject`.

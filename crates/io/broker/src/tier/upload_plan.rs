@@ -1,5 +1,6 @@
 //! Decides which of a partition's pieces stay, before its leader uploads more.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ::tier::proto::Manifest;
@@ -60,7 +61,7 @@ impl Plan {
             plan.replace_from(start, status, mark);
         }
         if is_suspect && !plan.manifest.pieces.is_empty() {
-            let damaged = tier.damaged.lock().remove(&partition.id());
+            let damaged = tier.damaged.lock().remove(&partition.id()).unwrap_or_default();
             plan.replace_lost(tier, status, mark, damaged).await?;
         }
         plan.is_changed |= plan.manifest.pieces.len() != count || count == 0;
@@ -100,7 +101,7 @@ impl Plan {
         tier: &Tier,
         status: &TierStatus,
         mark: &TierMark,
-        damaged: Option<String>,
+        damaged: BTreeSet<String>,
     ) -> Result<(), Stop> {
         match bucket::load::<Manifest>(&*tier.bucket, &mark.manifest).await {
             Err(error) if error.is_loss() => self.is_changed = true,
@@ -113,11 +114,13 @@ impl Plan {
             }
             let is_lost = match bucket::load_trailer(&*tier.bucket, piece).await {
                 Err(error) if error.is_loss() => true,
-                loaded => Some(loaded?.name) == damaged,
+                loaded => damaged.contains(&loaded?.name),
             };
             if is_lost {
                 tracing::warn!(object = piece.name, "uploading the records of a lost object again");
-                self.replace_from(start, status, mark);
+                // Compaction may have removed the tombstones and markers for records of the earlier pieces.
+                let needs_all = status.removal_horizon > start && !status.has_remote;
+                self.replace_from(if needs_all { Offset::ZERO } else { start }, status, mark);
                 break;
             }
         }

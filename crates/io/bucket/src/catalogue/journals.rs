@@ -49,7 +49,7 @@ pub async fn plan_journals(
     Ok((blocks, gaps.collect()))
 }
 
-async fn load_trailer(bucket: &dyn Bucket, journal: &Journal) -> Result<JournalTrailer, BucketError> {
+pub(super) async fn load_trailer(bucket: &dyn Bucket, journal: &Journal) -> Result<JournalTrailer, BucketError> {
     let range = journal.size_bytes..journal.size_bytes.saturating_add(journal.trailer_bytes);
     let bytes = bucket.get(&journal.name, Some(range)).await?;
     let trailer: JournalTrailer = tier::decode(bytes).map_err(|error| damaged(&journal.name, error))?;

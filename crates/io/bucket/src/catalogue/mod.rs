@@ -6,6 +6,7 @@ mod journals;
 mod lineages;
 mod listing;
 mod point_check;
+mod point_reading;
 mod seal;
 #[cfg(test)]
 mod tests;
@@ -15,5 +16,6 @@ pub use self::journals::{JournalBatches, load_journal_block, plan_journals};
 pub use self::lineages::{lineages, newest_whole};
 pub use self::listing::{Generation, generations, points};
 pub use self::point_check::{NeededObject, PointCheck, check_point};
+pub use self::point_reading::StoredBlock;
 pub use self::seal::{SealError, encode_snapshot, open_snapshot};
 pub use tier::points::PointName;

@@ -1,6 +1,7 @@
 //! The settings of the bucket: where it is, how a node logs in, and what goes into it.
 
 use std::fmt;
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -49,6 +50,8 @@ pub struct BucketConfig {
     pub secret_key: Option<Secret>,
     /// Whether the bucket holds all topics and restore points.
     pub copy: bool,
+    /// `None` if the drill is turned off.
+    pub drill: Option<DrillBudget>,
     /// How long restore points and unused objects stay. At least one hour.
     pub keep: Duration,
     /// Encrypts the metadata's snapshots.
@@ -63,6 +66,15 @@ pub struct BucketConfig {
     pub task_interval: Duration,
     /// The time between two restore points.
     pub point_interval: Duration,
+}
+
+/// How much the cluster may read to check its restore points.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DrillBudget {
+    /// The highest rate.
+    pub bytes_per_second: NonZeroU64,
+    /// The shortest time between the starts of two passes.
+    pub interval: Duration,
 }
 
 /// The value of `klamm.bucket.url`.
@@ -178,6 +190,7 @@ impl BucketConfig {
             access_key: reader.given(ACCESS_KEY).map(Secret::new),
             secret_key: reader.given(SECRET_KEY).map(Secret::new),
             copy: reader.boolean(COPY),
+            drill: read_drill(reader),
             keep: reader.milliseconds("klamm.bucket.keep.ms"),
             seal_key: reader.given(SEAL_KEY).map(Secret::new),
             restore,
@@ -266,6 +279,13 @@ fn is_own_key(key: &str) -> bool {
 fn is_name(text: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.=".contains(&byte);
     !matches!(text, "" | "." | "..") && text.bytes().all(is_allowed)
+}
+
+fn read_drill(reader: &Reader<'_>) -> Option<DrillBudget> {
+    Some(DrillBudget {
+        bytes_per_second: NonZeroU64::new(reader.long("klamm.bucket.drill.bytes.per.second").unsigned_abs())?,
+        interval: reader.milliseconds("klamm.bucket.drill.interval.ms"),
+    })
 }
 
 fn read_url(reader: &mut Reader<'_>) -> Option<BucketUrl> {

@@ -10,7 +10,7 @@ mod share;
 mod streams;
 mod together;
 
-pub use bucket::{BucketConfig, BucketUrl, StoreKind};
+pub use bucket::{BucketConfig, BucketUrl, DrillBudget, StoreKind};
 pub use groups::GroupConfig;
 pub use overrides::GroupLayers;
 pub use restore_choice::{RestoreChoice, RestoreOptions};

@@ -27,6 +27,8 @@ pub struct BucketHealth {
     pub copy: bool,
     /// The age of the newest restore point that a running broker has made.
     pub last_point_age_ms: Option<u64>,
+    /// The age of the newest restore point that a running broker has read whole.
+    pub read_point_age_ms: Option<u64>,
     /// Whether there should be a newer one.
     #[serde(skip)]
     pub is_point_late: bool,
@@ -36,16 +38,21 @@ impl BucketHealth {
     /// `None` if no broker has a bucket.
     pub fn of(nodes: &[NodeDescription]) -> Option<Self> {
         let all = || nodes.iter().filter_map(|node| node.bucket.as_ref());
-        let youngest_ms = all().map(|it| it.uptime_ms).min()?;
+        // The broker with the lowest id makes the points. The restarts of the others excuse nothing.
+        let uptimes = nodes
+            .iter()
+            .filter_map(|node| Some((node.id, node.bucket.as_ref()?.uptime_ms)));
+        let (_, uptime_ms) = uptimes.min()?;
         let interval_ms = all().filter_map(|it| it.point_interval_ms).max();
         let last_point_age_ms = all().filter_map(|it| it.point_age_ms).min();
         // A broker that has restarted no longer knows its points, and one that is down can't tell them.
-        let at_least_ms = last_point_age_ms.map_or(youngest_ms, |age| age.min(youngest_ms));
+        let at_least_ms = last_point_age_ms.map_or(uptime_ms, |age| age.min(uptime_ms));
         Some(Self {
             size_bytes: all().map(|it| it.remote_bytes).fold(0, u64::saturating_add),
             upload_lag_bytes: all().map(|it| it.upload_lag_bytes).fold(0, u64::saturating_add),
             copy: interval_ms.is_some(),
             last_point_age_ms,
+            read_point_age_ms: all().filter_map(|it| it.read_point_age_ms).min(),
             is_point_late: interval_ms.is_some_and(|it| at_least_ms.saturating_sub(POINT_PATIENCE_MS) / 2 > it),
         })
     }
@@ -57,8 +64,13 @@ impl BucketHealth {
             None if self.copy => "no restore point from a running broker".to_owned(),
             None => "copy is off".to_owned(),
         };
+        let read = match self.read_point_age_ms {
+            Some(age) => format!(", the one of {} ago was read whole", seconds_text(age as f64 / 1e3)),
+            None if self.copy => ", none read whole".to_owned(),
+            None => String::new(),
+        };
         let (size, lag) = (bytes_text(self.size_bytes), bytes_text(self.upload_lag_bytes));
-        format!("{size} in pieces, upload lag {lag}, {point}")
+        format!("{size} in pieces, upload lag {lag}, {point}{read}")
     }
 }
 
@@ -181,6 +193,7 @@ mod tests {
             point_interval_ms: Some(10_000),
             point_age_ms,
             uptime_ms,
+            ..BucketProgress::default()
         });
         NodeDescription {
             id,
@@ -199,10 +212,11 @@ mod tests {
         let nodes = [broker(1, Some(4_000), 900_000), stale()];
         assert_eq!(
             BucketHealth::of(&nodes).unwrap().summary(),
-            "200 B in pieces, upload lag 14 B, last restore point 4.0 s ago"
+            "200 B in pieces, upload lag 14 B, last restore point 4.0 s ago, none read whole"
         );
         assert_eq!(kinds(&nodes), []);
         assert_eq!(kinds(&[broker(1, None, 3_000), stale()]), []);
+        assert_eq!(kinds(&[stale(), broker(3, None, 3_000)]), [CareKind::RestorePointLate]);
         assert_eq!(kinds(&[stale()]), [CareKind::RestorePointLate]);
         assert_eq!(kinds(&[broker(1, None, 90_000)]), [CareKind::RestorePointLate]);
         assert_eq!(BucketHealth::of(&[NodeDescription::default()]), None);

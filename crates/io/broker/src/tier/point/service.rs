@@ -46,6 +46,9 @@ impl Served<'_> {
             Step::Prepare(_) if !self.worker.tier.config.copy => Err(Failure::CopyOff),
             Step::Prepare(prepare) => self.take_part(prepare).await,
             Step::Suspects(suspects) => {
+                for (manifest, name) in suspects.manifests.iter().zip(&suspects.objects) {
+                    self.worker.tier.note_damaged(manifest.id(), name);
+                }
                 for manifest in &suspects.manifests {
                     self.worker.tier.suspect(manifest.id());
                 }

@@ -41,11 +41,14 @@ impl Points {
         }
     }
 
-    /// Starts the sweeper, and with `klamm.bucket.copy` the point maker. Both work on one broker at a time.
+    /// Starts the sweeper, and with `klamm.bucket.copy` the point maker and the drill. They work on one broker at a time.
     pub(crate) fn start(context: &Arc<BrokerContext>) {
         let Some(worker) = Worker::of(context) else { return };
         if worker.tier.config.copy {
             tokio::spawn(maker::run(worker.clone()));
+        }
+        if let Some(budget) = worker.tier.config.drill.filter(|_| worker.tier.config.copy) {
+            tokio::spawn(sweep::drill(worker.clone(), budget));
         }
         tokio::spawn(sweep::run(worker));
     }

@@ -83,6 +83,9 @@ impl Host for BrokerHost {
             "failed to read records from the bucket");
         tier.report(&subject, Some(finding));
         let (host, downloads, id, is_lost) = (self.clone(), Arc::clone(downloads), source.id, lost.is_some());
+        if let BucketError::Damaged { name, .. } = error {
+            tier.note_damaged(id, name);
+        }
         if is_lost {
             tier.suspect(id);
         }

@@ -1,7 +1,10 @@
 //! Deletes the objects that nothing needs any more (TIER-4), and finds needed ones that are lost. The rules are in
-//! `tier::sweep`.
+//! `tier::sweep`. A sweep sees names and sizes, and the drill reads the bytes.
 
+mod drill;
+mod lost;
 mod task;
 mod walk;
 
+pub(super) use drill::run as drill;
 pub(super) use task::run;

@@ -5,18 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::tier::points::{adoption_name, marked_manifests};
-use ::tier::proto::round_call::Step;
-use ::tier::proto::{Adoption, Suspects};
+use ::tier::proto::Adoption;
 use ::tier::sweep::{Listing, Needs, sweep_interval};
 use bucket::BucketError;
 use futures::TryStreamExt;
-use metadata::MetadataImage;
-use metadata::proto::{Finding, FindingKind};
 use tokio::time::sleep;
-use types::BrokerId;
 
-use super::walk::{Lost, Walk};
-use crate::tier::point::{Failure, Peer, Worker};
+use super::lost::{replace_lost, show_lost};
+use super::walk::Walk;
+use crate::tier::point::{Failure, Worker};
 
 /// The subjects of the task's findings. No partition has such a name.
 const LOST: &str = "lost objects";
@@ -25,15 +22,13 @@ const TASK: &str = "sweep";
 const POLL: Duration = Duration::from_secs(1);
 /// The first sweep comes after this part of the interval. So does the one after a problem, and then the wait doubles.
 const EARLY: u32 = 12;
-/// At most this many lost objects are shown.
-const FINDINGS_MAX: usize = 100;
 
 pub(in crate::tier) async fn run(worker: Worker) {
     loop {
         if worker.is_in_charge() {
             sweep_while_in_charge(&worker).await;
             worker.report(TASK, None);
-            show_lost(&worker, &worker.image(), &[]);
+            show_lost(&worker, LOST, &[]);
         }
         sleep(POLL).await;
     }
@@ -76,7 +71,7 @@ async fn sweep(worker: &Worker, needs: &mut Needs) -> Result<usize, Failure> {
     };
     let (walked, lost) = (walk.run(marked_manifests(&image)).await, walk.lost);
     if walked.is_ok() || !lost.is_empty() || walked.as_ref().is_err_and(BucketError::is_loss) {
-        show_lost(worker, &image, &lost);
+        show_lost(worker, LOST, &lost);
         replace_lost(worker, &lost).await;
     }
     walked?;
@@ -100,10 +95,10 @@ async fn list(worker: &Worker) -> Result<Listing, Failure> {
     for generation in state.ancestors.iter().chain([&state.generation]) {
         let mut listed = bucket.list(generation);
         while let Some(object) = listed.try_next().await? {
-            objects.insert(object.name, object.modified);
+            objects.insert(object.name, (object.modified, object.size));
         }
     }
-    let now = *objects.get(&snapshot).ok_or(BucketError::Missing(snapshot))?;
+    let (now, _) = *objects.get(&snapshot).ok_or(BucketError::Missing(snapshot))?;
     // The bucket's clock may be that of one node's machine, so an object must be old by the cluster's time, too.
     let ahead_ms = now.since(worker.context.shared.clock.time().agreed);
     let mut listing = Listing {
@@ -118,65 +113,4 @@ async fn list(worker: &Worker) -> Result<Listing, Failure> {
     }
     listing.swept.push(state.generation.clone());
     Ok(listing)
-}
-
-fn show_lost(worker: &Worker, image: &MetadataImage, lost: &[Lost]) {
-    let findings: Vec<Finding> = lost
-        .iter()
-        .take(FINDINGS_MAX)
-        .map(|lost| finding(image, lost))
-        .collect();
-    for Finding {
-        topic,
-        partition,
-        reason,
-        ..
-    } in &findings
-    {
-        tracing::error!(topic, partition, reason, "the bucket has lost an object");
-    }
-    worker
-        .context
-        .shared
-        .findings
-        .set(FindingKind::BucketObjectLost, LOST, findings);
-}
-
-fn finding(image: &MetadataImage, lost: &Lost) -> Finding {
-    let id = lost.manifest.as_ref().map(|manifest| manifest.id());
-    let topic = id.and_then(|id| image.topic_by_id(id.topic_id));
-    let mark = id.and_then(|id| image.partition(id)?.tier.as_ref());
-    // Consumers can still read the records of a mere copy, so the operator must not skip them.
-    let tiered_end = mark.map_or(0, |mark| mark.tiered_end);
-    let tiered = lost.offsets.clone().filter(|offsets| offsets.end <= tiered_end);
-    let offsets = tiered.unwrap_or_default();
-    Finding {
-        topic: topic.map(|topic| topic.name.to_string()).unwrap_or_default(),
-        partition: id.map_or(-1, |id| id.partition.0),
-        path: lost.name.clone(),
-        start_offset: offsets.start,
-        end_offset: offsets.end,
-        reason: lost.error.to_string(),
-        ..Finding::default()
-    }
-}
-
-/// Asks the point maker and the partitions' leaders to upload the records again. The next sweep repeats a failed call.
-async fn replace_lost(worker: &Worker, lost: &[Lost]) {
-    let (image, mut by_leader) = (worker.image(), BTreeMap::<BrokerId, Suspects>::new());
-    for lost in lost {
-        let Some(manifest) = &lost.manifest else {
-            worker.tier.points.lost.lock().insert(lost.name.clone());
-            continue;
-        };
-        if let Some(leader) = image.partition(manifest.id()).and_then(|partition| partition.leader) {
-            by_leader.entry(leader).or_default().manifests.push(manifest.clone());
-        }
-    }
-    for (leader, suspects) in by_leader {
-        let called = async { Peer::open(worker, leader).await?.call(Step::Suspects(suspects)).await };
-        if let Err(failure) = called.await {
-            tracing::warn!(reason = %failure, "failed to report lost objects to a leader");
-        }
-    }
 }

@@ -1,27 +1,17 @@
 //! Follows points, snapshots and manifests to the objects that they need.
 
-use std::ops::Range;
-
 use ::tier::points::{POINTS, kind_of};
 use ::tier::proto::{Manifest, MarkedManifest, Point, Snapshot};
 use ::tier::sweep::{Listing, Needs};
+use bucket::catalogue::NeededObject;
 use bucket::{Bucket, BucketError, load};
 use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
 use types::TimestampMs;
 
-const CONCURRENT_MANIFESTS: usize = 8;
+use super::lost::Lost;
 
-/// An object that the current marks or the latest point need, and that is missing or damaged.
-#[derive(Debug)]
-pub(super) struct Lost {
-    pub(super) name: String,
-    pub(super) error: BucketError,
-    /// For a manifest or a piece: the manifest.
-    pub(super) manifest: Option<MarkedManifest>,
-    /// For a piece: its offsets.
-    pub(super) offsets: Option<Range<i64>>,
-}
+const CONCURRENT_MANIFESTS: usize = 8;
 
 /// The reads of one sweep. After an error, the sweep must delete nothing.
 pub(super) struct Walk<'a> {
@@ -65,12 +55,8 @@ impl Walk<'_> {
                 }
                 Err(error) if error.is_loss() => {
                     result = Err(error.clone());
-                    self.lost.push(Lost {
-                        name: marked.name.clone(),
-                        error,
-                        manifest: Some(marked),
-                        offsets: None,
-                    });
+                    self.lost
+                        .push((NeededObject::Manifest(marked.id(), marked.name), error));
                 }
                 Err(error) => return Err(error),
             }
@@ -80,12 +66,8 @@ impl Walk<'_> {
 
     async fn check_pieces(&mut self, marked: &MarkedManifest, manifest: &Manifest) -> Result<(), BucketError> {
         for piece in &manifest.pieces {
-            if let Some(lost) = self.find_lost(&piece.name).await? {
-                self.lost.push(Lost {
-                    manifest: Some(marked.clone()),
-                    offsets: Some(piece.start_offset..piece.end_offset),
-                    ..lost
-                });
+            if let Some(lost) = self.find_lost(NeededObject::Piece(marked.id(), piece.clone())).await? {
+                self.lost.push(lost);
                 break;
             }
         }
@@ -96,22 +78,26 @@ impl Walk<'_> {
         let point: Point = load(self.bucket, name).await?;
         // The newest lost journal is enough, because all before it are replaced with it.
         for journal in point.journals.iter().rev() {
-            if let Some(lost) = self.find_lost(&journal.name).await? {
+            if let Some(lost) = self.find_lost(NeededObject::Journal(journal.clone())).await? {
                 self.lost.push(lost);
                 break;
             }
         }
         let snapshot = load::<Snapshot>(self.bucket, &point.snapshot).await;
-        self.lost.extend(lost_if_failed(&point.snapshot, snapshot)?);
+        self.lost
+            .extend(lost_if_failed(NeededObject::Snapshot(point.snapshot), snapshot)?);
         Ok(())
     }
 
     /// The listing also lacks objects that were written while it ran, so only a read proves a loss.
-    async fn find_lost(&self, name: &str) -> Result<Option<Lost>, BucketError> {
-        if self.listing.objects.contains_key(name) {
-            return Ok(None);
-        }
-        lost_if_failed(name, self.bucket.get(name, Some(0..1)).await)
+    async fn find_lost(&self, object: NeededObject) -> Result<Option<Lost>, BucketError> {
+        let checked = match self.listing.objects.get(object.name()) {
+            #[cfg(feature = "bugs")]
+            Some(_) if bugs::is_planted(bugs::Bug::SweepIgnoresSizes) => Ok(()),
+            Some((_, size)) => object.check_size(*size),
+            None => self.bucket.get(object.name(), Some(0..1)).await.map(drop),
+        };
+        lost_if_failed(object, checked)
     }
 
     async fn note_point(&mut self, name: &str, time: TimestampMs) -> Result<(), BucketError> {
@@ -147,14 +133,9 @@ impl Walk<'_> {
     }
 }
 
-fn lost_if_failed<T>(name: &str, read: Result<T, BucketError>) -> Result<Option<Lost>, BucketError> {
+fn lost_if_failed<T>(object: NeededObject, read: Result<T, BucketError>) -> Result<Option<Lost>, BucketError> {
     match read {
-        Err(error) if error.is_loss() => Ok(Some(Lost {
-            name: name.to_owned(),
-            error,
-            manifest: None,
-            offsets: None,
-        })),
+        Err(error) if error.is_loss() => Ok(Some((object, error))),
         other => other.map(|_| None),
     }
 }

@@ -58,6 +58,7 @@ fn bucket_in(folder: &TempDir) -> BucketConfig {
         access_key: None,
         secret_key: None,
         copy: false,
+        drill: None,
         keep: HOUR,
         seal_key: None,
         restore: None,

@@ -39,7 +39,14 @@ fn bucket(snapshot: &Snapshot) -> Vec<Stat> {
         let age = bucket
             .last_point_age_ms
             .map(|ms| format::duration(i64::try_from(ms).unwrap_or(i64::MAX)));
-        let remark = if age.is_some() { "ago" } else { "none known" };
+        let remark = match (&age, bucket.read_point_age_ms) {
+            (None, _) => html! { "none known" },
+            (Some(_), None) => html! { "ago, none read whole" },
+            (Some(_), Some(ms)) => {
+                let read = format::duration(i64::try_from(ms).unwrap_or(i64::MAX));
+                html! { "ago, read whole as of " (read) " ago" }
+            }
+        };
         figures.push(Stat::new("Restore point", format::or_dash(age)).remark(remark));
     }
     figures
