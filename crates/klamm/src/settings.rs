@@ -1,6 +1,6 @@
 //! Reads a node's configuration from its file, the environment and the command line, with the warnings about it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use admin::client_properties::Machine;
 use admin::output::note;
@@ -69,16 +69,23 @@ impl Settings {
         ServerConfig::without_security(&properties).map_err(|errors| settings.explain(&errors))
     }
 
-    /// Reads only the bucket's settings, for `klamm bucket`. Prints the warnings about them.
-    pub(crate) fn bucket(source: &SettingsSource<'_>, variables: Vec<(String, String)>) -> Result<BucketConfig> {
+    /// Reads only the bucket's settings and the given data directories, for `klamm bucket`. Prints the warnings about them.
+    pub(crate) fn bucket(
+        source: &SettingsSource<'_>,
+        variables: Vec<(String, String)>,
+    ) -> Result<(BucketConfig, Vec<PathBuf>)> {
         let mut settings = Self::unread();
-        let (config, warnings) = BucketConfig::from_properties(&settings.gather(source, variables)?);
+        let properties = settings.gather(source, variables)?;
+        let (config, warnings) = BucketConfig::from_properties(&properties);
         settings.warn(&warnings);
         for warning in &settings.warnings {
             note(&format!("warning: {warning}"));
         }
         let config = config.map_err(|errors| settings.explain(&errors))?;
-        config.context("these settings have no bucket: set klamm.bucket.url")
+        let config = config.context("these settings have no bucket: set klamm.bucket.url")?;
+        let lists = ["log.dirs", "log.dir", "metadata.log.dir"].map(|key| properties.get(key));
+        let directories = lists.into_iter().flatten().flat_map(|list| list.split(','));
+        Ok((config, directories.map(|path| PathBuf::from(path.trim())).collect()))
     }
 
     fn unread() -> Self {

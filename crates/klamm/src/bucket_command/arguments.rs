@@ -1,30 +1,32 @@
 //! The subcommands of `klamm bucket`, and how they find the bucket.
 
-use std::path::PathBuf;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use admin::output::Output;
+use admin::transactions::now_ms;
 use anyhow::{Context as _, Result};
 use bucket::{Bucket, catalogue};
 use clap::{Args, Subcommand};
 use config::BucketConfig;
 use serde::Serialize;
+use types::TimestampMs;
 
 use super::advice::advised;
-use super::check::check;
+use super::check::{CheckOptions, CheckRequest, check};
 use super::describe::describe;
 use crate::settings::{Settings, SettingsSource};
 
 /// A subcommand of `klamm bucket`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum BucketCommand {
-    /// Try the address, the keys and each permission, and look for missing objects of the latest restore point.
+    /// Try the address, the keys and each permission, and check that a restore point can be restored.
     Check {
         #[command(flatten)]
         node: NodeArguments,
-        /// Check the latest point of this generation [default: the generation with the latest point].
-        #[arg(long, value_name = "NAME")]
-        generation: Option<String>,
+        #[command(flatten)]
+        options: CheckOptions,
     },
     /// List the generations with their restore points and sizes.
     Describe {
@@ -70,16 +72,30 @@ impl BucketCommand {
             overrides: &node.overrides,
             strict: false,
         };
-        let config = Settings::bucket(&source, std::env::vars().collect())?;
+        let (config, directories) = Settings::bucket(&source, std::env::vars().collect())?;
         let bucket = open_bucket(&config)?;
         let done = match &self {
-            Self::Check { generation, .. } => check(&*bucket, &config, generation.as_deref())
-                .await
-                .write(&node.output),
+            Self::Check { options, .. } => {
+                let request = CheckRequest {
+                    config: &config,
+                    options,
+                    is_node_blank: !directories.is_empty() && directories.iter().all(|path| has_no_log(path)),
+                    now: TimestampMs(now_ms()?),
+                };
+                check(&*bucket, &request).await.write(&node.output)
+            }
             Self::Describe { points, .. } => describe(&*bucket, &config, *points, &node.output).await,
             Self::Adopt { generation, .. } => adopt(&*bucket, generation, &node.output).await,
         };
         done.map_err(|error| advised(&config, error))
+    }
+}
+
+/// The folder of each log is named `TOPIC-PARTITION`.
+fn has_no_log(directory: &Path) -> bool {
+    match std::fs::read_dir(directory) {
+        Ok(mut entries) => entries.all(|entry| entry.is_ok_and(|it| !it.file_name().to_string_lossy().contains('-'))),
+        Err(error) => error.kind() == ErrorKind::NotFound,
     }
 }
 

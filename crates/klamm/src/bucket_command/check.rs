@@ -1,24 +1,52 @@
-//! `klamm bucket check`: tries each kind of request that a node sends, with two objects that it deletes again.
+//! `klamm bucket check`: tries each kind of request that a node sends, with two objects that it deletes again. Then
+//! checks a restore point.
 
 use std::time::Instant;
 
 use admin::output::{Output, table};
 use anyhow::{Result, bail, ensure};
 use bucket::{Bucket, BucketError, PART_BYTES};
-use config::BucketConfig;
+use clap::Args;
+use config::{BucketConfig, RestoreChoice};
 use futures::TryStreamExt as _;
 use serde::Serialize;
-use types::random_uuid;
+use types::{Answer, Check, TimestampMs, random_uuid};
 
 use super::advice::advice;
-use super::latest_point::{LostObject, check_latest_point};
+use super::point_report::{CheckedPoint, LostObject, PointReport};
 
 /// The folder of the check's own objects.
-const FOLDER: &str = "check";
+pub(super) const FOLDER: &str = "check";
 /// The table lists at most this many lost objects. JSON has all.
 const SHOWN_OBJECTS: usize = 20;
 /// The objects repeat this text. Its length doesn't divide a part's size, so swapped parts show.
 const TEXT: &[u8] = b"klamm bucket check\n";
+
+/// Which point is checked, and how deeply.
+#[derive(Debug, Args)]
+pub(crate) struct CheckOptions {
+    /// Check a point of this generation [default: the one that a restore would take].
+    #[arg(long, value_name = "NAME")]
+    pub(super) generation: Option<String>,
+    /// Check the last point at or before this time, as in 2026-01-31T12:00:00Z, or in milliseconds [default: the latest].
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub(super) time: Option<TimestampMs>,
+    /// Download every byte of the point, and compare it with its checksum.
+    #[arg(long)]
+    pub(super) read: bool,
+    /// Try only the address, the keys and the permissions, for a bucket that has no point yet.
+    #[arg(long, conflicts_with_all = ["generation", "time", "read"])]
+    access_only: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct CheckRequest<'a> {
+    pub(super) config: &'a BucketConfig,
+    pub(super) options: &'a CheckOptions,
+    /// Whether the settings name data directories, and none of them has a log.
+    pub(super) is_node_blank: bool,
+    pub(super) now: TimestampMs,
+}
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -28,7 +56,10 @@ pub(super) struct Report<'a> {
     url: String,
     ok: bool,
     steps: Vec<Step>,
-    lost_objects: Vec<LostObject>,
+    #[serde(flatten)]
+    found: PointReport,
+    #[serde(flatten)]
+    pub(super) check: Check,
 }
 
 #[derive(Debug, Serialize)]
@@ -36,18 +67,21 @@ pub(super) struct Report<'a> {
 struct Step {
     name: &'static str,
     ok: bool,
+    answer: Answer,
     took_ms: u128,
     detail: String,
     advice: Option<&'static str>,
 }
 
-pub(super) async fn check<'a>(bucket: &dyn Bucket, config: &'a BucketConfig, generation: Option<&str>) -> Report<'a> {
+pub(super) async fn check<'a>(bucket: &dyn Bucket, request: &CheckRequest<'a>) -> Report<'a> {
+    let config = request.config;
     let mut report = Report {
         config,
         url: config.url.to_string(),
         ok: true,
         steps: Vec::new(),
-        lost_objects: Vec::new(),
+        found: PointReport::default(),
+        check: Check::default(),
     };
     let connect = async { Ok(bucket.folders().await.map(|_| config.url.to_string())?) };
     if !report.step("connect", connect).await {
@@ -65,15 +99,20 @@ pub(super) async fn check<'a>(bucket: &dyn Bucket, config: &'a BucketConfig, gen
         // The write may have worked, and only the read failed.
         let _ = bucket.delete(vec![small]).await;
     }
-    let mut lost = Vec::new();
+    if !request.options.access_only {
+        report.point_step(bucket, request).await;
+    }
     report
-        .step(
-            "latest point",
-            check_latest_point(bucket, config, generation, &mut lost),
-        )
-        .await;
-    report.lost_objects = lost;
-    report
+}
+
+fn parse_time(text: &str) -> Result<TimestampMs> {
+    match RestoreChoice::parse(text) {
+        Some(RestoreChoice::Point {
+            until: Some(time),
+            generation: None,
+        }) => Ok(time),
+        _ => bail!("expected a time with its zone, as in 2026-01-31T12:00:00Z, or milliseconds since 1970"),
+    }
 }
 
 async fn put(bucket: &dyn Bucket, name: &str, lines: usize) -> Result<String> {
@@ -119,33 +158,65 @@ impl Report<'_> {
         let began = Instant::now();
         let result = work.await;
         let ok = result.is_ok();
+        let advice = result.as_ref().err().and_then(|error| advice(self.config, error));
+        let detail = result.unwrap_or_else(|error| format!("{error:#}"));
+        if !ok {
+            self.check
+                .fail(format!("the step '{name}' has failed: {}", advice.unwrap_or(&detail)));
+        }
         self.ok &= ok;
         self.steps.push(Step {
             name,
             ok,
+            answer: if ok { Answer::Yes } else { Answer::No },
             took_ms: began.elapsed().as_millis(),
-            advice: result.as_ref().err().and_then(|error| advice(self.config, error)),
-            detail: result.unwrap_or_else(|error| format!("{error:#}")),
+            detail,
+            advice,
         });
         ok
     }
 
-    /// Prints the report, and fails if a step has failed.
-    pub(super) fn write(&self, output: &Output) -> Result<()> {
-        output.write(self, Self::text)?;
-        match self.steps.iter().find(|step| !step.ok) {
-            Some(step) => bail!(
-                "the step '{}' has failed: {}",
-                step.name,
-                step.advice.unwrap_or(&step.detail)
-            ),
-            None => Ok(()),
+    async fn point_step(&mut self, bucket: &dyn Bucket, request: &CheckRequest<'_>) {
+        let began = Instant::now();
+        let mut found = PointReport::of(bucket, request).await;
+        let ok = found.check.is_yes();
+        self.ok &= ok;
+        self.steps.push(Step {
+            name: request.options.time.map_or("latest point", |_| "point"),
+            ok,
+            answer: found.check.answer(),
+            took_ms: began.elapsed().as_millis(),
+            detail: if ok {
+                found.detail.clone()
+            } else {
+                found.check.to_string()
+            },
+            advice: found
+                .failure
+                .take()
+                .and_then(|error| advice(self.config, &error.into())),
+        });
+        self.check.merge(found.check.clone());
+        self.found = found;
+    }
+
+    /// Prints the report, and fails unless the answer is yes.
+    pub(super) fn write(self, output: &Output) -> Result<()> {
+        output.write(&self, Self::text)?;
+        let unchecked = self.steps.iter().find(|step| step.answer == Answer::Unchecked);
+        match unchecked.and_then(|step| step.advice) {
+            Some(advice) => bail!("{}; {advice}", self.check),
+            None => Ok(self.check.into_result()?),
         }
     }
 
-    fn text(&self) -> String {
+    pub(super) fn text(&self) -> String {
         let steps = self.steps.iter().map(|step| {
-            let result = if step.ok { "ok" } else { "FAILED" };
+            let result = match step.answer {
+                Answer::Yes => "ok",
+                Answer::Unchecked => "UNCHECKED",
+                Answer::No => "FAILED",
+            };
             [
                 step.name.to_owned(),
                 result.to_owned(),
@@ -153,78 +224,12 @@ impl Report<'_> {
                 step.detail.clone(),
             ]
         });
-        let steps = table(&["STEP", "RESULT", "TIME", "DETAIL"], steps);
-        if self.lost_objects.is_empty() {
-            return steps;
+        let mut parts = vec![table(&["STEP", "RESULT", "TIME", "DETAIL"], steps)];
+        parts.extend(self.found.point.as_ref().map(CheckedPoint::text));
+        if !self.found.lost_objects.is_empty() {
+            let lost = self.found.lost_objects.iter().take(SHOWN_OBJECTS).map(LostObject::row);
+            parts.push(table(&["OBJECT", "PROBLEM", "PARTITION"], lost));
         }
-        let lost = self.lost_objects.iter().take(SHOWN_OBJECTS).map(LostObject::row);
-        format!("{steps}\n\n{}", table(&["OBJECT", "PROBLEM", "PARTITION"], lost))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-
-    use bucket::catalogue::PointName;
-    use tier::proto::{Journal, Point};
-
-    use super::*;
-
-    fn config(directory: &Path) -> BucketConfig {
-        let properties = [("klamm.bucket.url", format!("file://{}", directory.display()))];
-        BucketConfig::from_properties(&properties.into_iter().collect())
-            .0
-            .unwrap()
-            .unwrap()
-    }
-
-    #[tokio::test]
-    async fn a_check_advises_on_a_missing_directory_and_leaves_no_object() {
-        let directory = tempfile::tempdir().unwrap();
-        let config = config(&directory.path().join("bucket"));
-        let bucket = bucket::open(&config, Vec::new()).unwrap();
-        let report = check(&*bucket, &config, None).await;
-        assert!(!report.ok && report.steps[0].advice.unwrap().contains("create or mount"));
-        std::fs::create_dir(directory.path().join("bucket")).unwrap();
-        let report = check(&*bucket, &config, None).await;
-        assert!(report.ok && report.steps.len() == 7, "{report:?}");
-        assert_eq!(bucket.list("").try_next().await, Ok(None));
-        assert!(!check(&*bucket, &config, Some("unknown")).await.ok);
-    }
-
-    #[tokio::test]
-    async fn missing_and_cut_objects_of_the_latest_point_are_named() {
-        let directory = tempfile::tempdir().unwrap();
-        let config = config(directory.path());
-        let bucket = bucket::open(&config, Vec::new()).unwrap();
-        let mut point = Point {
-            snapshot: "g/snapshots/gone".into(),
-            is_complete: true,
-            ..Point::default()
-        };
-        for (name, size_bytes) in [("g/journals/whole", 3), ("g/journals/cut", 4)] {
-            bucket.put(name, "abc".into()).await.unwrap();
-            point.journals.push(Journal {
-                name: name.into(),
-                size_bytes,
-                ..Journal::default()
-            });
-        }
-        bucket
-            .put(&PointName::format(&point, "g/points/a"), tier::encode(&point))
-            .await
-            .unwrap();
-        let report = check(&*bucket, &config, None).await;
-        let lost: Vec<_> = report
-            .lost_objects
-            .iter()
-            .map(|lost| lost.row()[..2].join(" "))
-            .collect();
-        assert_eq!(
-            lost,
-            ["g/journals/cut 3 bytes instead of 4", "g/snapshots/gone missing"]
-        );
-        assert!(!report.ok);
+        parts.join("\n\n")
     }
 }

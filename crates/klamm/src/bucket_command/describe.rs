@@ -68,7 +68,7 @@ pub(super) async fn describe(
             .iter()
             .map(|generation| generation.text(has_points))
             .collect();
-        texts.join("\n\n")
+        texts.join("\n\n") + "\n\nThis is only a listing. `klamm bucket check` tells whether a point can be restored."
     })
 }
 

@@ -3,7 +3,9 @@
 mod advice;
 mod arguments;
 mod check;
+#[cfg(test)]
+mod check_tests;
 mod describe;
-mod latest_point;
+mod point_report;
 
 pub(crate) use arguments::{BucketCommand, open_bucket};

@@ -53,7 +53,7 @@ impl BucketHealth {
             copy: interval_ms.is_some(),
             last_point_age_ms,
             read_point_age_ms: all().filter_map(|it| it.read_point_age_ms).min(),
-            is_point_late: interval_ms.is_some_and(|it| at_least_ms.saturating_sub(POINT_PATIENCE_MS) / 2 > it),
+            is_point_late: interval_ms.is_some_and(|it| is_point_late(at_least_ms, it)),
         })
     }
 
@@ -72,6 +72,11 @@ impl BucketHealth {
         let (size, lag) = (bytes_text(self.size_bytes), bytes_text(self.upload_lag_bytes));
         format!("{size} in pieces, upload lag {lag}, {point}{read}")
     }
+}
+
+/// Whether a running cluster should have a newer restore point than one of this age.
+pub fn is_point_late(age_ms: u64, interval_ms: u64) -> bool {
+    age_ms.saturating_sub(POINT_PATIENCE_MS) / 2 > interval_ms
 }
 
 /// The problems with the bucket. What several brokers have found is one problem.

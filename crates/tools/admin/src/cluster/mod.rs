@@ -18,7 +18,7 @@ mod stuck_replicas;
 mod survey;
 mod versions;
 
-pub use bucket::BucketHealth;
+pub use bucket::{BucketHealth, is_point_late};
 pub use care::{Care, CareKind, needs_care};
 pub use description::{
     ClusterDescription, LogDirHealth, LogDirState, NodeDescription, PartitionHealth, QuorumPlace, QuorumState,

@@ -77,7 +77,7 @@ impl Nodes {
         let overrides = prepare(data, run, &chaos.overrides)?;
         let interval = value_of(&overrides, POINT_INTERVAL).and_then(|text| text.parse().ok());
         let interval = interval.with_context(|| format!("{POINT_INTERVAL} must be a number of milliseconds"))?;
-        bucket_command("check", &overrides)?;
+        bucket_command("check --access-only", &overrides)?;
         let own = TestCluster::start(data, chaos, &overrides, false, stop, progress)?;
         Ok(Self {
             cluster: own.cluster.clone().context("there is no test cluster")?,
@@ -193,7 +193,9 @@ fn value_of<'a>(properties: &'a [String], key: &str) -> Option<&'a str> {
 /// Runs `klamm bucket`, and returns its JSON. An error omits the arguments, because they may hold keys.
 fn bucket_command(name: &str, overrides: &[String]) -> Result<Vec<u8>> {
     let output = Command::new(std::env::current_exe()?)
-        .args(["bucket", name, "--output", "json"])
+        .arg("bucket")
+        .args(name.split(' '))
+        .args(["--output", "json"])
         .args(overrides.iter().flat_map(|property| ["--override", property]))
         .output()
         .with_context(|| format!("can't run `klamm bucket {name}`"))?;
