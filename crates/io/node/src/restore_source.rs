@@ -211,6 +211,7 @@ impl BucketPoints {
                 generation_count,
                 logs: logs_of(&point),
                 is_incomplete: !point.is_complete,
+                downloads: !self.config.restore_options.lazy,
                 ..RestoreRequest::default()
             },
             omitted_users: snapshot.omitted_users,

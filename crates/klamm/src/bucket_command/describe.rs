@@ -10,9 +10,12 @@ use chrono::{DateTime, SecondsFormat};
 use config::BucketConfig;
 use futures::TryStreamExt as _;
 use serde::Serialize;
-use tier::points::kind_of;
+use tier::points::{SNAPSHOTS, kind_of};
 use tier::proto::Point;
+use tier::restore::began;
 use types::TimestampMs;
+
+use super::needs::needed_generations;
 
 #[derive(Debug, Serialize)]
 struct Description {
@@ -27,9 +30,13 @@ struct Generation {
     name: String,
     cluster_id: Option<String>,
     restored_from: Option<String>,
+    /// The other generations that use objects of this one, or may do so.
+    needed_by: Vec<String>,
     sizes: BTreeMap<String, Size>,
     /// Oldest first.
     points: Vec<ListedPoint>,
+    #[serde(skip)]
+    snapshots: Vec<(TimestampMs, String)>,
 }
 
 /// The objects of one kind.
@@ -59,6 +66,7 @@ pub(super) async fn describe(
     }
     generations.retain(|generation| !generation.sizes.is_empty());
     generations.sort_by_key(|generation| generation.points.last().map(|point| point.time_ms));
+    add_needs(bucket, &mut generations).await?;
     let url = config.url.to_string();
     output.write(&Description { url, generations }, |Description { url, generations }| {
         if generations.is_empty() {
@@ -70,6 +78,32 @@ pub(super) async fn describe(
             .collect();
         texts.join("\n\n") + "\n\nThis is only a listing. `klamm bucket check` tells whether a point can be restored."
     })
+}
+
+async fn add_needs(bucket: &dyn Bucket, generations: &mut [Generation]) -> Result<()> {
+    let mut needs = Vec::new();
+    for heir in &*generations {
+        let needed = match needed_generations(bucket, &heir.snapshots).await {
+            Err(error) if error.is_loss() => {
+                note(&format!("warning: couldn't check what {} needs: {error}", heir.name));
+                None
+            }
+            needed => needed?,
+        };
+        needs.push((heir.name.clone(), needed));
+    }
+    for generation in generations {
+        for (heir, needed) in needs.iter().filter(|(heir, _)| *heir != generation.name) {
+            let is_older = began(&generation.name) < began(heir);
+            if needed
+                .as_ref()
+                .map_or(is_older, |names| names.contains(&generation.name))
+            {
+                generation.needed_by.push(heir.clone());
+            }
+        }
+    }
+    Ok(())
 }
 
 impl Generation {
@@ -85,6 +119,9 @@ impl Generation {
                 let size = generation.sizes.entry(kind.to_owned()).or_default();
                 size.objects += 1;
                 size.bytes += object.size;
+                if kind == SNAPSHOTS {
+                    generation.snapshots.push((object.modified, object.name.clone()));
+                }
             }
         }
         points.sort_unstable();
@@ -107,10 +144,13 @@ impl Generation {
     }
 
     fn text(&self, has_points: bool) -> String {
+        let needed_by =
+            (!self.needed_by.is_empty()).then(|| format!("{} (keep this folder)", self.needed_by.join(", ")));
         let facts = [
             ("generation", Some(self.name.clone())),
             ("cluster id", self.cluster_id.clone()),
             ("restored from", self.restored_from.clone()),
+            ("needed by", needed_by),
             ("oldest point", self.points.first().map(ListedPoint::text)),
             ("latest point", self.points.last().map(ListedPoint::text)),
         ];

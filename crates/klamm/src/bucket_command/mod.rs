@@ -6,6 +6,7 @@ mod check;
 #[cfg(test)]
 mod check_tests;
 mod describe;
+mod needs;
 mod point_report;
 
 pub(crate) use arguments::{BucketCommand, open_bucket};

@@ -109,7 +109,7 @@ fn with_brokers(
         return Err(invalid("no broker is registered"));
     }
     let epoch_gap = LEADER_EPOCH_GAP.saturating_mul(restore_number(image).saturating_sub(restore_number(lost)));
-    let mut records = restored_topics(image, lost, &request.logs, epoch_gap).map_err(invalid)?;
+    let mut records = restored_topics(image, lost, request, epoch_gap).map_err(invalid)?;
     records.extend(copied(lost, Step::Topics));
     let mut finished = image.bucket().cloned().unwrap_or_default();
     finished.restore.get_or_insert_default().is_unfinished = false;

@@ -8,17 +8,18 @@ use super::placement::Placement;
 use crate::control::partitions::partition_change::difference;
 use crate::control::topics::coordinator_topics::is_coordinator_topic;
 use crate::image::{MetadataImage, PartitionRegistration, TopicImage};
-use crate::proto::{MetadataRecord, RestoredLog, TierMark, Topic};
+use crate::proto::{MetadataRecord, RestoreRequest, RestoredLog, TierMark, Topic};
 use crate::record::uuid_bytes;
 
 /// The records of the `lost` cluster's topics that `image` still lacks. At least one broker must be registered.
 pub(super) fn restored_topics(
     image: &MetadataImage,
     lost: &MetadataImage,
-    logs: &[RestoredLog],
+    request: &RestoreRequest,
     epoch_gap: i32,
 ) -> Result<Vec<MetadataRecord>, String> {
-    let logs: BTreeMap<TopicIdPartition, &RestoredLog> = logs
+    let logs: BTreeMap<TopicIdPartition, &RestoredLog> = request
+        .logs
         .iter()
         .filter_map(|log| Some((log.partition.as_ref()?.try_into().ok()?, log)))
         .collect();
@@ -28,7 +29,7 @@ pub(super) fn restored_topics(
             let (topic_id, name) = (uuid_bytes(topic.id.0), topic.name.as_str().to_owned());
             records.push(Topic { topic_id, name }.into());
         }
-        let is_local = needs_local_records(lost, topic);
+        let is_local = needs_local_records(lost, topic) || request.downloads && !is_tiered(lost, topic);
         let mut spread = topic.spread();
         for (id, before) in topic.partitions_with_ids() {
             let lacks = || format!("the restore point lacks {}-{}", topic.name, id.partition);
@@ -61,6 +62,11 @@ fn needs_local_records(lost: &MetadataImage, topic: &TopicImage) -> bool {
     policy.is_some_and(|policy| policy.contains("compact"))
         || is_coordinator_topic(topic.name.as_str())
         || lost.is_mirrored(topic.id)
+}
+
+fn is_tiered(lost: &MetadataImage, topic: &TopicImage) -> bool {
+    let enabled = lost.topic_config(&topic.name).get("remote.storage.enable");
+    enabled.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
 fn restored_mark(id: TopicIdPartition, before: Option<&TierMark>, log: &RestoredLog, is_local: bool) -> TierMark {

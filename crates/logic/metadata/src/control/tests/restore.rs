@@ -233,3 +233,19 @@ fn pieces_that_the_log_did_not_continue_are_ignored() {
         ("", 5, false)
     );
 }
+
+#[test]
+fn only_tiered_topics_stay_in_the_bucket() {
+    for (enabled, tiered_end) in [("false", 0), ("true", 50)] {
+        let (mut lost, ids) = lost();
+        let topic = ConfigResource::Topic(types::TopicName::new("a"));
+        lost.replay_all(&[config_record(&topic, "remote.storage.enable", Some(enabled))])
+            .unwrap();
+        let request = RestoreRequest {
+            downloads: true,
+            ..request(&lost)
+        };
+        let cluster = finish(with_log(&[]), &request, &[1, 2, 3]);
+        assert_eq!(cluster.partition(ids[0]).tier.clone().unwrap().tiered_end, tiered_end);
+    }
+}
