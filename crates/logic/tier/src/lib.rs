@@ -11,6 +11,7 @@ pub mod points;
 pub mod proto;
 pub mod replica;
 pub mod restore;
+pub mod skip;
 pub mod sweep;
 #[cfg(test)]
 mod tests;

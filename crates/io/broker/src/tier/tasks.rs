@@ -31,6 +31,7 @@ pub(crate) struct Tier {
     pub(super) suspects: Mutex<BTreeSet<TopicIdPartition>>,
     /// For each partition, the objects that were found damaged since its last check.
     pub(super) damaged: Mutex<BTreeMap<TopicIdPartition, BTreeSet<String>>>,
+    pub(super) skips: restore::Skips,
     pub(super) warnings: RepeatedWarnings,
     pub(super) points: Points,
 }
@@ -54,6 +55,7 @@ impl Tier {
             manifests: manifests::Manifests::default(),
             suspects: Mutex::default(),
             damaged: Mutex::default(),
+            skips: restore::Skips::default(),
             warnings: RepeatedWarnings::default(),
             points: Points::new(environment),
         }))

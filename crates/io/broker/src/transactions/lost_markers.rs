@@ -6,7 +6,7 @@
 //!   partition has lost its marker.
 //! - LOST-2: the marker is an abort, unless the coordinator knows that this transaction is committed.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,23 +30,34 @@ use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// The partitions that this broker leads after an unclean election, and whose open transactions aren't checked yet.
+/// Each has the producer id below which they are in doubt.
 #[derive(Debug, Default)]
-pub(super) struct UncleanPartitions(Mutex<BTreeSet<TopicIdPartition>>);
+pub(super) struct UncleanPartitions(Mutex<BTreeMap<TopicIdPartition, i64>>);
 
 impl UncleanPartitions {
     pub(super) fn on_image(&self, image: &MetadataImage, delta: &ImageDelta, local: BrokerId) {
         if image.topic(TRANSACTIONS_TOPIC).is_none() {
             return;
         }
-        // An incomplete restore point may lack markers, too.
-        let is_incomplete = image.restore().is_some_and(|restore| restore.is_incomplete);
-        let elected = delta.partitions_changed.iter().filter(|id| {
-            image.partition(**id).is_some_and(|partition| {
-                let may_lack = is_incomplete && partition.tier.as_ref().is_some_and(|mark| mark.is_restored);
-                partition.leader == Some(local) && (may_lack || partition.recovery == LeaderRecovery::Recovering)
-            })
-        });
-        self.0.lock().extend(elected);
+        for id in &delta.partitions_changed {
+            let Some(partition) = image.partition(*id).filter(|partition| partition.leader == Some(local)) else {
+                continue;
+            };
+            if partition.recovery == LeaderRecovery::Recovering {
+                self.add(*id, i64::MAX);
+            } else if let Some(restore) = image.restore()
+                && partition.tier.as_ref().is_some_and(|mark| mark.is_restored)
+            {
+                // An incomplete point may lack markers, too. After `klamm log skip`, a coordinator may lack transactions.
+                self.add(*id, restore.first_producer_id);
+            }
+        }
+    }
+
+    fn add(&self, id: TopicIdPartition, below: i64) {
+        let mut all = self.0.lock();
+        let known = all.entry(id).or_default();
+        *known = below.max(*known);
     }
 }
 
@@ -57,11 +68,14 @@ impl TransactionCalls {
         let mut images = self.leaders.image_changes();
         loop {
             let due = std::mem::take(&mut *self.unclean.0.lock());
-            for partition in due.into_iter().filter_map(|id| self.replicas.partition(id)) {
-                if let Err(error) = self.check_partition(&partition).await {
+            for (id, below) in due {
+                let Some(partition) = self.replicas.partition(id) else {
+                    continue;
+                };
+                if let Err(error) = self.check_partition(&partition, below).await {
                     tracing::debug!(partition = %partition.id(), %error,
                         "failed to check the open transactions for lost markers, retrying");
-                    self.unclean.0.lock().insert(partition.id());
+                    self.unclean.add(id, below);
                 }
             }
             if self.unclean.0.lock().is_empty() {
@@ -72,7 +86,7 @@ impl TransactionCalls {
         }
     }
 
-    async fn check_partition(&self, partition: &Partition) -> Result<(), ErrorCode> {
+    async fn check_partition(&self, partition: &Partition, below: i64) -> Result<(), ErrorCode> {
         // The offsets topic is skipped. Only the group coordinator may append to it, because the coordinator's
         // in-memory state must match the log.
         if partition.topic().as_str() == OFFSETS_TOPIC {
@@ -80,7 +94,9 @@ impl TransactionCalls {
         }
         let mut result = Ok(());
         for open in partition.inherited_transactions()? {
-            result = result.and(self.check_transaction(partition, &open).await);
+            if open.producer_id.0 < below {
+                result = result.and(self.check_transaction(partition, &open).await);
+            }
         }
         result
     }

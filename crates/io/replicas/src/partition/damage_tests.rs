@@ -60,6 +60,7 @@ impl LastCopy {
             topic: self.partition.topic().to_string(),
             partition: 0,
             force: true,
+            restore_wait_ms: None,
         };
         self.lone.replicas.skip_damage(&request).await
     }

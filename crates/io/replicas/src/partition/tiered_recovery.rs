@@ -8,7 +8,8 @@ use metadata::proto::TierMark;
 use metadata::{LeaderRecovery, PartitionRegistration};
 use tier::proto::Manifest;
 use tier::replica::{divergence, may_lead};
-use types::{LeaderEpoch, Offset};
+use tier::skip::OpenTransaction;
+use types::{LeaderEpoch, Offset, ProducerIdAndEpoch};
 
 use super::PushError;
 use super::gauges::StateGuard;
@@ -89,6 +90,23 @@ impl Partition {
             follower.high_watermark = end;
         }
         Ok(())
+    }
+
+    /// The transactions that have no marker among the recovered batches.
+    #[must_use]
+    pub fn open_in_recovery(&self) -> Vec<OpenTransaction> {
+        let state = self.lock();
+        let open = state.log.producers().entries().filter_map(|entry| {
+            Some(OpenTransaction {
+                producer: ProducerIdAndEpoch {
+                    id: entry.producer_id,
+                    epoch: entry.producer_epoch,
+                },
+                first_offset: entry.current_txn_first_offset?,
+                last_timestamp: entry.last_timestamp,
+            })
+        });
+        open.collect()
     }
 
     /// Deletes the recovered records below `offset`, and stores the removal horizon of their log. Blocks on the disk.

@@ -103,6 +103,8 @@ impl JournalBuilder {
 pub struct JournalPlan {
     /// For each partition: its first round, and the offsets that no block has yet.
     wanted: BTreeMap<TopicIdPartition, (u64, Range<i64>)>,
+    /// The first lost offset of each partition that goes on after it.
+    interrupted: BTreeMap<TopicIdPartition, Offset>,
 }
 
 /// A block of a journal that a restore must read.
@@ -112,6 +114,8 @@ pub struct PlannedBlock {
     pub journal: String,
     /// The block's place in the journal.
     pub range: Range<u64>,
+    /// The partitions that lack offsets just before this block.
+    pub resumed: Vec<TopicIdPartition>,
     crc: u32,
     /// Each wanted part with its first wanted offset and its place in the block.
     parts: Vec<(TopicIdPartition, Offset, Range<usize>)>,
@@ -127,6 +131,7 @@ impl JournalPlan {
         });
         Self {
             wanted: wanted.collect(),
+            interrupted: BTreeMap::new(),
         }
     }
 
@@ -139,11 +144,13 @@ impl JournalPlan {
     /// The wanted blocks of the point's next journal.
     pub fn on_trailer(&mut self, journal: &Journal, trailer: &JournalTrailer) -> Vec<PlannedBlock> {
         let planned = trailer.blocks.iter().map(|block| self.on_block(journal, block));
-        planned.filter(|block| !block.parts.is_empty()).collect()
+        planned
+            .filter(|block| !block.parts.is_empty() || !block.resumed.is_empty())
+            .collect()
     }
 
     fn on_block(&mut self, journal: &Journal, block: &JournalBlock) -> PlannedBlock {
-        let (mut parts, mut place) = (Vec::new(), 0..0_usize);
+        let (mut parts, mut resumed, mut place) = (Vec::new(), Vec::new(), 0..0_usize);
         for part in &block.parts {
             let id = partition_id(&part.topic_id, part.index);
             place = place.end
@@ -152,9 +159,13 @@ impl JournalPlan {
                     .saturating_add(part.size_bytes.try_into().unwrap_or(usize::MAX));
             if let Some((first_round, offsets)) = self.wanted.get_mut(&id)
                 && journal.round >= *first_round
-                && (part.start_offset..part.end_offset).contains(&offsets.start)
+                && part.start_offset.max(offsets.start) < part.end_offset
                 && part.end_offset <= offsets.end
             {
+                if offsets.start < part.start_offset {
+                    self.interrupted.entry(id).or_insert(Offset(offsets.start));
+                    resumed.push(id);
+                }
                 parts.extend((!place.is_empty()).then(|| (id, Offset(offsets.start), place.clone())));
                 offsets.start = part.end_offset;
             }
@@ -162,6 +173,7 @@ impl JournalPlan {
         PlannedBlock {
             journal: journal.name.clone(),
             range: block.position..block.position.saturating_add(block.size_bytes),
+            resumed,
             crc: block.crc,
             parts,
         }
@@ -170,14 +182,19 @@ impl JournalPlan {
     /// The partitions with an offset that none of the journals has.
     pub fn gaps(&self) -> impl Iterator<Item = (TopicIdPartition, Offset)> {
         let open = self.wanted.iter().filter(|(_, (_, offsets))| !offsets.is_empty());
-        open.map(|(id, (_, offsets))| (*id, Offset(offsets.start)))
+        let mut gaps: BTreeMap<_, _> = open.map(|(id, (_, offsets))| (*id, Offset(offsets.start))).collect();
+        gaps.extend(self.interrupted.clone());
+        gaps.into_iter()
     }
 }
 
 impl PlannedBlock {
     /// The partitions that want batches of this block. One may come several times.
     pub fn partitions(&self) -> impl Iterator<Item = TopicIdPartition> {
-        self.parts.iter().map(|(id, ..)| *id)
+        self.parts
+            .iter()
+            .map(|(id, ..)| *id)
+            .chain(self.resumed.iter().copied())
     }
 
     /// The wanted batches among the block's bytes, in order. `None` if the bytes are damaged.

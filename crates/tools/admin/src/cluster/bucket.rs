@@ -159,7 +159,15 @@ fn lost_object(finding: &Finding) -> Care {
             ),
         };
     }
-    let (problem, otherwise) = if start_offset < end_offset {
+    let (problem, otherwise) = if finding.stops_restore {
+        (
+            format!("{topic}-{partition} is offline: {reason}"),
+            format!(
+                "if it is gone for good, `klamm log skip {topic}/{partition}` gives its records up, or \
+                 `klamm log skip --restore` in all partitions"
+            ),
+        )
+    } else if start_offset < end_offset {
         (
             format!(
                 "offsets {start_offset} to {} of {topic}-{partition} can't be read: {reason}",

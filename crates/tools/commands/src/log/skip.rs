@@ -1,4 +1,4 @@
-//! `klamm log skip`: gives up damaged records of which no replica has a good copy.
+//! `klamm log skip`: gives up damaged records of which no replica has a good copy, or that a restore can't load.
 
 use admin::brokers::Brokers;
 use admin::cluster::findings_in;
@@ -9,7 +9,7 @@ use admin::output::Output;
 use admin::partitions::{all_log_dirs, parse_place};
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
-use metadata::proto::{Finding, FindingKind, Message, SkipDamageRequest, SkipDamageResponse};
+use metadata::proto::{FindingKind, Message, SkipDamageRequest, SkipDamageResponse};
 use serde::Serialize;
 use wire::messages::AlterReplicaLogDirsRequest;
 use wire::{FINDINGS_TAG, SKIP_DAMAGE_TAG};
@@ -18,8 +18,11 @@ use wire::{FINDINGS_TAG, SKIP_DAMAGE_TAG};
 #[derive(Debug, Args)]
 pub struct SkipArgs {
     /// The partition with the damaged records, as `klamm cluster describe` names it.
-    #[arg(value_name = "TOPIC/PARTITION", value_parser = parse_place)]
-    partition: TopicPartition,
+    #[arg(value_name = "TOPIC/PARTITION", value_parser = parse_place, required_unless_present = "restore")]
+    partition: Option<TopicPartition>,
+    /// Skip in all partitions that a missing or damaged object keeps from being restored.
+    #[arg(long, conflicts_with = "partition")]
+    restore: bool,
     /// Skip the records even if a replica that may have them doesn't answer.
     #[arg(long)]
     force: bool,
@@ -34,10 +37,15 @@ pub struct SkipArgs {
 #[serde(rename_all = "camelCase")]
 struct Skipped {
     broker: i32,
+    topic: String,
+    partition: i32,
     first_offset: i64,
     last_offset: i64,
-    /// The directory that keeps the damaged bytes.
+    /// The directory that keeps the damaged bytes, or the lost object.
     path: String,
+    /// Why a restore couldn't load the records.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
 }
 
 impl SkipArgs {
@@ -53,8 +61,8 @@ impl SkipArgs {
 
     async fn skip_everywhere(&self, skipped: &mut Vec<Skipped>) -> Result<()> {
         let mut brokers = Brokers::reach(&self.connection).await?;
-        let (topic, partition) = self.partition.clone();
-        let mut has_damage = false;
+        let (topic, partition) = self.partition.clone().unwrap_or_default();
+        let (mut has_damage, mut result) = (false, Ok(()));
         for broker in brokers.ids() {
             let request = all_log_dirs().with_unknown_tagged_field(FINDINGS_TAG, "".into());
             let response = match brokers.call(broker, &request).await {
@@ -62,44 +70,71 @@ impl SkipArgs {
                 response => response?,
             };
             accepted("looking for damaged records", response.error_code, None)?;
-            let is_damage = |finding: &Finding| {
-                finding.kind() == FindingKind::RecordsDamaged
-                    && finding.topic == topic
-                    && finding.partition == partition
-            };
-            if findings_in(&response).iter().any(is_damage) {
+            let mut findings = findings_in(&response);
+            findings.retain(|finding| self.restore || finding.topic == topic && finding.partition == partition);
+            if findings.iter().any(|finding| finding.stops_restore) {
                 has_damage = true;
-                self.skip_on(&mut brokers, broker, skipped).await?;
+                // A broker that loads for long must not hold up the others.
+                result = result.and(self.skip_on(&mut brokers, broker, true, skipped).await);
+            } else if !self.restore
+                && findings
+                    .iter()
+                    .any(|finding| finding.kind() == FindingKind::RecordsDamaged)
+            {
+                has_damage = true;
+                self.skip_on(&mut brokers, broker, false, skipped).await?;
             }
         }
         if !has_damage {
-            bail!("no broker knows of damaged records in {topic}-{partition}");
+            bail!("no broker knows of damaged records in {}", self.subject());
         }
-        Ok(())
+        result
+    }
+
+    fn subject(&self) -> String {
+        match &self.partition {
+            Some((topic, partition)) => format!("{topic}-{partition}"),
+            None => "the restore".to_owned(),
+        }
     }
 
     fn report(&self, skipped: &[Skipped]) -> Result<()> {
-        let (topic, partition) = &self.partition;
         self.output.write(&skipped, |skipped| {
             let lines = skipped.iter().map(|skipped| {
+                let rest = match &skipped.reason {
+                    Some(reason) => {
+                        format!(", because {reason}. Keys that they updated or deleted have their older values")
+                    }
+                    None => format!(
+                        ". Broker {} keeps what is left of them in {}",
+                        skipped.broker, skipped.path
+                    ),
+                };
                 format!(
-                    "Skipped the offsets {} to {} of {topic}-{partition}. Broker {} keeps what is left of them in {}.",
-                    skipped.first_offset, skipped.last_offset, skipped.broker, skipped.path
+                    "Skipped the offsets {} to {} of {}-{}{rest}.",
+                    skipped.first_offset, skipped.last_offset, skipped.topic, skipped.partition
                 )
             });
             match lines.collect::<Vec<_>>().join("\n") {
-                text if text.is_empty() => format!("Repaired {topic}-{partition}. No record had to be skipped."),
+                text if text.is_empty() => format!("Repaired {}. No record had to be skipped.", self.subject()),
                 text => text,
             }
         })
     }
 
-    async fn skip_on(&self, brokers: &mut Brokers, broker: i32, skipped: &mut Vec<Skipped>) -> Result<()> {
-        let (topic, partition) = self.partition.clone();
+    async fn skip_on(
+        &self,
+        brokers: &mut Brokers,
+        broker: i32,
+        in_restore: bool,
+        skipped: &mut Vec<Skipped>,
+    ) -> Result<()> {
+        let (topic, partition) = self.partition.clone().unwrap_or_default();
         let call = SkipDamageRequest {
             topic,
             partition,
             force: self.force,
+            restore_wait_ms: in_restore.then(|| self.connection.timeout_ms().unsigned_abs()),
         };
         let request = AlterReplicaLogDirsRequest::default();
         let request = request.with_unknown_tagged_field(SKIP_DAMAGE_TAG, call.encode_to_vec().into());
@@ -108,9 +143,12 @@ impl SkipArgs {
         let reply = SkipDamageResponse::decode(reply.context("the broker can't skip damaged records")?)?;
         skipped.extend(reply.skipped.into_iter().map(|finding| Skipped {
             broker,
+            topic: finding.topic,
+            partition: finding.partition,
             first_offset: finding.start_offset,
             last_offset: finding.end_offset - 1,
             path: finding.path,
+            reason: in_restore.then_some(finding.reason),
         }));
         let code = i16::try_from(reply.error_code).unwrap_or(-1);
         accepted(

@@ -10,6 +10,10 @@ use crate::context::BrokerContext;
 
 pub(super) async fn handle(broker: &BrokerContext, call: Bytes) -> AlterReplicaLogDirsResponse {
     match SkipDamageRequest::decode(call) {
+        Ok(request) if request.restore_wait_ms.is_some() => match &broker.tier {
+            Some(tier) => response(&tier.skip_in_restore(&request).await),
+            None => refuse(ErrorCode::InvalidRequest),
+        },
         Ok(request) => response(&broker.replicas.skip_damage(&request).await),
         Err(_) => refuse(ErrorCode::InvalidRequest),
     }

@@ -2,18 +2,20 @@
 
 use std::sync::Arc;
 
-use ::tier::proto::{Piece, Point, PointPartition};
+use ::tier::proto::{Aborted, Piece, Point, PointPartition};
 use bucket::BucketError;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use metadata::proto::{Finding, FindingKind, TierMark};
+use parking_lot::Mutex;
 use records::{Tail, batches};
 use replicas::{Partition, PushError};
 use types::{LeaderEpoch, Offset};
 
+use super::losses::Losses;
 use super::task::SUBJECT;
+use crate::tier::Tier;
 use crate::tier::rounds::Stop;
-use crate::tier::{Tier, gaps};
 
 /// The blocks of one piece that are downloaded at a time. Each has about 2 MiB.
 const BLOCKS_AT_ONCE: usize = 4;
@@ -36,11 +38,16 @@ pub(super) struct RestoredReplica {
     /// The mark that ends the wait.
     mark: TierMark,
     entry: PointPartition,
+    /// Whether the operator has given up the records of lost objects.
+    may_skip: bool,
+    losses: Mutex<Losses>,
+    /// The journal without whose index some of the offsets weren't found.
+    lost_journal: Option<BucketError>,
 }
 
 impl RestoredReplica {
     /// `None` if the replica no longer waits.
-    pub(super) fn new(partition: Arc<Partition>, point: &Point) -> Option<Self> {
+    pub(super) fn new(tier: &Tier, partition: Arc<Partition>, point: &Point) -> Option<Self> {
         let (epoch, awaited) = partition.awaited_recovery().filter(|(_, mark)| mark.is_restoring)?;
         let mut mark = TierMark::clone(&awaited);
         mark.is_restoring = false;
@@ -50,6 +57,9 @@ impl RestoredReplica {
         }
         let entry = point.partition(partition.id())?.clone();
         Some(Self {
+            may_skip: tier.skips.is_allowed(partition.id()),
+            losses: Mutex::default(),
+            lost_journal: None,
             partition,
             epoch,
             mark,
@@ -71,10 +81,9 @@ impl RestoredReplica {
     pub(super) async fn begin(&self, tier: &Tier) -> Result<(), Stop> {
         let manifest = tier
             .until_answered(|| tier.manifest_of(&self.partition, &self.mark))
-            .await?;
+            .await;
+        let manifest = manifest.or_else(|error| self.lose(error, None).map(|()| Arc::default()))?;
         let (epoch, start) = (self.epoch, self.local_start());
-        // In a local log, consumers would pass a gap unnoticed.
-        gaps::check(&manifest, start..Offset(self.mark.end_offset))?;
         let producers = if self.mark.has_remote() {
             manifest.producers.clone()
         } else {
@@ -85,12 +94,48 @@ impl RestoredReplica {
         if start.max(self.partition.log_end().1) > Offset::ZERO {
             tier.with_log(&self.partition, restart).await?;
         }
+        let mut reached = start;
         for piece in &manifest.pieces {
             if piece.end_offset > start.0 {
+                if reached.0 < piece.start_offset {
+                    // In a local log, consumers would pass a gap unnoticed.
+                    self.lose(BucketError::Gap(reached..Offset(piece.start_offset)), None)?;
+                }
                 self.download(tier, piece).await?;
+                reached = Offset(piece.end_offset);
             }
         }
         Ok(())
+    }
+
+    /// Leaves out the next records, or fails unless the operator has agreed to that.
+    pub(super) fn lose(&self, error: BucketError, aborted: Option<Vec<Aborted>>) -> Result<(), Stop> {
+        if !self.may_skip {
+            return Err(error.into());
+        }
+        self.losses.lock().begin(error, aborted);
+        Ok(())
+    }
+
+    /// Notes that the planned blocks lack some offsets. Fails as [`Self::lose`] does.
+    pub(super) fn lack_journal(&mut self, error: BucketError) -> Result<(), Stop> {
+        if !self.may_skip {
+            return Err(error.into());
+        }
+        self.lost_journal = Some(error);
+        Ok(())
+    }
+
+    /// Leaves out the next records, if the planned blocks lack any.
+    pub(super) fn pass_lost_journal(&self) {
+        if let Some(error) = &self.lost_journal {
+            self.losses.lock().begin(error.clone(), None);
+        }
+    }
+
+    /// No batch of the local log has a lower leader epoch.
+    fn lowest_epoch(&self) -> LeaderEpoch {
+        LeaderEpoch(self.mark.tiered_epoch.max(0))
     }
 
     fn local_start(&self) -> Offset {
@@ -98,10 +143,10 @@ impl RestoredReplica {
     }
 
     async fn download(&self, tier: &Tier, piece: &Piece) -> Result<(), Stop> {
-        let mut blocks = tier
-            .until_answered(|| bucket::load_trailer(&*tier.bucket, piece))
-            .await?
-            .blocks;
+        let (mut blocks, aborted) = match tier.until_answered(|| bucket::load_trailer(&*tier.bucket, piece)).await {
+            Ok(trailer) => (trailer.blocks, trailer.aborted),
+            Err(error) => return self.lose(error, None),
+        };
         blocks.retain(|block| block.end_offset > self.mark.start_offset);
         let mut blocks = stream::iter(blocks)
             .map(|block| async move {
@@ -110,29 +155,57 @@ impl RestoredReplica {
             })
             .buffered(BLOCKS_AT_ONCE);
         while let Some(bytes) = blocks.next().await {
-            self.append(tier, &piece.name, bytes?).await?;
+            match bytes {
+                Ok(bytes) => self.append(tier, &piece.name, bytes).await?,
+                Err(error) => self.lose(error, Some(aborted.clone()))?,
+            }
         }
         Ok(())
     }
 
     /// Appends the next batches, which come from `object` and match its checksum.
     pub(super) async fn append(&self, tier: &Tier, object: &str, bytes: Bytes) -> Result<(), Stop> {
-        let (epoch, start) = (self.epoch, self.local_start());
-        let work = move |partition: &Partition| match append_from(partition, epoch, start, &bytes) {
-            Err(error @ (PushError::Invalid(_) | PushError::Refused(_))) => Ok(Err(error.to_string())),
-            appended => appended.map(Ok),
+        let (epoch, start, mut losses) = (
+            self.epoch,
+            (self.lowest_epoch(), self.local_start()),
+            self.take_losses(),
+        );
+        let work = move |partition: &Partition| match append_from(partition, epoch, start, &bytes, &mut losses) {
+            Err(error @ (PushError::Invalid(_) | PushError::Refused(_))) => Ok((losses, Some(error.to_string()))),
+            appended => appended.map(|()| (losses, None)),
         };
-        tier.with_log(&self.partition, work).await?.map_err(|reason| {
+        let (losses, refusal) = tier.with_log(&self.partition, work).await?;
+        *self.losses.lock() = losses;
+        refusal.map_or(Ok(()), |reason| {
             let name = object.to_owned();
-            BucketError::Damaged { name, reason }.into()
+            self.lose(BucketError::Damaged { name, reason }, None)
         })
     }
 
     /// Applies the point's log start offset and removal horizon.
     pub(super) async fn end(&self, tier: &Tier) -> Result<(), Stop> {
         let (epoch, start, horizon) = (self.epoch, self.local_start(), Offset(self.entry.removal_horizon));
-        let work = move |partition: &Partition| partition.start_recovered_at(epoch, start, horizon);
-        tier.with_log(&self.partition, work).await?;
+        self.pass_lost_journal();
+        let (mut losses, lowest, end) = (self.take_losses(), self.lowest_epoch(), Offset(self.entry.end_offset));
+        let work = move |partition: &Partition| {
+            losses.end(partition, epoch, lowest, end)?;
+            partition.start_recovered_at(epoch, start, horizon).map(|()| losses)
+        };
+        let losses = tier.with_log(&self.partition, work).await?;
+        for skipped in &losses.skipped {
+            tracing::warn!(
+                topic = skipped.topic,
+                partition = skipped.partition,
+                first_offset = skipped.start_offset,
+                end_offset = skipped.end_offset,
+                reason = skipped.reason,
+                "the restore has skipped lost records"
+            );
+        }
+        if self.may_skip {
+            tier.skips.on_loaded(self.partition.id(), losses.skipped.clone());
+        }
+        *self.losses.lock() = losses;
         let (_, end) = self.partition.log_end();
         if end.0 < self.entry.end_offset {
             // No object is lost: the journals had all batches of these offsets.
@@ -146,7 +219,22 @@ impl RestoredReplica {
     /// The proposal that lets the replica lead. `None` once it leads, or after another election.
     pub(super) fn proposal(&self) -> Option<(LeaderEpoch, TierMark)> {
         let (epoch, awaited) = self.partition.awaited_recovery()?;
-        (epoch == self.epoch && awaited.version == self.mark.version).then(|| (epoch, self.mark.clone()))
+        (epoch == self.epoch && awaited.version == self.mark.version).then(|| (epoch, self.final_mark()))
+    }
+
+    /// A log that has skipped records of its pieces is uploaded anew. Otherwise the new points would share the damage.
+    fn final_mark(&self) -> TierMark {
+        let mut mark = self.mark.clone();
+        let first_skipped = self.losses.lock().skipped.first().map(|first| first.start_offset);
+        if !mark.has_remote() && first_skipped.is_some_and(|first| first < mark.end_offset) {
+            mark.manifest.clear();
+            (mark.end_offset, mark.last_epoch, mark.size_bytes, mark.gap_end) = (mark.start_offset, -1, 0, 0);
+        }
+        mark
+    }
+
+    fn take_losses(&self) -> Losses {
+        std::mem::take(&mut *self.losses.lock())
     }
 
     pub(super) fn finding(&self, error: &BucketError) -> Finding {
@@ -156,17 +244,28 @@ impl RestoredReplica {
             partition: self.entry.index,
             path: error.lost_object().unwrap_or_default().to_owned(),
             reason: format!("{SUBJECT} waits, because {error}"),
+            stops_restore: true,
             ..Finding::default()
         }
     }
 }
 
 /// Appends the batches that have offsets from `start` on. Blocks on the disk.
-fn append_from(partition: &Partition, epoch: LeaderEpoch, start: Offset, bytes: &Bytes) -> Result<(), PushError> {
+fn append_from(
+    partition: &Partition,
+    epoch: LeaderEpoch,
+    (lowest, start): (LeaderEpoch, Offset),
+    bytes: &Bytes,
+    losses: &mut Losses,
+) -> Result<(), PushError> {
     let mut wanted = Vec::new();
     for batch in batches(bytes, Tail::Whole) {
         let batch = batch?;
         if batch.header.next_offset() <= start {
+            continue;
+        }
+        losses.end(partition, epoch, lowest, batch.header.base_offset)?;
+        if losses.displaces(partition, epoch, &batch.header)? {
             continue;
         }
         if batch.header.base_offset < start && partition.log_end().1 == start {

@@ -8,7 +8,7 @@ use ::tier::points::is_restoring;
 use ::tier::proto::Point;
 use metadata::proto::{Finding, FindingKind};
 use replicas::Partition;
-use tokio::time::sleep;
+use tokio::time::timeout;
 
 use super::replica::RestoredReplica;
 use super::wave;
@@ -46,7 +46,7 @@ pub(in crate::tier) async fn run(context: Arc<BrokerContext>, tier: Arc<Tier>) {
         if waiting.is_empty() {
             tier.report(SUBJECT, None);
             // A replica's log may be opened without a change of the metadata.
-            let _ = tokio::time::timeout(PAUSE * 10, changes.changed()).await;
+            let _ = timeout(PAUSE * 10, changes.changed()).await;
             continue;
         }
         let mut findings = attempt(&tier, &restore.point, waiting).await;
@@ -55,13 +55,13 @@ pub(in crate::tier) async fn run(context: Arc<BrokerContext>, tier: Arc<Tier>) {
                 partition_count = findings.len(),
                 topic = first.topic,
                 reason = first.reason,
-                hint = "put the object back, delete the topic, or restore an earlier point",
+                hint = "put the object back, or give its records up with `klamm log skip --restore`",
                 "partitions can't be restored"
             );
         }
         findings.truncate(FINDINGS_MAX);
         tier.report_all(SUBJECT, &findings);
-        sleep(pause).await;
+        let _ = timeout(pause, tier.skips.agreed.notified()).await;
         pause = (pause * 2).min(PAUSE_MAX);
     }
 }
@@ -80,7 +80,7 @@ async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) -> Vec<F
     };
     let mut waves: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for partition in waiting {
-        if let Some(replica) = RestoredReplica::new(partition, &point) {
+        if let Some(replica) = RestoredReplica::new(tier, partition, &point) {
             waves.entry(replica.urgency()).or_default().push(replica);
         }
     }

@@ -60,6 +60,7 @@ pub(super) async fn restore(tier: &Tier, point: &Point, replicas: Vec<RestoredRe
 impl Wave<'_> {
     fn leave_out(&mut self, id: TopicIdPartition, stop: &Stop) {
         if let (Some(replica), Stop::Bucket(error)) = (self.intact.remove(&id), stop) {
+            self.tier.skips.on_stopped(id);
             self.findings.push(replica.finding(error));
         }
     }
@@ -70,7 +71,9 @@ impl Wave<'_> {
         let (mut blocks, gaps) =
             planned.unwrap_or_else(|error| (Vec::new(), ids.iter().map(|id| (*id, error.clone())).collect()));
         for (id, error) in gaps {
-            self.leave_out(id, &error.into());
+            if let Some(Err(stop)) = self.intact.get_mut(&id).map(|replica| replica.lack_journal(error)) {
+                self.leave_out(id, &stop);
+            }
         }
         blocks.retain(|block| block.partitions().any(|id| self.intact.contains_key(&id)));
         blocks
@@ -102,8 +105,15 @@ impl Wave<'_> {
         while !self.intact.is_empty()
             && let Some((parts, block)) = blocks.next().await
         {
-            let parts = parts.map_err(Stop::from).unwrap_or_else(|stop| {
-                block.partitions().for_each(|id| self.leave_out(id, &stop));
+            for replica in block.resumed.iter().filter_map(|id| self.intact.get(id)) {
+                replica.pass_lost_journal();
+            }
+            let parts = parts.unwrap_or_else(|error| {
+                for id in block.partitions() {
+                    if let Some(Err(stop)) = self.intact.get(&id).map(|replica| replica.lose(error.clone(), None)) {
+                        self.leave_out(id, &stop);
+                    }
+                }
                 Vec::new()
             });
             for (id, bytes) in parts {
