@@ -147,7 +147,7 @@ impl Site {
 
     /// Waits until the last stable offset has reached `offset`.
     #[track_caller]
-    pub(super) fn wait_for_offset(&self, (topic, partition): Place, offset: i64) {
+    pub(crate) fn wait_for_offset(&self, (topic, partition): Place, offset: i64) {
         let consumer = self.consumer("reader");
         wait_until("the offset", 30, || {
             Ok((consumer.fetch_watermarks(topic, partition, PATIENCE)?.1 >= offset).then_some(()))

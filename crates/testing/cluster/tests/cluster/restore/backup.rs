@@ -18,10 +18,14 @@ impl Backup {
         Self(tempfile::tempdir().unwrap())
     }
 
+    pub(super) fn url(&self) -> String {
+        format!("file://{}", self.0.path().display())
+    }
+
     /// Nodes that copy everything to this bucket.
     pub(super) fn behind(&self, nodes: ClusterBuilder) -> ClusterBuilder {
         nodes
-            .property("klamm.bucket.url", &format!("file://{}", self.0.path().display()))
+            .property("klamm.bucket.url", &self.url())
             .property("klamm.bucket.copy", "true")
             .property("klamm.bucket.point.interval.ms", "100")
             .property("remote.log.manager.task.interval.ms", "50")

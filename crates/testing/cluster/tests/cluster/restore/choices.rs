@@ -129,3 +129,38 @@ fn a_deleted_topic_returns_from_a_test_copy_with_its_offsets() {
     original.comes_to_have(ORDERS, "0:apple 1:birch 2:cedar");
     assert_eq!(original.committed("billing", ORDERS), 1);
 }
+
+#[test]
+fn an_empty_start_with_a_wrong_prefix_is_refused_or_shown() {
+    let (backup, typo) = (Backup::new(), Backup::new());
+    let mut site = Site(backup.behind(nodes(1)).start().unwrap());
+    backup.lose(&mut site);
+    site.0.nodes()[0].set_property(RESTORE, "latest,strict").unwrap();
+    restart_with(&mut site.0, "klamm.bucket.url", &typo.url());
+    waits_because(&site, "has no restore point");
+    restart_with(&mut site.0, RESTORE, "latest");
+    typo.next_point();
+    restart_with(&mut site.0, "klamm.bucket.url", &backup.url());
+    site.comes_to_say("cluster describe", "this cluster has started empty");
+}
+
+#[test]
+fn a_restored_cluster_needs_the_old_folder_and_a_new_value() {
+    let backup = Backup::new();
+    let mut site = Site(backup.behind(nodes(1)).start().unwrap());
+    site.run("topic create orders -p 1 -c segment.ms=1");
+    site.write(ORDERS, "apple");
+    for (word, closed) in [("cedar", "apple"), ("elder", "cedar")] {
+        site.write(ORDERS, word);
+        backup.objects_with("pieces", closed);
+    }
+    let (_, first) = backup.next_point();
+    backup.lose(&mut site);
+    restart_with(&mut site.0, RESTORE, &format!("latest@{first}"));
+    let (_, second) = backup.next_point();
+    let describe = format!("bucket describe --override klamm.bucket.url={}", backup.url());
+    site.says(&describe, &format!("{second} (keep this folder)"));
+    backup.lose(&mut site);
+    site.0.start_all().unwrap();
+    waits_because(&site, &format!("append ,ignore={second}"));
+}

@@ -5,6 +5,7 @@ use std::fs;
 use rdkafka::producer::Producer as _;
 
 use super::backup::{Backup, RESTORE, comes_to_log, restart_with};
+use super::choices::waits_because;
 use crate::mirrors::clients::{ORDERS, PATIENCE, Place};
 use crate::mirrors::sites::{Site, nodes};
 
@@ -81,6 +82,8 @@ fn a_lost_journal_stops_only_its_partitions_until_it_is_back() {
         .iter()
         .for_each(|path| fs::rename(path, path.with_extension("away")).unwrap());
     restart_with(&mut site.0, RESTORE, "latest");
+    waits_because(&site, "For the newest whole point, set");
+    restart_with(&mut site.0, RESTORE, "latest,partial");
     site.comes_to_say("cluster describe", "/journals/");
     site.comes_to_have(JOBS, "0:first");
 

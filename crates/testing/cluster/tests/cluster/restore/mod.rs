@@ -4,3 +4,4 @@ mod backup;
 mod choices;
 mod disaster;
 mod secrets;
+mod skipping;
