@@ -8,3 +8,5 @@ mod walk;
 
 pub(super) use drill::run as drill;
 pub(super) use task::run;
+#[cfg(test)]
+pub(super) use walk::Walk;

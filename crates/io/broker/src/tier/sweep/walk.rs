@@ -14,17 +14,17 @@ use super::lost::Lost;
 const CONCURRENT_MANIFESTS: usize = 8;
 
 /// The reads of one sweep. After an error, the sweep must delete nothing.
-pub(super) struct Walk<'a> {
-    pub(super) bucket: &'a dyn Bucket,
-    pub(super) listing: &'a Listing,
-    pub(super) needs: &'a mut Needs,
+pub(in crate::tier) struct Walk<'a> {
+    pub(in crate::tier) bucket: &'a dyn Bucket,
+    pub(in crate::tier) listing: &'a Listing,
+    pub(in crate::tier) needs: &'a mut Needs,
     /// At most one object for each partition.
-    pub(super) lost: Vec<Lost>,
+    pub(in crate::tier) lost: Vec<Lost>,
 }
 
 impl Walk<'_> {
     /// Notes all needs. `marked` must come from metadata that is newer than the listing.
-    pub(super) async fn run(&mut self, marked: Vec<MarkedManifest>) -> Result<(), BucketError> {
+    pub(in crate::tier) async fn run(&mut self, marked: Vec<MarkedManifest>) -> Result<(), BucketError> {
         let (listing, latest) = (self.listing, self.listing.latest_points());
         let marks = self.check_marks(marked).await;
         if let Some(name) = latest.first() {

@@ -3,4 +3,5 @@
 mod gaps;
 mod keeping;
 mod reads;
+mod replacing;
 mod replica;

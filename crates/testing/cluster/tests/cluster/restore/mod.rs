@@ -3,5 +3,6 @@
 mod backup;
 mod choices;
 mod disaster;
+mod drill;
 mod secrets;
 mod skipping;
