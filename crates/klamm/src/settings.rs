@@ -1,6 +1,6 @@
 //! Reads a node's configuration from its file, the environment and the command line, with the warnings about it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use admin::client_properties::Machine;
 use admin::output::note;
@@ -69,11 +69,11 @@ impl Settings {
         ServerConfig::without_security(&properties).map_err(|errors| settings.explain(&errors))
     }
 
-    /// Reads only the bucket's settings and the given data directories, for `klamm bucket`. Prints the warnings about them.
+    /// Checks only the bucket's settings, for `klamm bucket`. Prints the warnings about them.
     pub(crate) fn bucket(
         source: &SettingsSource<'_>,
         variables: Vec<(String, String)>,
-    ) -> Result<(BucketConfig, Vec<PathBuf>)> {
+    ) -> Result<(BucketConfig, Properties)> {
         let mut settings = Self::unread();
         let properties = settings.gather(source, variables)?;
         let (config, warnings) = BucketConfig::from_properties(&properties);
@@ -83,9 +83,7 @@ impl Settings {
         }
         let config = config.map_err(|errors| settings.explain(&errors))?;
         let config = config.context("these settings have no bucket: set klamm.bucket.url")?;
-        let lists = ["log.dirs", "log.dir", "metadata.log.dir"].map(|key| properties.get(key));
-        let directories = lists.into_iter().flatten().flat_map(|list| list.split(','));
-        Ok((config, directories.map(|path| PathBuf::from(path.trim())).collect()))
+        Ok((config, properties))
     }
 
     fn unread() -> Self {

@@ -1,7 +1,6 @@
 //! The subcommands of `klamm bucket`, and how they find the bucket.
 
-use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use admin::output::Output;
@@ -16,6 +15,7 @@ use types::TimestampMs;
 use super::advice::advised;
 use super::check::{CheckOptions, CheckRequest, check};
 use super::describe::describe;
+use super::own_node::OwnNode;
 use crate::settings::{Settings, SettingsSource};
 
 /// A subcommand of `klamm bucket`.
@@ -72,14 +72,14 @@ impl BucketCommand {
             overrides: &node.overrides,
             strict: false,
         };
-        let (config, directories) = Settings::bucket(&source, std::env::vars().collect())?;
+        let (config, properties) = Settings::bucket(&source, std::env::vars().collect())?;
         let bucket = open_bucket(&config)?;
         let done = match &self {
             Self::Check { options, .. } => {
                 let request = CheckRequest {
                     config: &config,
                     options,
-                    is_node_blank: !directories.is_empty() && directories.iter().all(|path| has_no_log(path)),
+                    node: &OwnNode::of(&properties),
                     now: TimestampMs(now_ms()?),
                 };
                 check(&*bucket, &request).await.write(&node.output)
@@ -88,14 +88,6 @@ impl BucketCommand {
             Self::Adopt { generation, .. } => adopt(&*bucket, generation, &node.output).await,
         };
         done.map_err(|error| advised(&config, error))
-    }
-}
-
-/// The folder of each log is named `TOPIC-PARTITION`.
-fn has_no_log(directory: &Path) -> bool {
-    match std::fs::read_dir(directory) {
-        Ok(mut entries) => entries.all(|entry| entry.is_ok_and(|it| !it.file_name().to_string_lossy().contains('-'))),
-        Err(error) => error.kind() == ErrorKind::NotFound,
     }
 }
 

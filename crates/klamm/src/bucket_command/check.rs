@@ -13,6 +13,7 @@ use serde::Serialize;
 use types::{Answer, Check, TimestampMs, random_uuid};
 
 use super::advice::advice;
+use super::own_node::OwnNode;
 use super::point_report::{CheckedPoint, LostObject, PointReport};
 
 /// The folder of the check's own objects.
@@ -25,7 +26,7 @@ const TEXT: &[u8] = b"klamm bucket check\n";
 /// Which point is checked, and how deeply.
 #[derive(Debug, Args)]
 pub(crate) struct CheckOptions {
-    /// Check a point of this generation [default: the one that a restore would take].
+    /// Check a point of this generation [default: the one that a restore would take, or else this broker's].
     #[arg(long, value_name = "NAME")]
     pub(super) generation: Option<String>,
     /// Check the last point at or before this time, as in 2026-01-31T12:00:00Z, or in milliseconds [default: the latest].
@@ -43,8 +44,7 @@ pub(crate) struct CheckOptions {
 pub(super) struct CheckRequest<'a> {
     pub(super) config: &'a BucketConfig,
     pub(super) options: &'a CheckOptions,
-    /// Whether the settings name data directories, and none of them has a log.
-    pub(super) is_node_blank: bool,
+    pub(super) node: &'a OwnNode,
     pub(super) now: TimestampMs,
 }
 

@@ -11,6 +11,7 @@ use tier::proto::{Journal, JournalBlock, JournalTrailer, Point};
 use types::{Answer, TimestampMs};
 
 use super::check::{CheckOptions, CheckRequest, check};
+use super::own_node::OwnNode;
 
 const NOW: i64 = 1_000_000;
 
@@ -23,7 +24,7 @@ struct Line {
 struct Store {
     folder: TempDir,
     config: BucketConfig,
-    is_node_blank: bool,
+    node: OwnNode,
 }
 
 impl Store {
@@ -35,7 +36,7 @@ impl Store {
         Self {
             folder,
             config: config.unwrap().unwrap(),
-            is_node_blank: false,
+            node: OwnNode::default(),
         }
     }
 
@@ -87,7 +88,7 @@ impl Store {
         let request = CheckRequest {
             config: &self.config,
             options: &options,
-            is_node_blank: self.is_node_blank,
+            node: &self.node,
             now: TimestampMs(NOW),
         };
         let bucket = bucket::open(&self.config, Vec::new()).unwrap();
@@ -116,7 +117,7 @@ async fn a_check_advises_on_a_missing_directory_and_leaves_no_object() {
 async fn a_bucket_without_a_point_passes_only_before_the_first_start_or_without_the_copy() {
     let mut store = Store::new();
     store.answers("", Answer::No, "--access-only").await;
-    store.is_node_blank = true;
+    store.node.is_blank = true;
     store.answers("", Answer::Yes, "none yet").await;
     store.answers("--read", Answer::No, "no restore point").await;
     store.put("g/pieces/a", b"a");

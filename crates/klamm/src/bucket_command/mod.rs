@@ -7,6 +7,7 @@ mod check;
 mod check_tests;
 mod describe;
 mod needs;
+mod own_node;
 mod point_report;
 
 pub(crate) use arguments::{BucketCommand, open_bucket};

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use tier::points::generation_of;
 use tier::proto::{Point, Snapshot};
-use tier::restore::{Unchosen, choose_point};
+use tier::restore::{Unchosen, candidates, choose_point};
 use types::{Check, TimestampMs, TopicIdPartition};
 
 use super::check::{CheckRequest, FOLDER};
@@ -95,7 +95,11 @@ impl PointReport {
             self.judge_absence(request, is_unused);
             return Ok(());
         }
-        match choose_point(&all, options.time, options.generation.as_deref(), &config.restore_options) {
+        let given = options.generation.as_deref();
+        let own = request
+            .node
+            .generation_among(&candidates(&all, options.time, given, &config.restore_options));
+        match choose_point(&all, options.time, given.or(own), &config.restore_options) {
             Ok(name) => self.check_point(bucket, request, name).await?,
             Err(Unchosen::Ambiguous(all)) => {
                 self.check.miss(POINT, format!("several clusters have points: add --generation, for one of {all}"));
@@ -107,6 +111,10 @@ impl PointReport {
             )),
             Err(other) => self.check.fail(other),
         }
+        if own.is_some() {
+            self.detail
+                .push_str("; other clusters have points here, so a restore needs @GENERATION");
+        }
         Ok(())
     }
 
@@ -117,7 +125,7 @@ impl PointReport {
         let is_wanted = restores || options.read || options.time.is_some() || options.generation.is_some();
         if !is_wanted && !config.copy {
             self.detail = "none: a running cluster makes points with klamm.bucket.copy=true".to_owned();
-        } else if !is_wanted && is_unused && request.is_node_blank {
+        } else if !is_wanted && is_unused && request.node.is_blank {
             self.detail = "none yet, so nothing can be restored: this node and the bucket are both empty".to_owned();
         } else {
             self.check.fail(
