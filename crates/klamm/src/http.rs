@@ -1,7 +1,6 @@
 //! The HTTP endpoints `/metrics`, `/healthz`, `/readyz` and `/safe-to-stop`. They respond from the start of the
 //! process, so `/readyz` can report why a node isn't ready yet.
 
-use std::fmt::Write as _;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -23,7 +22,7 @@ use rpc::Certificates as _;
 use rpc::proto::QuorumStatusReply;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
-use types::BrokerId;
+use types::{BrokerId, Check};
 
 use crate::metrics::{MetricsFormat, NodeMetrics, ScrapeOptions};
 
@@ -35,6 +34,9 @@ const CATCH_UP: Duration = Duration::from_millis(500);
 const STATUS_WAIT: Duration = Duration::from_secs(2);
 /// The maximum number of partitions that an HTTP response lists by name.
 const NAMED: usize = 20;
+const NOT_SEEN: &str = "by the ISRs and the quorum only: `klamm cluster safe-to-stop` also looks for damaged records, \
+    silent brokers and other nodes' expired certificates";
+const STALE: &str = "this node's metadata lags behind the active controller's";
 
 /// The state behind the endpoints. The broker and the controller are set when they start.
 #[derive(Debug)]
@@ -134,13 +136,16 @@ impl NodeHealth {
     async fn risks(&self) -> Result<StopRisks, String> {
         let (image, status) = match (self.broker.get(), self.controller.get()) {
             (Some(broker), _) => {
-                let status = broker.controllers.quorum_status(STATUS_WAIT).await;
-                let image = Arc::clone(&broker.shared.image.load());
-                (image, status.map_err(|error| error.to_string())?)
+                let status = caught_up(broker).await?;
+                (broker.shared.image.load_full(), status)
             }
             (None, Some(controller)) => {
+                let status = controller.ask_active(STATUS_WAIT).await?;
                 let image = Arc::clone(&controller.quorum().images().borrow().image);
-                (image, controller.ask_active(STATUS_WAIT).await?)
+                if self.config.roles.broker && Some(image.offset().0) < status.metadata_offset {
+                    return Err(STALE.to_owned());
+                }
+                (image, status)
             }
             (None, None) => return Err("the node is starting".to_owned()),
         };
@@ -169,6 +174,14 @@ impl NodeHealth {
             .collect();
         risks_of_stopping(self.config.node_id, partitions, &voters)
     }
+}
+
+/// The active controller's status, once the broker's ISRs are as new.
+async fn caught_up(broker: &BrokerContext) -> Result<QuorumStatusReply, String> {
+    let status = broker.controllers.quorum_status(STATUS_WAIT).await;
+    let status = status.map_err(|error| error.to_string())?;
+    let is_current = broker.catches_up_with(&status).await;
+    is_current.then_some(status).ok_or_else(|| STALE.to_owned())
 }
 
 /// Returns a message with the number of this broker's replicas that aren't in their ISR, and the names of the first
@@ -264,6 +277,11 @@ async fn ready(State(health): State<Arc<NodeHealth>>, uri: Uri) -> impl IntoResp
     if (in_sync || !failed.is_empty())
         && let Some(broker) = health.broker.get()
     {
+        if in_sync && reasons.is_empty() {
+            let mut check = Check::default();
+            check.look("the ISRs", caught_up(broker).await);
+            reasons.extend(check.unchecked().iter().map(ToString::to_string));
+        }
         reasons.extend(out_of_sync(&broker.shared.image.load(), broker.shared.local));
     }
     let failed: String = failed
@@ -289,36 +307,36 @@ async fn safe_to_stop(State(health): State<Arc<NodeHealth>>) -> impl IntoRespons
         let text = format!("not safe to stop: the node couldn't join again: {}\n", refused.reason);
         return (StatusCode::SERVICE_UNAVAILABLE, text);
     }
-    match health.risks().await {
-        Ok(risks) if risks.is_safe() => (StatusCode::OK, "safe to stop\n".to_owned()),
-        Ok(risks) => (StatusCode::SERVICE_UNAVAILABLE, explain(&risks)),
-        Err(error) => (
+    let mut check = Check::default();
+    if let Some(risks) = check.look("the ISRs and the metadata quorum", health.risks().await) {
+        explain(&risks, &mut check);
+    }
+    match check.faults() {
+        _ if check.is_yes() => (StatusCode::OK, format!("safe to stop\n{NOT_SEEN}\n")),
+        [] => (StatusCode::SERVICE_UNAVAILABLE, format!("not safe to stop: {check}\n")),
+        faults => (
             StatusCode::SERVICE_UNAVAILABLE,
-            format!("not safe to stop: the state of the metadata quorum is unknown: {error}\n"),
+            format!("not safe to stop:\n{}\n", faults.join("\n")),
         ),
     }
 }
 
-/// Lists the reasons why the node must not stop, one per line.
-fn explain(risks: &StopRisks) -> String {
-    let mut text = "not safe to stop:\n".to_owned();
+/// Notes the reasons why the node must not stop.
+fn explain(risks: &StopRisks, check: &mut Check) {
     if let Some(quorum) = risks.quorum {
-        let _ = writeln!(
-            text,
+        check.fail(format!(
             "the metadata quorum would lose its majority: {} caught-up voters would be left, {} are needed",
             quorum.left, quorum.needed
-        );
+        ));
     }
     for risk in risks.partitions.iter().take(NAMED) {
-        let _ = writeln!(
-            text,
+        check.fail(format!(
             "{} would have {} in-sync replicas, min.insync.replicas is {}",
             risk.name, risk.left, risk.min_isr
-        );
+        ));
     }
     let more = risks.partitions.len().saturating_sub(NAMED);
     if more > 0 {
-        let _ = writeln!(text, "and {more} more partitions");
+        check.fail(format!("and {more} more partitions"));
     }
-    text
 }

@@ -18,6 +18,7 @@ mod share;
 mod share_state;
 mod tier;
 mod transactions;
+mod view;
 
 pub use apis::ApiState;
 pub use broker::{Broker, BrokerEnvironment};

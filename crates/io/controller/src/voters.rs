@@ -45,6 +45,7 @@ impl Controller {
             not_active: self.active_term().is_none().then(|| self.not_active()),
             release: Some(self.identity.release().to_message()),
             digest: None,
+            metadata_offset: Some(image.offset().0),
             certificates: Vec::new(),
             level: image.cluster_id().map(|_| image.level().0),
         }

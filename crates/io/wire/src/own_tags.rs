@@ -11,6 +11,13 @@ pub const CUT_OFF_TAG: i32 = 10_130;
 /// `ClusterVersions` message of `proto/controller.proto`.
 pub const VERSIONS_TAG: i32 = 10_001;
 
+/// In a DescribeQuorum request, this tag asks the broker to catch up with the active controller's metadata. It marks the
+/// response if that has failed. The tag has no value.
+pub const STALE_VIEW_TAG: i32 = 10_220;
+
+/// Marks the response to a request with [`STALE_VIEW_TAG`] if the client may not describe every topic. It has no value.
+pub const HIDDEN_TOPICS_TAG: i32 = 10_221;
+
 /// In a DescribeLogDirs request, this tag asks for the problems that the broker has found in its logs. In the response,
 /// its value is a `Findings` message of `proto/controller.proto`.
 pub const FINDINGS_TAG: i32 = 10_002;

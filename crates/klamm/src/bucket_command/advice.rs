@@ -23,6 +23,10 @@ const ADVICE: &[(&[&str], &str)] = &[
         &["AccessDenied"],
         "allow the keys to list, read, write and delete below the prefix, and to use the bucket's KMS key. If its policy demands encryption, set klamm.bucket.encryption",
     ),
+    (
+        &["InvalidObjectState", "BlobArchived"],
+        "the object is archived: bring it back to a class that can be read at once, and remove the lifecycle rule that archives",
+    ),
     (&["RequestTimeTooSkewed"], "correct this machine's clock"),
     (
         &[

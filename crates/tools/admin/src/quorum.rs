@@ -7,10 +7,12 @@ use metadata::StopVoter;
 use metadata::record::CLUSTER_METADATA_TOPIC;
 use serde::Serialize;
 use types::{BrokerId, DirectoryId};
-use wire::messages::DescribeQuorumRequest;
+use wire::STALE_VIEW_TAG;
 use wire::messages::describe_quorum_request::{PartitionData, TopicData};
 use wire::messages::describe_quorum_response::{Node as QuorumNode, PartitionData as QuorumState};
+use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 
+use crate::cluster::View;
 use crate::connection::{Cluster, host_port};
 use crate::error_advice::accepted;
 use crate::message_fields::topic_name;
@@ -27,6 +29,9 @@ pub struct QuorumDescription {
     pub high_watermark: i64,
     /// The leader, then the other voters, then the observers.
     pub replicas: Vec<QuorumReplica>,
+    /// The limits of the answering broker's metadata.
+    #[serde(skip)]
+    pub view: View,
 }
 
 /// A replica of the metadata log: one directory of one node.
@@ -100,7 +105,10 @@ pub fn quorum_request() -> DescribeQuorumRequest {
 
 /// The quorum's state and the addresses of its nodes.
 pub async fn quorum_state(cluster: &mut Cluster) -> Result<(QuorumState, Vec<QuorumNode>)> {
-    let response = cluster.call(&quorum_request()).await?;
+    state_in(cluster.call(&quorum_request()).await?)
+}
+
+fn state_in(response: DescribeQuorumResponse) -> Result<(QuorumState, Vec<QuorumNode>)> {
     let what = "describing the metadata quorum";
     accepted(what, response.error_code, response.error_message.as_deref())?;
     let partition = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
@@ -111,7 +119,10 @@ pub async fn quorum_state(cluster: &mut Cluster) -> Result<(QuorumState, Vec<Quo
 
 /// Describes the quorum.
 pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription> {
-    let (partition, nodes) = quorum_state(cluster).await?;
+    let request = quorum_request().with_unknown_tagged_field(STALE_VIEW_TAG, "".into());
+    let response = cluster.call(&request).await?;
+    let view = View::in_response(&response);
+    let (partition, nodes) = state_in(response)?;
     let addresses: BTreeMap<i32, String> = nodes
         .iter()
         .filter_map(|node| {
@@ -161,6 +172,7 @@ pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription>
         epoch: partition.leader_epoch,
         high_watermark: partition.high_watermark,
         replicas,
+        view,
     })
 }
 

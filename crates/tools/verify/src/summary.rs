@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use admin::progress::thousands;
 use history::{Move, Property, Timeline, Totals, Violations};
 use serde::Serialize;
+use types::Check;
 
 use super::fault_summary::{FaultSummary, KindSummary, by_kind, fault, render_faults};
 use super::recorder::Recorded;
@@ -21,6 +22,8 @@ pub(super) const SUMMARY_FILE: &str = "summary.json";
 pub(super) struct Summary {
     /// Whether all checked guarantees held and at least one record was acknowledged.
     pub(super) passed: bool,
+    #[serde(flatten)]
+    check: Check,
     pub(super) verdict: String,
     /// The settings of the run. `None` when a stored history is checked with `--check`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -105,12 +108,19 @@ impl Summary {
         let Recorded { ledger, timeline } = recorded;
         let totals = ledger.totals().clone();
         let violations = ledger.check();
-        let passed = violations.is_empty() && totals.acked > 0;
+        let mut check = Check::default();
+        if totals.acked == 0 {
+            check.miss("the promises", "no record was acknowledged");
+        }
+        if !violations.is_empty() {
+            check.fail(verdict(&violations, &totals));
+        }
         let seconds = timeline.end_us() as f64 / 1e6;
         let latencies = timeline.latencies();
         let faults: Vec<FaultSummary> = timeline.faults().iter().map(|phase| fault(&timeline, phase)).collect();
         let summary = Self {
-            passed,
+            passed: check.is_yes(),
+            check,
             verdict: verdict(&violations, &totals),
             run,
             without_transactions: None,
@@ -153,6 +163,7 @@ impl Summary {
     /// Marks the run as failed for a reason that the history doesn't show, and adds `why` to the verdict.
     pub(super) fn fail(&mut self, why: &str) {
         self.passed = false;
+        self.check.fail(why);
         self.verdict = format!("FAILED: {why}; {}", self.verdict);
     }
 

@@ -32,7 +32,7 @@ impl FakeController for LocalController {
 
 impl LoneBroker {
     /// A broker with an authorizer. The client is user `ann`, who has no permissions. `root` is a super user.
-    pub(super) async fn secured(topics: &[&str]) -> Self {
+    pub(crate) async fn secured(topics: &[&str]) -> Self {
         let mut lone = Self::with_topics(topics).await;
         let context = lone.broker.context_mut().unwrap();
         context.controllers = Arc::new(ControllerClient::new(

@@ -8,6 +8,7 @@ use access::{
 };
 use anyhow::{Result, ensure};
 use serde::{Serialize, Serializer};
+use types::{Answer, Check};
 
 use super::requests::check_operation;
 use super::text::{json_of, sentence, user_name};
@@ -35,6 +36,9 @@ pub struct Decision {
     pub acl: Option<Acl>,
     /// Conditions that would change the answer, but that a client can't check, such as being a super user.
     pub unless: Vec<String>,
+    /// Yes only if the operation is allowed without a condition.
+    #[serde(flatten)]
+    pub check: Check,
 }
 
 impl<'a> Question<'a> {
@@ -70,7 +74,12 @@ impl<'a> Question<'a> {
 impl Decision {
     /// The decision as lines of text.
     pub fn render(&self) -> String {
-        let first = format!("{}: {}", if self.allowed { "allowed" } else { "denied" }, self.reason);
+        let word = match self.check.answer() {
+            Answer::Yes => "allowed",
+            Answer::Unchecked => "couldn't check",
+            Answer::No => "denied",
+        };
+        let first = format!("{word}: {}", self.reason);
         self.unless.iter().fold(first, |text, fact| text + "\n  unless " + fact)
     }
 }
@@ -107,7 +116,9 @@ fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) ->
         Verdict::NoAcl { .. } => ("the resource has no ACL".to_owned(), None),
     };
     let (allowed, mut unless) = (verdict.is_allowed(), Vec::new());
+    let mut check = Check::default();
     if !allowed {
+        check.fail(&reason);
         unless.push(format!("the user is in {SUPER_USERS}, which brokers don't show"));
     }
     if matches!(verdict, Verdict::NoAcl { .. }) {
@@ -120,6 +131,10 @@ fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) ->
             .chain([with_host(acl, WILDCARD)])
             .collect();
         if authorizer.decide(&there, requester, action).is_allowed() != allowed {
+            check.miss(
+                "the client's address",
+                format!("give --host, because of {}", sentence(acl)),
+            );
             unless.push(format!("this ACL applies (give --host): {}", sentence(acl)));
         }
     }
@@ -128,6 +143,7 @@ fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) ->
         reason,
         acl: deciding.cloned(),
         unless,
+        check,
     }
 }
 
@@ -172,7 +188,7 @@ mod tests {
         assert_eq!(
             check(&acls, ""),
             format!(
-                "allowed: ALLOW User:a READ on TOPIC or* from host *\n  unless this ACL applies (give --host): {denial}"
+                "couldn't check: ALLOW User:a READ on TOPIC or* from host *\n  unless this ACL applies (give --host): {denial}"
             )
         );
         assert_eq!(

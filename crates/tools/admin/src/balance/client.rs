@@ -132,7 +132,7 @@ pub fn is_passing(error: &Error) -> bool {
                 | ErrorCode::NetworkException
         )
     };
-    !error.is::<NoBalancer>() && error.downcast_ref().is_none_or(passes)
+    !error.is::<NoBalancer>() && !error.is::<types::Check>() && error.downcast_ref().is_none_or(passes)
 }
 
 #[cfg(test)]

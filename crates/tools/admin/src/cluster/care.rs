@@ -22,7 +22,7 @@ use crate::quorum::{QuorumReplica, QuorumRole};
 const NAMED: usize = 5;
 
 /// A problem of the cluster, and what the operator should do about it.
-#[derive(Debug, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Care {
     /// The kind, for programs.

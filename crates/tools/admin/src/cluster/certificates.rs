@@ -8,17 +8,26 @@ use super::care::{Care, CareKind};
 use super::description::NodeDescription;
 use super::versions::versions_request;
 use crate::connection::Cluster;
+use crate::error_advice::accepted;
 use crate::printable::printable;
 
 /// Adds the findings of controllers that clients can't ask, through a broker. Returns the controllers that have told theirs.
-pub(super) async fn add_controller_certificates(cluster: &mut Cluster, nodes: &mut [NodeDescription]) -> Vec<i32> {
+pub(super) async fn add_controller_certificates(
+    cluster: &mut Cluster,
+    nodes: &mut [NodeDescription],
+) -> anyhow::Result<Vec<i32>> {
     let mut told = Vec::new();
     if nodes.iter().all(|node| node.fenced.is_some()) {
-        return told;
+        return Ok(told);
     }
-    let response = cluster.call(&versions_request()).await.ok();
-    let versions =
-        response.and_then(|it| ClusterVersions::decode(it.unknown_tagged_fields.get(&VERSIONS_TAG)?.clone()).ok());
+    let response = cluster.call(&versions_request()).await?;
+    accepted(
+        "asking the controllers",
+        response.error_code,
+        response.error_message.as_deref(),
+    )?;
+    let versions = response.unknown_tagged_fields.get(&VERSIONS_TAG).cloned();
+    let versions = versions.map(ClusterVersions::decode).transpose()?;
     for controller in versions.unwrap_or_default().controllers {
         let node = nodes
             .iter_mut()
@@ -32,7 +41,7 @@ pub(super) async fn add_controller_certificates(cluster: &mut Cluster, nodes: &m
             told.push(node.id);
         }
     }
-    told
+    Ok(told)
 }
 
 /// One line for each keystore with findings of this kind. Listeners often share a keystore.
@@ -77,7 +86,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::cluster::{ClusterDescription, StopCheck, needs_care};
+    use crate::cluster::{ClusterDescription, StopCheck, View, needs_care};
 
     #[test]
     fn every_expiry_is_named_and_a_refused_certificate_makes_each_stop_unsafe() {
@@ -96,8 +105,8 @@ mod tests {
                 findings: vec![finding("A"), finding("B")],
                 ..NodeDescription::default()
             }];
-            let verdict = StopCheck::new(&[], &BTreeMap::new(), &[])
-                .with_certificates(&nodes)
+            let verdict = StopCheck::new(&[], &BTreeMap::new(), &[], View::default())
+                .with_findings(&nodes)
                 .verdict(2);
             assert_eq!(verdict.safe, safe);
             let line = "node 1, listener A, B: why";

@@ -1,7 +1,7 @@
 //! Collects the state that `klamm cluster describe` shows: brokers, controllers, partitions and log directories.
 //!
 //! One of the requests may fail, because the cluster runs an older version or denies access. The description then
-//! has a note, and still holds the rest of the state. The console builds it from parts that it samples separately.
+//! names it as unchecked, and still holds the rest of the state. The console builds it from parts that it samples separately.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use anyhow::Result;
 use metadata::proto::{BucketProgress, Finding};
 use serde::Serialize;
 use tokio::task::JoinSet;
-use types::ErrorCode;
+use types::{Check, ErrorCode};
 use wire::messages::{DescribeClusterRequest, DescribeLogDirsRequest, DescribeLogDirsResponse};
 use wire::{Client, ClientError, FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
 
@@ -59,9 +59,9 @@ pub struct ClusterDescription {
     /// The state of the metadata quorum.
     #[serde(skip)]
     pub quorum: QuorumState,
-    /// The parts that are unknown, each with the reason.
-    #[serde(skip)]
-    pub notes: Vec<String>,
+    /// Whether the cluster needs no care, and the parts that are unknown.
+    #[serde(flatten)]
+    pub check: Check,
 }
 
 /// The state of the metadata quorum, from DescribeQuorum.
@@ -211,37 +211,38 @@ impl ClusterDescription {
         match quorum {
             Ok(quorum) => description.add_quorum(quorum),
             Err(error) => {
-                description.note("the state of the metadata quorum is unknown", &error);
+                description.check.miss("the metadata quorum", &error);
                 if is_leaderless(&error) {
                     description.quorum = QuorumState::Leaderless;
                 }
             }
         }
         if let Err(error) = description.add_partitions(&mut cluster).await {
-            description.note("the state of the partitions is unknown", &error);
+            description.check.miss("the partitions", &error);
         }
         description.add_log_dirs(connection).await;
-        add_controller_certificates(&mut cluster, &mut description.nodes).await;
+        let told = add_controller_certificates(&mut cluster, &mut description.nodes).await;
+        description.check.look("the controllers' certificates", told);
         description.add_balance(&mut cluster).await;
         description.bucket = BucketHealth::of(&description.nodes);
         description.needs_care = needs_care(&description, &connection.bootstrap());
         let mirrors = failed_mirrors(&mut cluster, &connection.bootstrap()).await;
-        description.needs_care.extend(mirrors);
+        let mirrors = description.check.look("the mirrors", mirrors);
+        description.needs_care.extend(mirrors.unwrap_or_default());
+        for care in &description.needs_care {
+            description.check.fail(&care.problem);
+        }
         Ok(description)
-    }
-
-    fn note(&mut self, what: &str, error: &anyhow::Error) {
-        self.notes.push(format!("{what}: {error:#}"));
     }
 
     async fn add_partitions(&mut self, cluster: &mut Cluster) -> Result<()> {
         let topics = describe_topics(cluster, &[]).await?;
         let min_isr = min_isr_of(cluster, &topics).await.unwrap_or_else(|error| {
-            self.note("partitions under their min ISR aren't known", &error);
+            self.check.miss("the min ISRs", &error);
             BTreeMap::new()
         });
         let moving = all_reassignments(cluster).await.unwrap_or_else(|error| {
-            self.note("reassignments aren't known", &error);
+            self.check.miss("the reassignments", &error);
             Vec::new()
         });
         let moving = moving.into_iter().map(|one| (one.place(), one)).collect();
@@ -250,7 +251,7 @@ impl ClusterDescription {
         Ok(())
     }
 
-    async fn add_balance(&mut self, cluster: &mut Cluster) {
+    pub(super) async fn add_balance(&mut self, cluster: &mut Cluster) {
         // The same ACL and the same controller are behind DescribeQuorum, so a second wait would be in vain.
         if !matches!(self.quorum, QuorumState::Led { .. }) {
             return;
@@ -259,12 +260,13 @@ impl ClusterDescription {
         match response.and_then(|response| status_in(&response)) {
             Ok(status) => self.balance = Some(status),
             Err(error) if error.is::<NoBalancer>() => {}
-            Err(error) => self.note("the state of the balancer is unknown", &error),
+            Err(error) => self.check.miss("the balancer", &error),
         }
     }
 
     /// Adds the controllers to the nodes, and each node's place in the quorum.
     pub fn add_quorum(&mut self, quorum: QuorumDescription) {
+        self.check.merge(quorum.view.of_all_topics());
         self.controller = quorum.leader;
         self.controller_epoch = Some(quorum.epoch);
         self.metadata_high_watermark = Some(quorum.high_watermark);
@@ -325,7 +327,7 @@ impl ClusterDescription {
                 continue;
             };
             if let Err(error) = node.inspect(answer) {
-                self.note(&format!("the log directories of broker {id} are unknown"), &error);
+                self.check.miss(format!("the log directories of broker {id}"), &error);
             }
         }
     }

@@ -1,13 +1,25 @@
 //! Turns mirrors with failed partitions into problems for `klamm cluster describe`.
 
+use anyhow::Result;
+use types::ErrorCode;
+
 use super::care::{Care, CareKind};
 use crate::connection::Cluster;
-use crate::mirrors::{Call, MirrorStatus, NoArguments, State, reply_in, request_for, some_names};
+use crate::mirrors::{Call, MirrorError, MirrorStatus, NoArguments, State, reply_in, request_for, some_names};
 
-/// There are none if the cluster can't mirror, or doesn't show its mirrors to this user.
-pub(super) async fn failed_mirrors(cluster: &mut Cluster, bootstrap: &str) -> Vec<Care> {
+/// There are none if the cluster can't mirror.
+pub(super) async fn failed_mirrors(cluster: &mut Cluster, bootstrap: &str) -> Result<Vec<Care>> {
     let response = cluster.call(&request_for("", "", Call::Describe(NoArguments {}))).await;
-    let reply = response.and_then(|response| reply_in(&response)).unwrap_or_default();
+    let cannot_mirror = |error: &MirrorError| {
+        matches!(
+            error,
+            MirrorError::Unsupported | MirrorError::Refused(ErrorCode::UnsupportedVersion, _)
+        )
+    };
+    let reply = match reply_in(&response?) {
+        Err(error) if error.downcast_ref().is_some_and(cannot_mirror) => return Ok(Vec::new()),
+        reply => reply?,
+    };
     let mirrors = reply.mirrors.into_iter().map(MirrorStatus::from);
     let problems = mirrors.filter(|mirror| mirror.state == State::Failed).map(|mirror| {
         let failed = mirror.topics.iter().filter(|topic| topic.state == State::Failed);
@@ -18,5 +30,5 @@ pub(super) async fn failed_mirrors(cluster: &mut Cluster, bootstrap: &str) -> Ve
             next: format!("`klamm mirror describe {} -b {bootstrap}` shows the cause", mirror.name),
         }
     });
-    problems.collect()
+    Ok(problems.collect())
 }

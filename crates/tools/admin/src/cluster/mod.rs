@@ -16,7 +16,9 @@ mod safe_to_stop;
 mod set_aside;
 mod stuck_replicas;
 mod survey;
+mod unsampled;
 mod versions;
+mod view;
 
 pub use bucket::{BucketHealth, is_point_late};
 pub use care::{Care, CareKind, needs_care};
@@ -28,4 +30,6 @@ pub use findings::{AsideLog, ask_findings, distinct, findings_in};
 pub use left_behind::LeftBehind;
 pub use safe_to_stop::{AtRisk, Majority, StopCheck, Verdict};
 pub use survey::{Survey, reach_quorum};
+pub use unsampled::unsampled_care;
 pub use versions::{NodeVersion, Versions};
+pub use view::View;

@@ -2,16 +2,19 @@
 //! (STOP-1). The node must also be able to connect again, so no certificate between nodes may have expired.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use metadata::proto::FindingKind;
 use metadata::{StopPartition, StopRisks, StopVoter, risks_of_stopping};
 use serde::Serialize;
-use types::BrokerId;
+use types::{BrokerId, Check};
 
 use super::certificates::{add_controller_certificates, certificate_lines};
 use super::description::NodeDescription;
 use super::findings::ask_findings;
+use super::view::View;
 use crate::connection::{Cluster, Connection};
+use crate::output::join_ids;
 use crate::printable::printable;
 use crate::quorum::QuorumReplica;
 use crate::topics::TopicDescription;
@@ -22,8 +25,14 @@ use crate::topics::TopicDescription;
 pub struct Verdict {
     /// The node's id.
     pub node: i32,
-    /// Whether nothing is at risk.
+    /// Whether the answer is yes.
     pub safe: bool,
+    /// The answer, and what it lacks.
+    #[serde(flatten)]
+    pub check: Check,
+    /// Partitions whose other in-sync replicas have damage that only this node can repair.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub last_good_copies: Vec<String>,
     /// Partitions that would fall under their min ISR if the node stopped.
     pub partitions: Vec<AtRisk>,
     /// The voters of the metadata quorum. `None` unless stopping the node would leave the quorum without a majority.
@@ -64,13 +73,30 @@ pub struct StopCheck<'a> {
     /// The topic, number, ISR and min ISR of each partition.
     isrs: Vec<(&'a str, i32, Vec<BrokerId>, usize)>,
     voters: Vec<StopVoter>,
+    view: View,
+    /// Unfenced brokers that don't answer. They may have died just now.
+    silent: Vec<i32>,
+    /// The damaged offsets, by topic.
+    damaged: BTreeMap<String, Vec<Damage>>,
     refused_certificates: Vec<String>,
     warnings: Vec<String>,
 }
 
+#[derive(Debug)]
+struct Damage {
+    partition: i32,
+    broker: BrokerId,
+    offsets: Range<i64>,
+}
+
 impl<'a> StopCheck<'a> {
     /// Prepares the check. A topic that `min_isr` lacks needs one in-sync replica.
-    pub fn new(topics: &'a [TopicDescription], min_isr: &BTreeMap<String, usize>, quorum: &[QuorumReplica]) -> Self {
+    pub fn new(
+        topics: &'a [TopicDescription],
+        min_isr: &BTreeMap<String, usize>,
+        quorum: &[QuorumReplica],
+        view: View,
+    ) -> Self {
         let isrs = topics.iter().flat_map(|topic| {
             let min_isr = min_isr.get(&topic.topic).copied().unwrap_or(1);
             topic.partitions.iter().map(move |partition| {
@@ -82,15 +108,31 @@ impl<'a> StopCheck<'a> {
         Self {
             isrs: isrs.collect(),
             voters: voters.map(QuorumReplica::as_voter).collect(),
+            view,
+            silent: Vec::new(),
+            damaged: BTreeMap::new(),
             refused_certificates: Vec::new(),
             warnings: Vec::new(),
         }
     }
 
-    /// Adds what these nodes have found in their certificates.
+    /// Adds what these nodes have found in their certificates and logs.
     #[must_use]
-    pub fn with_certificates(mut self, nodes: &[NodeDescription]) -> Self {
+    pub fn with_findings(mut self, nodes: &[NodeDescription]) -> Self {
         for node in nodes {
+            self.silent.extend(node.unreachable.as_ref().map(|_| node.id));
+            for damage in node
+                .findings
+                .iter()
+                .filter(|it| it.kind() == FindingKind::RecordsDamaged)
+            {
+                let replicas = self.damaged.entry(damage.topic.clone()).or_default();
+                replicas.push(Damage {
+                    partition: damage.partition,
+                    broker: BrokerId(node.id),
+                    offsets: damage.start_offset..damage.end_offset,
+                });
+            }
             self.refused_certificates
                 .extend(certificate_lines(node, FindingKind::CertificateRefused));
             self.warnings
@@ -104,8 +146,8 @@ impl<'a> StopCheck<'a> {
         self
     }
 
-    /// Asks the brokers and the voters about their certificates.
-    pub async fn ask_certificates(mut self, connection: &Connection, cluster: &mut Cluster) -> anyhow::Result<Self> {
+    /// Asks the brokers and the voters about their certificates and logs.
+    pub async fn ask_nodes(mut self, connection: &Connection, cluster: &mut Cluster) -> anyhow::Result<Self> {
         let mut nodes = ask_findings(connection, cluster, |_| true).await?;
         for id in self.voters.iter().map(|voter| voter.node.0) {
             if nodes.iter().all(|node| node.id != id) {
@@ -115,13 +157,13 @@ impl<'a> StopCheck<'a> {
                 });
             }
         }
-        let told = add_controller_certificates(cluster, &mut nodes).await;
+        let told = add_controller_certificates(cluster, &mut nodes).await?;
         let silent = nodes
             .iter()
             .filter(|node| node.fenced != Some(true) && node.log_dirs.is_empty() && !told.contains(&node.id));
         self.warnings
             .extend(silent.map(|node| format!("node {} didn't say whether it has certificates that expire", node.id)));
-        Ok(self.with_certificates(&nodes))
+        Ok(self.with_findings(&nodes))
     }
 
     /// What would be at risk if this node alone stopped.
@@ -134,13 +176,62 @@ impl<'a> StopCheck<'a> {
         });
         Verdict::of(node, risks_of_stopping(BrokerId(node), partitions, &self.voters), self)
     }
+
+    fn last_good_copies(&self, node: BrokerId) -> Vec<String> {
+        let last = self.isrs.iter().filter(|(topic, partition, isr, _)| {
+            self.damaged.get(*topic).is_some_and(|damaged| {
+                let here = || {
+                    damaged
+                        .iter()
+                        .filter(|it| it.partition == *partition && isr.contains(&it.broker))
+                };
+                let lacks =
+                    |id: BrokerId, offset: i64| here().any(|it| it.broker == id && it.offsets.contains(&offset));
+                // The set of good copies changes only where a range begins or ends.
+                let mut edges = here().flat_map(|it| [it.offsets.start, it.offsets.end]);
+                edges.any(|offset| {
+                    let known = isr
+                        .iter()
+                        .copied()
+                        .filter(|id| *id == node || !self.silent.contains(&id.0));
+                    isr.iter().any(|id| lacks(*id, offset)) && known.filter(|id| !lacks(*id, offset)).eq([node])
+                })
+            })
+        });
+        last.map(|(topic, partition, ..)| format!("{topic}-{partition}"))
+            .collect()
+    }
+
+    /// Whether the node is safe to stop even if the other silent brokers are dead.
+    fn is_safe_without_silent(&self, node: BrokerId) -> bool {
+        let counts = |id: BrokerId| id == node || !self.silent.contains(&id.0);
+        let mut voters = self.voters.clone();
+        for voter in &mut voters {
+            voter.caught_up &= counts(voter.node);
+        }
+        let mut own = self.isrs.iter().filter(|(_, _, isr, _)| isr.contains(&node));
+        own.all(|(_, _, isr, min_isr)| isr.iter().filter(|id| counts(**id)).count() > *min_isr)
+            && risks_of_stopping(node, [], &voters).is_safe()
+    }
 }
 
 impl Verdict {
     fn of(node: i32, risks: StopRisks, check: &StopCheck<'_>) -> Self {
+        let (mut answer, last_good_copies) = (check.view.of_all_topics(), check.last_good_copies(BrokerId(node)));
+        if !(risks.is_safe() && check.refused_certificates.is_empty() && last_good_copies.is_empty()) {
+            answer.fail(format!("it is not safe to stop node {node}"));
+        } else if !check.silent.is_empty() && !check.is_safe_without_silent(BrokerId(node)) {
+            answer.miss(
+                format!("broker {}", join_ids(&check.silent)),
+                "a min ISR or the quorum needs it, and it doesn't answer at its address for clients. \
+                 Start it, or run this command where that address can be reached",
+            );
+        }
         Self {
             node,
-            safe: risks.is_safe() && check.refused_certificates.is_empty(),
+            safe: answer.is_yes(),
+            check: answer,
+            last_good_copies,
             refused_certificates: check.refused_certificates.clone(),
             warnings: check.warnings.clone(),
             partitions: risks
@@ -157,5 +248,58 @@ impl Verdict {
                 needed: quorum.needed,
             }),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::proto::Finding;
+    use types::Answer::{self, No, Unchecked, Yes};
+
+    use super::*;
+
+    /// The answers for the three replicas of a partition.
+    fn answers(view: View, min_isr: usize, nodes: &[NodeDescription]) -> [Answer; 3] {
+        let mut check = StopCheck::new(&[], &BTreeMap::new(), &[], view).with_findings(nodes);
+        check.isrs.push(("t", 0, [1, 2, 3].map(BrokerId).into(), min_isr));
+        [1, 2, 3].map(|node| check.verdict(node).check.answer())
+    }
+
+    #[test]
+    fn old_or_partial_metadata_proves_nothing() {
+        assert_eq!(answers(View::default(), 2, &[]), [Yes; 3]);
+        for (is_stale, hides_topics) in [(true, false), (false, true)] {
+            assert_eq!(answers(View { is_stale, hides_topics }, 2, &[]), [Unchecked; 3]);
+        }
+    }
+
+    #[test]
+    fn a_silent_broker_matters_if_the_min_isr_needs_it() {
+        let silent = [NodeDescription {
+            id: 3,
+            unreachable: Some("refused".to_owned()),
+            ..NodeDescription::default()
+        }];
+        assert_eq!(answers(View::default(), 2, &silent), [Unchecked, Unchecked, Yes]);
+        assert_eq!(answers(View::default(), 1, &silent), [Yes; 3]);
+    }
+
+    #[test]
+    fn the_last_good_copy_must_stay() {
+        let damage = Finding {
+            kind: FindingKind::RecordsDamaged.into(),
+            topic: "t".to_owned(),
+            end_offset: 9,
+            ..Finding::default()
+        };
+        let mut nodes = [1, 2, 3].map(|id| NodeDescription {
+            id,
+            findings: vec![damage.clone()],
+            ..NodeDescription::default()
+        });
+        assert_eq!(answers(View::default(), 2, &nodes[1..]), [No, Yes, Yes]);
+        assert_eq!(answers(View::default(), 2, &nodes), [Yes; 3]);
+        nodes[1].findings[0].end_offset = 5;
+        assert_eq!(answers(View::default(), 2, &nodes), [Yes, No, Yes]);
     }
 }

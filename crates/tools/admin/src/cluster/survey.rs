@@ -51,7 +51,10 @@ impl Survey {
         let mut survey = Self::default();
         while let Some(answer) = answers.join_next().await {
             match answer {
-                Ok((_, Ok((Some(Ok(quorum)), cluster)))) if survey.is_no_better_than(quorum.epoch, &cluster) => {
+                Ok((_, Ok((Some(Ok(quorum)), cluster))))
+                    if survey.informed.is_none()
+                        || (!quorum.view.is_stale && survey.is_no_better_than(quorum.epoch, &cluster)) =>
+                {
                     survey.informed = Some((quorum.epoch, cluster));
                 }
                 Ok((id, Ok((Some(Err(error)), _)))) if is_leaderless(&error) => {
@@ -81,7 +84,7 @@ impl Survey {
         let (mut quorum, mut survey) = tokio::join!(describe_quorum(cluster), others);
         let is_current = quorum
             .as_ref()
-            .is_ok_and(|own| survey.is_no_better_than(own.epoch, cluster));
+            .is_ok_and(|own| !own.view.is_stale && survey.is_no_better_than(own.epoch, cluster));
         if let Some((_, informed)) = survey.informed.take() {
             if !is_current {
                 *cluster = informed;

@@ -6,6 +6,7 @@ use anyhow::{Result, anyhow};
 use metadata::levels::Level;
 use metadata::proto::{ClusterVersions, Message};
 use serde::Serialize;
+use types::Check;
 use wire::VERSIONS_TAG;
 use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 
@@ -125,11 +126,25 @@ impl Versions {
         sentences.collect::<Vec<_>>().join(" ")
     }
 
+    /// Whether the release of every node is known, as far as it could reveal an upgrade.
+    pub fn check(&self) -> Check {
+        let mut check = Check::default();
+        for node in &self.nodes {
+            if node.levels.is_none() && self.level < Level::NEWEST.0 {
+                check.miss(format!("the release of node {}", node.id), "it doesn't answer");
+            }
+        }
+        check
+    }
+
     /// A text for the operator: the state of the upgrade and the next step.
     pub fn summary(&self) -> String {
         let state = format!("The cluster is at level {}.", self.level);
         if self.level == self.newest_level {
-            format!("{state} No upgrade is under way.")
+            match self.check().into_result() {
+                Ok(()) => format!("{state} No upgrade is under way."),
+                Err(check) => format!("{state} An upgrade may be under way: {check}."),
+            }
         } else if self.waiting_for.is_empty() {
             format!(
                 "{state} {} All nodes support it: run `klamm cluster upgrade finish`.",
@@ -152,6 +167,23 @@ pub(super) fn versions_request() -> DescribeQuorumRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_silent_node_may_have_a_newer_release() {
+        let silent = NodeVersion {
+            id: 2,
+            roles: Vec::new(),
+            release: None,
+            levels: None,
+        };
+        let versions = Versions {
+            level: 3,
+            newest_level: 3,
+            waiting_for: Vec::new(),
+            nodes: vec![silent],
+        };
+        assert!(versions.summary().contains("couldn't check the release of node 2"));
+    }
 
     #[test]
     fn an_upgrade_over_two_levels_names_the_features_of_both() {

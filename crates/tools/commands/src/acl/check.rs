@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use access::{Action, Operation, PatternType, Resource};
 use admin::acls::{Decision, Question, describe_acls, parse_operation, principal};
+use admin::cluster::View;
 use admin::connection::Connection;
 use admin::output::Output;
 use admin::printable::printable;
@@ -42,8 +43,10 @@ impl CheckArgs {
             resource: Resource { resource_type, name },
         };
         let question = Question::new(&self.user, self.host, action)?;
-        let acls = describe_acls(&mut self.connection.connect().await?, &[question.filter()]).await?;
-        let answer = question.decide(&acls);
+        let mut cluster = self.connection.connect().await?;
+        let view = View::ask(&mut cluster).await;
+        let mut answer = question.decide(&describe_acls(&mut cluster, &[question.filter()]).await?);
+        answer.check.merge(view.of_named());
         self.output.write(&answer, Decision::render)?;
         ensure!(
             answer.allowed,
@@ -53,6 +56,6 @@ impl CheckArgs {
             resource_type.name(),
             printable(name)
         );
-        Ok(())
+        Ok(answer.check.into_result()?)
     }
 }

@@ -1,9 +1,10 @@
 //! `klamm cluster describe`: shows nodes, partitions and problems, with the next step for each problem. The exit code
-//! is 1 when there is a problem.
+//! is 1 when there is a problem, or a part couldn't be checked.
 
 use admin::cluster::{ClusterDescription, NodeDescription, QuorumState};
 use admin::connection::Connection;
-use admin::output::{Output, note, or_dash, table};
+use admin::output::{Output, or_dash, table};
+use admin::printable::printable;
 use anyhow::{Result, bail};
 use clap::Args;
 
@@ -20,47 +21,42 @@ pub struct DescribeArgs {
 
 impl DescribeArgs {
     pub(crate) async fn run(self) -> Result<()> {
-        let description = describe(&self.connection).await?;
+        let description = ClusterDescription::ask(&self.connection).await?;
         self.output.write(&description, render)?;
         match description.needs_care.len() {
-            0 => Ok(()),
+            0 => Ok(description.check.into_result()?),
             1 => bail!("the cluster has 1 problem that needs attention"),
             several => bail!("the cluster has {several} problems that need attention"),
         }
     }
 }
 
-/// Asks for the description, and prints its notes.
-async fn describe(connection: &Connection) -> Result<ClusterDescription> {
-    let description = ClusterDescription::ask(connection).await?;
-    for text in &description.notes {
-        note(&format!("note: {text}"));
-    }
-    Ok(description)
-}
-
 /// A problem that `klamm cluster describe` shows.
 #[derive(Debug)]
 pub struct Problem {
-    /// The kind, as in the JSON output.
+    /// The kind, as in the JSON output, or the part that wasn't checked.
     pub kind: String,
     /// The text for the operator.
     pub text: String,
 }
 
-/// The problems that `klamm cluster describe` would show.
+/// The problems that `klamm cluster describe` would show, and the parts that it couldn't check.
 ///
 /// # Errors
 /// No broker answers.
 pub async fn cluster_problems(connection: &Connection) -> Result<Vec<Problem>> {
-    let needs_care = describe(connection).await?.needs_care;
+    let ClusterDescription { needs_care, check, .. } = ClusterDescription::ask(connection).await?;
+    let unchecked = check.unchecked().iter().map(|part| Problem {
+        kind: part.what.clone(),
+        text: part.to_string(),
+    });
     let problems = needs_care.into_iter().map(|care| {
         Ok(Problem {
             kind: serde_json::from_value(serde_json::to_value(care.kind)?)?,
             text: care.problem,
         })
     });
-    problems.collect()
+    problems.chain(unchecked.map(Ok)).collect()
 }
 
 fn render(cluster: &ClusterDescription) -> String {
@@ -109,7 +105,7 @@ fn render(cluster: &ClusterDescription) -> String {
     );
     lines.extend(cluster.balance.iter().flat_map(status_lines));
     lines.push(String::new());
-    if cluster.needs_care.is_empty() {
+    if cluster.needs_care.is_empty() && cluster.check.is_yes() {
         lines.push("Needs care:  nothing".to_owned());
     } else {
         lines.push("Needs care:".to_owned());
@@ -117,6 +113,9 @@ fn render(cluster: &ClusterDescription) -> String {
     for care in &cluster.needs_care {
         lines.push(format!("- {}", care.problem));
         lines.push(format!("  next: {}", care.next));
+    }
+    for part in cluster.check.unchecked() {
+        lines.push(format!("- {}", printable(&part.to_string().replace('\n', "; "))));
     }
     // The table of nodes must stay last, because scripts read it from the end of the output.
     lines.extend([String::new(), nodes(cluster)]);
@@ -169,6 +168,14 @@ fn count(names: &[String], command: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unchecked_part_is_not_called_well() {
+        let mut cluster = ClusterDescription::default();
+        assert!(render(&cluster).contains("Needs care:  nothing"));
+        cluster.check.miss("the mirrors", "denied");
+        assert!(render(&cluster).contains("Needs care:\n- couldn't check the mirrors: denied\n"));
+    }
 
     #[test]
     fn without_an_active_controller_states_are_the_last_known_ones() {

@@ -15,6 +15,7 @@ use admin::partitions::{
 };
 use anyhow::{Result, bail, ensure};
 use serde::Serialize;
+use types::Check;
 use wire::messages::MetadataResponse;
 
 use crate::question::confirm;
@@ -67,6 +68,9 @@ impl CommandDrain {
             }
         }
         let (drained, mut failures) = self.drain(self.dry_run).await?;
+        if drained.remaining.is_empty() {
+            self.check_hidden_topics().await?.into_result()?;
+        }
         self.output.write(&drained, render)?;
         let left = LeftBehind::ask(&self.connection, &mut self.connection.connect().await?, self.broker).await;
         if let Some(warning) = left.unwrap_or_else(|_| LeftBehind::of(self.broker, &[])).warning() {
@@ -82,6 +86,24 @@ impl CommandDrain {
         }
         ensure!(failures.is_empty(), failures.join("\n"));
         Ok(())
+    }
+
+    /// Metadata leaves out the topics that the user may not describe. A running broker's log directories show them.
+    async fn check_hidden_topics(&self) -> Result<Check> {
+        let (mut brokers, metadata) = Brokers::of(&self.connection).await?;
+        let (mut check, known) = (Check::default(), replicas_of(&metadata));
+        if brokers.ids().contains(&self.broker) {
+            let directories = check.look("the broker's disks", describe_log_dirs(&mut brokers, self.broker).await);
+            for replica in directories.into_iter().flatten().flat_map(|it| it.replicas) {
+                if !known.contains_key(&replica.place) {
+                    check.miss(
+                        name(&replica.place),
+                        "the broker has this replica, but the user needs Describe on its topic",
+                    );
+                }
+            }
+        }
+        Ok(check)
     }
 
     /// Returns the result, and the errors of the moves that have failed.

@@ -13,6 +13,7 @@ use admin::output::{Output, table};
 use admin::topics::{MIN_ISR, describe_topics, min_isr_of};
 use anyhow::{Result, bail};
 use clap::Args;
+use types::{Answer, Check};
 
 /// The maximum number of partitions to list in the text output. The JSON output has all of them.
 const NAMED: usize = 20;
@@ -45,28 +46,34 @@ impl SafeToStopArgs {
             Some(node) => vec![node],
             None => known.iter().copied().collect(),
         };
-        let check = StopCheck::new(&topics, &min_isr, &quorum.replicas);
-        let check = check.ask_certificates(&self.connection, &mut cluster).await?;
+        let check = StopCheck::new(&topics, &min_isr, &quorum.replicas, quorum.view);
+        let check = check.ask_nodes(&self.connection, &mut cluster).await?;
         let verdicts: Vec<Verdict> = nodes.into_iter().map(|node| check.verdict(node)).collect();
         match (self.node, verdicts.as_slice()) {
             (Some(_), [one]) => self.output.write(one, render)?,
             _ => self.output.write(&verdicts, |verdicts| render_all(verdicts))?,
         }
-        let unsafe_nodes: Vec<String> = verdicts
-            .iter()
-            .filter(|verdict| !verdict.safe)
-            .map(|verdict| verdict.node.to_string())
-            .collect();
-        if unsafe_nodes.is_empty() {
-            return Ok(());
+        let mut all = Check::default();
+        for verdict in verdicts {
+            if verdict.check != all {
+                all.merge(verdict.check);
+            }
         }
-        bail!("it is not safe to stop node(s) {}", unsafe_nodes.join(", "))
+        Ok(all.into_result()?)
     }
 }
 
 pub(super) fn render(verdict: &Verdict) -> String {
     if verdict.safe {
         return format!("node {} is safe to stop{}", verdict.node, certificates(verdict));
+    }
+    if verdict.check.answer() == Answer::Unchecked {
+        return format!(
+            "node {} may not be safe to stop: {}{}",
+            verdict.node,
+            verdict.check,
+            certificates(verdict)
+        );
     }
     let mut lines = vec![format!("node {} is not safe to stop:", verdict.node)];
     if let Some(quorum) = &verdict.quorum {
@@ -84,6 +91,11 @@ pub(super) fn render(verdict: &Verdict) -> String {
     let more = verdict.partitions.len().saturating_sub(NAMED);
     if more > 0 {
         lines.push(format!("  and {more} more partitions: see --output json"));
+    }
+    for partition in verdict.last_good_copies.iter().take(NAMED) {
+        lines.push(format!(
+            "  it has the last good copy of {partition}: wait until the others are repaired"
+        ));
     }
     lines.join("\n") + &certificates(verdict)
 }
@@ -103,7 +115,12 @@ fn render_all(verdicts: &[Verdict]) -> String {
     let rows = verdicts.iter().map(|verdict| {
         [
             verdict.node.to_string(),
-            if verdict.safe { "yes" } else { "no" }.to_owned(),
+            match verdict.check.answer() {
+                Answer::Yes => "yes",
+                Answer::Unchecked => "unchecked",
+                Answer::No => "no",
+            }
+            .to_owned(),
             verdict.partitions.len().to_string(),
             if verdict.quorum.is_some() { "lost" } else { "kept" }.to_owned(),
         ]

@@ -36,6 +36,7 @@ impl FinishArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let versions = Versions::ask(&mut Brokers::reach(&self.connection).await?).await?;
         if versions.level == versions.newest_level {
+            versions.check().into_result()?;
             return write_line(&versions.summary());
         }
         ensure!(versions.waiting_for.is_empty(), versions.summary());

@@ -9,7 +9,7 @@ use admin::output::{Output, join_ids, note, table};
 use anyhow::Result;
 use clap::Args;
 
-use super::set_aside::aside_logs;
+use super::set_aside::search;
 
 /// `klamm log list`.
 #[derive(Debug, Args)]
@@ -24,18 +24,27 @@ pub struct ListArgs {
 
 impl ListArgs {
     pub(crate) async fn run(self) -> Result<()> {
-        let mut logs = aside_logs(&mut Brokers::reach(&self.connection).await?).await?;
+        let (mut logs, mut check) = search(&mut Brokers::reach(&self.connection).await?).await?;
         let brokers = describe_brokers(&mut self.connection.connect().await?).await?.nodes;
         for down in brokers.iter().filter(|node| node.fenced == Some(true)) {
-            note(&format!("note: broker {} is down, so its logs aren't listed", down.id));
+            check.miss(format!("the logs of broker {}", down.id), "it is down");
         }
         logs.retain(|log| self.topic.as_ref().is_none_or(|topic| *topic == log.topic));
         logs.sort_by(|a, b| (&a.topic, a.partition, a.broker).cmp(&(&b.topic, b.partition, b.broker)));
         self.output.write(&logs, |logs| match &self.topic {
+            _ if logs.is_empty() && !check.is_yes() => "none found, but the search is incomplete".to_owned(),
             _ if logs.is_empty() => "no log is set aside".to_owned(),
             Some(_) => by_log(logs),
             None => by_topic(logs),
-        })
+        })?;
+        // Only an empty list is taken as a yes.
+        if logs.is_empty() {
+            return Ok(check.into_result()?);
+        }
+        for part in check.unchecked() {
+            note(&format!("note: {part}"));
+        }
+        Ok(())
     }
 }
 

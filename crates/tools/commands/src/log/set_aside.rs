@@ -9,6 +9,7 @@ use admin::partitions::all_log_dirs;
 use anyhow::{Context as _, Result};
 use metadata::proto::set_aside_call::Call;
 use metadata::proto::{Message, SetAsideCall, SetAsidePaths, SetAsideReply};
+use types::Check;
 use wire::messages::AlterReplicaLogDirsRequest;
 use wire::{FINDINGS_TAG, SET_ASIDE_TAG};
 
@@ -17,17 +18,28 @@ const PATHS_PER_CALL: usize = 16;
 
 /// The set-aside logs of all running brokers.
 pub(super) async fn aside_logs(brokers: &mut Brokers) -> Result<Vec<AsideLog>> {
+    Ok(search(brokers).await?.0)
+}
+
+/// Like [`aside_logs`], with the directories that couldn't be searched.
+pub(super) async fn search(brokers: &mut Brokers) -> Result<(Vec<AsideLog>, Check)> {
     let request = all_log_dirs()
         .with_topics(Some(Vec::new()))
         .with_unknown_tagged_field(FINDINGS_TAG, "".into());
-    let mut logs = Vec::new();
+    let (mut logs, mut check) = (Vec::new(), Check::default());
     for broker in brokers.ids() {
         let response = brokers.call(broker, &request).await?;
         accepted("listing the logs that are set aside", response.error_code, None)?;
+        for offline in response.results.iter().filter(|it| it.error_code != 0) {
+            check.miss(
+                format!("{} of broker {broker}", offline.log_dir.as_str()),
+                "the directory is offline",
+            );
+        }
         let findings = findings_in(&response);
         logs.extend(findings.iter().filter_map(|finding| AsideLog::of(broker, finding)));
     }
-    Ok(logs)
+    Ok((logs, check))
 }
 
 /// Sends one call to a broker, which first applies the metadata up to `metadata_offset`.

@@ -103,6 +103,7 @@ mod tests {
     #[test]
     fn a_voter_that_is_behind_is_named_and_does_not_count() {
         let quorum = |last: i64| QuorumDescription {
+            view: admin::cluster::View::default(),
             leader: Some(1),
             epoch: 1,
             high_watermark: 28,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use admin::brokers::Brokers;
+use admin::cluster::View;
 use admin::connection::Connection;
 use admin::duration::parse_duration;
 use admin::output::{Output, table};
@@ -45,6 +46,12 @@ struct HangingTransaction {
 
 impl FindHangingArgs {
     pub(super) async fn run(self) -> Result<()> {
+        let view = View::ask(&mut self.connection.connect().await?).await;
+        let check = if self.topic.is_some() {
+            view.of_named()
+        } else {
+            view.of_all_topics()
+        };
         let mut brokers = Brokers::reach(&self.connection).await?;
         let selection = Selection {
             topic: self.topic.as_deref(),
@@ -67,6 +74,9 @@ impl FindHangingArgs {
             .collect();
         self.output.write(&hanging, |hanging| {
             let Some(first) = hanging.first() else {
+                if !check.is_yes() {
+                    return "none found, but the search is incomplete".to_owned();
+                }
                 return "no hanging transactions; `klamm transaction list --open` shows those that a coordinator will end".to_owned();
             };
             let rows = hanging.iter().map(|one| {
@@ -86,6 +96,7 @@ impl FindHangingArgs {
                 first.partition,
                 first.start_offset
             )
-        })
+        })?;
+        Ok(check.into_result()?)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::cluster::{NodeDescription, Survey, Versions, describe_brokers, is_leaderless};
+use admin::cluster::{NodeDescription, Survey, Versions, describe_brokers, is_leaderless, unsampled_care};
 use admin::connection::{Cluster, Connection};
 use admin::groups::TopicPartition;
 use admin::partitions::{Reassignment, all_reassignments};
@@ -124,7 +124,7 @@ async fn ask(cluster: &mut Cluster) -> Result<Control> {
     })
 }
 
-/// Polls the min ISRs and the releases while there is a visitor.
+/// Polls the min ISRs, the releases and the rarer problems while there is a visitor.
 pub(super) async fn run_settings(mut stage: Stage) {
     let mut link = Link::default();
     loop {
@@ -142,6 +142,11 @@ pub(super) async fn run_settings(mut stage: Stage) {
         let versions = asked.await.map(|(found, _)| found.map(Arc::new)).map_err(Problem::from);
         stage.back_off_if_denied(versions.as_ref().err());
         stage.publish(|snapshot| snapshot.versions = Some(versions));
+        let asked = link.ask(stage.connection(), snapshot.brokers(), PATIENCE, |it| {
+            unsampled_care(it, snapshot.bootstrap.clone()).boxed()
+        });
+        let care = asked.await.map(|(found, _)| found).map_err(Problem::from);
+        stage.publish_health(|snapshot| snapshot.more_care = Some(care));
     }
 }
 

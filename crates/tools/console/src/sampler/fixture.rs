@@ -100,6 +100,7 @@ impl Snapshot {
             directory_id: None,
         });
         let quorum = QuorumDescription {
+            view: admin::cluster::View::default(),
             leader,
             epoch: 1,
             high_watermark: 10,
@@ -113,6 +114,7 @@ impl Snapshot {
         }));
         let min_isrs = self.topics().iter().map(|topic| (topic.topic.clone(), min_isr));
         self.min_isrs = Some(Ok(Arc::new(min_isrs.collect())));
+        self.more_care = Some(Ok(Vec::new()));
         (self.disks, self.description) = (Some(Arc::default()), Arc::default());
         self
     }

@@ -25,6 +25,14 @@ pub(super) fn describe(snapshot: &Snapshot) -> ClusterDescription {
         description.quorum = QuorumState::Leaderless;
     }
     description.needs_care = needs_care(&description, &bootstrap(snapshot, &description.nodes));
+    if let Some(Ok(more)) = &snapshot.more_care {
+        description.needs_care.extend(more.iter().cloned());
+    }
+    for (id, disks) in snapshot.disks.iter().flat_map(|disks| &disks.brokers) {
+        if let Some(problem) = &disks.problem {
+            description.check.miss(format!("the disks of broker {id}"), problem);
+        }
+    }
     description
 }
 

@@ -38,6 +38,8 @@ pub(crate) struct Snapshot {
     pub(crate) groups: Option<Answer<Arc<GroupsSample>>>,
     /// The releases of the nodes. Other servers than Klamm report none.
     pub(crate) versions: Option<Answer<Option<Arc<Versions>>>>,
+    /// The problems of mirrors, drains and separate controllers.
+    pub(crate) more_care: Option<Answer<Vec<admin::cluster::Care>>>,
     pub(super) bootstrap: String,
     pub(super) topology: Arc<Topology>,
     pub(super) events: Arc<Events>,
@@ -87,7 +89,10 @@ impl Snapshot {
     /// Whether every stage has answered.
     pub(super) fn is_complete(&self) -> bool {
         let has_lags = |groups: &Answer<Arc<GroupsSample>>| groups.iter().all(|groups| groups.is_described);
-        self.has_offsets() && self.has_health() && self.groups.as_ref().is_some_and(has_lags)
+        self.has_offsets()
+            && self.has_health()
+            && self.more_care.is_some()
+            && self.groups.as_ref().is_some_and(has_lags)
     }
 
     /// The running brokers, by id.

@@ -4,15 +4,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::{Operation, Resource};
 use metadata::proto::Message as _;
 use metadata::record::CLUSTER_METADATA_TOPIC;
 use rpc::proto::{QuorumReplica, QuorumStatusReply};
 use types::{ErrorCode, TimestampMs, Uuid};
-use wire::VERSIONS_TAG;
 use wire::messages::describe_quorum_request::TopicData as AskedTopic;
 use wire::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
+use wire::{HIDDEN_TOPICS_TAG, STALE_VIEW_TAG, VERSIONS_TAG};
 
+use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
@@ -54,6 +56,18 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut response = DescribeQuorumResponse::default().with_topics(vec![topic]);
     if version >= FIRST_VERSION_WITH_NODES {
         response.nodes = nodes(&status, broker.controllers.listener_name());
+    }
+    if body.unknown_tagged_fields.contains_key(&STALE_VIEW_TAG) {
+        if !broker.catches_up_with(&status).await {
+            response.unknown_tagged_fields.insert(STALE_VIEW_TAG, "".into());
+        }
+        // An API may check only the permissions of its row in the table, and this is about what Metadata shows.
+        let access = RequestAccess::new(&broker, &request.client, wire::messages::ApiKey::Metadata as i16);
+        let image = broker.shared.image.load_full();
+        let may_see = |topic: &str| access.may_see(Operation::Describe, Resource::topic(topic));
+        if !image.topics().all(|topic| may_see(topic.name.as_str())) {
+            response.unknown_tagged_fields.insert(HIDDEN_TOPICS_TAG, "".into());
+        }
     }
     if body.unknown_tagged_fields.contains_key(&VERSIONS_TAG) {
         let versions = broker.controllers.versions(&status).await.encode_to_vec();

@@ -352,10 +352,13 @@ fn stopping_a_second_node_of_three_is_unsafe_and_says_which_partitions() {
     let mut cluster = three_nodes();
     for id in 1..=3 {
         let node = id.to_string();
-        let verdict = cluster.klamm_json(&["cluster", "safe-to-stop", &node]).unwrap();
-        assert_eq!(verdict["safe"], true, "{verdict}");
-        let (status, text) = cluster.node(id).unwrap().http_get("safe-to-stop").unwrap();
-        assert_eq!(status, 200, "{text}");
+        wait_until("the node to be safe to stop", 30, || {
+            let verdict = cluster.klamm_json(&["cluster", "safe-to-stop", &node])?;
+            let (status, text) = cluster.node(id)?.http_get("safe-to-stop")?;
+            anyhow::ensure!(verdict["safe"] == true && status == 200, "{verdict} {text}");
+            Ok(Some(()))
+        })
+        .unwrap();
     }
     run(&cluster, &["cluster", "safe-to-stop"]);
     cluster.create_topic(&TopicSpec::new("single", 1, 1)).unwrap();
@@ -399,7 +402,12 @@ fn stopping_a_second_node_of_three_is_unsafe_and_says_which_partitions() {
         "{text}"
     );
     // A node that is already down is safe to stop.
-    run(&cluster, &["cluster", "safe-to-stop", &stopped.to_string()]);
+    wait_until("a yes for the stopped node", 30, || {
+        cluster
+            .klamm_json(&["cluster", "safe-to-stop", &stopped.to_string()])
+            .map(Some)
+    })
+    .unwrap();
     cluster.restart(stopped).unwrap();
     cluster.wait_for_isr(TOPIC, 3, 60).unwrap();
     wait_until("it to be safe again", 30, || {

@@ -241,6 +241,13 @@ fn acls(dev: &Dev<'_>) {
     dev.says("acl check alice read -t orders", 0, "allowed: ALLOW User:alice READ");
     dev.run("kafka-acls --remove --group g", "y\n");
     dev.run("acl allow alice describe --cluster", "");
+    dev.run("topic create hidden -p 1 -r 1", "");
+    dev.says("transaction find-hanging", 0, "no hanging transactions");
+    dev.says(
+        "cluster describe --command-config alice",
+        1,
+        "couldn't check the topics that this user can't see",
+    );
     assert_eq!(dev.run("acl list --group g -o json --command-config alice", ""), "[]\n");
     dev.says("bench produce -n 1000 -p 1 -r 1", 0, "relay");
 }

@@ -121,11 +121,15 @@ async fn readiness_to_stop(
     id: i32,
     status: &BalanceStatus,
 ) -> Result<State> {
+    let quorum = describe_quorum(cluster).await?;
+    if quorum.view.hides_topics {
+        // No wait ends this.
+        quorum.view.of_all_topics().into_result()?;
+    }
     let topics = describe_topics(cluster, &[]).await?;
     let min_isr = min_isr_of(cluster, &topics).await?;
-    let quorum = describe_quorum(cluster).await?;
-    let check = StopCheck::new(&topics, &min_isr, &quorum.replicas);
-    let verdict = check.ask_certificates(connection, cluster).await?.verdict(id);
+    let check = StopCheck::new(&topics, &min_isr, &quorum.replicas, quorum.view);
+    let verdict = check.ask_nodes(connection, cluster).await?.verdict(id);
     if !verdict.safe {
         return Ok(State::Open(vec![format!(
             "waits, because {}",

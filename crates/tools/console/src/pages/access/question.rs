@@ -60,10 +60,10 @@ fn decide(visit: &Visit, acls: &[Acl]) -> Result<Markup, String> {
     let decision = question.map_err(|error| words::sentence_of(&error))?.decide(acls);
     let line = CommandLine::new(&visit.viewer, ["acl", "check"]).name(user);
     let line = words::with_resource(line.name(words::argument(operation)), resource_type, &name);
-    let (tone, verdict) = if decision.allowed {
-        (Tone::Good, "Yes")
-    } else {
-        (Tone::Bad, "No")
+    let (tone, verdict) = match decision.check.answer() {
+        types::Answer::Yes => (Tone::Good, "Yes"),
+        types::Answer::Unchecked => (Tone::Warning, "From some addresses"),
+        types::Answer::No => (Tone::Bad, "No"),
     };
     let reasons = html! {
         p {

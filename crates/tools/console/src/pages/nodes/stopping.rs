@@ -27,9 +27,11 @@ pub(super) fn check(snapshot: &Snapshot) -> Option<Answer<StopCheck<'_>>> {
                 .topics()
                 .iter()
                 .all(|topic| min_isrs.contains_key(&topic.topic));
-            is_complete.then(|| {
-                Ok(StopCheck::new(snapshot.topics(), min_isrs, &quorum.replicas)
-                    .with_certificates(&snapshot.description().nodes))
+            (is_complete && snapshot.has_health()).then(|| {
+                Ok(
+                    StopCheck::new(snapshot.topics(), min_isrs, &quorum.replicas, quorum.view)
+                        .with_findings(&snapshot.description().nodes),
+                )
             })
         }
     }
@@ -42,6 +44,7 @@ pub(super) fn cell(check: Option<&Answer<StopCheck<'_>>>, node: i32) -> Markup {
             None => (ui::loading()),
             Some(Err(problem)) => span.muted title=(problem.to_string()) { "unknown" },
             Some(Ok(verdict)) if verdict.safe => "Yes",
+            Some(Ok(verdict)) if verdict.check.faults().is_empty() => span.muted title=(verdict.check.to_string()) { "unknown" },
             Some(Ok(verdict)) => span title=(risks(&verdict).join(" ")) { (ui::badge(Tone::Warning, "No")) },
         }
     }
@@ -63,6 +66,12 @@ fn reasons(verdict: &Verdict) -> Markup {
     if verdict.safe {
         let text = "Without this node, every partition keeps its min ISR, and the quorum its majority.";
         return ui::note(Tone::Good, html! { strong { "Yes. " } (text) });
+    }
+    if verdict.check.faults().is_empty() {
+        return ui::note(
+            Tone::Warning,
+            html! { strong { "Unknown: " } (verdict.check.to_string()) "." },
+        );
     }
     let named: Vec<_> = verdict
         .partitions
@@ -92,7 +101,16 @@ fn risks(verdict: &Verdict) -> Vec<String> {
         .refused_certificates
         .first()
         .map(|line| format!("Nodes can't connect again after a restart: {line}."));
-    partitions.into_iter().chain(quorum).chain(certificate).collect()
+    let copy = verdict
+        .last_good_copies
+        .first()
+        .map(|name| format!("It has the last good copy of {name}."));
+    partitions
+        .into_iter()
+        .chain(quorum)
+        .chain(copy)
+        .chain(certificate)
+        .collect()
 }
 
 #[cfg(test)]

@@ -47,6 +47,10 @@ fn without_problems(snapshot: &Snapshot) -> (Tone, String, String) {
         ("the quorum", snapshot.quorum().and_then(Result::err)),
         ("the disks", snapshot.sizes().and_then(Result::err)),
         ("the min ISRs", snapshot.min_isrs().and_then(Result::err)),
+        (
+            "its mirrors and drains",
+            snapshot.more_care.clone().and_then(Result::err),
+        ),
     ];
     let unknown: Vec<_> = parts
         .into_iter()
@@ -57,11 +61,22 @@ fn without_problems(snapshot: &Snapshot) -> (Tone, String, String) {
         .find(|(_, problem)| !matches!(problem, Problem::Denied(_)))
     {
         Some((part, _)) => (Tone::Warning, format!("The cluster doesn't report {part}.")),
-        None if !snapshot.has_health() => (Tone::Plain, "Checking the quorum and the disks.".to_owned()),
-        None if unknown.is_empty() => (Tone::Good, "All is well.".to_owned()),
-        None => (Tone::Good, "All is well, as far as this user can see.".to_owned()),
+        None if !snapshot.has_health() || snapshot.more_care.is_none() => {
+            (Tone::Plain, "Checking the quorum and the disks.".to_owned())
+        }
+        None => match (unknown.first(), snapshot.description().check.unchecked().first()) {
+            (None, None) => return (Tone::Good, "All is well.".to_owned(), detail),
+            (Some((part, _)), _) => (
+                Tone::Plain,
+                format!("No problem found, but this user can't check {part}."),
+            ),
+            (None, Some(part)) => (
+                Tone::Plain,
+                format!("No problem found, but couldn't check {}.", part.what),
+            ),
+        },
     };
-    (tone, verdict, detail)
+    (tone, verdict, format!("{brokers} up."))
 }
 
 /// The problem that matters most, and what it means for clients.
@@ -253,6 +268,9 @@ mod tests {
 
     #[test]
     fn nothing_is_called_well_before_it_was_checked() {
+        let mut denied = cluster(&[1, 2, 3], 1, &[1, 2, 3]).with_health(&[1], 2);
+        denied.more_care = Some(Err(Problem::denied("Describe")));
+        assert_eq!(sentence(&denied).0, Tone::Plain);
         assert_eq!(sentence(&cluster(&[1, 2, 3], 1, &[1, 2, 3])).0, Tone::Plain);
         assert_eq!(sentence(&cluster(&[1, 2], 1, &[1, 2])).0, Tone::Warning);
     }
