@@ -78,7 +78,7 @@ pub(crate) const INTERNAL_GROUP_KEYS: &[ConfigKey] = keys! {
 };
 
 /// All keys that a group may set, the internal ones included.
-pub(crate) fn group_keys() -> impl Iterator<Item = &'static ConfigKey> {
+pub fn group_keys() -> impl Iterator<Item = &'static ConfigKey> {
     GROUP_KEYS.iter().chain(INTERNAL_GROUP_KEYS)
 }
 

@@ -64,5 +64,6 @@ fn new(severity: MirrorSeverity, texts: [&dyn Display; 3]) -> MirrorFinding {
         text,
         hint,
         is_unchecked: false,
+        rewound_group: String::new(),
     }
 }

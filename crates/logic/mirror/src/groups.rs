@@ -1,13 +1,13 @@
 //! What a group lacks before it can move. The coordinator decides which offset is stored (MIR-5).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use metadata::proto::{MirrorFinding, MirrorPartition, MirrorSeverity};
 use types::{ErrorCode, Offset, TopicName, TopicPartition};
 
 use crate::Demand;
-use crate::finding::{blocking, note, waiting};
+use crate::finding::{blocking, note, unchecked, waiting};
 
 /// The hint of the findings that hold up a move, but are normal before it.
 const STOP_CONSUMERS: &str = "before the group moves, stop its consumers on the source";
@@ -17,12 +17,14 @@ const ACTIVE_MAX: usize = 200;
 /// A group of the source, as far as it concerns the selected topics.
 #[derive(Debug, Clone, Default)]
 pub struct SourceGroup {
-    /// Each committed offset, with its metadata string.
+    /// Each committed offset, with its metadata string. For a share group, each start offset, which may be -1.
     pub offsets: BTreeMap<TopicPartition, (Offset, String)>,
     /// The topics that its members read. `None` if it has members, and the source doesn't tell their topics.
     pub read_topics: Option<Vec<TopicName>>,
     /// Why offsets are missing.
     pub error: Option<ErrorCode>,
+    /// Whether it is a share group.
+    pub is_share: bool,
 }
 
 impl SourceGroup {
@@ -38,6 +40,24 @@ impl SourceGroup {
             Some(code) => Some(GroupGap::Refused(code)),
             None => read.cloned().map(GroupGap::Active),
         }
+    }
+
+    /// What speaks against a move, if the group was read for the topics that the mirror doesn't have.
+    #[must_use]
+    pub fn gaps_in_other_topics(&self) -> Vec<GroupGap> {
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::GroupCheckSkipsOtherTopics) {
+            return Vec::new();
+        }
+        let committed = self.offsets.keys().map(|partition| &partition.topic);
+        let topics: BTreeSet<&TopicName> = committed.chain(self.read_topics.iter().flatten()).collect();
+        let mut gaps: Vec<_> = topics.into_iter().cloned().map(GroupGap::NotMirrored).collect();
+        if self.error.is_some() {
+            gaps.extend(self.gap());
+        } else if self.read_topics.is_none() {
+            gaps.push(GroupGap::UnknownTopics);
+        }
+        gaps
     }
 
     /// Changes with each offset. The groups' fingerprints are added up, so their coordinators don't matter.
@@ -72,8 +92,16 @@ pub enum GroupGap {
     Unknown,
     /// The operator has named a group that the settings leave out.
     Excluded,
-    /// It is a share group on the source.
-    Share,
+    /// It reads this topic on the source, and the mirror doesn't have it.
+    NotMirrored(TopicName),
+    /// It has members on the source, which doesn't tell their topics.
+    UnknownTopics,
+    /// The source's offset is missing here, and the topic is stopped.
+    Stopped(TopicPartition),
+    /// It is a share group, and this cluster hasn't stored its start offsets.
+    Unstored(ErrorCode),
+    /// It is a share group that has no start offset on the source.
+    Unstarted(TopicPartition),
     /// The partition isn't ready for the source's offset.
     Lagging(TopicPartition),
     /// An open transaction has committed an offset here.
@@ -82,12 +110,23 @@ pub enum GroupGap {
     InUse(TopicPartition),
     /// A client has committed a lower offset here.
     CommittedLower(TopicPartition),
+    /// A client has committed a higher offset here.
+    CommittedHigher(TopicPartition),
+    /// It has members and offsets of its own here.
+    Moved,
     /// The coordinator can't store the offsets.
     Unfit,
 }
 
 impl GroupGap {
-    fn finding(&self, mirror: &str, group: &str) -> MirrorFinding {
+    fn finding(&self, mirror: &str, group: &str, is_moving: bool) -> MirrorFinding {
+        let before_move = |mut finding: MirrorFinding| {
+            if is_moving {
+                finding.set_severity(MirrorSeverity::Blocking);
+            }
+            finding
+        };
+        let trial = "after a trial run, delete the group here, and the mirror copies it again";
         let subject = format!("group {group}");
         let exclude = format!("or leave it out with `klamm mirror alter {mirror} --set groups.exclude=REGEX`");
         match self {
@@ -106,7 +145,7 @@ impl GroupGap {
                 "the mirror's user may not read its offsets",
                 format!("allow Describe on the group on the source, {exclude}"),
             ),
-            Self::Refused(code) => waiting(
+            Self::Refused(code) => unchecked(
                 subject,
                 format!("its coordinator on the source answers {}", code.name()),
                 "",
@@ -121,10 +160,45 @@ impl GroupGap {
                 "the mirror doesn't copy it",
                 "change the mirror's groups.include or groups.exclude",
             ),
-            Self::Share => note(
+            Self::NotMirrored(topic) => blocking(
                 subject,
-                "it is a share group, whose state isn't copied",
-                "before it starts here, set its offsets with `kafka-share-groups --reset-offsets`",
+                format!("it also reads {topic} on the source, which this mirror doesn't copy"),
+                format!(
+                    "run `klamm mirror start {mirror} --topics {topic}`, or delete its offsets in that topic there"
+                ),
+            ),
+            Self::UnknownTopics => unchecked(
+                subject,
+                "it has members on the source, which doesn't tell their topics",
+                STOP_CONSUMERS,
+            ),
+            Self::Stopped(partition) => blocking(
+                subject,
+                format!("it lacks the source's offset in {partition}, whose copy has stopped"),
+                "set that offset here with `klamm group reset-offsets`",
+            ),
+            Self::Unstored(ErrorCode::UnsupportedVersion) => blocking(
+                subject,
+                "a share group's start offsets are copied only after this cluster's upgrade",
+                format!("run `klamm cluster upgrade finish`, {exclude}"),
+            ),
+            Self::Unstored(ErrorCode::NonEmptyGroup) => waiting(
+                subject,
+                "it lacks start offsets, which can't be set while it has members here",
+                "stop them until the mirror has copied the offsets",
+            ),
+            Self::Unstored(code) => unchecked(
+                subject,
+                format!(
+                    "its start offsets may be missing: a coordinator here answers {}",
+                    code.name()
+                ),
+                "`klamm cluster describe` shows the brokers",
+            ),
+            Self::Unstarted(partition) => note(
+                subject,
+                format!("the source has stored no start offset for it in {partition}"),
+                "share.auto.offset.reset decides where it starts, unless you set one with `klamm group reset-offsets`",
             ),
             Self::Lagging(partition) => waiting(
                 subject,
@@ -137,29 +211,40 @@ impl GroupGap {
                 "that ends with its producer's commit, or after its transaction.timeout.ms",
             ),
             // Waiting wouldn't help: these members may be unable to commit until the topics take writes.
-            Self::InUse(partition) => note(
+            Self::InUse(partition) => before_move(note(
                 subject,
                 format!("it has started here without the source's last offset in {partition}"),
-                "it continues at an earlier copy, or by auto.offset.reset if there was none",
-            ),
-            Self::CommittedLower(partition) => note(
+                "it continues at an earlier copy, or by auto.offset.reset. Stop its members here for a new copy",
+            )),
+            // A consumer that uses `assign()` is no member, and may still catch up.
+            Self::CommittedLower(partition) => before_move(MirrorFinding {
+                rewound_group: group.to_owned(),
+                ..waiting(
+                    subject,
+                    format!("it has committed a lower offset in {partition} here than on the source"),
+                    format!("{trial}. If it has moved, start it here, {exclude}"),
+                )
+            }),
+            // A group that has moved and rests looks the same, and must not hold up a stop.
+            Self::CommittedHigher(partition) => before_move(note(
                 subject,
-                format!("it has committed a lower offset in {partition} here than on the source"),
-                "that commit stays. If it was a trial, delete the group here, and the mirror copies it again",
-            ),
+                format!("it has committed a higher offset in {partition} here than on the source"),
+                format!("unless it has moved already, it would skip records: {trial}"),
+            )),
+            Self::Moved => note(subject, "it already reads here, and keeps its own offsets", trial),
             Self::Unfit => blocking(
                 subject,
-                "a share group has its id here, or its id or metadata has more than 32,767 bytes",
+                "another type of group has its id here, or its id or metadata has more than 32,767 bytes",
                 format!("delete that group, {exclude}"),
             ),
         }
     }
 }
 
-/// The findings for [`Demand::Final`] about these groups.
+/// The findings for [`Demand::Final`] about these groups. `is_moving`: the operator asks whether they can move.
 #[must_use]
-pub fn group_findings(mirror: &str, gaps: &[(String, GroupGap)]) -> Vec<MirrorFinding> {
-    let all = gaps.iter().map(|(group, gap)| gap.finding(mirror, group));
+pub fn group_findings(mirror: &str, gaps: &[(String, GroupGap)], is_moving: bool) -> Vec<MirrorFinding> {
+    let all = gaps.iter().map(|(group, gap)| gap.finding(mirror, group, is_moving));
     let (mut findings, others): (Vec<_>, Vec<_>) = all.partition(|finding| finding.hint == STOP_CONSUMERS);
     if findings.len() > ACTIVE_MAX {
         let more = findings.split_off(ACTIVE_MAX).len();
@@ -205,7 +290,7 @@ mod tests {
 
     fn severity(gaps: impl IntoIterator<Item = GroupGap>, demand: Demand) -> MirrorSeverity {
         let gaps: Vec<_> = (0..).map(|group| format!("{group:05}")).zip(gaps).collect();
-        let mut findings = group_findings("m", &gaps);
+        let mut findings = group_findings("m", &gaps, false);
         tidy(&mut findings);
         relax_group_findings(&mut findings, demand);
         worst(&findings)
@@ -245,10 +330,30 @@ mod tests {
     fn groups_that_have_moved_hold_up_no_stop() {
         let gaps = [
             GroupGap::InUse(partition()),
-            GroupGap::CommittedLower(partition()),
-            GroupGap::Share,
+            GroupGap::CommittedHigher(partition()),
+            GroupGap::Moved,
         ];
         assert_eq!(severity(gaps, Demand::Final), MirrorSeverity::Note);
+    }
+
+    #[test]
+    fn a_group_with_offsets_of_a_trial_run_or_in_other_topics_may_not_move() {
+        let mut gaps = vec![
+            GroupGap::CommittedHigher(partition()),
+            GroupGap::CommittedLower(partition()),
+        ];
+        gaps.extend(at(4).gaps_in_other_topics());
+        assert_eq!(
+            gaps[2..],
+            [GroupGap::NotMirrored(TopicName::new("t")), GroupGap::UnknownTopics]
+        );
+        for gap in gaps {
+            assert!(worst(&group_findings("m", &[("g".to_owned(), gap)], true)) > MirrorSeverity::Note);
+        }
+        assert_eq!(
+            severity([GroupGap::CommittedLower(partition())], Demand::Final),
+            MirrorSeverity::Waiting
+        );
     }
 
     #[test]

@@ -10,6 +10,7 @@
 //!   coordinator can't commit, so it can't answer from an outdated state. Only a summary may be outdated.
 //! - SST-4: a record is deleted only if each state that depends on it has a later snapshot that is committed.
 
+mod mirrored;
 mod operations;
 mod pruning;
 mod record;
@@ -18,6 +19,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+pub use mirrored::copy_start;
 pub use operations::{FreshState, ShareStateCluster, ShareStateRequest, ShareStateResponse, StateOperation};
 pub use record::{RecordKey, ShareSnapshotValue, ShareUpdateValue};
 pub use shard::{ShareStateSettings, ShareStateShard};

@@ -6,8 +6,8 @@ use access::Acl;
 use imbl::OrdMap;
 use types::{PartitionIndex, TopicId};
 
-use super::{MetadataImage, TopicImage};
-use crate::proto::{AccessControlEntry, MetadataRecord, Mirror, MirrorAcl, MirrorState, MirrorTopic};
+use super::{ConfigMap, MetadataImage, TopicImage};
+use crate::proto::{AccessControlEntry, MetadataRecord, Mirror, MirrorAcl, MirrorGroup, MirrorState, MirrorTopic};
 use crate::record::{ReplayError, uuid_from};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -20,6 +20,17 @@ pub(super) struct MirrorsImage {
 
 // prost doesn't derive it for a message with a list of messages.
 impl Eq for Mirror {}
+
+impl MirrorGroup {
+    /// The settings by key.
+    #[must_use]
+    pub fn configs(&self) -> ConfigMap {
+        self.settings
+            .iter()
+            .map(|setting| (setting.key.clone(), setting.value.clone()))
+            .collect()
+    }
+}
 
 impl MirrorTopic {
     /// Whether the mirror copies records, configs and offsets of the topic.

@@ -18,7 +18,10 @@ use super::describe::{name_of, statuses, without_leader};
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::Setup;
 use crate::mirrors::source::{EARLIEST, Source};
-use crate::mirrors::sync::{compare_access, compare_groups, copy_acls, copy_topics, find_fences, find_leftovers};
+use crate::mirrors::sync::{
+    check_move, compare_access, compare_group_defaults, compare_groups, copy_acls, copy_group_settings, copy_topics,
+    find_fences, find_leftovers,
+};
 
 /// How long `check` waits for the records that were on their way when it began.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -40,10 +43,11 @@ pub(super) async fn check(asked: &Asked<'_>, call: &CheckMirror) -> Result<Mirro
     let mut findings = if call.groups.is_empty() {
         let mut findings = compare(asked, &setup, Demand::Complete).await?.findings;
         findings.extend(not_mirrored(asked, &setup.source).await?);
+        findings.extend(compare_group_defaults(asked.broker, &setup.source).await);
         findings.extend(compare_access(asked.broker, &setup.source).await?);
         findings
     } else {
-        compare_groups(asked, &call.groups, Demand::Final).await.0
+        check_move(asked.broker, &setup, &call.groups).await?
     };
     let topics = names(&asked.selected());
     if topics.is_empty() {
@@ -71,6 +75,9 @@ pub(super) async fn compare(asked: &Asked<'_>, setup: &Setup, demand: Demand) ->
         comparison
             .findings
             .extend(copy_topics(asked.broker, setup, &all, &asked.topics).await?);
+        comparison
+            .findings
+            .extend(copy_group_settings(asked.broker, setup, &[]).await);
     }
     comparison
         .findings

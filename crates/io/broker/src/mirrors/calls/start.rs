@@ -15,7 +15,7 @@ use super::asked::{Asked, done};
 use crate::context::BrokerContext;
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::source::Source;
-use crate::mirrors::sync::{TopicPlan, compare_access, copy_acls};
+use crate::mirrors::sync::{TopicPlan, compare_access, compare_group_defaults, copy_acls};
 
 pub(super) async fn start(asked: &Asked<'_>, call: StartMirror) -> Result<MirrorReply, Refusal> {
     let (broker, mirror) = (asked.broker, asked.mirror()?);
@@ -97,6 +97,7 @@ pub(super) async fn foresee(
         ));
     }
     findings.extend(compare_access(asked.broker, source).await?);
+    findings.extend(compare_group_defaults(asked.broker, source).await);
     let sizes = measure(asked, (source, &metadata), &plan, &mut findings).await;
     Ok((
         plan,

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use coordinator::partition_for;
 use futures::future::join_all;
 use metadata::proto::MirrorFinding;
-use mirror::finding::{blocking, waiting};
+use mirror::finding::{blocking, unchecked};
 use types::{BrokerId, ErrorCode, TopicName};
 use wire::messages::list_groups_response::ListedGroup;
 use wire::messages::{DescribeGroupsRequest, GroupId, ListGroupsRequest};
@@ -138,12 +138,12 @@ impl Source {
                     proven.extend(answered.into_iter().filter(|id| leaders.may_coordinate(*broker, id)));
                     list.coordinators.insert(address.clone(), groups);
                 }
-                Err(refusal) => list.findings.push(waiting(subject, refusal, "")),
+                Err(refusal) => list.findings.push(unchecked(subject, refusal, "")),
             }
         }
         let has_topic = !leaders.0.is_empty() || !proven.is_empty() || list.groups().next().is_some();
         if has_topic && proven != probes && list.findings.is_empty() {
-            list.findings.push(waiting(
+            list.findings.push(unchecked(
                 "groups of the source",
                 "a partition of its __consumer_offsets has no loaded coordinator",
                 "",

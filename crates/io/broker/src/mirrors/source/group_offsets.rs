@@ -3,14 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use bytes::Bytes;
 use coordinator::subscribed_topics;
 use futures::future::{join_all, try_join_all};
 use mirror::SourceGroup;
-use mirror::finding::waiting;
+use mirror::finding::unchecked;
 use types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition};
+use wire::SHARE_WINDOW_TAG;
+use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use wire::messages::{
-    ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId, OffsetFetchRequest, StreamsGroupDescribeRequest,
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, DescribeShareGroupOffsetsRequest, GroupId, OffsetFetchRequest,
+    ShareGroupDescribeRequest, StreamsGroupDescribeRequest,
 };
 
 use super::group_list::{GroupKind, GroupList, Listed, wire_group};
@@ -19,6 +23,8 @@ use crate::mirrors::refusal::Refusal;
 
 /// The groups in one request.
 const GROUPS_AT_ONCE: usize = 200;
+/// A coordinator asks other brokers for each share group's offsets, so these take longer.
+const SHARE_GROUPS_AT_ONCE: usize = 20;
 /// Kafka 2.8 takes one group in an OffsetFetch. Many groups are then spread over this many connections.
 const CONNECTIONS_MAX: usize = 16;
 const GROUPS_PER_CONNECTION_MIN: usize = 50;
@@ -76,7 +82,7 @@ impl Source {
                             .or_insert(group);
                     }
                 }
-                Err(refusal) => list.findings.push(waiting("groups of the source", refusal, "")),
+                Err(refusal) => list.findings.push(unchecked("groups of the source", refusal, "")),
             }
         }
         all
@@ -122,6 +128,62 @@ impl Reading<'_> {
         for (id, group) in &mut groups {
             let is_empty = listed.get(id) == Some(&GroupKind::Empty);
             group.read_topics = read.remove(id).or(is_empty.then(Vec::new));
+        }
+        for ids in ids_of(&[GroupKind::Share]).chunks(SHARE_GROUPS_AT_ONCE) {
+            // A source that can't tell the start offsets still has its other groups copied.
+            let mut answer = self.share_groups(address, ids).await;
+            for id in ids {
+                let group = match &mut answer {
+                    Ok(found) => found.remove(id.as_str()).ok_or(ErrorCode::UnknownServerError),
+                    Err(refusal) => Err(refusal.code),
+                };
+                groups.insert(id.to_string(), self.counted(group.unwrap_or_else(failed))?);
+            }
+        }
+        Ok(groups)
+    }
+
+    async fn share_groups(&self, address: &str, ids: &[GroupId]) -> Result<SourceGroups, Refusal> {
+        let mut read = BTreeMap::new();
+        if self.is_check {
+            let request = ShareGroupDescribeRequest::default().with_group_ids(ids.to_vec());
+            for group in self.source.call(address, &request, i16::MAX).await?.groups {
+                let names = group.members.iter().flat_map(|member| &member.subscribed_topic_names);
+                read.extend(self.first_selected(&group.group_id, group.error_code, names.map(|name| name.as_str())));
+            }
+        }
+        let asked = ids
+            .iter()
+            .map(|id| {
+                DescribeShareGroupOffsetsRequestGroup::default()
+                    .with_group_id(id.clone())
+                    .with_topics(None)
+            })
+            .collect();
+        let mut request = DescribeShareGroupOffsetsRequest::default().with_groups(asked);
+        // With this tag, Klamm also tells the start offset of a partition that never had a record.
+        request.unknown_tagged_fields.insert(SHARE_WINDOW_TAG, Bytes::new());
+        let mut groups = SourceGroups::new();
+        for answer in self.source.call(address, &request, i16::MAX).await?.groups {
+            let mut group = group_of(self.topics, answer.error_code, std::iter::empty());
+            (group.is_share, group.read_topics) = (true, read.remove(answer.group_id.as_str()));
+            for topic in &answer.topics {
+                let Some(name) = self.topics.get(topic.topic_name.as_str()) else {
+                    continue;
+                };
+                for row in topic.partitions.iter().filter(|row| row.partition_index >= 0) {
+                    let partition = TopicPartition {
+                        topic: name.clone(),
+                        partition: PartitionIndex(row.partition_index),
+                    };
+                    let start = (Offset(row.start_offset.max(-1)), String::new());
+                    match checked(row.error_code) {
+                        Ok(()) => _ = group.offsets.insert(partition, start),
+                        Err(code) => group.error = Some(code),
+                    }
+                }
+            }
+            groups.insert(answer.group_id.to_string(), group);
         }
         Ok(groups)
     }

@@ -3,11 +3,12 @@
 mod cluster;
 mod group_list;
 mod group_offsets;
+mod group_settings;
 mod offsets;
 mod security;
 mod topics;
 
 pub(super) use cluster::{CALL_TIMEOUT, Source, by_topic, checked, wire_name};
-pub(super) use group_list::{GroupKind, GroupList, PROBE};
+pub(super) use group_list::{GroupList, PROBE};
 pub(super) use group_offsets::SourceGroups;
 pub(super) use offsets::{EARLIEST, list_offsets_request, listed_offsets};

@@ -11,17 +11,18 @@ use coordinator::{ComparedLog, LowerOffsetsRequest, OffsetToCopy};
 use futures::future::join_all;
 use metadata::proto::mirror_call::Call;
 use metadata::proto::{CheckMirror, MirrorFinding, MirrorReply, SyncedGroups};
-use mirror::finding::waiting;
+use mirror::finding::unchecked;
 use mirror::{Demand, GroupGap, Problem, group_findings, offset_limit, relax_group_findings};
 use tokio::time::{Instant, sleep};
 use types::{ErrorCode, Offset, PartitionIndex, TimestampMs, TopicName, TopicPartition};
 
 use super::shards::Shard;
+use super::share_groups::copy_share_groups;
 use crate::apis::ensure_offsets_topic;
 use crate::coordinator::OFFSETS_TOPIC;
 use crate::mirrors::calls::{Asked, Selected, statuses};
 use crate::mirrors::refusal::Refusal;
-use crate::mirrors::source::{GroupKind, GroupList, LATEST, Source, SourceGroups};
+use crate::mirrors::source::{GroupList, LATEST, Source, SourceGroups};
 
 /// How long a check waits for records that a group has already read on the source.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -35,7 +36,7 @@ pub(in crate::mirrors) async fn compare_groups(
     only: &[String],
     demand: Demand,
 ) -> (Vec<MirrorFinding>, u64) {
-    if asked.selected().iter().all(|(_, state)| state.is_stopped()) {
+    if only.is_empty() && asked.selected().iter().all(|(_, state)| state.is_stopped()) {
         return (Vec::new(), 0);
     }
     let (replies, mut findings) = asked
@@ -58,7 +59,7 @@ pub(in crate::mirrors) async fn compare_groups(
         .map_or(0, |topic| topic.partition_count());
     let is_covered = has_replies && covered.into_iter().eq(0..count);
     if !is_covered && !is_explained {
-        findings.push(waiting(
+        findings.push(unchecked(
             "groups",
             "a partition of __consumer_offsets has no working coordinator here",
             "`klamm cluster describe` shows the brokers",
@@ -76,10 +77,11 @@ pub(in crate::mirrors) async fn copy_own_groups(
     let mirror = asked.mirror()?;
     let _turn = mirror.group_round.lock().await;
     let setup = mirror.setup(asked.broker).await?;
+    let is_move = check.is_some_and(|check| !check.groups.is_empty());
     let topics = asked
         .selected()
         .into_iter()
-        .filter(|(_, state)| state.is_running() || (check.is_some() && !state.is_stopped()))
+        .filter(|(_, state)| is_move || state.is_running() || (check.is_some() && !state.is_stopped()))
         .map(|selected| (selected.0.name.clone(), selected))
         .collect();
     let mut round = Round {
@@ -94,7 +96,7 @@ pub(in crate::mirrors) async fn copy_own_groups(
         findings: Vec::new(),
     };
     let groups = Some(round.run().await?);
-    round.findings.extend(group_findings(&asked.name, &round.gaps));
+    round.findings.extend(group_findings(&asked.name, &round.gaps, is_move));
     Ok(MirrorReply {
         is_done: true,
         findings: round.findings,
@@ -140,11 +142,19 @@ impl Round<'_> {
         }
         let wanted = self.fit_to_source(&mut groups).await?;
         let logs = self.wait_for_logs(&wanted).await;
+        let (shared, groups): (SourceGroups, SourceGroups) = groups.into_iter().partition(|(_, group)| group.is_share);
+        let starts: Vec<_> = self.by_shard(shared, &wanted, &logs).into_values().flatten().collect();
         let (outdated, offsets) = (self.outdated(&logs), self.by_shard(groups, &wanted, &logs));
-        Ok(SyncedGroups {
-            shards: self.store(&shards, &offsets, &outdated).await,
-            fingerprint,
-        })
+        let shards = self.store(&shards, &offsets, &outdated).await;
+        self.gaps.extend(copy_share_groups(broker, &starts).await);
+        for (_, gap) in &mut self.gaps {
+            if let GroupGap::Lagging(name) = gap
+                && is_stopped(&self.topics, name)
+            {
+                *gap = GroupGap::Stopped(name.clone());
+            }
+        }
+        Ok(SyncedGroups { shards, fingerprint })
     }
 
     /// Creates `__consumer_offsets` here, once the source has a group.
@@ -168,8 +178,7 @@ impl Round<'_> {
         let takes = |id: &str| (self.only.is_empty() || self.only.contains(id)) && is_own(id);
         let list = self.source.list_groups(&takes, self.is_check).await?;
         let listed: BTreeMap<_, _> = list.groups().collect();
-        let shared = listed.iter().filter(|(_, kind)| ***kind == GroupKind::Share);
-        self.gaps = shared.map(|(id, _)| (String::clone(id), GroupGap::Share)).collect();
+        self.gaps.clear();
         for id in self.only.iter().filter(|id| is_own(id) && !listed.contains_key(id)) {
             if !self.source.settings.groups.takes(id) {
                 self.gaps.push((id.clone(), GroupGap::Excluded));
@@ -238,9 +247,10 @@ impl Round<'_> {
         let partitions = loop {
             let partitions = statuses(self.asked).await.partitions;
             let is_settled = wanted.iter().all(|(name, offset)| {
-                partitions
-                    .get(name)
-                    .is_some_and(|status| status.problem.is_some() || offset_limit(status) >= Some(*offset))
+                is_stopped(&self.topics, name)
+                    || partitions
+                        .get(name)
+                        .is_some_and(|status| status.problem.is_some() || offset_limit(status) >= Some(*offset))
             });
             if !self.is_check || is_settled || Instant::now() >= deadline {
                 break partitions;
@@ -322,4 +332,8 @@ impl Round<'_> {
         }
         stored
     }
+}
+
+fn is_stopped(topics: &BTreeMap<TopicName, Selected>, name: &TopicPartition) -> bool {
+    topics.get(&name.topic).is_some_and(|(_, state)| state.is_stopped())
 }

@@ -6,7 +6,7 @@ use metadata::proto::{MirrorFinding, MirrorSeverity};
 use mirror::Pattern;
 use tokio::time::sleep;
 
-use super::{copy_acls, copy_own_groups, copy_topics, find_leftovers};
+use super::{copy_acls, copy_group_settings, copy_own_groups, copy_topics, find_leftovers};
 use crate::context::BrokerContext;
 use crate::mirrors::calls::Asked;
 use crate::mirrors::refusal::Refusal;
@@ -24,7 +24,7 @@ pub(in crate::mirrors) async fn run(broker: Arc<BrokerContext>, mirror: Arc<Runn
     }
 }
 
-/// The unfenced broker with the lowest id copies topics and ACLs. It does no harm if two brokers do.
+/// The unfenced broker with the lowest id copies topics, ACLs and groups' settings. It does no harm if two brokers do.
 async fn copy_metadata(broker: &BrokerContext, mirror: &Running) -> Result<Vec<MirrorFinding>, Refusal> {
     let (image, setup) = (broker.mirrors.image(), mirror.setup(broker).await?);
     let lowest = image.brokers().find(|registration| !registration.fenced);
@@ -36,6 +36,7 @@ async fn copy_metadata(broker: &BrokerContext, mirror: &Running) -> Result<Vec<M
     let mut findings = copy_acls(broker, &setup).await?;
     findings.extend(copy_topics(broker, &setup, &metadata, &Pattern::default()).await?);
     findings.extend(find_leftovers(broker, &setup, &Pattern::default()).await?);
+    findings.extend(copy_group_settings(broker, &setup, &[]).await);
     Ok(findings)
 }
 

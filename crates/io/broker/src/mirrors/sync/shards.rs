@@ -103,13 +103,15 @@ impl<'a> Shard<'a> {
     }
 }
 
-fn gap_of(outcome: CopyOutcome, partition: TopicPartition) -> Option<GroupGap> {
+pub(super) fn gap_of(outcome: CopyOutcome, partition: TopicPartition) -> Option<GroupGap> {
     match outcome {
         CopyOutcome::Complete => None,
         CopyOutcome::Lagging => Some(GroupGap::Lagging(partition)),
         CopyOutcome::Pending => Some(GroupGap::Pending(partition)),
         CopyOutcome::InUse => Some(GroupGap::InUse(partition)),
         CopyOutcome::CommittedLower => Some(GroupGap::CommittedLower(partition)),
+        CopyOutcome::CommittedHigher => Some(GroupGap::CommittedHigher(partition)),
+        CopyOutcome::Moved => Some(GroupGap::Moved),
         CopyOutcome::Unfit => Some(GroupGap::Unfit),
     }
 }

@@ -7,7 +7,7 @@ use types::{
 };
 
 use super::shell::{Shell, join};
-use crate::CopyOutcome::{CommittedLower, Complete, InUse, Lagging, Pending, Unfit};
+use crate::CopyOutcome::{CommittedHigher, CommittedLower, Complete, InUse, Lagging, Moved, Pending, Unfit};
 use crate::*;
 
 const DAY_MS: i64 = 86_400_000;
@@ -160,12 +160,12 @@ fn only_commits_from_before_an_adoption_are_replaced_whatever_the_clocks_say() {
     for controller_time in [0, i64::MAX] {
         let shell = &mut mirrored();
         commit(shell, 500);
-        assert_eq!(copy(shell, 50, 90), (Complete, Some(500)));
+        assert_eq!(copy(shell, 50, 90), (CommittedHigher, Some(500)));
         start(shell, controller_time, true);
         assert_eq!(copy(shell, 50, 40), (Lagging, Some(40)));
         commit(shell, 60);
         shell.fail_over(shell.log.len());
-        assert_eq!(copy(shell, 50, 90), (Complete, Some(60)));
+        assert_eq!(copy(shell, 50, 90), (CommittedHigher, Some(60)));
         assert_eq!(copy(shell, 70, 90), (CommittedLower, Some(60)));
     }
 }
@@ -180,6 +180,19 @@ fn members_keep_their_offset_unless_it_is_from_before_an_adoption() {
     assert_eq!(copy(shell, 60, 90), (InUse, Some(50)));
     start(shell, 8, true);
     assert_eq!(copy(shell, 20, 90), (Complete, Some(20)));
+}
+
+#[test]
+fn only_members_show_that_a_commit_is_not_from_a_trial_run() {
+    let shell = &mut mirrored();
+    commit(shell, 10);
+    assert_eq!(copy(shell, 5, 90), (CommittedHigher, Some(10)));
+    assert_eq!(copy(shell, 10, 90), (Complete, Some(10)));
+    shell.join(join("", "a"));
+    shell.pass(6_000);
+    assert_eq!(copy(shell, 5, 90), (Moved, Some(10)));
+    shell.cluster.mirrored = None;
+    assert_eq!([5, 11].map(|offset| copy(shell, offset, 90).0), [Complete, Lagging]);
 }
 
 #[test]
@@ -198,7 +211,7 @@ fn an_open_transaction_keeps_its_offset() {
     shell.high_watermark = Offset(2);
     assert_eq!(copy(shell, 50, 90), (Pending, None));
     shell.shard.replay_marker(ProducerId(1), true, Offset(1));
-    assert_eq!(copy(shell, 50, 90), (Complete, Some(70)));
+    assert_eq!(copy(shell, 50, 90), (CommittedHigher, Some(70)));
 }
 
 #[test]
@@ -248,7 +261,7 @@ fn a_truncation_lowers_the_offsets_beyond_it() {
     commit(shell, 190);
     assert_eq!(lower(shell, 180, true), Some(190));
     assert_eq!(lower(shell, 180, false), Some(180));
-    assert_eq!(copy(shell, 150, 200), (Complete, Some(180)));
+    assert_eq!(copy(shell, 150, 200), (CommittedHigher, Some(180)));
 }
 
 #[test]

@@ -6,6 +6,7 @@
 use types::{ErrorCode, TopicName};
 
 use super::copy_acls::copy_acls;
+use super::copy_groups::copy_groups;
 use super::copy_topics::copy_topics;
 use super::states::{set_state, stop};
 use crate::control::{ApiError, ControlContext, Decision};
@@ -42,6 +43,7 @@ pub(in crate::control) fn change_mirror(
         }
         Change::Start(pattern) => vec![with_rule(image, mirror()?, pattern, true)],
         Change::CopyTopics(copied) => return Ok(copy_topics(image, mirror()?, copied, context)),
+        Change::CopyGroups(copied) => return Ok(copy_groups(image, mirror()?, copied, context)),
         Change::CopyAcls(copied) => copy_acls(image, mirror()?, copied)?,
         Change::SetState(change) => set_state(image, mirror()?, change)?,
         Change::Stop(change) => {

@@ -2,6 +2,7 @@
 
 mod change_mirror;
 mod copy_acls;
+mod copy_groups;
 mod copy_topics;
 mod divergences;
 mod epochs;

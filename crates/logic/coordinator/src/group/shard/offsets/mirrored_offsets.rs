@@ -6,6 +6,7 @@
 //! A topic that the mirror has adopted has commits from its earlier life, which copies do replace. A [`MirrorMark`] tells
 //! them from later commits, so no two clocks are compared.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -51,7 +52,7 @@ pub struct OffsetToCopy {
 /// How a group's offset relates to the source's, after the decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CopyOutcome {
-    /// It is the source's, or a client has committed at least that offset here.
+    /// It is the source's. After the topic's stop, it may also be higher.
     Complete,
     /// It differs until the partition has caught up.
     Lagging,
@@ -59,10 +60,35 @@ pub enum CopyOutcome {
     Pending,
     /// It differs, and members read the topic here.
     InUse,
-    /// A client has committed a lower offset here.
+    /// A client has committed a lower offset here, and no member reads the topic here.
     CommittedLower,
+    /// A client has committed a higher offset here, and no member reads the topic here.
+    CommittedHigher,
+    /// Members read the topic here, and the group has committed another offset here.
+    Moved,
     /// A share group has the id here, or a text is too long for a record.
     Unfit,
+}
+
+impl CopyOutcome {
+    /// For an offset that a client has set here. Without members, it may be left from a trial run.
+    pub(crate) fn of_own(held: Offset, source: Offset, is_read: bool) -> Self {
+        match held.cmp(&source) {
+            Ordering::Equal => Self::Complete,
+            _ if is_read => Self::Moved,
+            Ordering::Less => Self::CommittedLower,
+            Ordering::Greater => Self::CommittedHigher,
+        }
+    }
+
+    /// For a topic that the mirror no longer copies.
+    pub(crate) fn after_stop(held: Option<Offset>, source: Offset) -> Self {
+        if held >= Some(source) {
+            Self::Complete
+        } else {
+            Self::Lagging
+        }
+    }
 }
 
 /// The outcomes of the request's first offsets. The others didn't fit into the batch, and must be sent again.
@@ -175,14 +201,14 @@ impl GroupShard {
         batch: &mut Batch,
     ) -> CopyOutcome {
         let key @ (group_id, name, index) = (&*source.group_id, &source.partition.topic, source.partition.partition);
-        let Some(topic) = cluster.mirrored_topic(name) else {
-            return CopyOutcome::Lagging;
-        };
         let held = self
             .offsets
             .get(group_id)
             .and_then(|topics| topics.get(name)?.get(&index));
         let held = held.filter(|held| !is_of_deleted_topic(name, held.topic_id, cluster));
+        let Some(topic) = cluster.mirrored_topic(name) else {
+            return CopyOutcome::after_stop(held.map(|held| held.offset), source.offset);
+        };
         if let Some(outcome) = self.reason_to_keep(source, held, topic) {
             return outcome;
         }
@@ -250,8 +276,7 @@ impl GroupShard {
                 && source.log.is_none_or(|log| held.offset <= log.end)
         };
         match held.map(|held| (Author::of(held, topic), held)) {
-            Some((Author::Client, held)) if held.offset < source.offset => Some(CopyOutcome::CommittedLower),
-            Some((Author::Client, _)) => Some(CopyOutcome::Complete),
+            Some((Author::Client, held)) => Some(CopyOutcome::of_own(held.offset, source.offset, is_read())),
             Some((Author::Mirror, held)) if is_same(held) => Some(CopyOutcome::Complete),
             // A later record would replace the transaction's offset, even if the transaction commits.
             _ if is_pending => Some(CopyOutcome::Pending),
