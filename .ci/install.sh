@@ -89,6 +89,15 @@ install_s3_server() {
   from_conda seaweedfs seaweedfs=4.18
 }
 
+# A second S3 server, and the emulator of Azure.
+install_other_stores() {
+  install openssl openssl
+  from_conda minio minio-server=2025.01.20
+  from_conda node-22 'nodejs>=22.22'
+  [ -x "$tools/azurite/node_modules/.bin/azurite-blob" ] ||
+    npm install --ignore-scripts --no-audit --no-fund --prefix "$tools/azurite" azurite@3.37.0
+}
+
 start_docker() {
   install kcat kcat
   install dockerd docker.io iptables

@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues mirror bucket balance scale hosts growth clients console image packages upgrade)
+sections=(build logic processes queues mirror bucket stores balance scale hosts growth clients console image packages upgrade)
 
 use_shipped_binary() {
   install_compiler
@@ -86,6 +86,16 @@ section_bucket() {
   check 'the larger model of the tier' cargo test --locked --package model --lib tiering -- --ignored
   step wipes bash tests/bucket/run.sh copied tiered secured directory
   check 'the benchmark of the bucket runs' bash tests/bucket/run.sh bench --small
+}
+
+# Restores from MinIO and Azurite, and a link of 10 Mbit/s.
+section_stores() {
+  install_s3_server
+  install_other_stores
+  use_shipped_binary
+  step 'MinIO with Object Lock and SSE-KMS' env STORE=minio bash tests/bucket/run.sh short tiered
+  step Azurite env STORE=azurite bash tests/bucket/run.sh short tiered
+  check 'uploads and restores use 70 % of a slow link' bash tests/bucket/run.sh bench slow
 }
 
 # The balancer in the simulation. Real clusters: one grows and shrinks under load, and one has 30 brokers.

@@ -5,10 +5,11 @@
 #                                    tiered     8 wipes of a topic whose old records are only in the bucket
 #                                    secured    4 wipes of a compacted topic, with TLS, SCRAM and ACLs
 #                                    directory  2 wipes of a single node, with a directory as its bucket
-# run.sh bench [--small] [PART..]  measures. The parts, by default all: points, produce, dead, read, replica, restore, memory, idle.
+# run.sh bench [--small] [PART..]  measures. The parts, by default all: points, produce, dead, read, replica, restore, memory, idle, slow.
 #                                  Needs 25 GB of disk. --small shows that it runs, and gives no valid figures
 # KLAMM_BIN names the binary. Without it, a debug binary is built. A failed run keeps its files. `memory` compares with KLAMM_OLD_BIN.
 # Needs curl, Python and SeaweedFS: `micromamba create -p ~/.cache/klamm-compat/seaweedfs -c conda-forge seaweedfs=4.18`.
+# STORE=minio or STORE=azurite takes another server for the runs. `install_other_stores` in .ci/install.sh installs them.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -16,12 +17,16 @@ root=$(cd "$here/../.." && pwd)
 . "$root/tests/compat/cluster.sh"
 # shellcheck source=tests/bucket/seaweedfs.sh
 . "$here/seaweedfs.sh"
+scheme=s3 refusal=SignatureDoesNotMatch store_settings=()
+# shellcheck source=/dev/null
+[ -z "${STORE:-}" ] || . "$here/$STORE.sh"
 
 mode=wipes words='short|copied|tiered|secured|directory'
-if [ "${1:-}" = bench ]; then mode=$1 words='--small|points|produce|dead|read|replica|restore|memory|idle' && shift; fi
-for word in "$@"; do [[ $word =~ ^($words)$ ]] || { sed -n 2,11p "$0" && exit 2; }; done
-PATH=${COMPAT_HOME:-$HOME/.cache/klamm-compat}/seaweedfs/bin:$PATH
-command -v weed >/dev/null || { sed -n 11p "$0" && exit 2; }
+if [ "${1:-}" = bench ]; then mode=$1 words='--small|points|produce|dead|read|replica|restore|memory|idle|slow' && shift; fi
+for word in "$@"; do [[ $word =~ ^($words)$ ]] || { sed -n '2,/^# STORE/p' "$0" && exit 2; }; done
+tools=${COMPAT_HOME:-$HOME/.cache/klamm-compat}
+PATH=$tools/seaweedfs/bin:$tools/minio/bin:$tools/azurite/node_modules/.bin:$PATH
+[ -n "${STORE:-}" ] || command -v weed >/dev/null || { grep '^# Needs' "$0" && exit 2; }
 if [ -z "${KLAMM_BIN:-}" ]; then
   cargo build --quiet --manifest-path "$root/Cargo.toml" --workspace --bin klamm
   KLAMM_BIN=${CARGO_TARGET_DIR:-$root/target}/debug/klamm
@@ -44,7 +49,7 @@ if [ "$mode" = bench ]; then
   exit
 fi
 
-s3=(--override klamm.bucket.url=s3://klamm/test --override "klamm.bucket.endpoint=$endpoint")
+s3=(--override "klamm.bucket.url=$scheme://klamm/test" --override "klamm.bucket.endpoint=$endpoint" "${store_settings[@]}")
 often=(--override klamm.bucket.point.interval.ms=500)
 
 wipe() { # wipe NAME COUNT OPTION..
@@ -55,8 +60,8 @@ wipe() { # wipe NAME COUNT OPTION..
 
 run_check() {
   "$KLAMM_BIN" bucket check "${s3[@]}" &&
-    ! KLAMM_BUCKET_SECRET_KEY=wrong "$KLAMM_BIN" bucket check "${s3[@]}" >"$work/refusal" 2>&1 &&
-    grep -m 1 SignatureDoesNotMatch "$work/refusal"
+    ! KLAMM_BUCKET_SECRET_KEY=wrongkey "$KLAMM_BIN" bucket check "${s3[@]}" >"$work/refusal" 2>&1 &&
+    grep -m 1 "$refusal" "$work/refusal"
 }
 run_short() {
   wipe short 1 "${s3[@]}" "${often[@]}" --every 3s --rate 200 --partitions 6 --topic-config segment.ms=1000 \

@@ -11,7 +11,6 @@ put() { # put PATH [CURL_OPTION..]
 
 # start_store FOLDER: sets `endpoint`. After its first object, a new server waits up to 15 s for more volumes. So this stores two.
 start_store() {
-  local end=$((SECONDS + 120))
   read -ra store_ports < <(free_ports 8)
   endpoint=http://127.0.0.1:${store_ports[0]}
   mkdir "$1"
@@ -22,9 +21,19 @@ start_store() {
     -volume.port="${store_ports[4]}" -volume.port.grpc="${store_ports[5]}" \
     -filer.port="${store_ports[6]}" -filer.port.grpc="${store_ports[7]}" >"$1.log" 2>&1 </dev/null &
   store_pid=$!
-  until { put klamm; put 'klamm/ready-[1-2]' --fail-early -H 'content-type: text/plain' --data-binary ready; } >"$1.answer" 2>&1; do
+  await_store "$1" put_first_objects
+}
+
+put_first_objects() {
+  put klamm
+  put 'klamm/ready-[1-2]' --fail-early -H 'content-type: text/plain' --data-binary ready
+}
+
+await_store() { # await_store FOLDER COMMAND..
+  local end=$((SECONDS + 120))
+  until "${@:2}" >"$1.answer" 2>&1; do
     if [ $SECONDS -ge $end ] || ! kill -0 "$store_pid" 2>/dev/null; then
-      echo 'SeaweedFS has not started' >&2
+      echo 'the store has not started' >&2
       tail -n 30 "$1.answer" "$1.log" >&2
       return 1
     fi

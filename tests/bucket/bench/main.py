@@ -178,12 +178,55 @@ def idle() -> Iterator[str]:
             yield f"{10 * partitions} partitions {name}: the nodes together use {(nodes.cpu_seconds() - before) / seconds:.1%} of a core"
 
 
+def slow() -> Iterator[str]:
+    """Three nodes share 10 Mbit/s. Only the values of records count as use of the link, and it must reach 70 %."""
+    rate, records = 10e6 / 8, scaled(128 * 1024)
+    patience_s = 60 + 2 * records * 1024 / rate
+
+    def judged(what: str, count: int, began: float) -> str:
+        seconds = time.monotonic() - began
+        use = count * 1024 / seconds / rate
+        line = f"{what}: {count / 1024:.0f} MiB in {seconds:.0f} s, {use:.0%} of 10 Mbit/s"
+        if use < 0.7 and not IS_SMALL:
+            raise OSError(line)
+        return line
+
+    relay = Relay(STORE_PORT)
+    relay.rate = rate
+    with cluster(s3(relay.port) + PROMPT) as nodes:
+        nodes.run("topic create up -p 8 -r 1")
+        nodes.bench(f"produce -t up --count {records}")
+        # The next record of each partition closes its segment.
+        nodes.run("config alter topic up --config segment.ms=1")
+        nodes.bench("produce -t up --count 8")
+        began = time.monotonic()
+        nodes.run("config alter topic up --config remote.storage.enable=true")
+        wait_until("all is uploaded", lambda: sum(nodes.offsets("up", -6)) >= records, patience_s)
+        yield judged("upload of 8 partitions", records, began)
+    relay.rate = 0
+    with cluster(s3(relay.port) + COPY + EAGER) as nodes:
+        nodes.run("topic create down -p 16 -r 1 -c segment.bytes=8388608")
+        nodes.bench(f"produce -t down --count {records}")
+        nodes.run("config alter topic down --config segment.ms=1")
+        nodes.bench("produce -t down --count 16")
+        before = nodes.offsets("down", -1)
+        # A compacted topic is served only when it is downloaded.
+        nodes.run("config alter topic down --config cleanup.policy=compact --config min.compaction.lag.ms=86400000")
+        wait_until("the pieces are uploaded", lambda: "upload lag 0 B" in nodes.run("cluster describe"))
+        nodes.wait_for_point()
+        nodes.wipe()
+        relay.rate, began = rate, time.monotonic()
+        nodes.start()
+        wait_until("all records are back", lambda: nodes.offsets("down", -1) == before, patience_s)
+        yield judged("restore of 16 partitions", records, began)
+
+
 def listed(numbers: list[float]) -> str:
     return ", ".join(f"{number:.2f}" for number in numbers)
 
 
 def main() -> int:
-    parts = [points, produce, dead, read, replica, restore, memory, idle]
+    parts = [points, produce, dead, read, replica, restore, memory, idle, slow]
     status = 0
     for part in [part for part in parts if part.__name__ in WORDS] or parts:
         try:

@@ -23,10 +23,10 @@ def klamm(*words: object) -> str:
     return done.stdout
 
 
-def wait_until(what: str, condition: Callable[[], object]) -> float:
+def wait_until(what: str, condition: Callable[[], object], patience_s: float = PATIENCE_S) -> float:
     """Returns the seconds that it took."""
     began, last_error = time.monotonic(), None
-    while time.monotonic() - began < PATIENCE_S:
+    while time.monotonic() - began < patience_s:
         try:
             if condition():
                 return time.monotonic() - began
