@@ -35,6 +35,7 @@ pub use queue::{ACQUIRED, ARCHIVING, DELAYED, Queue, QueuePartition};
 pub use queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};
 pub use reset::{Reset, ResetPartition, ResetPlan, ResetTarget};
 pub use retry::{Retry, ensure_coordinator_ready, retrying};
+pub(crate) use share::start_offsets;
 pub use share::{
     InFlight, ShareOffset, alter_share_offsets, delete_share_offsets, describe_share_group, share_offsets,
 };

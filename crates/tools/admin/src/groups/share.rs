@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use serde::Serialize;
 use wire::messages::alter_share_group_offsets_request::{
@@ -87,6 +87,17 @@ pub async fn share_offsets(brokers: &mut Brokers, group: &str) -> Result<BTreeMa
     found.warnings.iter().for_each(|warning| note(warning));
     let windows = found.windows.into_iter();
     Ok(windows.map(|(place, (offset, _))| (place, offset)).collect())
+}
+
+/// All start offsets of a share group. A partition with an error fails the call.
+pub(crate) async fn start_offsets(brokers: &mut Brokers, group: &str) -> Result<BTreeMap<TopicPartition, i64>> {
+    // Only with the records in flight does Klamm tell the start offset of an empty partition.
+    let found = share_windows(brokers, group, true).await?;
+    ensure!(found.warnings.is_empty(), found.warnings.join("; "));
+    let windows = found.windows.into_iter();
+    Ok(windows
+        .filter_map(|(place, (offset, _))| Some((place, offset.start_offset?)))
+        .collect())
 }
 
 /// A partition's progress, and its records in flight if its leader has told them. Apache Kafka never does.

@@ -5,6 +5,7 @@
 mod client;
 mod compare;
 mod copy_back;
+mod deletion;
 mod description;
 mod findings;
 mod last_values;
@@ -18,7 +19,8 @@ mod words;
 
 pub use client::{MirrorClient, MirrorError, is_passing, reply_in, request_for};
 pub use compare::{Compared, compare_records};
-pub use copy_back::{CopiedBack, ReturnedTopic, copy_back};
+pub use copy_back::{CopiedBack, Further, ReturnedTopic, ReturningGroups, copy_back};
+pub use deletion::offsets_lost_with;
 pub use description::{MirrorStatus, PartitionStatus, State, TopicStatus, Totals, describe_mirrors};
 pub use findings::{Finding, FoldedFinding, Severity, check_of, findings_of, fold};
 pub use login::portable_security;

@@ -1,6 +1,6 @@
 //! `klamm mirror copy-back`. The exit code is 0 if clients can return to the source.
 
-use admin::mirrors::{CopiedBack, copy_back, counted};
+use admin::mirrors::{CopiedBack, Further, ReturningGroups, copy_back, counted};
 use admin::output::table;
 use admin::progress::thousands;
 use anyhow::{Result, ensure};
@@ -17,6 +17,9 @@ pub struct CopyBackArgs {
     /// Only read both clusters, and show what would be written
     #[arg(long)]
     dry_run: bool,
+    /// What to do with groups that are further on the source than they are here [default: refuse]
+    #[arg(long, value_enum, value_name = "ACTION")]
+    further: Option<Further>,
     #[command(flatten)]
     selected: Selected,
 }
@@ -30,7 +33,8 @@ impl CopyBackArgs {
             named.name
         );
         let mut sides = self.source.connect(&named.connection, &mirror).await?;
-        let result = copy_back(&mut sides, &mirror, self.selected.pattern(), !self.dry_run).await?;
+        let groups = ReturningGroups::of(&mut self.selected.client(), &mut sides, &mirror, self.further).await?;
+        let result = copy_back(&mut sides, &mirror, self.selected.pattern(), &groups, !self.dry_run).await?;
         let written = named.output.write(&result, |result| {
             paragraphs([
                 topic_table(result),

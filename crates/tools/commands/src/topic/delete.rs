@@ -2,6 +2,7 @@
 
 use admin::connection::Connection;
 use admin::error_advice::refusal;
+use admin::mirrors::offsets_lost_with;
 use admin::output::{Output, note, table};
 use admin::topics::{delete_topics, deletion_warning};
 use anyhow::{Result, ensure};
@@ -20,7 +21,7 @@ pub struct DeleteArgs {
     /// Succeed if a topic doesn't exist
     #[arg(long)]
     if_exists: bool,
-    /// Don't ask on a terminal before an internal topic is deleted
+    /// Don't ask on a terminal before an internal or mirrored topic is deleted
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -38,8 +39,8 @@ struct DeletedTopic {
 
 impl DeleteArgs {
     pub(crate) async fn run(self) -> Result<()> {
-        self.confirm_internal_topics()?;
         let mut cluster = self.connection.connect().await?;
+        self.confirm().await?;
         let responses = delete_topics(&mut cluster, &self.names, self.connection.timeout_ms()).await?;
         let mut results = Vec::new();
         let mut failures = Vec::new();
@@ -75,9 +76,10 @@ impl DeleteArgs {
         Ok(())
     }
 
-    /// Says what is lost with each internal topic. Asks only on a terminal, so that scripts keep working.
-    fn confirm_internal_topics(&self) -> Result<()> {
-        let warnings: Vec<String> = self.names.iter().filter_map(|name| deletion_warning(name)).collect();
+    /// Says what is lost with each internal or mirrored topic. Asks only on a terminal, so that scripts keep working.
+    async fn confirm(&self) -> Result<()> {
+        let mut warnings: Vec<String> = self.names.iter().filter_map(|name| deletion_warning(name)).collect();
+        warnings.extend(offsets_lost_with(&self.connection, &self.names).await);
         if warnings.is_empty() {
             return Ok(());
         }

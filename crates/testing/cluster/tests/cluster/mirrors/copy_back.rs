@@ -67,8 +67,11 @@ fn committed_records_return_once_and_groups_go_on_with_the_same_record() {
     );
 
     old.commit("early", ORDERS, 4);
-    new.says(COPY_BACK, "group early: it is further on the source");
+    new.refuses(COPY_BACK, "group early: it is further on the source");
+    new.run(&format!("{COPY_BACK} --further keep"));
     assert_eq!(old.committed("early", ORDERS), 4);
+    new.run(&format!("{COPY_BACK} --further rewind"));
+    assert_eq!(old.committed("early", ORDERS), 1);
 }
 
 #[test]

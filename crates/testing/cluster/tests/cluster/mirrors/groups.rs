@@ -77,3 +77,31 @@ fn after_a_failback_no_group_skips_the_records_that_replace_the_dropped_ones() {
         [2, 1]
     );
 }
+
+#[test]
+fn a_group_moves_only_with_all_its_topics_and_without_the_offsets_of_a_trial() {
+    let ((old, new), check) = (two_sites(&nodes(1)), "mirror check old --group billing");
+    old.run("topic create payments");
+    for place in [ORDERS, ("payments", 0)] {
+        old.write(place, "a b c");
+        old.commit("billing", place, 1);
+    }
+    new.run("mirror start old --topics orders --wait");
+    new.refuses(&format!("{check} --topics orders"), "it also reads payments");
+    new.run("mirror start old --wait");
+    new.comes_to_say(check, "can move to this cluster");
+
+    new.commit("billing", ORDERS, 0);
+    new.refuses(check, "a lower offset");
+    new.refuses("mirror copy-back old", "--further rewind");
+    new.commit("billing", ORDERS, 3);
+    new.refuses(check, "a higher offset");
+    new.says("topic delete payments", "payments:0");
+    new.catch_up();
+
+    new.says(STOP, "a higher offset");
+    new.run(check);
+    new.refuses("mirror check old --group misspelt", "no such group");
+    old.commit("late", ORDERS, 1);
+    new.refuses("mirror check old --group late", "whose copy has stopped");
+}

@@ -5,6 +5,7 @@ mod copy_back;
 mod cutover;
 mod groups;
 mod logins;
+mod queues;
 pub(crate) mod sites;
 mod start;
 mod tiered;

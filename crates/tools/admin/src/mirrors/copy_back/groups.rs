@@ -1,16 +1,16 @@
-//! Reads the groups' offsets here, and commits them on the source with their metadata.
+//! Reads the groups' offsets, with their metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use mirror::Pattern;
 use types::ErrorCode;
 use wire::messages::OffsetFetchRequest;
 use wire::protocol::StrBytes;
 
 use crate::brokers::Brokers;
-use crate::error_advice::{Refusal, accepted, is_refused_with};
-use crate::groups::{SHARE, TopicPartition, at_coordinator, commit_with_metadata, listed_groups, members_of};
+use crate::error_advice::{accepted, is_refused_with};
+use crate::groups::{SHARE, TopicPartition, at_coordinator, listed_groups, members_of, start_offsets};
 use crate::message_fields::group_id;
 use crate::mirrors::{Finding, MirrorStatus, Severity};
 
@@ -44,11 +44,13 @@ pub(super) async fn own_commits(
         let mut report = |severity, text: &str, hint: &str| {
             findings.push(Finding::new(severity, format!("group {name}"), text, hint))
         };
-        if group.kind == SHARE {
-            report(Severity::Note, "the state of a share group isn't copied back", "");
-            continue;
-        }
-        let mut commits = match fetch(brokers, name, true, |topic| topics.contains(topic)).await {
+        let takes = |topic: &str| topics.contains(topic);
+        let commits = if group.kind == SHARE {
+            fetch_starts(brokers, name, takes).await
+        } else {
+            fetch(brokers, name, true, takes).await
+        };
+        let mut commits = match commits {
             Err(error) if is_refused_with(&error, ErrorCode::UnstableOffsetCommit) => {
                 report(
                     Severity::Waiting,
@@ -86,56 +88,24 @@ pub(super) async fn own_commits(
     Ok((all, findings))
 }
 
-/// Raises the group's offsets on the source, and returns whether any was lower. A higher one stays, because the group
-/// has never left the source, or has gone on there.
-pub(super) async fn return_commits(
-    source: &mut Brokers,
-    group: &str,
-    mut commits: Commits,
-    writes: bool,
-    findings: &mut Vec<Finding>,
-) -> Result<bool> {
-    let mut report =
-        |severity, text: &str, hint: &str| findings.push(Finding::new(severity, format!("group {group}"), text, hint));
-    let raised = async {
-        let there = fetch(source, group, false, |_| true).await?;
-        if commits
-            .iter()
-            .any(|(place, own)| there.get(place).is_some_and(|other| other.0 > own.0))
-        {
-            report(
-                Severity::Note,
-                "it is further on the source, and keeps those offsets",
-                "",
-            );
-        }
-        commits.retain(|place, own| there.get(place).is_none_or(|other| other.0 < own.0));
-        if writes && !commits.is_empty() {
-            commit_with_metadata(source, group, &commits).await?;
-        }
-        anyhow::Ok(!commits.is_empty())
+/// The start offsets of a share group.
+pub(super) async fn fetch_starts(brokers: &mut Brokers, group: &str, takes: impl Fn(&str) -> bool) -> Result<Commits> {
+    let starts = match start_offsets(brokers, group).await {
+        Err(error) if is_refused_with(&error, ErrorCode::GroupIdNotFound) => BTreeMap::new(),
+        starts => starts?,
     };
-    let raised = raised.await;
-    let refusal = raised.as_ref().err().and_then(|error| error.downcast_ref::<Refusal>());
-    match refusal.map(|refusal| ErrorCode::from_code(refusal.code())) {
-        None => return raised.context("the source"),
-        Some(ErrorCode::UnknownMemberId | ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration) => {
-            report(
-                Severity::Blocking,
-                "it has members on the source, so its offsets can't be set",
-                "stop them, and run the command again",
-            );
-        }
-        Some(code) => report(
-            Severity::Blocking,
-            &format!("its offsets aren't set: the source answers {}", code.name()),
-            "the user of --mirror-config needs Read on the group and its topics. Then run the command again",
-        ),
-    }
-    Ok(false)
+    let taken = starts.into_iter().filter(|(place, _)| takes(&place.0));
+    Ok(taken
+        .map(|(place, offset)| (place, (offset, StrBytes::default())))
+        .collect())
 }
 
-async fn fetch(brokers: &mut Brokers, group: &str, is_stable: bool, takes: impl Fn(&str) -> bool) -> Result<Commits> {
+pub(super) async fn fetch(
+    brokers: &mut Brokers,
+    group: &str,
+    is_stable: bool,
+    takes: impl Fn(&str) -> bool,
+) -> Result<Commits> {
     let request = OffsetFetchRequest::default()
         .with_group_id(group_id(group))
         .with_topics(None)

@@ -6,7 +6,9 @@
 mod alignment;
 mod groups;
 mod partition;
+mod returning_groups;
 mod run;
 mod writer;
 
+pub use returning_groups::{Further, ReturningGroups};
 pub use run::{CopiedBack, ReturnedTopic, copy_back};

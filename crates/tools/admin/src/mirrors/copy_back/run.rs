@@ -6,8 +6,9 @@ use anyhow::Result;
 use mirror::Pattern;
 use serde::Serialize;
 
-use super::groups::{Commits, own_commits, return_commits};
+use super::groups::{Commits, own_commits};
 use super::partition::WayBack;
+use super::returning_groups::ReturningGroups;
 use crate::groups::TopicPartition;
 use crate::mirrors::side::{Sides, subject};
 use crate::mirrors::{Finding, MirrorStatus, Severity, State, TopicStatus};
@@ -44,7 +45,13 @@ pub struct ReturnedTopic {
 type Ways = BTreeMap<TopicPartition, WayBack>;
 
 /// Returns the records and offsets of the mirror's topics, which `topics` has selected. Without `writes`, it only reads.
-pub async fn copy_back(sides: &mut Sides, mirror: &MirrorStatus, topics: &str, writes: bool) -> Result<CopiedBack> {
+pub async fn copy_back(
+    sides: &mut Sides,
+    mirror: &MirrorStatus,
+    topics: &str,
+    returning: &ReturningGroups,
+    writes: bool,
+) -> Result<CopiedBack> {
     let mut result = CopiedBack {
         findings: other_topics(sides, mirror, topics)?,
         ..CopiedBack::default()
@@ -65,7 +72,10 @@ pub async fn copy_back(sides: &mut Sides, mirror: &MirrorStatus, topics: &str, w
         for (place, (offset, _)) in &mut commits {
             *offset = ways.get(place).map_or(*offset, |way| way.translate(*offset));
         }
-        if return_commits(&mut sides.source.brokers, &group, commits, writes, &mut result.findings).await? {
+        if returning
+            .set(sides, &group, commits, writes, &mut result.findings)
+            .await?
+        {
             result.groups.push(group);
         }
     }

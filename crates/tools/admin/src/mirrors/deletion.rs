@@ -1,0 +1,54 @@
+//! What groups lose when a topic is deleted so that a mirror copies it anew. Their offsets can't stay, because the new
+//! copy may have other records at them.
+
+use std::collections::BTreeSet;
+
+use anyhow::Result;
+use metadata::proto::MirrorState;
+
+use super::{Call, MirrorClient, NoArguments};
+use crate::brokers::Brokers;
+use crate::connection::Connection;
+use crate::groups::{SHARE, committed_offsets, listed_groups, start_offsets};
+use crate::output::table;
+
+/// A warning with the groups' offsets in those of `names` that a mirror copies. `None` if there are none.
+pub async fn offsets_lost_with(connection: &Connection, names: &[String]) -> Option<String> {
+    // Apache Kafka has no mirrors, and a user who may not list them doesn't follow their advice.
+    let mut client = MirrorClient::new(connection, "", "");
+    let mirrors = client.call_once(&Call::List(NoArguments {})).await.ok()?.mirrors;
+    let topics = mirrors.into_iter().flat_map(|mirror| mirror.topics);
+    let topics = topics.filter(|topic| topic.state() != MirrorState::Stopped && names.contains(&topic.name));
+    let topics: BTreeSet<String> = topics.map(|topic| topic.name).collect();
+    if topics.is_empty() {
+        return None;
+    }
+    let offsets = match offsets_in(connection, &topics).await {
+        Ok(rows) if rows.is_empty() => return None,
+        Ok(rows) => table(&["group", "partition", "offset"], rows),
+        Err(error) => format!("couldn't read the offsets: {error:#}"),
+    };
+    Some(format!(
+        "warning: the groups' offsets are deleted with a mirrored topic, and its new copy gets those of the source.\n\
+         Stop the groups that have moved here. After the copy, set their offsets with `klamm group reset-offsets`.\n\
+         {offsets}"
+    ))
+}
+
+async fn offsets_in(connection: &Connection, topics: &BTreeSet<String>) -> Result<Vec<[String; 3]>> {
+    let (mut brokers, mut rows) = (Brokers::reach(connection).await?, Vec::new());
+    for group in listed_groups(&mut brokers).await? {
+        let offsets = if group.kind == SHARE {
+            start_offsets(&mut brokers, &group.group).await?
+        } else {
+            let commits = committed_offsets(&mut brokers, &group.group).await?.into_iter();
+            commits.map(|(place, commit)| (place, commit.offset)).collect()
+        };
+        for ((topic, index), offset) in offsets {
+            if topics.contains(&topic) {
+                rows.push([group.group.clone(), format!("{topic}:{index}"), offset.to_string()]);
+            }
+        }
+    }
+    Ok(rows)
+}
