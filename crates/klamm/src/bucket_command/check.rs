@@ -147,7 +147,11 @@ async fn list(bucket: &dyn Bucket, name: &str) -> Result<String> {
 async fn delete(bucket: &dyn Bucket, small: &str, large: &str) -> Result<String> {
     bucket.delete(vec![small.to_owned(), large.to_owned()]).await?;
     match bucket.get(small, None).await {
-        Err(BucketError::Missing(_)) => Ok(String::new()),
+        Err(BucketError::Missing(_)) => Ok(String::from(match bucket.keeps_versions() {
+            Some(true) => "versions stay until a lifecycle rule expires them: see docs/bucket.md",
+            Some(false) => "versioning is off, so a lost object can't be put back",
+            None => "",
+        })),
         Err(error) => Err(error.into()),
         Ok(_) => bail!("{small} is still there: allow the keys to delete"),
     }
