@@ -6,5 +6,5 @@ mod load;
 mod store;
 
 pub use bucket::{Bucket, BucketError, Object, Upload};
-pub use load::{load, load_block, load_blocks, load_trailer};
+pub use load::{load, load_block, load_blocks, load_exact, load_trailer};
 pub use store::{PART_BYTES, open};

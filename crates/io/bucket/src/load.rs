@@ -2,15 +2,29 @@
 
 use bytes::Bytes;
 use prost::Message;
+use tier::points::spare_name;
 use tier::proto::{Block, Piece, Trailer};
 
 use crate::{Bucket, BucketError};
 
-/// Reads an object that `tier::encode` has made.
+/// Reads an object that `tier::encode` has made. In place of a lost manifest, it reads the spare.
 ///
 /// # Errors
 /// The bucket fails, or the object is missing or damaged.
 pub async fn load<M: Message + Default>(bucket: &dyn Bucket, name: &str) -> Result<M, BucketError> {
+    let (lost, spare) = match (load_exact(bucket, name).await, spare_name(name)) {
+        (Err(error), Some(spare)) if error.is_loss() => (error, spare),
+        (loaded, _) => return loaded,
+    };
+    let loaded = load_exact(bucket, &spare).await;
+    loaded.map_err(|error| if error.is_loss() { lost } else { error })
+}
+
+/// As [`load`], but never reads a spare.
+///
+/// # Errors
+/// The bucket fails, or the object is missing or damaged.
+pub async fn load_exact<M: Message + Default>(bucket: &dyn Bucket, name: &str) -> Result<M, BucketError> {
     decode(name, bucket.get(name, None).await?)
 }
 

@@ -41,7 +41,10 @@ impl Manifest {
     pub fn remove_below(&mut self, start: Offset) {
         self.pieces.retain(|piece| piece.end_offset > start.0);
         let Some(first) = self.pieces.first() else {
-            *self = Self::default();
+            *self = Self {
+                lost: self.lost.take(),
+                ..Self::default()
+            };
             return;
         };
         let begun = self
@@ -58,6 +61,20 @@ impl Manifest {
             self.epochs.retain(|entry| Some(Offset(entry.start_offset)) < end);
             self.producers.clear();
         }
+    }
+
+    /// Takes the pieces up to `end` from a lost manifest that is back. Returns false if they don't fit to the later ones.
+    pub fn take_back(&mut self, mut found: Self, end: Offset) -> bool {
+        let mut later = self.clone();
+        later.remove_below(end);
+        found.remove_above(end);
+        let fits = found.end() == Some(end) && later.pieces.first().is_none_or(|next| next.start_offset >= end.0);
+        if fits {
+            later.producers = std::mem::take(&mut self.producers);
+            found.append(later);
+            *self = found;
+        }
+        fits
     }
 
     /// Whether a compacted log of this size is worth a new upload.

@@ -100,6 +100,7 @@ impl PieceWriter {
             pieces: vec![self.piece],
             epochs: self.epochs,
             producers,
+            ..Manifest::default()
         };
         (trailer, manifest)
     }

@@ -10,10 +10,13 @@ use std::time::Duration;
 
 use types::TimestampMs;
 
-use crate::points::{JOURNALS, POINTS, PointName, SNAPSHOTS, adoption_name, generation_of, kind_of};
+use crate::points::{
+    JOURNALS, POINTS, PointName, SNAPSHOTS, SPARES, adoption_name, generation_of, kind_of, spare_name,
+};
+use crate::proto::Manifest;
 
 /// An object names only objects of later kinds. So if deletions stop halfway, each remaining point is still whole.
-const KINDS: [&str; 5] = [POINTS, SNAPSHOTS, "manifests", JOURNALS, "pieces"];
+const KINDS: [&str; 6] = [POINTS, SNAPSHOTS, "manifests", SPARES, JOURNALS, "pieces"];
 
 /// The time between two sweeps.
 #[must_use]
@@ -109,8 +112,23 @@ impl Needs {
         if kind_of(&name) == Some("pieces") && bugs::is_planted(bugs::Bug::TierSweepsNeededPieces) {
             return;
         }
+        if let Some(spare) = spare_name(&name) {
+            self.note(spare, time);
+        }
         let noted = self.needed_at.entry(name).or_insert(time);
         *noted = time.max(*noted);
+    }
+
+    /// Notes every piece that a lost manifest may have named, while `manifest` has a gap in its place (promise KEEP).
+    pub fn note_unnamed(&mut self, manifest: &Manifest, listing: &Listing) {
+        let Some(lost) = &manifest.lost else { return };
+        let next = manifest.pieces.iter().find(|piece| piece.end_offset >= lost.tiered_end);
+        let until = next.and_then(|piece| listing.objects.get(&piece.name));
+        for (name, written) in &listing.objects {
+            if kind_of(name) == Some("pieces") && until.is_none_or(|until| written <= until) {
+                self.note(name.clone(), listing.now);
+            }
+        }
     }
 
     /// Whether an object is noted for `time` or later. Then it needn't be read.

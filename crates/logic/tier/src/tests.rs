@@ -23,6 +23,7 @@ fn manifest() -> Manifest {
             pieces: vec![piece],
             epochs: vec![EpochStart { epoch, start_offset }],
             producers: Bytes::from_static(b"states"),
+            ..Manifest::default()
         });
     }
     all

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ::tier::points::spare_name;
 use ::tier::proto::Manifest;
 use bucket::BucketError;
 use metadata::proto::TierMark;
@@ -50,8 +51,40 @@ impl Tier {
         if let Some(manifest) = self.manifests.get(partition.id(), mark) {
             return Ok(manifest);
         }
-        let manifest = Arc::new(bucket::load(&*self.bucket, &mark.manifest).await?);
+        let mut loaded = bucket::load_exact::<Manifest>(&*self.bucket, &mark.manifest).await;
+        if loaded.as_ref().is_err_and(BucketError::is_loss) {
+            self.suspect(partition.id());
+            loaded = bucket::load(&*self.bucket, &mark.manifest).await;
+        }
+        if loaded.as_ref().is_err_and(BucketError::is_loss) {
+            self.lost_manifests.lock().insert(partition.id(), mark.manifest.clone());
+        }
+        let manifest = Arc::new(loaded?);
+        self.lost_manifests.lock().remove(&partition.id());
         self.manifests.remember(partition, mark, &manifest);
         Ok(manifest)
+    }
+
+    /// Whether this broker has found neither the manifest of `mark` nor its spare.
+    pub(super) fn misses_manifest(&self, id: TopicIdPartition, mark: &TierMark) -> bool {
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::LostManifestStaysComplete) {
+            return false;
+        }
+        self.lost_manifests.lock().get(&id) == Some(&mark.manifest)
+    }
+
+    /// Writes a manifest, and for tiered records also its spare.
+    pub(super) async fn store_manifest(
+        &self,
+        name: &str,
+        manifest: &Manifest,
+        is_tiered: bool,
+    ) -> Result<(), BucketError> {
+        let content = ::tier::encode(manifest);
+        if let Some(spare) = spare_name(name).filter(|_| is_tiered) {
+            self.bucket.put(&spare, content.clone()).await?;
+        }
+        self.bucket.put(name, content).await
     }
 }

@@ -4,13 +4,16 @@
 //! - `local_retention`: every replica drops tiered records. `retention`: leaders delete them.
 //! - `read`: consumers read tiered records. `gaps`: offsets that were lost before their upload.
 //! - `recover`: an elected replica that lacks tiered records gets a new log. `restore`: it loads a restore point.
+//! - `home`: a broker proves that it has the cluster's bucket. `lost_manifest`: a leader goes on without one.
 //! - `point`, `sweep`: one broker makes the restore points, and deletes old objects.
 //!
 //! TIER-5: the bucket never delays a start, a clean election, an acknowledgement or a read of local records. Only these
 //! tasks and reads of tiered records wait for it, and they hold no lock meanwhile.
 
 mod gaps;
+mod home;
 mod local_retention;
+mod lost_manifest;
 mod manifests;
 mod marks;
 mod piece;

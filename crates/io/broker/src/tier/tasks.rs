@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bucket::Bucket;
 use config::BucketConfig;
@@ -33,6 +34,9 @@ pub(crate) struct Tier {
     pub(super) damaged: Mutex<BTreeMap<TopicIdPartition, BTreeSet<String>>>,
     pub(super) skips: restore::Skips,
     pub(super) warnings: RepeatedWarnings,
+    /// For each partition, the last manifest that this broker has found lost together with its spare.
+    pub(super) lost_manifests: Mutex<BTreeMap<TopicIdPartition, String>>,
+    pub(super) has_seen_home: AtomicBool,
     pub(super) points: Points,
 }
 
@@ -57,6 +61,8 @@ impl Tier {
             damaged: Mutex::default(),
             skips: restore::Skips::default(),
             warnings: RepeatedWarnings::default(),
+            lost_manifests: Mutex::default(),
+            has_seen_home: AtomicBool::new(false),
             points: Points::new(environment),
         }))
     }

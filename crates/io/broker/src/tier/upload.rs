@@ -57,6 +57,7 @@ pub(super) async fn run(tier: Arc<Tier>) {
         let is_led = |id: &TopicIdPartition| led.binary_search_by_key(id, |partition| partition.id()).is_ok();
         Arc::make_mut(&mut uploader.trimmed).retain(|id, _| is_led(id));
         uploader.heavy.retain(|_, since| since.elapsed() / 2 < interval);
+        tier.lost_manifests.lock().retain(|id, _| is_led(id));
         tier.suspects.lock().retain(is_led);
         let mut has_more = uploader.upload(&tier, "the upload", led).await;
         // The round of all partitions has repeated what has failed in between.
@@ -159,6 +160,7 @@ impl<'a> Job<'a> {
     }
 
     async fn run(mut self, is_suspect: bool) -> Result<Turn, Stop> {
+        self.tier.check_home().await?;
         let mut plan = Plan::new(self.tier, self.partition, &self.status, &self.mark, is_suspect).await?;
         if plan.manifest.pieces.is_empty() {
             self.mark.removal_horizon = self.status.removal_horizon.0;
@@ -205,9 +207,12 @@ impl<'a> Job<'a> {
     async fn publish(&self, plan: Plan) -> Result<(), Stop> {
         let (tier, manifest) = (self.tier, Arc::new(plan.manifest));
         let mut name = self.mark.manifest.clone();
-        if plan.is_changed && !manifest.pieces.is_empty() {
+        let is_tiered = self.status.has_remote || self.status.tiers_uploads;
+        // The manifest of a mere copy has no spare.
+        let needs_spare = self.status.tiers_uploads && !self.status.has_remote;
+        if (plan.is_changed || needs_spare) && !manifest.pieces.is_empty() {
             name = tier.new_name("manifests").ok_or(Stop::Overtaken)?;
-            tier.bucket.put(&name, ::tier::encode(&*manifest)).await?;
+            tier.store_manifest(&name, &manifest, is_tiered).await?;
         }
         for _ in 0..PROPOSALS_MAX {
             let status = self.partition.tier_status();

@@ -8,8 +8,8 @@ use metadata::proto::TierMark;
 use replicas::{Partition, TierStatus};
 use types::Offset;
 
-use super::Tier;
 use super::rounds::Stop;
+use super::{Tier, lost_manifest};
 
 /// The start of an upload.
 #[derive(Debug, Default)]
@@ -41,7 +41,14 @@ impl Plan {
             Err(error) if error.is_loss() && status.local_start <= status.log_start => {
                 plan.replace_from(Offset::ZERO, status, mark);
             }
-            loaded => plan.manifest = Arc::unwrap_or_clone(loaded?),
+            Err(error) if error.is_loss() && status.has_remote => {
+                plan.manifest = lost_manifest::replacement(tier, partition, status, mark, error).await?;
+                (plan.is_changed, plan.replaces_below) = (true, status.last_stable_offset);
+            }
+            loaded => {
+                plan.manifest = Arc::unwrap_or_clone(loaded?);
+                plan.is_changed = lost_manifest::take_back(tier, &mut plan.manifest, status).await?;
+            }
         }
         let count = plan.manifest.pieces.len();
         plan.manifest
@@ -103,7 +110,7 @@ impl Plan {
         mark: &TierMark,
         damaged: BTreeSet<String>,
     ) -> Result<(), Stop> {
-        match bucket::load::<Manifest>(&*tier.bucket, &mark.manifest).await {
+        match bucket::load_exact::<Manifest>(&*tier.bucket, &mark.manifest).await {
             Err(error) if error.is_loss() => self.is_changed = true,
             loaded => drop(loaded?),
         }
@@ -129,12 +136,13 @@ impl Plan {
 
     fn replace_from(&mut self, start: Offset, status: &TierStatus, mark: &TierMark) {
         self.manifest.remove_above(start);
-        self.replaces_below = Offset(if status.continues_mark {
+        let end = Offset(if status.continues_mark {
             mark.end_offset
         } else if status.has_remote {
             mark.tiered_end
         } else {
             0
         });
+        self.replaces_below = self.replaces_below.max(end);
     }
 }

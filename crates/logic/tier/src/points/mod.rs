@@ -7,6 +7,9 @@
 //! - POINT-1: no coordinator decides while the offsets are taken. So each transaction that a point has as committed has
 //!   all its records in it, and no group offset is ahead of its partition.
 //! - POINT-2: a partition's pieces and journals in one point are ranges of one leader's log, without a gap.
+//! - POINT-3: a copy never follows a loss. Once a leader lacks records that were committed at an earlier round, no point
+//!   is complete and no object is deleted, until the operator accepts the loss.
+//! - POINT-4: the maker of a complete point has seen each of its journals and manifests in its own bucket.
 
 mod assembly;
 mod chain;
@@ -21,5 +24,5 @@ pub use assembly::{assemble, forget_lost, led_partitions};
 pub use chain::LeaderLog;
 pub use journal::{JournalBuilder, JournalPlan, PlannedBlock};
 pub use leaders::{asked_brokers, is_restoring, leaders_checksum, point_maker, were_all_leaders_asked};
-pub use names::{JOURNALS, POINTS, PointName, SNAPSHOTS, adoption_name, generation_of, kind_of};
+pub use names::{JOURNALS, POINTS, PointName, SNAPSHOTS, SPARES, adoption_name, generation_of, kind_of, spare_name};
 pub use snapshot::{marked_manifests, snapshot_of};

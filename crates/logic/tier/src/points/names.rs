@@ -10,6 +10,8 @@ pub const POINTS: &str = "points";
 pub const JOURNALS: &str = "journals";
 /// The folder of a generation's metadata snapshots.
 pub const SNAPSHOTS: &str = "snapshots";
+/// The folder with a second copy of each manifest of tiered records. No disk could replace such a manifest.
+pub const SPARES: &str = "spares";
 
 /// A point, as its name describes it. The points of one generation are ordered from the oldest to the latest.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,4 +66,15 @@ pub fn kind_of(name: &str) -> Option<&str> {
 #[must_use]
 pub fn adoption_name(heir: &str) -> String {
     format!("{heir}/adoption")
+}
+
+/// The name of a manifest's second copy. `None` for another object.
+#[must_use]
+pub fn spare_name(name: &str) -> Option<String> {
+    #[cfg(feature = "bugs")]
+    if bugs::is_planted(bugs::Bug::LostManifestStaysComplete) {
+        return None;
+    }
+    let (generation, file) = name.split_once("/manifests/")?;
+    Some(format!("{generation}/{SPARES}/{file}"))
 }

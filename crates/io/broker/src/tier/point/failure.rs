@@ -24,6 +24,8 @@ pub(in crate::tier) enum Failure {
     Changed,
     #[error("no controller confirms that the metadata is current")]
     Unconfirmed,
+    #[error("{0}; if that bucket is gone for good, delete the tiered records or their topics")]
+    TierElsewhere(BucketError),
     #[error("klamm.bucket.copy is off")]
     CopyOff,
     #[error("the uploads took longer than a quarter of klamm.bucket.keep.ms")]

@@ -116,6 +116,10 @@ impl Led {
 
 /// Uploads the records up to the cut. All brokers must have made their cuts.
 pub(super) async fn write_journal(worker: &Worker, round: u64, led: Vec<Led>) -> Result<RoundReply, Failure> {
+    if !worker.tier.is_home().await? {
+        // The other brokers' records still get an incomplete point.
+        return Ok(RoundReply::default());
+    }
     let name = worker.new_name(JOURNALS)?;
     let mut writer = Writer {
         upload: worker.tier.bucket.begin(&name).await?,

@@ -54,6 +54,10 @@ impl Served<'_> {
                 }
                 Ok(RoundReply::default())
             }
+            Step::FindHome(_) => Ok(RoundReply {
+                sees_home: self.worker.tier.sees_home().await?,
+                ..RoundReply::default()
+            }),
             _ => Err(Failure::Silent),
         }
     }

@@ -19,7 +19,7 @@ use super::failure::Failure;
 use super::{maker, service};
 use crate::broker::BrokerEnvironment;
 use crate::context::BrokerContext;
-use crate::tier::{Tier, sweep};
+use crate::tier::{Tier, home, sweep};
 
 /// The state for points and sweeps that exists before the broker's context does.
 #[derive(Debug)]
@@ -44,6 +44,7 @@ impl Points {
     /// Starts the sweeper, and with `klamm.bucket.copy` the point maker and the drill. They work on one broker at a time.
     pub(crate) fn start(context: &Arc<BrokerContext>) {
         let Some(worker) = Worker::of(context) else { return };
+        tokio::spawn(home::run(worker.clone()));
         if worker.tier.config.copy {
             tokio::spawn(maker::run(worker.clone()));
         }
@@ -123,6 +124,7 @@ impl Worker {
 
     /// Uploads a snapshot, and returns its name.
     pub(in crate::tier) async fn write_snapshot(&self, image: Arc<MetadataImage>) -> Result<String, Failure> {
+        self.tier.check_home().await?;
         let name = self.new_name(SNAPSHOTS)?;
         let (own_name, key) = (name.clone(), self.tier.config.seal_key.clone());
         let encode = move || encode_snapshot(&own_name, &image, key.as_ref().map(sasl::Secret::expose));

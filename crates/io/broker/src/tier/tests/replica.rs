@@ -99,6 +99,7 @@ impl Replica {
         }
         let tier = context.tier.clone().unwrap();
         tier.propose(Vec::new()).await;
+        tier.found_home().await.unwrap();
         let partition = context.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
         Self {
             lone,
