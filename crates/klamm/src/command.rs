@@ -8,7 +8,8 @@ use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
     AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, LogCommand,
-    MirrorCommand, ProduceArgs, ProfileCommand, QuotaCommand, TopicCommand, TransactionCommand, UserCommand,
+    MirrorCommand, PointCommand, ProduceArgs, ProfileCommand, QuotaCommand, TopicCommand, TransactionCommand,
+    UserCommand,
 };
 use console::ConsoleArguments;
 use verify::VerifyArgs;
@@ -42,9 +43,9 @@ pub(crate) enum Command {
     /// Follow another cluster with the same offsets: move in from Kafka, or keep a standby.
     #[command(subcommand)]
     Mirror(Box<MirrorCommand>),
-    /// Check the bucket, and list its restore points. No cluster needs to run.
+    /// Check the bucket, list its restore points, and make one.
     #[command(subcommand)]
-    Bucket(BucketCommand),
+    Bucket(AnyBucketCommand),
     /// List, add and remove ACLs, and check what they allow.
     #[command(subcommand)]
     Acl(AclCommand),
@@ -85,6 +86,15 @@ pub(crate) enum Command {
     Version,
 }
 
+/// A subcommand of `klamm bucket`. Some talk to the store, and some to the cluster.
+#[derive(Debug, Subcommand)]
+pub(crate) enum AnyBucketCommand {
+    #[command(flatten)]
+    Store(BucketCommand),
+    #[command(flatten)]
+    Cluster(PointCommand),
+}
+
 /// Runs a command. On failure, prints the error to standard error and returns exit code 1. `whole` is clap's definition
 /// of the entire `klamm` command line, which shell completion needs.
 #[must_use]
@@ -111,7 +121,8 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Quorum(command) => command.run(&runtime()?),
         Command::Log(command) => command.run(&runtime()?),
         Command::Mirror(command) => command.run(&runtime()?),
-        Command::Bucket(command) => runtime()?.block_on(command.run()),
+        Command::Bucket(AnyBucketCommand::Store(command)) => runtime()?.block_on(command.run()),
+        Command::Bucket(AnyBucketCommand::Cluster(command)) => runtime()?.block_on(command.run()),
         Command::Acl(command) => command.run(&runtime()?),
         Command::User(command) => command.run(&runtime()?),
         Command::Quota(command) => command.run(&runtime()?),

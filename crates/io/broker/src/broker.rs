@@ -349,6 +349,12 @@ impl Broker {
         written.await.unwrap_or(Ok(()))
     }
 
+    /// Runs `handover`, the controlled shutdown. With `klamm.bucket.copy`, it waits a few seconds for a restore point
+    /// before and after it.
+    pub fn with_last_points<'a>(&'a self, handover: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
+        Box::pin(Points::around_handover(&self.context, handover))
+    }
+
     /// Starts a controlled shutdown. [`crate::SessionState::may_stop`] turns true when the controller has moved this
     /// broker's leaderships to other brokers.
     pub fn begin_shutdown(&self) {

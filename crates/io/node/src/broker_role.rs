@@ -116,13 +116,17 @@ impl<P: Ports> BrokerRole<P> {
 
     /// Shuts the broker down: moves its leaderships to other brokers, closes the listeners, and then closes the logs.
     pub(crate) async fn stop(mut self, ports: &P) -> Result<(), NodeError> {
-        self.broker.begin_shutdown();
-        if timeout(CONTROLLED_SHUTDOWN, leaderships_moved(&mut self.session)).await != Ok(true) {
-            tracing::warn!(
-                effect = "the broker stops, although it may still lead partitions",
-                "the controller didn't confirm the controlled shutdown"
-            );
-        }
+        let (broker, session) = (&self.broker, &mut self.session);
+        let handover = async move {
+            broker.begin_shutdown();
+            if timeout(CONTROLLED_SHUTDOWN, leaderships_moved(session)).await != Ok(true) {
+                tracing::warn!(
+                    effect = "the broker stops, although it may still lead partitions",
+                    "the controller didn't confirm the controlled shutdown"
+                );
+            }
+        };
+        broker.with_last_points(Box::pin(handover)).await;
         ports.stop(self.serving).await;
         self.broker.close().await?;
         Ok(())

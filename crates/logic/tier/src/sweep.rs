@@ -124,8 +124,8 @@ impl Needs {
         let Some(lost) = &manifest.lost else { return };
         let next = manifest.pieces.iter().find(|piece| piece.end_offset >= lost.tiered_end);
         let until = next.and_then(|piece| listing.objects.get(&piece.name));
-        for (name, written) in &listing.objects {
-            if kind_of(name) == Some("pieces") && until.is_none_or(|until| written <= until) {
+        for (name, (written, _)) in &listing.objects {
+            if kind_of(name) == Some("pieces") && until.is_none_or(|(until, _)| written <= until) {
                 self.note(name.clone(), listing.now);
             }
         }

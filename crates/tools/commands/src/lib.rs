@@ -2,7 +2,7 @@
 //! users, transactions, quotas, mirrors, profiles, the health check.
 //!
 //! Each file holds one command, with its arguments and its output. The requests are in the `admin` crate and use only
-//! Kafka's protocol, so all but `log` and `mirror` also work with Apache Kafka. The `klamm` binary defines the list of
+//! Kafka's protocol, so all but `log`, `point` and `mirror` also work with Apache Kafka. The `klamm` binary defines the list of
 //! top-level commands.
 
 mod acl;
@@ -15,6 +15,7 @@ mod healthcheck;
 mod log;
 mod mirror;
 mod partition_faults;
+mod point;
 mod produce;
 mod profile;
 mod question;
@@ -34,6 +35,7 @@ pub use group::GroupCommand;
 pub use healthcheck::HealthcheckArgs;
 pub use log::LogCommand;
 pub use mirror::MirrorCommand;
+pub use point::PointCommand;
 pub use produce::ProduceArgs;
 pub use profile::ProfileCommand;
 pub use quorum::QuorumCommand;

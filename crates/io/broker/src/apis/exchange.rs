@@ -32,6 +32,9 @@ pub(crate) enum ApiFault {
     /// can get no producer id. Without this connection, the client asks another broker.
     #[error("this broker reaches no active controller, so the client must ask another broker")]
     Stranded,
+    /// A response could acknowledge something that the last restore point lacks.
+    #[error("all brokers stop, and the last restore point has begun")]
+    Closed,
 }
 
 pub(crate) fn decode<T: Request>(header: &RequestHeader, body: Bytes) -> Result<T, ApiFault> {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource, ResourceType, Rule};
+use futures::FutureExt as _;
 use futures::future::ready;
 use wire::messages::ApiKey;
 use wire::{DecodeError, ServedApi, api_versions_fallback, served_api};
@@ -205,6 +206,23 @@ pub(crate) fn api_name(api_key: i16) -> &'static str {
 /// Passes a request to its handler. Work that must happen in request order, such as an append, is done during the first
 /// poll of the returned future.
 pub(crate) fn dispatch(broker: &Arc<BrokerContext>, request: ApiRequest) -> Handling {
+    match broker.tier.as_ref().filter(|tier| tier.config.copy).cloned() {
+        None => start(broker, request),
+        Some(tier) if tier.is_closed() => Box::pin(ready(Err(ApiFault::Closed))),
+        Some(tier) => {
+            let unless_closed = move |handled: Handled| {
+                if tier.is_closed() {
+                    Err(ApiFault::Closed)
+                } else {
+                    handled
+                }
+            };
+            Box::pin(start(broker, request).map(unless_closed))
+        }
+    }
+}
+
+fn start(broker: &Arc<BrokerContext>, request: ApiRequest) -> Handling {
     match admit(request.header.api_key, request.header.api_version) {
         Ok(row) => match row.refusal(broker, &request) {
             None => (row.handler)(Arc::clone(broker), request),

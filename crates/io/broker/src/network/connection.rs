@@ -122,7 +122,10 @@ impl Connection {
         let end = misdirected::watch(self.converse(&mut source, &mut sink, shutdown)).await;
         self.dispatcher.on_connection_end(&self.client);
         self.log(&end);
-        if matches!(end, End::Misdirected | End::Session(_) | End::Fault(ApiFault::Stranded)) {
+        if matches!(
+            end,
+            End::Misdirected | End::Session(_) | End::Fault(ApiFault::Stranded | ApiFault::Closed)
+        ) {
             // The kernel resets a socket that is closed with unread input, and discards the responses on their way.
             let drain = async {
                 sink.shutdown().await?;
@@ -321,6 +324,7 @@ impl Connection {
                     client_software, client_software_version, %error, "a response could not be encoded");
                 return;
             }
+            End::Fault(ApiFault::Closed) => return,
             End::Frame(error) => error,
             End::Fault(fault) => fault,
             End::Session(reason) => reason,

@@ -113,6 +113,17 @@ impl Partition {
         self.lock().continues(end, epoch)
     }
 
+    /// The leader epoch of the record before `end`, if that is a local record or the last tiered one.
+    #[must_use]
+    pub fn epoch_before(&self, end: Offset) -> Option<LeaderEpoch> {
+        let state = self.lock();
+        if end > state.log.log_start_offset() {
+            return state.log.epoch_at(end.plus(-1));
+        }
+        let mark = state.remote().filter(|mark| mark.tiered_end == end.0);
+        mark.map(|mark| LeaderEpoch(mark.tiered_epoch))
+    }
+
     /// On the leader: the first offset that every replica has on its disk. `None` while one of them doesn't follow.
     #[must_use]
     pub fn shared_local_start(&self) -> Option<Offset> {

@@ -60,7 +60,8 @@ pub fn assemble(image: &MetadataImage, previous: &Point, replies: Vec<RoundReply
         round: previous.round + 1,
         cluster_id: image.cluster_id().map(|id| id.0.clone()).unwrap_or_default(),
         ancestors: image.bucket().map(|state| state.ancestors.clone()).unwrap_or_default(),
-        is_complete: partitions.values().all(|partition| !partition.is_stale),
+        loss: previous.loss.clone(),
+        is_complete: previous.loss.is_none() && partitions.values().all(|partition| !partition.is_stale),
         partitions: partitions.into_values().collect(),
         journals,
         ..Point::default()

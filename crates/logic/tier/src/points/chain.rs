@@ -115,6 +115,7 @@ impl PointPartition {
         };
         Self {
             is_stale: true,
+            committed: self.last_committed(),
             mark_version: mark.map_or(0, |mark| mark.version),
             ..carried
         }

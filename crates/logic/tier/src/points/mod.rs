@@ -15,6 +15,7 @@ mod assembly;
 mod chain;
 mod journal;
 mod leaders;
+mod loss;
 mod names;
 mod snapshot;
 #[cfg(test)]
@@ -24,5 +25,6 @@ pub use assembly::{assemble, forget_lost, led_partitions};
 pub use chain::LeaderLog;
 pub use journal::{JournalBuilder, JournalPlan, PlannedBlock};
 pub use leaders::{asked_brokers, is_restoring, leaders_checksum, point_maker, were_all_leaders_asked};
+pub use loss::Kept;
 pub use names::{JOURNALS, POINTS, PointName, SNAPSHOTS, SPARES, adoption_name, generation_of, kind_of, spare_name};
 pub use snapshot::{marked_manifests, snapshot_of};

@@ -105,6 +105,15 @@ pub(super) fn care_for_bucket(nodes: &[NodeDescription]) -> Vec<Care> {
     if let Some(last) = care.last_mut().filter(|_| lost.len() > LOST_MAX) {
         last.problem = format!("{}; {} more objects are lost", last.problem, lost.len() - LOST_MAX);
     }
+    if let Some((_, loss)) = of_kind(FindingKind::CopyKeepsLoss).next() {
+        care.push(Care {
+            kind: CareKind::CopyKeepsLoss,
+            problem: loss.reason.clone(),
+            next: "restore that point with klamm.bucket.restore, here or on a test copy, or give the records up with \
+                   `klamm bucket accept-loss`; until then the bucket deletes nothing, and new points are incomplete"
+                .to_owned(),
+        });
+    }
     if let Some((_, first)) = of_kind(FindingKind::BucketFails).next() {
         let brokers: BTreeSet<i32> = of_kind(FindingKind::BucketFails).map(|(id, _)| id).collect();
         care.push(Care {
@@ -166,6 +175,11 @@ fn lost_object(finding: &Finding) -> Care {
                 "if it is gone for good, `klamm log skip {topic}/{partition}` gives its records up, or \
                  `klamm log skip --restore` in all partitions"
             ),
+        )
+    } else if finding.path.contains("/manifests/") {
+        (
+            format!("the bucket lacks the list of the pieces of {topic}-{partition}: {reason}"),
+            "otherwise the leader replaces it, at the latest after the partition's next record".to_owned(),
         )
     } else if start_offset < end_offset {
         (

@@ -79,6 +79,8 @@ pub enum CareKind {
     DrainStuck,
     /// Partitions of a mirror no longer follow their source.
     MirrorFailed,
+    /// The cluster has lost records that the bucket keeps until the operator decides.
+    CopyKeepsLoss,
     /// An object in the bucket is missing or damaged.
     BucketObjectLost,
     /// Requests to the bucket fail.

@@ -1,7 +1,8 @@
 //! AlterReplicaLogDirs (34, KIP-113): moves replicas of this broker to other log directories. The response doesn't wait
 //! for the moves to finish. While a move runs, DescribeLogDirs lists its copy as a future replica.
 //!
-//! `klamm log` sends its calls in a tagged field of this request, which needs the permission to alter the cluster.
+//! `klamm log` and `klamm bucket` send their calls in tagged fields of this request, which needs the permission to
+//! alter the cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,9 +12,9 @@ use wire::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
 use wire::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName};
-use wire::{SET_ASIDE_TAG, SKIP_DAMAGE_TAG};
+use wire::{POINT_TAG, SET_ASIDE_TAG, SKIP_DAMAGE_TAG};
 
-use super::{set_aside_logs, skip_damage};
+use super::{make_point, set_aside_logs, skip_damage};
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
@@ -26,6 +27,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     }
     if let Some(call) = body.unknown_tagged_fields.get(&SKIP_DAMAGE_TAG) {
         return respond(&request.header, &skip_damage::handle(&broker, call.clone()).await);
+    }
+    if let Some(call) = body.unknown_tagged_fields.get(&POINT_TAG) {
+        return respond(&request.header, &make_point::handle(&broker, call.clone()).await);
     }
     answer(&request, |topic, partition, path| {
         let Some(to) = broker.replicas.logs().position(path) else {
@@ -43,6 +47,9 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     }
     if body.unknown_tagged_fields.contains_key(&SKIP_DAMAGE_TAG) {
         return respond(&request.header, &skip_damage::refuse(refused.code));
+    }
+    if body.unknown_tagged_fields.contains_key(&POINT_TAG) {
+        return respond(&request.header, &make_point::refuse(refused.code));
     }
     answer(request, |_, _, _| refused.code)
 }

@@ -11,6 +11,7 @@ pub(super) mod describe_quorum;
 pub(super) mod get_telemetry_subscriptions;
 #[cfg(test)]
 mod log_directory_tests;
+mod make_point;
 mod mirror_call;
 pub(super) mod push_telemetry;
 pub(super) mod remove_raft_voter;

@@ -32,6 +32,16 @@ pub(in crate::tier) enum Failure {
     TooSlow,
     #[error("about {} MiB of older records must be uploaded first", .0.div_ceil(1 << 20))]
     Backlog(u64),
-    #[error("no leader has answered for {count} partition(s), for example {example}")]
+    #[error("the journal {0} isn't in this broker's bucket; klamm.bucket.url must name the same objects on all nodes")]
+    Unseen(String),
+    #[error("the cluster has lost records, and the bucket keeps them until `klamm bucket accept-loss`")]
+    Loss,
+    #[error("no broker makes points now, because a restore, a start or a stop is under way")]
+    NoMaker,
+    #[error("until `klamm cluster upgrade finish`, only broker {0} can be asked for a point")]
+    OldLevel(BrokerId),
+    #[error("the point wasn't written in time")]
+    TimedOut,
+    #[error("{count} partition(s) lack a leader that can upload, or their manifest, for example {example}")]
     Stale { count: usize, example: String },
 }

@@ -4,14 +4,16 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use ::tier::points::{JOURNALS, JournalBuilder, LeaderLog};
-use ::tier::proto::{LastBatch, LedPartition, PointPartition, RoundReply};
+use ::tier::proto::{Committed, LastBatch, LedPartition, PointPartition, RoundReply};
 use bucket::Upload;
 use replicas::{BlockingPool, Partition, ReplicaManager, TierStatus};
 use types::{LeaderEpoch, Offset};
 
 use super::failure::Failure;
+use super::loss::lacks;
 use super::worker::Worker;
 use crate::apis::is_internal;
+use crate::tier::Tier;
 
 /// The size of one read of a log.
 const READ_BYTES: usize = 1 << 20;
@@ -37,6 +39,10 @@ impl Led {
     /// `None` unless the replica leads in the epoch that the caller knows, and can judge its mark.
     pub(super) fn find(replicas: &ReplicaManager, asked: LedPartition) -> Option<Self> {
         let (previous, epoch) = (asked.previous?, LeaderEpoch(asked.leader_epoch));
+        if previous.last_committed().is_some_and(|it| it.leader_epoch > epoch.0) {
+            // This leader is deposed, and the caller doesn't know it either.
+            return None;
+        }
         let partition = replicas.partition(previous.id())?;
         let mut before = partition.tier_status();
         if before.mark.as_deref() != asked.mark.as_ref() {
@@ -98,6 +104,25 @@ impl Led {
         })
     }
 
+    /// What is committed at the cut, and whether records of the previous round are lost (POINT-3).
+    async fn committed(&self, tier: &Tier) -> Result<(Committed, bool), Failure> {
+        let mut now = Committed {
+            leader_epoch: self.epoch.0,
+            end_offset: self.cut.end.0,
+            last_epoch: self.partition.epoch_before(self.cut.end).map(|epoch| epoch.0),
+            gap_end: self.before.mark.as_ref().map_or(0, |mark| mark.gap_end),
+        };
+        let Some(then) = self.previous.last_committed() else {
+            return Ok((now, false));
+        };
+        let is_lost = now.gap_end > then.gap_end.max(self.cut.start.0)
+            || (now.leader_epoch != then.leader_epoch && lacks(tier, &self.partition, then).await?);
+        if !is_lost && now.end_offset < then.end_offset {
+            (now.end_offset, now.last_epoch) = (then.end_offset, then.last_epoch);
+        }
+        Ok((now, is_lost))
+    }
+
     /// An estimate of the bytes from the end of `entry` to `end`.
     fn bytes_to(&self, entry: &PointPartition, end: Offset) -> u64 {
         let count = |from: i64, end: Offset| u128::try_from(end.0 - from).unwrap_or(0);
@@ -132,10 +157,18 @@ pub(super) async fn write_journal(worker: &Worker, round: u64, led: Vec<Led>) ->
         // A shard's records that still aren't committed have had no effect on any cut.
         led.cut.end = led.cut.end.min(led.partition.gauges().high_watermark);
         let pool = worker.context.replicas.reads_of(led.partition.directory());
-        let Some(entry) = writer.copy(&led, pool).await? else {
+        // The copy checks afterwards that this was still the leader's log.
+        let (committed, is_lost) = led.committed(&worker.tier).await?;
+        let Some(mut entry) = writer.copy(&led, pool).await? else {
             writer.builder.withdraw(led.partition.id());
             continue;
         };
+        let mark = led.before.mark.as_deref().filter(|_| entry.has_manifest);
+        entry.is_stale = mark.is_some_and(|mark| worker.tier.misses_manifest(led.partition.id(), mark));
+        entry.committed = Some(committed);
+        if is_lost {
+            reply.lost.push(format!("{}-{}", led.partition.topic(), entry.index));
+        }
         if entry.end_offset < led.cut.end.0 {
             reply.backlog_bytes += led.bytes_to(&entry, led.cut.end).max(1);
         }

@@ -2,14 +2,18 @@
 
 use std::time::Duration;
 
-use ::tier::points::{POINTS, PointName, forget_lost};
+use ::tier::points::{POINTS, PointName, forget_lost, leaders_checksum};
 use ::tier::proto::Point;
 use bucket::{BucketError, catalogue};
-use tokio::time::{Instant, sleep, sleep_until};
+use config::RestoreChoice;
+use metadata::proto::{CopyLoss, Finding, FindingKind, MakePointResponse};
+use tokio::time::Instant;
 use types::TimestampMs;
 
 use super::failure::Failure;
 use super::pace::Pace;
+use super::proof::Proof;
+use super::requests::Waiting;
 use super::round::Round;
 use super::worker::Worker;
 
@@ -27,14 +31,19 @@ const WARN_EVERY: u32 = 30;
 const RETRY: Duration = Duration::from_millis(250);
 /// A point is compressed from this size on. It lists every partition, and is kept for a day.
 const COMPRESSED_BYTES: usize = 4 << 10;
+/// A finding names this many partitions of a loss.
+const NAMED_MAX: usize = 5;
 
 pub(super) async fn run(worker: Worker) {
     loop {
         if worker.is_in_charge() {
             Maker::default().run(&worker).await;
             worker.report(TASK, None);
+            show_loss(&worker, None);
         }
-        sleep(RETRY).await;
+        // Their callers ask the next maker.
+        drop(worker.tier.points.requests.take());
+        worker.tier.points.requests.rest_until(Instant::now() + RETRY).await;
     }
 }
 
@@ -44,18 +53,62 @@ struct Maker {
     last: Round,
     /// When `last` was the bucket's latest point. Objects of later rounds are safe from the sweeper only by their age.
     published_at: Option<TimestampMs>,
+    latest: Latest,
+    /// The time of the last complete point, or 0.
+    complete_ms: i64,
+    /// The checksum of the leaders when the points were last listed.
+    leaders: u32,
+    proof: Proof,
     /// The failed rounds since the last complete point, and the overruns among them.
     failures: u32,
     overruns: u32,
     pace: Pace,
 }
 
+/// The bucket's latest point, as far as this maker knows.
+#[derive(Debug, Default)]
+struct Latest {
+    name: String,
+    time_ms: i64,
+    loss: Option<CopyLoss>,
+    /// The partitions' end offsets.
+    ends: Vec<i64>,
+}
+
+impl Latest {
+    fn of(name: String, point: &Point) -> Self {
+        Self {
+            name,
+            time_ms: point.time_ms,
+            loss: point.loss.clone(),
+            ends: point.partitions.iter().map(|entry| entry.end_offset).collect(),
+        }
+    }
+
+    fn ends_like(&self, point: &Point) -> bool {
+        point.partitions.iter().map(|entry| &entry.end_offset).eq(&self.ends)
+    }
+}
+
 impl Maker {
     async fn run(mut self, worker: &Worker) {
-        let interval = worker.tier.config.point_interval;
+        let (interval, requests) = (worker.tier.config.point_interval, &worker.tier.points.requests);
         while worker.is_in_charge() {
-            let began = Instant::now();
-            let wait = match self.make_point(worker).await {
+            let (began, time, mut waiting) = (Instant::now(), worker.now(), requests.take());
+            let accepted_loss = waiting.iter().map(|(request, _)| request.accepted_loss).max();
+            let made = self.make_point(worker, accepted_loss).await;
+            if worker.tier.is_closed() {
+                // Nothing was acknowledged since the point began, so it also serves the later requests.
+                waiting.extend(requests.take());
+            }
+            show_loss(worker, self.loss());
+            self.answer(worker, waiting, made.as_ref().err(), time);
+            let wait = match made {
+                Err(Failure::Loss) => {
+                    (self.failures, self.overruns) = (0, 0);
+                    worker.report(TASK, None);
+                    interval
+                }
                 Ok(()) => {
                     if self.failures > PATIENCE {
                         tracing::info!("restore points are complete again");
@@ -63,12 +116,31 @@ impl Maker {
                     (self.failures, self.overruns) = (0, 0);
                     worker.report(TASK, None);
                     let took = began.elapsed();
-                    sleep_until(began + interval / 2).await;
+                    requests.rest_until(began + interval / 2).await;
                     self.pace.period(interval, took, worker.received_bytes())
                 }
                 Err(failure) => self.on_failure(worker, &failure).min(interval),
             };
-            sleep_until(began + wait).await;
+            requests.rest_until(began + wait).await;
+        }
+    }
+
+    /// An accepted loss counts until a point without it is written.
+    fn loss(&self) -> Option<&CopyLoss> {
+        self.last.point.loss.as_ref().or(self.latest.loss.as_ref())
+    }
+
+    /// `began` is the time at which the attempt began.
+    fn answer(&self, worker: &Worker, waiting: Vec<Waiting>, failure: Option<&Failure>, began: TimestampMs) {
+        let has_point = failure.is_none() || self.latest.time_ms >= began.0;
+        for (_, sender) in waiting {
+            let _ = sender.send(MakePointResponse {
+                error_code: 0,
+                failure: failure.map(Failure::to_string).unwrap_or_default(),
+                time_ms: if has_point { self.latest.time_ms } else { 0 },
+                generation: worker.tier.generation(),
+                loss: self.loss().cloned(),
+            });
         }
     }
 
@@ -88,10 +160,21 @@ impl Maker {
         wait
     }
 
-    async fn make_point(&mut self, worker: &Worker) -> Result<(), Failure> {
-        let keep = worker.tier.config.keep;
-        if !self.is_published_within(worker, keep / 4) {
-            self.load_latest(worker).await?;
+    /// `accepted_loss` is `None` unless the point was requested.
+    async fn make_point(&mut self, worker: &Worker, accepted_loss: Option<u64>) -> Result<(), Failure> {
+        worker.tier.check_home().await?;
+        let (keep, leaders) = (worker.tier.config.keep, leaders_checksum(&worker.image()));
+        let is_old = !self.is_published_within(worker, keep / 4);
+        // While this broker was frozen, another one may have made points. Their records are lost only by an election.
+        if is_old || leaders != self.leaders {
+            self.load_latest(worker, is_old).await?;
+            self.leaders = leaders;
+        }
+        if accepted_loss.is_some_and(|sequence| self.last.point.accept_loss(sequence)) {
+            tracing::warn!(
+                effect = "the earlier restore points expire",
+                "the operator has accepted the loss of records"
+            );
         }
         let lost = std::mem::take(&mut *worker.tier.points.lost.lock());
         forget_lost(&mut self.last.point, &lost);
@@ -104,13 +187,22 @@ impl Maker {
             LONG_PAUSE_MS
         };
         self.last = self.last.next(worker, pause_ms).await?;
+        self.last
+            .point
+            .note_loss(std::mem::take(&mut self.last.lost), self.complete_ms);
+        let manifests = std::mem::take(&mut self.last.manifests);
+        self.proof.check(worker, &mut self.last.point, manifests).await?;
         if self.last.backlog_bytes > 0 {
             return Err(Failure::Backlog(self.last.backlog_bytes));
         }
         if !self.is_published_within(worker, keep / 2) {
             return Err(Failure::TooSlow);
         }
-        if self.last.point.is_complete || self.failures >= PATIENCE {
+        if self.last.is_unconfirmed {
+            return self.end_unconfirmed(worker).await;
+        }
+        let is_wanted = accepted_loss.is_some() && !self.latest.ends_like(&self.last.point);
+        if self.last.point.is_complete || self.failures >= PATIENCE || is_wanted || self.loss().is_some() {
             self.publish(worker).await?;
         }
         check_complete(worker, &self.last.point)?;
@@ -123,22 +215,69 @@ impl Maker {
         self.published_at.is_some_and(|at| worker.elapsed(at) < limit)
     }
 
-    /// Continues the journals of the generation's latest point. Without it, all records above the marks go up again.
-    async fn load_latest(&mut self, worker: &Worker) -> Result<(), Failure> {
-        let (bucket, image, now) = (&*worker.tier.bucket, worker.image(), worker.now());
-        let generation = &image.bucket().ok_or(Failure::Unconfirmed)?.generation;
-        let mut last = Round::default();
-        if let Some(latest) = catalogue::points(bucket, generation).await?.pop() {
-            match bucket::load(bucket, &latest.name).await {
-                Ok(point) => last.point = point,
+    /// The last broker stops after the controllers. Its new records get an incomplete point, unless another broker has
+    /// made points meanwhile: then this one was only cut off.
+    async fn end_unconfirmed(&mut self, worker: &Worker) -> Result<(), Failure> {
+        let listed = catalogue::points(&*worker.tier.bucket, &worker.tier.generation())
+            .await?
+            .pop();
+        if listed.as_ref().is_some_and(|listed| listed.name != self.latest.name) {
+            return Err(Failure::Unconfirmed);
+        }
+        let is_whole = std::mem::take(&mut self.last.point.is_complete);
+        if !self.latest.ends_like(&self.last.point) {
+            self.publish(worker).await?;
+        } else if is_whole && listed.is_some_and(|listed| listed.is_complete) {
+            return Ok(());
+        }
+        Err(Failure::Unconfirmed)
+    }
+
+    /// Continues the journals of the generation's latest point, if that is news or `self.last` is too old. Without it, all
+    /// records above the marks go up again.
+    async fn load_latest(&mut self, worker: &Worker, is_old: bool) -> Result<(), Failure> {
+        let (bucket, now) = (&*worker.tier.bucket, worker.now());
+        let names = catalogue::points(bucket, &worker.tier.generation()).await?;
+        let (name, sequence) = names
+            .last()
+            .map(|latest| (latest.name.clone(), latest.sequence))
+            .unwrap_or_default();
+        if !is_old && name == self.latest.name {
+            return Ok(());
+        }
+        let mut point = Point::default();
+        for listed in names.iter().rev() {
+            match bucket::load(bucket, &listed.name).await {
+                Ok(loaded) => {
+                    point = loaded;
+                    break;
+                }
                 Err(error @ (BucketError::Missing(_) | BucketError::Damaged { .. })) => {
-                    tracing::warn!(%error, "the latest restore point can't be read, journaling its records again");
-                    last.point.sequence = latest.sequence;
+                    tracing::warn!(%error, "a restore point can't be read, journaling its records again");
                 }
                 Err(error) => return Err(error.into()),
             }
         }
-        (self.last, self.published_at) = (last, Some(now));
+        if point.sequence != sequence {
+            // An earlier point still shows a loss, but the sweeper may be deleting its journals.
+            let journals = point.journals.iter().map(|journal| journal.name.clone()).collect();
+            forget_lost(&mut point, &journals);
+            point.sequence = sequence;
+        }
+        self.complete_ms = names
+            .iter()
+            .rfind(|listed| listed.is_complete)
+            .map_or(0, |listed| listed.time.0);
+        self.latest = Latest::of(name, &point);
+        // A deposed maker may have written that point without knowing the loss.
+        point.loss = point.loss.or(self.last.point.loss.take());
+        (self.last, self.published_at) = (
+            Round {
+                point,
+                ..Round::default()
+            },
+            Some(now),
+        );
         Ok(())
     }
 
@@ -152,12 +291,18 @@ impl Maker {
             .await?;
         let (journals, pause_us) = (point.journals.len(), self.last.pause.as_micros());
         tracing::debug!(name, journals, pause_us, "wrote a restore point");
-        self.published_at = Some(now);
+        if point.is_complete {
+            self.complete_ms = point.time_ms;
+        }
+        (self.latest, self.published_at) = (Latest::of(name, point), Some(now));
         Ok(())
     }
 }
 
 fn check_complete(worker: &Worker, point: &Point) -> Result<(), Failure> {
+    if point.loss.is_some() {
+        return Err(Failure::Loss);
+    }
     let mut stale = point.partitions.iter().filter(|partition| partition.is_stale);
     let Some(first) = stale.next() else { return Ok(()) };
     let image = worker.image();
@@ -166,4 +311,37 @@ fn check_complete(worker: &Worker, point: &Point) -> Result<(), Failure> {
         count: 1 + stale.count(),
         example: format!("{}-{}", topic.name, first.index),
     })
+}
+
+/// Shows a loss in `klamm cluster describe` and in the log, or withdraws that finding.
+fn show_loss(worker: &Worker, loss: Option<&CopyLoss>) {
+    let finding = loss.map(|loss| {
+        let named: Vec<_> = loss.partitions.iter().take(NAMED_MAX).cloned().collect();
+        let kept = match loss.complete_ms {
+            0 => "no restore point is complete".to_owned(),
+            ms => format!(
+                "the last complete restore point is {}",
+                RestoreChoice::time_text(TimestampMs(ms))
+            ),
+        };
+        let (count, named) = (loss.partitions.len(), named.join(", "));
+        let reason = format!("{count} partition(s) have lost records, among them {named}; {kept}");
+        if worker.tier.warnings.is_due(&reason, Instant::now()) {
+            tracing::error!(
+                reason,
+                effect = "new points are incomplete, and no object is deleted",
+                hint = "restore that point, or run `klamm bucket accept-loss`",
+                "the bucket keeps records that the cluster has lost"
+            );
+        }
+        Finding {
+            reason,
+            ..Finding::default()
+        }
+    });
+    worker
+        .context
+        .shared
+        .findings
+        .set(FindingKind::CopyKeepsLoss, TASK, Vec::from_iter(finding));
 }

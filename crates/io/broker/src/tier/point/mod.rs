@@ -9,18 +9,24 @@
 //! shards are paused, and every cut comes after it (POINT-1). Markers and dead letters go on during the pause. Each
 //! follows from a committed record of a shard, so the restored shard writes those again that the point lacks.
 //!
-//! The pause waits for neither the bucket nor replication.
+//! The pause waits for neither the bucket nor replication. `requests` and `stop` ask for a point outside the interval.
 
 mod calls;
 mod failure;
 mod journal;
+mod loss;
 mod maker;
 mod pace;
+mod proof;
+mod requests;
 mod round;
 mod service;
+mod stop;
 mod worker;
 
 pub(super) use calls::Peer;
 pub(super) use failure::Failure;
+#[cfg(test)]
+pub(super) use loss::lacks;
 pub(crate) use worker::Points;
 pub(super) use worker::Worker;

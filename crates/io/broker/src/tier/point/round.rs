@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::tier::points::{asked_brokers, assemble, leaders_checksum, led_partitions, were_all_leaders_asked};
+use ::tier::points::{
+    asked_brokers, assemble, leaders_checksum, led_partitions, marked_manifests, were_all_leaders_asked,
+};
 use ::tier::proto::round_call::Step;
-use ::tier::proto::{NextStep, Point, PrepareRound, RoundReply};
+use ::tier::proto::{MarkedManifest, NextStep, Point, PrepareRound, RoundReply};
 use futures::future::{try_join_all, try_join3};
 use metadata::MetadataImage;
 use tokio::time::Instant;
@@ -25,13 +27,19 @@ pub(super) struct Round {
     pub(super) pause: Duration,
     /// With a backlog, some partitions end too early for a point.
     pub(super) backlog_bytes: u64,
+    /// The manifests of the point's snapshot.
+    pub(super) manifests: Vec<MarkedManifest>,
+    /// The partitions that have lost records since the previous round.
+    pub(super) lost: Vec<String>,
+    /// The cluster stops, and no controller is left to confirm that all leaders were asked.
+    pub(super) is_unconfirmed: bool,
 }
 
 impl Round {
     /// Runs the round after this one.
     pub(super) async fn next(&self, worker: &Worker, pause_ms: u32) -> Result<Self, Failure> {
         let (time, image) = (worker.now(), worker.image());
-        let mut peers = self.prepare(worker, &image).await?;
+        let (mut peers, is_last) = self.prepare(worker, &image).await?;
         let began = Instant::now();
         for step in [
             Step::PauseMs(pause_ms),
@@ -42,10 +50,17 @@ impl Round {
         }
         let pause = began.elapsed();
         let journals = call_all(&mut peers, |_| Step::Write(NextStep {}));
-        let (replies, snapshot, ()) =
-            try_join3(journals, self.snapshot(worker, &image), confirm(worker, &image)).await?;
+        let (replies, snapshot, is_confirmed) = try_join3(
+            journals,
+            self.snapshot(worker, &image),
+            confirm(worker, &image, is_last),
+        )
+        .await?;
         Ok(Self {
             backlog_bytes: replies.iter().map(|reply| reply.backlog_bytes).sum(),
+            manifests: marked_manifests(&image),
+            lost: replies.iter().flat_map(|reply| &reply.lost).cloned().collect(),
+            is_unconfirmed: !is_confirmed,
             point: Point {
                 sequence: (self.point.sequence + 1).max(time.0.unsigned_abs()),
                 time_ms: time.0,
@@ -57,8 +72,8 @@ impl Round {
         })
     }
 
-    /// A broker that is dead or behind fails here, before any shard is paused.
-    async fn prepare(&self, worker: &Worker, image: &MetadataImage) -> Result<Vec<Peer>, Failure> {
+    /// A broker that is dead or behind fails here, before any shard is paused. Also returns whether all brokers stop.
+    async fn prepare(&self, worker: &Worker, image: &MetadataImage) -> Result<(Vec<Peer>, bool), Failure> {
         let opening: Vec<_> = asked_brokers(image).map(|id| Peer::open(worker, id)).collect();
         let (mut peers, leaders) = (try_join_all(opening).await?, leaders_checksum(image));
         let prepare = |broker| {
@@ -69,8 +84,12 @@ impl Round {
                 partitions: led_partitions(image, broker, &self.point),
             })
         };
-        call_all(&mut peers, prepare).await?;
-        Ok(peers)
+        let replies = call_all(&mut peers, prepare).await?;
+        let is_last = replies.iter().all(|reply| reply.is_stopping);
+        if is_last {
+            call_all(&mut peers, |_| Step::Close(NextStep {})).await?;
+        }
+        Ok((peers, is_last))
     }
 
     async fn snapshot(&self, worker: &Worker, image: &Arc<MetadataImage>) -> Result<String, Failure> {
@@ -81,11 +100,19 @@ impl Round {
     }
 }
 
-async fn confirm(worker: &Worker, image: &MetadataImage) -> Result<(), Failure> {
-    let confirmed = worker.confirmed_image().await?;
-    were_all_leaders_asked(image, &confirmed)
-        .then_some(())
-        .ok_or(Failure::Changed)
+/// The controllers may have stopped before the last point. It needs none if every registered broker takes part.
+async fn confirm(worker: &Worker, image: &MetadataImage, is_last: bool) -> Result<bool, Failure> {
+    let are_all_asked = asked_brokers(image).count() == image.brokers().count();
+    let has_controller = worker.context.session.borrow().open;
+    if is_last && (are_all_asked || !has_controller) {
+        return Ok(are_all_asked);
+    }
+    match worker.confirmed_image().await {
+        Ok(confirmed) if were_all_leaders_asked(image, &confirmed) => Ok(true),
+        Ok(_) => Err(Failure::Changed),
+        Err(_) if is_last => Ok(false),
+        Err(failure) => Err(failure),
+    }
 }
 
 async fn call_all(peers: &mut [Peer], step: impl Fn(BrokerId) -> Step) -> Result<Vec<RoundReply>, Failure> {

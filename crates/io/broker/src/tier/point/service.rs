@@ -43,7 +43,7 @@ struct Served<'a> {
 impl Served<'_> {
     async fn answer(&mut self) -> Result<RoundReply, Failure> {
         match self.receive().await? {
-            Step::Prepare(_) if !self.worker.tier.config.copy => Err(Failure::CopyOff),
+            Step::Prepare(_) | Step::Make(_) if !self.worker.tier.config.copy => Err(Failure::CopyOff),
             Step::Prepare(prepare) => self.take_part(prepare).await,
             Step::Suspects(suspects) => {
                 for (manifest, name) in suspects.manifests.iter().zip(&suspects.objects) {
@@ -53,6 +53,10 @@ impl Served<'_> {
                     self.worker.tier.suspect(manifest.id());
                 }
                 Ok(RoundReply::default())
+            }
+            Step::Make(request) => {
+                let worker = self.worker;
+                self.await_reply(worker.tier.points.requests.ask(request)).await
             }
             Step::FindHome(_) => Ok(RoundReply {
                 sees_home: self.worker.tier.sees_home().await?,
@@ -76,7 +80,12 @@ impl Served<'_> {
             led.extend(Led::find(&context.replicas, asked));
             tokio::task::coop::consume_budget().await;
         }
-        let Step::PauseMs(limit) = self.next_step().await? else {
+        let mut step = self.next_step().await?;
+        if matches!(step, Step::Close(_)) {
+            self.worker.tier.points.stop.close();
+            step = self.next_step().await?;
+        }
+        let Step::PauseMs(limit) = step else {
             return Err(Failure::Silent);
         };
         let limit = Duration::from_millis(limit.min(LONG_PAUSE_MS).into());
@@ -89,7 +98,8 @@ impl Served<'_> {
             return Err(Failure::Changed);
         }
         self.await_step(Step::Write(NextStep {})).await?;
-        self.write(prepare.round, led).await
+        let writing = write_journal(self.worker, prepare.round, led);
+        self.await_reply(writing).await
     }
 
     /// The shards are paused until this future ends or is dropped.
@@ -108,8 +118,12 @@ impl Served<'_> {
         self.await_step(Step::Resume(NextStep {})).await
     }
 
-    async fn write(&mut self, round: u64, led: Vec<Led>) -> Result<RoundReply, Failure> {
-        let mut writing = pin!(write_journal(self.worker, round, led));
+    /// Reports to the caller that the work goes on.
+    async fn await_reply(
+        &mut self,
+        work: impl Future<Output = Result<RoundReply, Failure>>,
+    ) -> Result<RoundReply, Failure> {
+        let mut writing = pin!(work);
         let report = RoundReply {
             is_writing: true,
             ..RoundReply::default()
@@ -130,7 +144,11 @@ impl Served<'_> {
 
     /// Confirms the last call, and waits for the next.
     async fn next_step(&mut self) -> Result<Step, Failure> {
-        self.send(&RoundReply::default()).await?;
+        let reply = RoundReply {
+            is_stopping: self.worker.tier.points.stop.has_begun(),
+            ..RoundReply::default()
+        };
+        self.send(&reply).await?;
         self.receive().await
     }
 

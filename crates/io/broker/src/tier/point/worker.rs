@@ -16,6 +16,8 @@ use tokio::time::Instant;
 use types::TimestampMs;
 
 use super::failure::Failure;
+use super::requests::Requests;
+use super::stop::CleanStop;
 use super::{maker, service};
 use crate::broker::BrokerEnvironment;
 use crate::context::BrokerContext;
@@ -29,6 +31,8 @@ pub(crate) struct Points {
     pub(super) inter_broker_listener: String,
     /// The journals and snapshots that the sweeper has missed. Later points do without them.
     pub(in crate::tier) lost: Mutex<BTreeSet<String>>,
+    pub(super) requests: Requests,
+    pub(super) stop: CleanStop,
 }
 
 impl Points {
@@ -38,6 +42,8 @@ impl Points {
             identity: environment.identity.clone(),
             inter_broker_listener: environment.inter_broker_listener.clone(),
             lost: Mutex::default(),
+            requests: Requests::default(),
+            stop: CleanStop::default(),
         }
     }
 
@@ -75,7 +81,7 @@ impl PointService for Worker {
 }
 
 impl Worker {
-    fn of(context: &Arc<BrokerContext>) -> Option<Self> {
+    pub(super) fn of(context: &Arc<BrokerContext>) -> Option<Self> {
         Some(Self {
             tier: context.tier.clone()?,
             context: Arc::clone(context),

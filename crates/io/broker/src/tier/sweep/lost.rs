@@ -44,7 +44,7 @@ pub(super) fn show_lost(worker: &Worker, subject: &str, lost: &[Lost]) {
 
 /// Asks the point maker and the partitions' leaders to upload the records again. The next sweep or drill repeats a failed
 /// call.
-pub(super) async fn replace_lost(worker: &Worker, lost: &[Lost]) {
+pub(in crate::tier) async fn replace_lost(worker: &Worker, lost: &[Lost]) {
     let (image, mut by_leader) = (worker.image(), BTreeMap::<BrokerId, Suspects>::new());
     for (object, _) in lost {
         let Some(id) = object.partition() else {

@@ -7,6 +7,7 @@ mod task;
 mod walk;
 
 pub(super) use drill::run as drill;
+pub(super) use lost::replace_lost;
 pub(super) use task::run;
 #[cfg(test)]
 pub(super) use walk::Walk;

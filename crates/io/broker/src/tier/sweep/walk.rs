@@ -18,7 +18,7 @@ pub(in crate::tier) struct Walk<'a> {
     pub(in crate::tier) bucket: &'a dyn Bucket,
     pub(in crate::tier) listing: &'a Listing,
     pub(in crate::tier) needs: &'a mut Needs,
-    /// At most one object for each partition.
+    /// At most one piece for each partition.
     pub(in crate::tier) lost: Vec<Lost>,
 }
 
@@ -50,7 +50,13 @@ impl Walk<'_> {
         while let Some((loaded, marked)) = manifests.next().await {
             match loaded {
                 Ok(manifest) => {
+                    // The spare may have been read in its place.
+                    let lost = self
+                        .find_lost(NeededObject::Manifest(marked.id(), marked.name.clone()))
+                        .await?;
+                    self.lost.extend(lost);
                     self.check_pieces(&marked, &manifest).await?;
+                    self.needs.note_unnamed(&manifest, self.listing);
                     self.note_manifest(marked.name, manifest, self.listing.now);
                 }
                 Err(error) if error.is_loss() => {
@@ -76,6 +82,12 @@ impl Walk<'_> {
 
     async fn check_point(&mut self, name: &str) -> Result<(), BucketError> {
         let point: Point = load(self.bucket, name).await?;
+        if point.loss.is_some() {
+            // Incomplete points may have lost records, too, so everything stays (POINT-3).
+            for kept in self.listing.objects.keys() {
+                self.needs.note(kept.clone(), self.listing.now);
+            }
+        }
         // The newest lost journal is enough, because all before it are replaced with it.
         for journal in point.journals.iter().rev() {
             if let Some(lost) = self.find_lost(NeededObject::Journal(journal.clone())).await? {

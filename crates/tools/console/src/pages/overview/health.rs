@@ -154,6 +154,7 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::AddressShared
         | CareKind::LogDirOffline
         | CareKind::LogDirFull
+        | CareKind::CopyKeepsLoss
         | CareKind::BucketObjectLost
         | CareKind::RecordsDamaged => Tone::Bad,
         CareKind::BrokerDown
