@@ -2,6 +2,7 @@
 
 mod gaps;
 mod keeping;
+mod losses;
 mod reads;
 mod replacing;
 mod replica;

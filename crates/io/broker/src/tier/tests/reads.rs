@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use ::tier::points::spare_name;
 use replicas::KafkaError;
 use tokio::time::Instant;
 use types::{ErrorCode, LeaderEpoch};
@@ -34,7 +35,10 @@ async fn the_end_of_an_old_epoch_is_exact_or_an_error() {
         }
         assert_eq!(replica.drop_expired().await, 2);
         if first_end.is_err() {
-            fs::remove_file(replica.path_of(&replica.mark().manifest)).unwrap();
+            let name = replica.mark().manifest;
+            for name in [spare_name(&name).unwrap(), name] {
+                fs::remove_file(replica.path_of(&name)).unwrap();
+            }
         }
         // The mark itself has the last tiered epoch.
         for (epoch, expected) in [(0, first_end), (1, Ok(2))] {

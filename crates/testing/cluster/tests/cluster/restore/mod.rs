@@ -4,5 +4,6 @@ mod backup;
 mod choices;
 mod disaster;
 mod drill;
+mod points;
 mod secrets;
 mod skipping;

@@ -1,0 +1,56 @@
+//! Points on request: at a stop, and after a loss.
+
+use cluster::ClusterBuilder;
+
+use super::backup::{Backup, RESTORE, restart_with};
+use crate::mirrors::clients::ORDERS;
+use crate::mirrors::sites::Site;
+
+/// The first point is the only one that these nodes make by themselves.
+fn on_request(backup: &Backup) -> Site {
+    let nodes = backup
+        .behind(ClusterBuilder::separate(1, 1))
+        .property("klamm.bucket.point.interval.ms", "600000");
+    let site = Site(nodes.start().unwrap());
+    site.run("topic create orders -p 1");
+    site.says("bucket point", "is complete");
+    site
+}
+
+#[test]
+fn a_clean_stop_ends_with_a_point_even_after_the_controller_has_stopped() {
+    let backup = Backup::new();
+    let mut site = on_request(&backup);
+    site.write(ORDERS, "apple");
+    let mut order = Vec::from_iter(site.0.nodes().iter().map(|node| (node.is_broker(), node.id())));
+    order.sort_unstable();
+    for (_, id) in order {
+        site.0.terminate(id).unwrap();
+        site.0.node(id).unwrap().wipe().unwrap();
+    }
+    restart_with(&mut site.0, RESTORE, "latest");
+    site.0.wait_for_brokers(1, 60).unwrap();
+    site.comes_to_have(ORDERS, "0:apple");
+}
+
+#[test]
+fn after_a_blank_broker_no_point_is_complete_until_the_operator_accepts_the_loss() {
+    let backup = Backup::new();
+    let mut site = on_request(&backup);
+    site.write(ORDERS, "apple");
+    site.run("bucket point");
+    let broker = site.0.nodes().iter().find(|node| node.is_broker()).unwrap().id();
+    // The second start must find the loss in the bucket.
+    for is_blank in [true, false] {
+        site.0.kill9(broker).unwrap();
+        if is_blank {
+            site.0.node(broker).unwrap().wipe().unwrap();
+        }
+        site.0.restart(broker).unwrap();
+        site.comes_to_say("cluster describe", "have lost records");
+    }
+    site.spawn("bucket point").end(1, "accept-loss");
+    site.spawn("bucket accept-loss").end(1, "--yes");
+    site.says("bucket accept-loss --yes", "Accepted the loss");
+    site.says("bucket point", "is complete");
+}
