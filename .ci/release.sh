@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues mirror bucket stores balance scale hosts growth clients console image packages upgrade)
+sections=(build logic processes queues mirror bucket stores trust balance scale hosts growth clients console image packages upgrade)
 
 use_shipped_binary() {
   install_compiler
@@ -96,6 +96,11 @@ section_stores() {
   step 'MinIO with Object Lock and SSE-KMS' env STORE=minio bash tests/bucket/run.sh short tiered
   step Azurite env STORE=azurite bash tests/bucket/run.sh short tiered
   check 'uploads and restores use 70 % of a slow link' bash tests/bucket/run.sh bench slow
+}
+
+# Restores and moves beside a second mishap, in the simulation.
+section_trust() {
+  check '1,000 seeds that judge the checks' cargo xtask sim --release --trust --seeds 1000
 }
 
 # The balancer in the simulation. Real clusters: one grows and shrinks under load, and one has 30 brokers.

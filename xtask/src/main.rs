@@ -96,6 +96,9 @@ enum Command {
         /// Run lasting faults of the network: firewalls, long round trips, lost large packets
         #[arg(long)]
         reach: bool,
+        /// Run restores and moves beside a second mishap, and judge each yes of a check
+        #[arg(long)]
+        trust: bool,
         /// Optimise fully. The longer build pays from about 1,000 seeds on
         #[arg(long)]
         release: bool,
@@ -193,6 +196,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             bucket,
             balance,
             reach,
+            trust,
             release,
         } => sim::sim(
             &root,
@@ -210,6 +214,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--bucket", bucket),
                 ("--balance", balance),
                 ("--reach", reach),
+                ("--trust", trust),
             ],
         ),
         Command::Chaos {

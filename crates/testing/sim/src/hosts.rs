@@ -132,6 +132,7 @@ impl World {
             voters: match self.scenario.workload {
                 Workload::Balance => balance::VOTERS,
                 Workload::Reach => reach::VOTERS,
+                Workload::Trust => 1,
                 _ => self.scenario.nodes,
             },
             location: self.location.clone(),
@@ -149,8 +150,13 @@ impl World {
                 Workload::Bucket => self.tiering.settings(),
                 Workload::Balance => self.balancing.settings(node),
                 Workload::Reach => reach::SETTINGS.to_owned(),
+                Workload::Trust => self.trusting.settings(),
             },
-            bucket: (self.scenario.workload == Workload::Bucket).then(|| self.tiering.bucket(node)),
+            bucket: match self.scenario.workload {
+                Workload::Bucket => Some(self.tiering.bucket(node)),
+                Workload::Trust => self.trusting.other_bucket(node).or(Some(self.tiering.bucket(node))),
+                _ => None,
+            },
             release: host.release.clone(),
             has_broker: host.has_broker,
         };

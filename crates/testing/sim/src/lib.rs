@@ -20,6 +20,7 @@
 //! separate workload, in `transactions`. A third workload, in `keeping`, has damaged files and an administrator.
 //! `queues` has a share group, and `streams` a streams group. `mirror` has several clusters, of which one follows another.
 //! `tiering` has a bucket. In `balance`, brokers come and go. `reach` has lasting faults of the network.
+//! `trust` judges the checks that say "complete" and "safe".
 
 mod balance;
 mod campaign;
@@ -52,6 +53,7 @@ mod streams;
 mod tiering;
 mod trace;
 mod transactions;
+mod trust;
 mod view;
 mod world;
 mod wrong_clocks;

@@ -18,7 +18,7 @@ const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
 const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--streams] [--mirror] \
-    [--clocks] [--bucket] [--balance] [--reach] [--seeds N] [--first F] [--jobs J]";
+    [--clocks] [--bucket] [--balance] [--reach] [--trust] [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
 #[derive(Clone, Copy)]
@@ -30,7 +30,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 10] = [
+const WORKLOADS: [Workload; 11] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -80,6 +80,11 @@ const WORKLOADS: [Workload; 10] = [
         flag: "--reach",
         scenario: Scenario::with_reach,
         test: "one_reach_seed",
+    },
+    Workload {
+        flag: "--trust",
+        scenario: Scenario::with_trust,
+        test: "one_trust_seed",
     },
 ];
 

@@ -9,6 +9,7 @@ use bucket::Bucket;
 use config::{Listener, Properties, ServerConfig};
 use controller::Controller;
 use controller::raft::MetadataQuorum;
+use login::NodeSecurity;
 use metadata::levels::Release;
 use parking_lot::Mutex;
 use rpc::Services;
@@ -141,7 +142,18 @@ impl Node {
 
 /// Runs a node from startup to shutdown, with the steps in the same order as in `klamm server`. Returns why the node
 /// exited.
-async fn live(config: Arc<ServerConfig>, environment: NodeEnvironment, ports: SimPorts, stop: Arc<Notify>) -> String {
+async fn live(
+    config: Arc<ServerConfig>,
+    mut environment: NodeEnvironment,
+    ports: SimPorts,
+    stop: Arc<Notify>,
+) -> String {
+    if config.security.authorizer.is_some() {
+        match Box::pin(NodeSecurity::start(&config, &environment.clock)).await {
+            Ok(security) => environment.security = Arc::new(security),
+            Err(error) => return error.to_string(),
+        }
+    }
     let node = tokio::select! {
         started = ::node::Node::start(config, environment, Arc::new(ports)) => match started {
             Ok(node) => node,

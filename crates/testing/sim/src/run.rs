@@ -133,6 +133,7 @@ pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
         Workload::Bucket => tiering::chaos,
         Workload::Balance => balance::chaos,
         Workload::Reach => reach::chaos,
+        Workload::Trust => crate::trust::chaos,
     };
     run_with(scenario, kept_lines, middle)
 }
@@ -194,7 +195,7 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
         Workload::Queues => queues::live,
         Workload::Streams => streams::live,
         Workload::Clocks => crate::wrong_clocks::live,
-        Workload::Mirror => mirror::live,
+        Workload::Mirror | Workload::Trust => mirror::live,
         Workload::Bucket => tiering::live,
         Workload::Balance => balance::live,
         Workload::Reach => reach::live,

@@ -27,6 +27,8 @@ pub enum Workload {
     Balance,
     /// Firewalls, long round trips and lost large packets, which last.
     Reach,
+    /// Restores and moves beside a second mishap. Each yes of a check is compared with the clients' history.
+    Trust,
 }
 
 /// The settings of a run.

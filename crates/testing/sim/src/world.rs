@@ -28,6 +28,7 @@ pub use crate::scenario::{Scenario, Workload};
 use crate::scope::Scope;
 use crate::tiering::Tiering;
 use crate::trace::Trace;
+use crate::trust::Trusting;
 use crate::view::{NodeView, ReplicaView, event_partitions, newest_image, voters, watched_partitions};
 
 /// The invariants are checked this often, and also before and after every fault.
@@ -53,6 +54,7 @@ pub(crate) struct World {
     pub(crate) queue: SharedQueue,
     pub(crate) tiering: Tiering,
     pub(crate) balancing: Balancing,
+    pub(crate) trusting: Trusting,
     /// The replicas at the last check.
     pub(crate) replicas: Vec<ReplicaView>,
     pub(crate) counts: Counts,
@@ -86,7 +88,9 @@ impl World {
         let history = History::default();
         let clients = Clients {
             network,
+            first_broker: 1,
             nodes: scenario.nodes,
+            replication_factor: 3,
             avoid_failed_broker: matches!(scenario.workload, Workload::Reach),
             history: history.clone(),
             ledger: Arc::default(),
@@ -139,6 +143,7 @@ impl World {
             queue: SharedQueue::default(),
             tiering: Tiering::new(scenario.seed),
             balancing: Balancing::new(scenario.seed),
+            trusting: Trusting::default(),
             replicas: Vec::new(),
             counts: Counts::default(),
             next_look: 0,
@@ -253,6 +258,10 @@ impl World {
             self.next_look += 3 * LOOK_EVERY_MS;
             let checked = self.invariants.check(&views, &running, &self.history, &ailing);
             checked.and_then(|()| self.watch_moves())
+        } else if self.scenario.workload == Workload::Trust {
+            self.next_look += 3 * LOOK_EVERY_MS;
+            let checked = self.invariants.check_roles(&views, &running, &self.history, &ailing);
+            checked.and_then(|()| self.judge_new_points())
         } else {
             if self.scenario.workload == Workload::Reach {
                 // These runs are long, and little happens in them.

@@ -45,7 +45,7 @@ pub(crate) struct Client {
 impl Client {
     pub(crate) fn new(clients: Clients, seed: u64) -> Self {
         Self {
-            brokers: (1..=clients.nodes).collect(),
+            brokers: (clients.first_broker..=clients.nodes).collect(),
             clients,
             dice: StdRng::seed_from_u64(seed),
             connections: BTreeMap::new(),

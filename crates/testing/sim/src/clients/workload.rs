@@ -34,7 +34,11 @@ pub(crate) const CREATE_MS: i32 = 2_000;
 #[derive(Debug, Clone)]
 pub(crate) struct Clients {
     pub(crate) network: SimNetwork,
+    /// Clients begin with the brokers from `first_broker` to `nodes`.
+    pub(crate) first_broker: NodeId,
     pub(crate) nodes: NodeId,
+    /// That of the topics that clients create.
+    pub(crate) replication_factor: i16,
     /// Whether clients avoid the broker that has failed last, as real ones do. Runs that limit a stall need this.
     pub(crate) avoid_failed_broker: bool,
     pub(crate) history: History,

@@ -36,7 +36,9 @@ const EXPECTED: [ErrorCode; 3] = [
 const FETCH_ANSWER: Duration = Duration::from_millis(500);
 const OPERATOR_ANSWER: Duration = Duration::from_secs(12);
 /// The number of keys. With so few, compaction soon removes records.
-const KEYS: usize = 16;
+pub(crate) const KEYS: usize = 16;
+/// With [`Actor::writes_tombstones`], the multiples of this number are tombstones.
+pub(crate) const TOMBSTONE_EVERY: usize = 5;
 
 /// The state of a producer.
 #[derive(Debug, Clone)]
@@ -55,6 +57,7 @@ pub(crate) struct Actor {
     pub(crate) journal: Arc<Mutex<Journal>>,
     /// Whether some records of the compacted topic have no value.
     pub(crate) writes_tombstones: bool,
+    pub(crate) acks: i16,
 }
 
 fn name(place: Place) -> TopicName {
@@ -69,6 +72,7 @@ impl Actor {
             site,
             journal,
             writes_tombstones: false,
+            acks: -1,
         }
     }
 
@@ -114,7 +118,7 @@ impl Actor {
             .transactional(producer.id.is_some());
         let now = self.router.client.clients.network.now();
         let has_tombstones = self.writes_tombstones && place == Place::Table;
-        let is_tombstone = |value: usize| has_tombstones && value.is_multiple_of(5);
+        let is_tombstone = |value: usize| has_tombstones && value.is_multiple_of(TOMBSTONE_EVERY);
         for value in values.clone() {
             let key = (value % KEYS).to_string() + &" ".repeat(producer.padding);
             let mut record = NewRecord::new(now, key, value.to_string());
@@ -129,7 +133,7 @@ impl Actor {
             .with_partition_data(vec![partition]);
         let request = ProduceRequest::default()
             .with_transactional_id(producer.id.map(|id| TransactionalId(id.into())))
-            .with_acks(-1)
+            .with_acks(self.acks)
             .with_timeout_ms(COMMIT_MS)
             .with_topic_data(vec![topic]);
         let sent = self.router.ask(Target::Leader(place), 12, &request, |it| {

@@ -18,9 +18,10 @@ mod sites;
 mod tests;
 mod watch;
 
-pub(crate) use actor::{Actor, Producer};
+pub(crate) use actor::{Actor, KEYS, Producer, TOMBSTONE_EVERY};
 pub(crate) use course::{COMPACTED, SETTINGS, chaos, live};
 pub(crate) use crew::Crew;
 pub(crate) use journal::{Journal, Response};
-pub(crate) use sites::{Outcome, ensure};
+pub(crate) use operator::Operator;
+pub(crate) use sites::{A, B, FOR_LONG_MS, Outcome, Sites, ensure, play};
 pub(crate) use watch::{Written, records_of};

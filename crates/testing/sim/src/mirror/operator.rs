@@ -21,9 +21,11 @@ const POLL_MS: u64 = 100;
 
 /// The operator of the mirror with which `site` follows `source`.
 #[derive(Debug)]
-pub(super) struct Operator {
-    pub(super) site: Site,
-    pub(super) source: Site,
+pub(crate) struct Operator {
+    pub(crate) site: Site,
+    pub(crate) source: Site,
+    /// `--topics`. Empty for all.
+    pub(crate) topics: &'static str,
     /// The calls go to one broker, until it fails.
     node: NodeId,
     /// The last reply, for the text of a violation.
@@ -34,7 +36,7 @@ pub(super) struct Operator {
 type Floors = [(Place, Offset, Option<Offset>); 3];
 
 impl Operator {
-    pub(super) fn create(sites: &mut Sites<'_>, source: Site, site: Site) -> Outcome<Self> {
+    pub(crate) fn create(sites: &mut Sites<'_>, source: Site, site: Site) -> Outcome<Self> {
         let addresses =
             [1, 2, 3].map(|node| format!("{}:{BROKER_PORT}", sites.worlds[source].location.host_name(node)));
         let settings = [
@@ -50,6 +52,7 @@ impl Operator {
         let mut operator = Self {
             site,
             source,
+            topics: "",
             node: 1,
             last: None,
         };
@@ -64,10 +67,11 @@ impl Operator {
     }
 
     /// Makes one call. `None` after an error, or without a reply.
-    pub(super) fn call(&mut self, sites: &mut Sites<'_>, call: Call) -> Outcome<Option<MirrorReply>> {
+    pub(crate) fn call(&mut self, sites: &mut Sites<'_>, call: Call) -> Outcome<Option<MirrorReply>> {
         let (text, node) = (format!("{call:?}"), self.node);
         let call = MirrorCall {
             name: NAMES[self.source].to_owned(),
+            topics: self.topics.to_owned(),
             call: Some(call),
             ..MirrorCall::default()
         };
@@ -93,7 +97,7 @@ impl Operator {
     }
 
     /// Repeats `attempt` until it has a result. If that takes too long, `promise` is violated.
-    fn repeat<T>(
+    pub(crate) fn repeat<T>(
         &mut self,
         sites: &mut Sites<'_>,
         (promise, what): (&'static str, &str),
@@ -117,7 +121,7 @@ impl Operator {
     }
 
     /// Repeats a call until it is done.
-    pub(super) fn insist(&mut self, sites: &mut Sites<'_>, call: &Call) -> Outcome<MirrorReply> {
+    pub(crate) fn insist(&mut self, sites: &mut Sites<'_>, call: &Call) -> Outcome<MirrorReply> {
         self.repeat(sites, ("LIVE", &format!("{call:?}")), |operator, sites| {
             Ok(operator.call(sites, call.clone())?.filter(|reply| reply.is_done))
         })
@@ -129,7 +133,7 @@ impl Operator {
         sites.wait("LIVE", "the mirror has its topics", |sites| self.has_all_topics(sites))
     }
 
-    fn has_all_topics(&self, sites: &Sites<'_>) -> bool {
+    pub(crate) fn has_all_topics(&self, sites: &Sites<'_>) -> bool {
         let mut places = Place::ALL
             .into_iter()
             .filter(|place| sites.id(self.source, *place).is_some());
@@ -141,14 +145,14 @@ impl Operator {
     }
 
     /// The partitions that `describe` shows.
-    fn describe(&mut self, sites: &mut Sites<'_>) -> Outcome<Vec<MirrorPartition>> {
+    pub(crate) fn describe(&mut self, sites: &mut Sites<'_>) -> Outcome<Vec<MirrorPartition>> {
         let reply = self.call(sites, Call::Describe(NoArguments {}))?.unwrap_or_default();
         let topics = reply.mirrors.into_iter().flat_map(|mirror| mirror.topics);
         Ok(topics.flat_map(|topic| topic.partitions).collect())
     }
 
     /// Waits until `describe` shows a partition as `wanted`.
-    pub(super) fn see(
+    pub(crate) fn see(
         &mut self,
         sites: &mut Sites<'_>,
         promise: &'static str,
@@ -375,7 +379,7 @@ impl Operator {
 }
 
 impl Sites<'_> {
-    pub(super) fn create_topic(&mut self, site: Site, place: Place, configs: &[(&'static str, &str)]) -> Outcome {
+    pub(crate) fn create_topic(&mut self, site: Site, place: Place, configs: &[(&'static str, &str)]) -> Outcome {
         let configs: Vec<_> = configs.iter().map(|(key, value)| (*key, (*value).to_owned())).collect();
         let (seed, partitions) = (self.worlds[site].seed(), if place == Place::Table { 1 } else { 2 });
         let clients = self.worlds[site].clients.clone();
@@ -387,7 +391,7 @@ impl Sites<'_> {
         self.wait("LIVE", "the topic exists", |sites| sites.id(site, place).is_some())
     }
 
-    pub(super) fn delete_topic(&mut self, site: Site, place: Place) -> Outcome {
+    pub(crate) fn delete_topic(&mut self, site: Site, place: Place) -> Outcome {
         let (old, until) = (self.id(site, place), self.now_ms() + SETTLE_MS);
         while let Some(id) = self.id(site, place).filter(|id| Some(*id) == old) {
             ensure(self.now_ms() < until, "LIVE", || format!("{place:?} can't be deleted"))?;

@@ -17,14 +17,14 @@ use crate::invariants::Violation;
 use crate::run::{SETTLE_MS, describe};
 use crate::transactions::Place;
 use crate::view::ReplicaView;
-use crate::world::{LOOK_EVERY_MS, Scenario, World};
+use crate::world::{LOOK_EVERY_MS, Scenario, Workload, World};
 
-pub(super) const A: Site = 0;
-pub(super) const B: Site = 1;
+pub(crate) const A: Site = 0;
+pub(crate) const B: Site = 1;
 /// A mirror has the name of its source.
 pub(super) const NAMES: [&str; 3] = ["A", "B", "C"];
 /// A downtime that lasts until `World::end_chaos`.
-pub(super) const FOR_LONG_MS: u64 = 1 << 40;
+pub(crate) const FOR_LONG_MS: u64 = 1 << 40;
 
 pub(crate) type Outcome<T = ()> = Result<T, Violation>;
 
@@ -35,9 +35,9 @@ pub(crate) fn ensure(holds: bool, promise: &'static str, why: impl FnOnce() -> S
 
 /// The clusters of a run.
 #[derive(Debug)]
-pub(super) struct Sites<'a> {
-    pub(super) worlds: Vec<&'a mut World>,
-    pub(super) journal: Arc<Mutex<Journal>>,
+pub(crate) struct Sites<'a> {
+    pub(crate) worlds: Vec<&'a mut World>,
+    pub(crate) journal: Arc<Mutex<Journal>>,
     pub(super) watch: Watch,
     /// The time of the next fault, and the end of all faults.
     storm: Option<(u64, u64)>,
@@ -45,7 +45,7 @@ pub(super) struct Sites<'a> {
 }
 
 /// Runs `story` with `count` clusters, of which `first` is A. `first` gets the statistics of all.
-pub(super) fn play(first: &mut World, count: usize, story: fn(&mut Sites<'_>) -> Outcome) -> Outcome {
+pub(crate) fn play(first: &mut World, count: usize, story: fn(&mut Sites<'_>) -> Outcome) -> Outcome {
     first.trace = first.trace.of_site(NAMES[A]);
     let mut others = Vec::new();
     for (site, name) in NAMES.into_iter().enumerate().take(count).skip(1) {
@@ -81,25 +81,25 @@ pub(super) fn play(first: &mut World, count: usize, story: fn(&mut Sites<'_>) ->
 }
 
 impl Sites<'_> {
-    pub(super) fn now_ms(&self) -> u64 {
+    pub(crate) fn now_ms(&self) -> u64 {
         self.worlds[A].now_ms
     }
 
-    pub(super) fn draw(&mut self, range: std::ops::Range<u64>) -> u64 {
+    pub(crate) fn draw(&mut self, range: std::ops::Range<u64>) -> u64 {
         self.worlds[A].dice.random_range(range)
     }
 
     /// Adds an event to the trace and to the statistics.
-    pub(super) fn count(&mut self, site: Site, kind: &'static str) {
+    pub(crate) fn count(&mut self, site: Site, kind: &'static str) {
         self.worlds[site].note(format_args!("{kind}"));
         *self.worlds[site].faults.entry(kind).or_default() += 1;
     }
 
-    pub(super) fn image(&self, site: Site) -> Arc<MetadataImage> {
+    pub(crate) fn image(&self, site: Site) -> Arc<MetadataImage> {
         self.worlds[site].invariants.newest().cloned().unwrap_or_default()
     }
 
-    pub(super) fn id(&self, site: Site, place: Place) -> Option<TopicIdPartition> {
+    pub(crate) fn id(&self, site: Site, place: Place) -> Option<TopicIdPartition> {
         Some(TopicIdPartition {
             topic_id: self.image(site).topic(place.topic())?.id,
             partition: PartitionIndex(place.index()),
@@ -107,7 +107,7 @@ impl Sites<'_> {
     }
 
     /// The running replicas of a partition, at the last check.
-    pub(super) fn replicas(&self, site: Site, place: Place) -> impl Iterator<Item = &ReplicaView> {
+    pub(crate) fn replicas(&self, site: Site, place: Place) -> impl Iterator<Item = &ReplicaView> {
         let id = self.id(site, place);
         self.worlds[site]
             .replicas
@@ -133,19 +133,19 @@ impl Sites<'_> {
         self.id(site, place).map_or(Offset::ZERO, end)
     }
 
-    pub(super) fn actor(&mut self, site: Site) -> Actor {
+    pub(crate) fn actor(&mut self, site: Site) -> Actor {
         let world = &mut self.worlds[site];
         Actor::new(world.clients.clone(), world.seed(), site, Arc::clone(&self.journal))
     }
 
-    pub(super) fn run_for(&mut self, ms: u64) -> Outcome {
+    pub(crate) fn run_for(&mut self, ms: u64) -> Outcome {
         for _ in 0..ms.div_ceil(SLICE_MS) {
             for (world, name) in self.worlds.iter_mut().zip(NAMES) {
                 let _site = tracing::info_span!("site", name, ms = world.now_ms).entered();
                 let ran = world.run_for(SLICE_MS);
                 ran.map_err(|Violation { id, why }| Violation::new(id, format!("site {name}: {why}")))?;
             }
-            if self.now_ms().is_multiple_of(LOOK_EVERY_MS) {
+            if self.worlds[A].scenario.workload == Workload::Mirror && self.now_ms().is_multiple_of(LOOK_EVERY_MS) {
                 self.watch_logs()?;
                 self.judge_responses()?;
                 self.cause_faults()?;
@@ -155,7 +155,7 @@ impl Sites<'_> {
     }
 
     /// Runs until `done` is true. If that takes too long, `promise` is violated.
-    pub(super) fn wait(&mut self, promise: &'static str, what: &str, mut done: impl FnMut(&Self) -> bool) -> Outcome {
+    pub(crate) fn wait(&mut self, promise: &'static str, what: &str, mut done: impl FnMut(&Self) -> bool) -> Outcome {
         let until = self.now_ms() + SETTLE_MS;
         while !done(self) {
             ensure(self.now_ms() < until, promise, || {
@@ -167,7 +167,7 @@ impl Sites<'_> {
     }
 
     /// Runs until a new client has done `task`.
-    pub(super) fn perform<T: Send + 'static, F>(&mut self, site: Site, task: impl FnOnce(Actor) -> F) -> Outcome<T>
+    pub(crate) fn perform<T: Send + 'static, F>(&mut self, site: Site, task: impl FnOnce(Actor) -> F) -> Outcome<T>
     where
         F: Future<Output = T> + Send + 'static,
     {
@@ -205,12 +205,12 @@ impl Sites<'_> {
     }
 
     /// Changes a site's responses to the other sites.
-    pub(super) fn tamper(&self, tamper: Option<(Site, Tamper)>) {
+    pub(crate) fn tamper(&self, tamper: Option<(Site, Tamper)>) {
         self.worlds[A].location.backbone.lock().tamper = tamper;
     }
 
     /// No response of the site reaches another one.
-    pub(super) fn silence(&self, site: Site) {
+    pub(crate) fn silence(&self, site: Site) {
         self.tamper(Some((site, |_, _| None)));
     }
 

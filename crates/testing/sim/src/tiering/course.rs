@@ -26,7 +26,7 @@ const EPISODES: usize = 4;
 #[derive(Debug)]
 pub(crate) struct Tiering {
     pub(super) plan: Plan,
-    pub(super) store: Arc<Mutex<Store>>,
+    pub(crate) store: Arc<Mutex<Store>>,
     pub(super) journal: Arc<Mutex<Journal>>,
     pub(super) answers: Arc<Mutex<Answers>>,
     pub(super) producers: Crew,

@@ -33,7 +33,7 @@ impl World {
     }
 
     /// Gives the bucket a random fault for a while, for all nodes or for one.
-    pub(super) fn trouble_bucket(&mut self) {
+    pub(crate) fn trouble_bucket(&mut self) {
         let (trouble, kind) = Trouble::ALL[self.dice.random_range(0..Trouble::ALL.len())];
         let until = self.now_ms + self.dice.random_range(100..2_500);
         let only = self.dice.random_ratio(1, 3).then(|| self.any_node());

@@ -23,3 +23,5 @@ mod tests;
 mod watch;
 
 pub(crate) use course::{Tiering, chaos, live};
+pub(crate) use plan::{KEEP_MS, TIERED};
+pub(crate) use store::Change;

@@ -53,12 +53,12 @@ impl World {
         Ok(())
     }
 
-    fn needed(&self, name: &str) -> Outcome<Bytes> {
+    pub(crate) fn needed(&self, name: &str) -> Outcome<Bytes> {
         let content = self.tiering.store.lock().content(name);
         content.ok_or_else(|| Violation::new("TIER-4", format!("{name} is needed, but isn't in the bucket")))
     }
 
-    pub(super) fn load<M: Message + Default>(&self, name: &str) -> Outcome<M> {
+    pub(crate) fn load<M: Message + Default>(&self, name: &str) -> Outcome<M> {
         tier::decode(self.needed(name)?).map_err(|error| Violation::new("FAULT", format!("{name}: {error}")))
     }
 

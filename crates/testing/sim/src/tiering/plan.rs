@@ -7,10 +7,10 @@ use crate::mirror;
 use crate::world::{Scenario, Workload};
 
 /// `klamm.bucket.keep.ms`.
-pub(super) const KEEP_MS: i64 = 3_600_000;
+pub(crate) const KEEP_MS: i64 = 3_600_000;
 pub(super) const RETENTION_MS: i64 = 3_000;
 pub(super) const RETENTION_BYTES: usize = 3_000;
-pub(super) const TIERED: [(&str, &str); 2] = [("remote.storage.enable", "true"), ("local.retention.ms", "400")];
+pub(crate) const TIERED: [(&str, &str); 2] = [("remote.storage.enable", "true"), ("local.retention.ms", "400")];
 
 /// What limits the producers' topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -23,7 +23,7 @@ const TIMEOUT_MS: u64 = 2_500;
 
 /// How the store answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Trouble {
+pub(crate) enum Trouble {
     /// Every request gets 503.
     Busy,
     /// Every third request fails, and may have taken effect.
@@ -58,20 +58,20 @@ impl Trouble {
 
 /// What a request does to an object.
 #[derive(Debug, Clone)]
-pub(super) enum Change {
+pub(crate) enum Change {
     Put(String, Bytes),
     Delete(String),
 }
 
 #[derive(Debug)]
-pub(super) struct Store {
-    pub(super) objects: BTreeMap<String, (Bytes, TimestampMs)>,
+pub(crate) struct Store {
+    pub(crate) objects: BTreeMap<String, (Bytes, TimestampMs)>,
     /// The changes since the last check.
-    pub(super) changes: Vec<Change>,
+    pub(crate) changes: Vec<Change>,
     /// How each node is answered, and until when.
-    pub(super) troubles: BTreeMap<NodeId, (Trouble, u64)>,
+    pub(crate) troubles: BTreeMap<NodeId, (Trouble, u64)>,
     /// The changes that are on their way, with their arrival times. They outlive their senders.
-    pub(super) in_flight: Vec<(u64, Change)>,
+    pub(crate) in_flight: Vec<(u64, Change)>,
     now_ms: u64,
     dice: StdRng,
 }
@@ -101,7 +101,7 @@ impl Store {
         }
     }
 
-    pub(super) fn content(&self, name: &str) -> Option<Bytes> {
+    pub(crate) fn content(&self, name: &str) -> Option<Bytes> {
         self.objects.get(name).map(|(content, _)| content.clone())
     }
 

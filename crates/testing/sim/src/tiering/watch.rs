@@ -49,7 +49,7 @@ impl World {
     }
 
     /// No node's clock is ahead of this time.
-    pub(super) fn latest_wall_time(&self) -> TimestampMs {
+    pub(crate) fn latest_wall_time(&self) -> TimestampMs {
         TimestampMs(self.wall_time().0 + SKEW_MS)
     }
 

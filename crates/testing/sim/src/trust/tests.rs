@@ -1,0 +1,49 @@
+//! Random runs, and each deliberate bug beside the mishap that shows it.
+
+use bugs::Bug;
+
+use super::course::{Plan, follow};
+use super::moves::Move;
+use super::restores::Restore;
+use crate::tests::{assert_found, run_one_seed_twice, run_seeds};
+use crate::world::Scenario;
+
+#[test]
+fn one_trust_seed_twice_gives_the_same_trace() {
+    run_one_seed_twice(Scenario::with_trust);
+}
+
+#[test]
+fn every_yes_agrees_with_the_history_of_the_clients() {
+    let reports = run_seeds(Scenario::with_trust, 6, "one_trust_seed");
+    for kind in ["judged point", "judged yes", "restore"] {
+        assert!(reports.iter().any(|it| it.faults.contains_key(kind)), "no {kind}");
+    }
+}
+
+/// Each test runs one mishap on the smallest clusters. The run must break TRUE with the bug, and pass without it.
+macro_rules! found {
+    ($($name:ident: $bug:ident, $part:ident = $mishap:expr;)*) => {$(
+        #[test]
+        fn $name() {
+            assert_found(Bug::$bug, &["TRUE"], 1, Scenario::with_trust, |world| {
+                follow(world, Plan { $part: Some($mishap), ..Plan::default() })
+            });
+        }
+    )*};
+}
+
+found! {
+    a_group_moves_only_with_all_its_topics: GroupCheckSkipsOtherTopics, moving = Move::OneTopic;
+    a_share_group_skips_nothing_after_a_failback: ShareStartAboveCut, moving = Move::Failback;
+    a_share_group_moves_with_its_backlog: ShareOffsetsStayBehind, moving = Move::Plain;
+    a_deleted_key_stays_deleted: MirrorTrustsOldRetention, moving = Move::ShortRetention;
+    a_stop_waits_for_the_sources_min_isr: StopBelowMinIsr, moving = Move::BelowMinIsr;
+    a_standby_keeps_its_acls: AclsFollowEmptySource, moving = Move::EmptySource;
+    blank_brokers_make_no_complete_point: CopyFollowsLoss, restore = Restore::BlankBrokers;
+    a_point_needs_nothing_from_another_bucket: UploadToOtherBucket, restore = Restore::OtherBucket;
+    a_point_needs_no_lost_manifest: LostManifestStaysComplete, restore = Restore::LostManifest;
+    the_sweep_replaces_a_cut_piece: SweepIgnoresSizes, restore = Restore::CutPiece;
+    latest_takes_no_test_copy: LatestTakesTrial, restore = Restore::Trial;
+    a_restore_takes_only_a_whole_point: RestoreWithoutCheck, restore = Restore::LateJournal;
+}
