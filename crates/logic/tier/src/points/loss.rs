@@ -54,6 +54,26 @@ impl PointPartition {
 }
 
 impl Point {
+    /// What the first round of a cluster that was restored from this point continues: no journals, but its committed ends.
+    #[must_use]
+    pub fn restored(&self) -> Self {
+        let answered = self.partitions.iter().filter(|entry| !entry.is_stale);
+        let partitions = answered.map(|entry| PointPartition {
+            committed: Some(Committed {
+                leader_epoch: entry.leader_epoch,
+                // Without a last batch, the restored log may end before the point does.
+                end_offset: entry.last_batch.map_or(entry.journal_offset, |batch| batch.end_offset),
+                last_epoch: None,
+                gap_end: i64::MAX,
+            }),
+            ..PointPartition::empty(entry.id())
+        });
+        Self {
+            partitions: partitions.collect(),
+            ..Self::default()
+        }
+    }
+
     /// Adds the partitions whose loss this point's round has found. `complete_ms` is the time of the last complete point.
     pub fn note_loss(&mut self, partitions: Vec<String>, complete_ms: i64) {
         #[cfg(feature = "bugs")]
@@ -103,6 +123,22 @@ mod tests {
         assert_eq!(kept(Some(3), 0..20, Some(7)), Kept::UnlessReplacedAfter(LeaderEpoch(3)));
         assert_eq!(kept(None, 0..20, Some(2)), Kept::Yes);
         assert_eq!(kept(None, 0..20, Some(7)), Kept::UnlessReplacedAfter(LeaderEpoch(5)));
+    }
+
+    #[test]
+    fn a_restored_cluster_notices_a_loss_before_its_first_point() {
+        let entry = PointPartition {
+            journal_offset: 8,
+            end_offset: 10,
+            ..PointPartition::default()
+        };
+        let point = Point {
+            partitions: vec![entry],
+            ..Point::default()
+        };
+        let committed = point.restored().partitions[0].last_committed().unwrap();
+        let kept = [0, 8].map(|end| committed.kept_by(&(Offset::ZERO..Offset(end)), None));
+        assert_eq!(kept, [Kept::No, Kept::Yes]);
     }
 
     #[test]

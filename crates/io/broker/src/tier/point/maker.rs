@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ::tier::points::{POINTS, PointName, forget_lost, leaders_checksum};
+use ::tier::points::{POINTS, PointName, forget_lost, generation_of, leaders_checksum};
 use ::tier::proto::Point;
 use bucket::{BucketError, catalogue};
 use config::RestoreChoice;
@@ -245,7 +245,11 @@ impl Maker {
         if !is_old && name == self.latest.name {
             return Ok(());
         }
-        let mut point = Point::default();
+        let mut point = if names.is_empty() {
+            origin(worker).await?
+        } else {
+            Point::default()
+        };
         for listed in names.iter().rev() {
             match bucket::load(bucket, &listed.name).await {
                 Ok(loaded) => {
@@ -299,6 +303,22 @@ impl Maker {
     }
 }
 
+/// What a generation's first point follows. A restored cluster may lose disks before it has made one.
+async fn origin(worker: &Worker) -> Result<Point, BucketError> {
+    let image = worker.image();
+    let parent = image
+        .bucket()
+        .and_then(|state| state.ancestors.last())
+        .map(String::as_str);
+    let Some(restore) = image.restore().filter(|it| Some(generation_of(&it.point)) == parent) else {
+        return Ok(Point::default());
+    };
+    match bucket::load::<Point>(&*worker.tier.bucket, &restore.point).await {
+        Err(error) if error.is_loss() => Ok(Point::default()),
+        loaded => Ok(loaded?.restored()),
+    }
+}
+
 fn check_complete(worker: &Worker, point: &Point) -> Result<(), Failure> {
     if point.loss.is_some() {
         return Err(Failure::Loss);
@@ -318,7 +338,7 @@ fn show_loss(worker: &Worker, loss: Option<&CopyLoss>) {
     let finding = loss.map(|loss| {
         let named: Vec<_> = loss.partitions.iter().take(NAMED_MAX).cloned().collect();
         let kept = match loss.complete_ms {
-            0 => "no restore point is complete".to_owned(),
+            0 => "this generation has no complete restore point".to_owned(),
             ms => format!(
                 "the last complete restore point is {}",
                 RestoreChoice::time_text(TimestampMs(ms))
