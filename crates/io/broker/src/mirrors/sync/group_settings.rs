@@ -22,7 +22,8 @@ pub(in crate::mirrors) async fn copy_group_settings(
     setup: &Setup,
     only: &[String],
 ) -> Vec<MirrorFinding> {
-    if setup.source.settings.groups.excludes_all() {
+    // A test copy has this cluster's own settings of an earlier time.
+    if setup.source.settings.groups.excludes_all() || setup.source.is_test_copy() {
         return Vec::new();
     }
     let findings = copy(broker, setup, only).await;
