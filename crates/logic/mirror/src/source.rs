@@ -53,7 +53,7 @@ impl SourceMetadata {
     /// answer for all topics.
     #[must_use]
     pub fn has_lost_topics(&self, image: &MetadataImage, mirror: &str) -> bool {
-        let (mut newest_lost, mut oldest_kept) = (None, i64::MAX);
+        let (mut newest_lost, mut oldest_kept, mut has_failed_over) = (None, i64::MAX, false);
         for (topic, state) in image.topics_of_mirror(mirror) {
             let found = self.topics.get(topic.name.as_str());
             // Without topic ids, only the logs tell a new topic from the old one.
@@ -62,10 +62,12 @@ impl SourceMetadata {
                 oldest_kept = oldest_kept.min(state.started_ms);
             } else if !state.is_stopped() {
                 newest_lost = newest_lost.max(Some(state.started_ms));
+            } else {
+                has_failed_over |= state.stop_offsets.is_empty();
             }
         }
         // A topic that a client has created after the loss proves nothing.
-        newest_lost.is_some_and(|lost| lost < oldest_kept)
+        newest_lost.is_some_and(|lost| lost < oldest_kept) || (has_failed_over && oldest_kept == i64::MAX)
     }
 
     /// The leader of a partition, if its topic still has the id `topic_id`. An empty id matches any.

@@ -29,8 +29,9 @@ impl AclChanges {
         let count = std::mem::take(&mut self.removed).len();
         self.findings.push(blocking(
             "ACLs of the source",
-            format!("it has lost its topics, so {count} ACLs that it lacks stay here"),
-            "`klamm mirror stop` with --force fails over with them. If they were revoked, run `klamm acl remove` here",
+            format!("it may have lost its metadata with its oldest topics, so {count} ACLs that it lacks stay here"),
+            "`klamm mirror stop` with --force fails over with them. If those topics were deleted on purpose, \
+             delete them here, too, or remove the ACLs with `klamm acl remove`",
         ));
     }
 }

@@ -47,7 +47,9 @@ pub(super) async fn check(asked: &Asked<'_>, call: &CheckMirror) -> Result<Mirro
         findings.extend(compare_access(asked.broker, &setup.source).await?);
         findings
     } else {
-        check_move(asked.broker, &setup, &call.groups).await?
+        let mut findings = check_move(asked.broker, &setup, &call.groups).await?;
+        findings.extend(find_leftovers(asked.broker, &setup, &asked.topics).await?);
+        findings
     };
     let topics = names(&asked.selected());
     if topics.is_empty() {

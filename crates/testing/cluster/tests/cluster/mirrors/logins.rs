@@ -210,7 +210,7 @@ fn a_source_without_its_topics_removes_no_acl() {
     old.run("topic create later");
     new.comes_to_say("topic list", "later");
     old.run("acl remove app read --topic orders");
-    new.comes_to_say("mirror describe old", "it has lost its topics");
+    new.comes_to_say("mirror describe old", "it may have lost its metadata");
     new.run("mirror stop old --force --yes");
     new.run("acl check app read --topic orders");
 }
@@ -224,7 +224,7 @@ fn a_failback_waits_until_a_revoked_acl_is_gone() {
     new.run("acl remove eve read --topic orders");
     old.run(&create("back", &new.0.bootstrap()));
     old.run("mirror start back --truncate --wait");
-    for call in ["check", "stop"] {
+    for call in ["check", "check --group billing", "stop"] {
         old.refuses(&format!("mirror {call} back"), "may have been revoked");
     }
     old.run("acl remove eve read --topic orders");
