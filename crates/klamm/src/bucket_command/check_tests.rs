@@ -165,3 +165,13 @@ async fn the_point_of_another_cluster_proves_nothing() {
         .answers("--generation other", Answer::No, "no restore point matches")
         .await;
 }
+
+#[tokio::test]
+async fn a_blank_node_checks_the_point_that_it_would_restore_however_old() {
+    let mut store = Store::new();
+    (store.node.is_blank, store.config.restore) = (true, config::RestoreChoice::parse("15"));
+    store.answers("", Answer::No, "no restore point").await;
+    store.point("g", 10, true, |_| {});
+    store.point("g", NOW, true, Vec::clear);
+    store.answers("", Answer::Yes, "16 min old").await;
+}

@@ -35,8 +35,14 @@ impl OwnNode {
             .copied()
             .filter(|one| one.brokers.is_empty() || one.brokers.contains(address));
         let first = own.next()?;
-        (own.next().is_none() && !first.brokers.is_empty()).then(|| first.name())
+        // An unrelated cluster shows a wrong prefix, or an empty start in place of a restore.
+        let are_related = candidates.iter().all(|one| root_of(one) == root_of(first));
+        (are_related && own.next().is_none() && !first.brokers.is_empty()).then(|| first.name())
     }
+}
+
+fn root_of(lineage: &Lineage) -> &str {
+    lineage.ancestors.first().map_or(lineage.name(), String::as_str)
 }
 
 /// The folder of each log is named `TOPIC-PARTITION`.
@@ -59,6 +65,7 @@ mod tests {
             [("own", "a:1 b:1"), ("trial", "c:1"), ("unknown", "")].map(|(name, brokers)| Lineage {
                 points: Vec::from_iter(PointName::parse(&format!("{name}/points/1_1_complete_a"))),
                 brokers: brokers.split_whitespace().map(str::to_owned).collect(),
+                ancestors: vec!["first".to_owned()],
                 ..Lineage::default()
             });
         let node = OwnNode {
@@ -68,5 +75,10 @@ mod tests {
         assert_eq!(node.generation_among(&[&trial, &own]), Some("own"));
         assert_eq!(node.generation_among(&[&own, &unknown]), None);
         assert_eq!(node.generation_among(&[&trial, &unknown]), None);
+        let unrelated = Lineage {
+            ancestors: Vec::new(),
+            ..trial
+        };
+        assert_eq!(node.generation_among(&[&own, &unrelated]), None);
     }
 }

@@ -6,8 +6,8 @@ use admin::output::or_dash;
 use admin::progress::Progress;
 use bucket::catalogue::{self, NeededObject, PointCheck, PointName, SealError};
 use bucket::{Bucket, BucketError, load};
-use config::BucketConfig;
 use config::security::Secret;
+use config::{BucketConfig, RestoreChoice};
 use metadata::MetadataImage;
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -95,11 +95,14 @@ impl PointReport {
             self.judge_absence(request, is_unused);
             return Ok(());
         }
-        let given = options.generation.as_deref();
+        let (time, given) = match coming_restore(request) {
+            Some(choice) if options.time.is_none() && options.generation.is_none() => choice,
+            _ => (options.time, options.generation.as_deref()),
+        };
         let own = request
             .node
-            .generation_among(&candidates(&all, options.time, given, &config.restore_options));
-        match choose_point(&all, options.time, given.or(own), &config.restore_options) {
+            .generation_among(&candidates(&all, time, given, &config.restore_options));
+        match choose_point(&all, time, given.or(own), &config.restore_options) {
             Ok(name) => self.check_point(bucket, request, name).await?,
             Err(Unchosen::Ambiguous(all)) => {
                 self.check.miss(POINT, format!("several clusters have points: add --generation, for one of {all}"));
@@ -121,7 +124,8 @@ impl PointReport {
     /// A wrong prefix and an emptied bucket look like a new one. So no point is fine only if none can be expected.
     fn judge_absence(&mut self, request: &CheckRequest<'_>, is_unused: bool) {
         let (config, options) = (request.config, request.options);
-        let restores = matches!(config.restore, Some(config::RestoreChoice::Point { .. }));
+        let restores =
+            coming_restore(request).is_some_and(|choice| choice != (None, None) || config.restore_options.strict);
         let is_wanted = restores || options.read || options.time.is_some() || options.generation.is_some();
         if !is_wanted && !config.copy {
             self.detail = "none: a running cluster makes points with klamm.bucket.copy=true".to_owned();
@@ -159,7 +163,7 @@ impl PointReport {
             Err(error) => return Err(error),
         };
         self.judge_records(&point, found, &image.unwrap_or_else(MetadataImage::new));
-        if request.config.copy && request.options.time.is_none() {
+        if request.config.copy && request.options.time.is_none() && coming_restore(request).is_none() {
             self.judge_age(request, name.time);
         }
         Ok(())
@@ -250,6 +254,16 @@ impl PointReport {
                 time_text(time)
             ));
         }
+    }
+}
+
+/// The time and the generation that the node is about to restore. A node with data ignores `klamm.bucket.restore`.
+fn coming_restore<'a>(request: &CheckRequest<'a>) -> Option<(Option<TimestampMs>, Option<&'a str>)> {
+    match &request.config.restore {
+        Some(RestoreChoice::Point { until, generation }) if request.node.is_blank => {
+            Some((*until, generation.as_deref()))
+        }
+        _ => None,
     }
 }
 

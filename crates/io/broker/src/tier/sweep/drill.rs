@@ -29,6 +29,8 @@ const FIRST_WAIT: Duration = Duration::from_secs(60);
 /// The time until the next turn after a problem. It doubles, because each turn reads all manifests.
 const RETRY: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(3_600);
+/// A pass of this length raises the alert `KlammRestorePointUnread`.
+const SLOW_DAYS: u64 = 7;
 /// Stores bill requests, so each one counts as at least this much of the budget.
 const REQUEST_BYTES: u64 = 32 << 10;
 
@@ -133,6 +135,7 @@ impl<'a> Drill<'a> {
         }
         show_lost(self.worker, LOST, &lost);
         replace_lost(self.worker, &lost).await;
+        self.warn_if_slow(&unread);
         let (began, mut has_losses) = (Instant::now(), !lost.is_empty());
         for object in unread {
             if began.elapsed() > self.worker.tier.config.keep / 2 || (has_losses && began.elapsed() > retry) {
@@ -142,6 +145,19 @@ impl<'a> Drill<'a> {
             self.worker.report(TASK, None);
         }
         Ok(if has_losses { Turn::NotWhole } else { Turn::Whole(time) })
+    }
+
+    fn warn_if_slow(&self, unread: &[NeededObject]) {
+        let unread_bytes: u64 = unread.iter().filter_map(NeededObject::size).sum();
+        let days = unread_bytes / self.budget.bytes_per_second / 86_400;
+        if days >= SLOW_DAYS {
+            tracing::warn!(
+                unread_bytes,
+                days,
+                hint = "raise klamm.bucket.drill.bytes.per.second well above the producers' rate",
+                "the drill is too slow for this bucket"
+            );
+        }
     }
 
     async fn check_latest(&self) -> Result<Option<(TimestampMs, PointCheck)>, BucketError> {
