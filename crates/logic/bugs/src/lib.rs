@@ -108,6 +108,8 @@ pub enum Bug {
     MirrorRewindsGroup,
     /// Every cluster counts its producer ids from 0.
     MirrorSharesProducerIds,
+    /// A mirror takes a gap without an audit, as if the source still had every tombstone and marker.
+    MirrorTrustsOldRetention,
     /// A planned stop doesn't wait for the source's last records.
     MirrorStopsEarly,
     /// A planned stop takes the source's high watermark for its end, although that stands still below the min ISR.

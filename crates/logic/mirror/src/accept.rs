@@ -1,7 +1,7 @@
 //! Checks the batches of a source's answer.
 //!
 //! - MIR-1: a mirrored batch has the source's bytes, so also its offsets, timestamps, leader epoch and producer id.
-//!   Markers and gaps stay.
+//!   Markers and gaps stay. Only `audit` adds batches: they lie in gaps, and give a consumer no record.
 //! - MIR-3: `read_committed` gives the same records on both sides, because the log derives its aborted transactions from
 //!   the same markers.
 
@@ -96,11 +96,9 @@ pub(crate) fn is_same_batch(own: &BatchHeader, other: &BatchHeader) -> bool {
     own == other || (place(own) == place(other) && (is_rewritten(own) || is_rewritten(other)))
 }
 
-/// Whether compaction has removed a record between `log_end` and the end of the batches.
-pub(crate) fn has_gap(mut log_end: Offset, batches: &[Batch]) -> bool {
-    batches.iter().any(|Batch { header, .. }| {
-        std::mem::replace(&mut log_end, header.next_offset()) < header.base_offset || lacks_records(header)
-    })
+/// Whether compaction has removed a record between `log_end` and the end of the batch.
+pub(crate) fn follows_gap(log_end: Offset, header: &BatchHeader) -> bool {
+    log_end < header.base_offset || lacks_records(header)
 }
 
 fn lacks_records(header: &BatchHeader) -> bool {

@@ -10,13 +10,15 @@
 //! MIR-9: until the stop, only the source's log start, compaction and `--truncate` remove records. Any other difference
 //! makes the partition FAILED. A log start counts only if Fetch and ListOffsets both report it.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use records::{Batch, BatchHeader};
 use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
-use crate::accept::{Gaps, checked_batches, has_gap, is_same_batch, misplaced};
+use crate::accept::{Gaps, checked_batches, is_same_batch, misplaced};
 use crate::lag::Lag;
-use crate::{Problem, SourceOffsets};
+use crate::{BareEnd, Problem, Proof, SourceOffsets};
 
 /// The pause after a problem that passes by itself.
 const RETRY_MS: i64 = 50;
@@ -30,6 +32,10 @@ const LOOKUP_PAUSE_MS: i64 = 1_000;
 const SILENCE_MS: i64 = 1_000;
 /// The high watermark of a source's new leader may stay below the log end for this long, without a difference.
 const COMPARE_PATIENCE_MS: i64 = 60_000;
+/// A response may have no room for a partition. After this time without its next batch, it is asked for alone.
+const NO_BATCH_PATIENCE_MS: i64 = 2_000;
+/// An audit that has found a difference is repeated after this multiple of its duration, because it reads both logs.
+const AUDIT_PAUSE_FACTOR: i64 = 20;
 
 /// The partition's log in this cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,11 +48,13 @@ pub struct LocalLog {
     pub last_epoch: Option<LeaderEpoch>,
 }
 
-/// The settings of a compacted topic.
-#[derive(Debug, Clone, Copy)]
-pub struct Compaction {
-    /// `delete.retention.ms`.
-    pub delete_retention_ms: i64,
+/// Why a partition needs an audit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Doubt {
+    /// The source's next batch follows a gap.
+    Gap,
+    /// The source gives no batch for this offset below its end.
+    NoBatch(Offset),
 }
 
 /// What a Fetch request asks of a partition.
@@ -111,23 +119,21 @@ pub struct Following {
     lag: Lag,
     gaps: Gaps,
     since: TimestampMs,
-    /// The source has written no tombstone before this wall clock time that the log needs and lacks.
-    complete_at: TimestampMs,
-    /// When the log was last empty, and so needed no tombstone.
-    empty_at: TimestampMs,
-    wall_ahead_ms: i64,
+    proof: Proof,
+    /// The doubt, and from when on it counts.
+    doubt: Option<(Doubt, TimestampMs)>,
 }
 
 impl LocalLog {
-    fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.start >= self.end
     }
 }
 
 impl Following {
-    /// Begins at `now`. The log has no record that was copied before `copied_since`.
+    /// Begins at `now`.
     #[must_use]
-    pub fn new(copied_since: TimestampMs, now: TimestampMs) -> Self {
+    pub fn new(now: TimestampMs) -> Self {
         Self {
             phase: Phase::Compare(None),
             problem: None,
@@ -139,15 +145,9 @@ impl Following {
             lag: Lag::default(),
             gaps: Gaps::default(),
             since: now,
-            complete_at: copied_since,
-            empty_at: TimestampMs::default(),
-            wall_ahead_ms: 0,
+            proof: Proof::default(),
+            doubt: None,
         }
-    }
-
-    /// Notes how far the wall clock, which dates records, is ahead of the `now` of the other calls, which never jumps.
-    pub fn set_wall_ahead(&mut self, ms: i64) {
-        self.wall_ahead_ms = ms;
     }
 
     /// The next step, with a source's leader in `source_epoch`.
@@ -161,7 +161,7 @@ impl Following {
             .source
             .is_some_and(|source| source.start > self.listed_start.max(log.start));
         match self.phase {
-            _ if now < self.retry_at => Step::Wait,
+            _ if now < self.retry_at || matches!(self.doubt, Some((Doubt::Gap, _))) => Step::Wait,
             Phase::Locate => Step::FindLogStart,
             Phase::Follow if has_moved && now >= self.next_lookup => Step::FindLogStart,
             Phase::Compare(_) | Phase::Confirm | Phase::Follow | Phase::Skip(_) | Phase::Restart(_) => {
@@ -191,14 +191,14 @@ impl Following {
         &mut self,
         (log, own): (&LocalLog, Option<&BatchHeader>),
         (asked, answer): (Position, Answer),
-        compaction: Option<Compaction>,
+        is_compacted: bool,
         now: TimestampMs,
     ) -> Vec<Batch> {
         if self.position(log, asked.source_epoch) != Some(asked) {
             return Vec::new();
         }
         let taken = match answer {
-            Answer::Records(source, records) => self.take((log, own), asked, (source, &records), compaction, now),
+            Answer::Records(source, records) => self.take((log, own), asked, (source, &records), is_compacted, now),
             Answer::Diverging => Err(Problem::Diverged),
             Answer::Error(ErrorCode::OffsetOutOfRange) => {
                 self.phase = Phase::Locate;
@@ -217,7 +217,7 @@ impl Following {
         (log, own): (&LocalLog, Option<&BatchHeader>),
         asked: Position,
         (source, records): (SourceOffsets, &Bytes),
-        compaction: Option<Compaction>,
+        is_compacted: bool,
         now: TimestampMs,
     ) -> Result<Vec<Batch>, Problem> {
         if source.start.0 < 0 || source.start > source.end {
@@ -229,7 +229,16 @@ impl Following {
         let mut batches = checked_batches(records, asked.offset, source.end, asked.source_epoch)?;
         self.source = Some(source);
         let first = batches.first().map(|batch| batch.header);
+        if self.proof.source_epoch != Some(asked.source_epoch) || self.proof.end < log.end {
+            self.proof = Proof::default();
+        }
+        let is_absent = is_compacted && records.is_empty() && asked.offset < source.end && asked.offset <= log.end;
+        let bare_end = self.note_absence(asked, is_absent.then_some(source.end), now);
         match self.phase {
+            Phase::Compare(_) if !log.is_empty() && bare_end.is_some() && !self.has_diverged => {
+                self.phase = Phase::Confirm;
+                return Ok(batches);
+            }
             Phase::Compare(since) if !log.is_empty() => {
                 let Some(first) = first else {
                     self.phase = Phase::Compare((source.end < log.end).then(|| since.unwrap_or(now)));
@@ -238,14 +247,9 @@ impl Following {
                 let own = own.ok_or_else(|| Problem::Local("its last batch can't be read".to_owned()))?;
                 if is_same_batch(own, &first) {
                     batches.remove(0);
-                } else if first.base_offset < log.end || compaction.is_none() || self.has_diverged {
+                } else if first.base_offset < log.end || !is_compacted || self.has_diverged {
                     return Err(Problem::Diverged);
                 }
-                self.complete_at = self.complete_at.max(
-                    Some(own.max_timestamp)
-                        .filter(|at| *at <= now.plus_ms(self.wall_ahead_ms))
-                        .unwrap_or_default(),
-                );
                 if first.leader_epoch > own.leader_epoch {
                     self.phase = Phase::Confirm;
                     return Ok(Vec::new());
@@ -266,38 +270,69 @@ impl Following {
             }
             Phase::Compare(_) | Phase::Confirm | Phase::Follow | Phase::Locate | Phase::Restart(_) => {}
         }
-        self.check_continues(log, &batches, compaction, now)?;
-        self.gaps.hold_back(log.end, &mut batches, compaction.is_some());
-        (self.phase, self.has_diverged) = (Phase::Follow, false);
-        // An answer without the next batch doesn't show that the batch is right now.
-        if !batches.is_empty() || source.end <= log.end || !self.problem.as_ref().is_some_and(Problem::is_failure) {
-            self.problem = None;
-        }
-        Ok(batches)
-    }
-
-    fn check_continues(
-        &mut self,
-        log: &LocalLog,
-        batches: &[Batch],
-        compaction: Option<Compaction>,
-        now: TimestampMs,
-    ) -> Result<(), Problem> {
+        batches.extend(bare_end.map(BareEnd::batch).transpose()?);
         match batches.first().map(|first| &first.header) {
             Some(first) if first.base_offset < log.end => return Err(Problem::Diverged),
             Some(first) if Some(first.leader_epoch) < log.last_epoch => return Err(misplaced(first)),
             Some(_) | None => {}
         }
-        if log.is_empty() {
-            self.empty_at = now;
+        self.gaps.hold_back(log.end, &mut batches, is_compacted);
+        let has_batches = !batches.is_empty();
+        let batches = self.proof.admit(log, batches)?;
+        (self.phase, self.has_diverged) = (Phase::Follow, false);
+        // An answer without the next batch doesn't show that the batch is right now.
+        if !batches.is_empty() || source.end <= log.end || !self.problem.as_ref().is_some_and(Problem::is_failure) {
+            self.problem = None;
         }
-        let behind_ms = now
-            .since(self.empty_at.max(self.lag.caught_up_at.unwrap_or_default()))
-            .min(now.plus_ms(self.wall_ahead_ms).since(self.complete_at));
-        if compaction.is_some_and(|rules| behind_ms > rules.delete_retention_ms) && has_gap(log.end, batches) {
-            return Err(Problem::MissedTombstones);
+        if has_batches && batches.is_empty() {
+            self.doubt = Some((Doubt::Gap, now));
+            self.problem.get_or_insert(Problem::Auditing);
         }
-        Ok(())
+        Ok(batches)
+    }
+
+    /// Notes whether an answer lacks a batch that the source's end promises. Returns the proof that there is none.
+    fn note_absence(&mut self, asked: Position, promised_end: Option<Offset>, now: TimestampMs) -> Option<BareEnd> {
+        let bare = self
+            .proof
+            .bare_end
+            .filter(|bare| bare.from <= asked.offset && Some(bare.end) == promised_end);
+        let doubt = Doubt::NoBatch(asked.offset);
+        if promised_end.is_none() || bare.is_some() {
+            self.doubt = None;
+        } else if self.doubt.is_none_or(|(known, _)| known != doubt) {
+            self.doubt = Some((doubt, now.plus_ms(NO_BATCH_PATIENCE_MS)));
+        }
+        bare
+    }
+
+    /// Why the shell must run an audit now, and call [`Self::on_audit`].
+    #[must_use]
+    pub fn doubt(&self, now: TimestampMs) -> Option<Doubt> {
+        self.doubt.and_then(|(doubt, due)| (now >= due).then_some(doubt))
+    }
+
+    /// Handles the end of an audit. It has no proof if the source has the missing batch after all.
+    pub fn on_audit(&mut self, outcome: Result<Option<Proof>, Problem>, during: &Range<TimestampMs>) {
+        let now = during.end;
+        self.doubt = None;
+        match outcome {
+            Ok(None) => {}
+            Ok(Some(proof)) => {
+                if proof.bare_end.is_some() {
+                    // A session repeats an answer without records only for a partition that has left it.
+                    self.retry_at = now.plus_ms(LOCAL_RETRY_MS);
+                }
+                self.proof = proof;
+            }
+            Err(problem) => {
+                let is_final = matches!(problem, Problem::MissedTombstone(_) | Problem::MissedMarker(_));
+                self.on_problem(problem, now);
+                if is_final {
+                    self.retry_at = self.retry_at.plus_ms(now.since(during.start) * AUDIT_PAUSE_FACTOR);
+                }
+            }
+        }
     }
 
     /// Handles the source's earliest offset.
@@ -343,7 +378,7 @@ impl Following {
 
     /// Starts over, because the source has another leader.
     pub fn compare_again(&mut self) {
-        self.phase = Phase::Compare(None);
+        (self.phase, self.doubt) = (Phase::Compare(None), None);
     }
 
     /// Whether the end of the log is the source's, and the source answers.

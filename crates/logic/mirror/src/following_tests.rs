@@ -37,7 +37,7 @@ struct Copying {
     following: Following,
     log: LocalLog,
     last: Option<BatchHeader>,
-    compaction: Option<Compaction>,
+    is_compacted: bool,
     now: TimestampMs,
 }
 
@@ -51,10 +51,10 @@ impl Copying {
             last_epoch: None,
         };
         let mut copying = Self {
-            following: Following::new(now, now),
+            following: Following::new(now),
             log,
             last: None,
-            compaction: None,
+            is_compacted: false,
             now,
         };
         assert_eq!(copying.answer(records(0, 20, &[batch(0), batch(10)])), 20);
@@ -74,7 +74,7 @@ impl Copying {
         for Batch { header, .. } in self.following.on_answer(
             (&self.log, self.last.as_ref()),
             (asked, answer),
-            self.compaction,
+            self.is_compacted,
             self.now,
         ) {
             (self.log.end, self.log.last_epoch, self.last) =
@@ -82,6 +82,12 @@ impl Copying {
         }
         self.following.on_heard(self.log.end, self.now);
         self.log.end.0
+    }
+
+    fn prove(&mut self, end: i64, bare_end: Option<BareEnd>) {
+        let mut proof = Proof::default();
+        (proof.source_epoch, proof.end, proof.bare_end) = (Some(SOURCE_EPOCH), Offset(end), bare_end);
+        self.following.on_audit(Ok(Some(proof)), &(self.now..self.now));
     }
 
     fn list_start(&mut self, start: i64) {
@@ -185,15 +191,23 @@ fn a_diverged_log_keeps_its_records_when_the_sources_start_passes_it() {
 }
 
 #[test]
-fn a_compacted_log_takes_a_gap_only_while_no_tombstone_can_have_expired() {
-    for (behind_ms, end) in [(DAY_MS, 60), (DAY_MS + 1, 20)] {
-        let mut copying = Copying::new();
-        copying.compaction = Some(Compaction {
-            delete_retention_ms: DAY_MS,
-        });
-        copying.now = copying.now.plus_ms(behind_ms);
-        assert_eq!(copying.answer(records(0, 60, &[batch(50)])), end);
-    }
+fn a_gap_is_taken_only_with_a_proof_however_short_the_lag() {
+    let mut copying = Copying::new();
+    copying.is_compacted = true;
+    assert_eq!(copying.answer(records(0, 60, &[batch(50)])), 20);
+    assert_eq!(
+        (copying.next(), copying.following.doubt(copying.now)),
+        (Step::Wait, Some(Doubt::Gap))
+    );
+    let missed = Problem::MissedTombstone(Offset(3));
+    copying
+        .following
+        .on_audit(Err(missed.clone()), &(copying.now..copying.now));
+    assert_eq!(copying.answer(records(0, 60, &[batch(10), batch(50)])), 20);
+    assert_eq!(copying.following.problem(), Some(&missed));
+    copying.prove(60, None);
+    assert_eq!(copying.answer(records(0, 90, &[batch(50), batch(70), batch(80)])), 60);
+    assert!(copying.following.is_following());
 }
 
 #[test]
@@ -219,6 +233,7 @@ fn batches_above_the_reported_high_watermark_wait_for_the_next_answer() {
 #[test]
 fn a_gap_without_compaction_counts_when_two_answers_have_it() {
     let mut copying = Copying::new();
+    copying.prove(99, None);
     assert_eq!(copying.answer(records(0, 99, &[batch(40), batch(50)])), 20);
     assert_eq!(copying.answer(records(0, 99, &[batch(20), batch(60)])), 30);
     assert_eq!(copying.answer(records(0, 99, &[batch(60), batch(70)])), 80);
@@ -241,9 +256,8 @@ fn a_last_batch_that_the_source_lacks_counts_only_if_its_epoch_reaches_the_log_e
     let later = records(0, 40, &[batch_of(30, 6, "v")]);
     for (second, end) in [(Answer::Diverging, 20), (later.clone(), 40)] {
         let mut copying = Copying::new();
-        copying.compaction = Some(Compaction {
-            delete_retention_ms: DAY_MS,
-        });
+        copying.is_compacted = true;
+        copying.prove(40, None);
         copying.following.compare_again();
         assert_eq!(copying.answer(later.clone()), 20);
         assert!(!copying.following.is_following());
@@ -259,15 +273,28 @@ fn a_last_batch_that_the_source_lacks_counts_only_if_its_epoch_reaches_the_log_e
 }
 
 #[test]
-fn a_new_leader_judges_missed_tombstones_by_the_wall_clock() {
-    for (wall_ahead_ms, end) in [(0, 20), (-8 * DAY_MS, 40)] {
-        let mut copying = Copying::new();
-        copying.now = TimestampMs(9 * DAY_MS);
-        copying.compaction = Some(Compaction {
-            delete_retention_ms: DAY_MS,
-        });
-        copying.following = Following::new(TimestampMs(DAY_MS), copying.now);
-        copying.following.set_wall_ahead(wall_ahead_ms);
-        assert_eq!(copying.answer(records(0, 40, &[batch(10), batch(30)])), end);
+fn a_log_gets_the_end_of_a_source_that_ends_in_a_gap() {
+    let mut copying = Copying::new();
+    copying.is_compacted = true;
+    // First the log lacks the gap's offsets. Then the source lacks the log's last batch.
+    for from in [Offset(20), Offset(24)] {
+        copying.answer(records(0, 25, &[]));
+        assert_eq!(copying.following.doubt(copying.now), None);
+        assert_eq!(
+            copying.following.doubt(copying.now.plus_ms(NO_BATCH_PATIENCE_MS)),
+            Some(Doubt::NoBatch(from))
+        );
+        copying.prove(
+            25,
+            Some(BareEnd {
+                from,
+                end: Offset(25),
+                epoch: LeaderEpoch(6),
+            }),
+        );
+        assert_eq!(copying.answer(records(0, 25, &[])), 25);
+        assert_eq!(copying.answer(records(0, 25, &[])), 25);
+        assert!(copying.following.is_following());
+        copying.following = Following::new(copying.now);
     }
 }

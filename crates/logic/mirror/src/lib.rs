@@ -6,6 +6,7 @@
 mod accept;
 mod acls;
 mod after_stop;
+mod audit;
 mod comparison;
 pub mod finding;
 mod following;
@@ -21,8 +22,9 @@ mod users;
 
 pub use acls::{AclChanges, LocalAcls};
 pub use after_stop::{AfterStop, ends_before_stop, records_of_new_topic};
+pub use audit::{Audit, AuditStep, BareEnd, OpenTransaction, Proof};
 pub use comparison::{Demand, Quiet, SourceOffsets, compare_partition, late_records, missing_start};
-pub use following::{Answer, Compaction, Following, LocalLog, Position, Step};
+pub use following::{Answer, Doubt, Following, LocalLog, Position, Step};
 pub use group_settings::{GROUP_DEFAULTS, GroupSettings, differing_defaults};
 pub use groups::{GroupGap, SourceGroup, group_findings, offset_limit, relax_group_findings};
 pub use lag::{Unserved, known_lag};

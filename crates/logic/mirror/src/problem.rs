@@ -1,6 +1,7 @@
 //! Why a partition doesn't follow its source, and what the operator can do.
 
 use metadata::proto::MirrorFinding;
+use records::BatchError;
 use thiserror::Error;
 use types::{ErrorCode, Offset};
 
@@ -30,9 +31,15 @@ pub enum Problem {
     /// The logs differ.
     #[error("the log has records that the source lacks")]
     Diverged,
-    /// The source may have removed tombstones or markers that this log needs.
-    #[error("it was behind for longer than delete.retention.ms, so it may have missed tombstones")]
-    MissedTombstones,
+    /// An audit runs.
+    #[error("the source has compacted records that aren't copied yet, so the keys of both logs are being compared")]
+    Auditing,
+    /// The source has removed a tombstone that this log needs.
+    #[error("it has missed tombstones: the source no longer has the key of offset {0}")]
+    MissedTombstone(Offset),
+    /// The source has removed a marker that this log needs, and has left no room for another.
+    #[error("it may have missed the marker of the transaction at offset {0}")]
+    MissedMarker(Offset),
     /// The source has batches from before Kafka 0.11.
     #[error("the records from offset {0} on have a format from before Kafka 0.11")]
     OldFormat(Offset),
@@ -41,17 +48,24 @@ pub enum Problem {
     Invalid(String),
 }
 
+impl From<BatchError> for Problem {
+    fn from(error: BatchError) -> Self {
+        Self::Invalid(error.to_string())
+    }
+}
+
 impl Problem {
     /// Whether the partition is FAILED: it won't follow again by itself.
     #[must_use]
     pub fn is_failure(&self) -> bool {
         match self {
-            Self::Unreachable(_) | Self::NoLeader | Self::Local(_) => false,
+            Self::Unreachable(_) | Self::NoLeader | Self::Local(_) | Self::Auditing => false,
             Self::Refused(code) => *code == ErrorCode::TopicAuthorizationFailed,
             Self::Deleted
             | Self::Recreated
             | Self::Diverged
-            | Self::MissedTombstones
+            | Self::MissedTombstone(_)
+            | Self::MissedMarker(_)
             | Self::OldFormat(_)
             | Self::Invalid(_) => true,
         }
@@ -78,13 +92,13 @@ impl Problem {
             Self::Diverged => {
                 format!("{keep}. `klamm mirror start {which} --truncate` drops those that differ, and {anew} all")
             }
-            Self::MissedTombstones => {
+            Self::MissedTombstone(_) | Self::MissedMarker(_) => {
                 format!(
                     "after {anew}, the mirror copies it anew. The source's delete.retention.ms must cover that copy"
                 )
             }
             Self::OldFormat(_) => "delete those records on the source, or copy the topic with a consumer".to_owned(),
-            Self::Invalid(_) | Self::Unreachable(_) | Self::NoLeader | Self::Local(_) => {
+            Self::Invalid(_) | Self::Unreachable(_) | Self::NoLeader | Self::Local(_) | Self::Auditing => {
                 "check the leader's log on the source, or elect another leader there".to_owned()
             }
         };

@@ -224,6 +224,24 @@ impl Sites<'_> {
                 && kept.iter().all(|record| records_of(original).contains(record))
         };
         let original = written.batches(copy.header.base_offset).next();
+        // The mirror aborts a transaction itself if the source has removed all its records.
+        let is_abort = matches!(copy.end_transaction_marker(), Ok(Some(marker)) if !marker.committed);
+        if place == Place::Table && is_abort && original.as_ref() != Some(copy) {
+            let own = written
+                .batches(Offset::ZERO)
+                .filter(|it| it.header.producer_id == copy.header.producer_id);
+            let own: Vec<Batch> = own.take_while(|it| it.header.base_offset < from).collect();
+            let mut open = own.iter().rev().take_while(|it| !it.header.is_control());
+            let is_gone = open.all(|it| {
+                !written.is_visible(it)
+                    || records_of(it)
+                        .iter()
+                        .all(|record| record.value.is_none() || written.is_replaced(record))
+            });
+            return ensure(is_gone, "MIR-3", || {
+                format!("the mirror has aborted live records with {copy:?}")
+            });
+        }
         ensure(
             original
                 .as_ref()

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use types::{TimestampMs, TopicIdPartition};
 
+use super::audits::audit_gaps;
 use super::led::Led;
 use super::routes::route;
 use super::unserved::watch_unserved;
@@ -30,6 +31,8 @@ pub(in crate::mirrors) struct Fetching {
     pub(super) renewals: Notify,
     /// The source has deleted records.
     pub(super) deletions: Notify,
+    /// A partition has met a gap.
+    pub(super) gaps: Notify,
     /// The bytes that this process has copied.
     pub(in crate::mirrors) bytes: AtomicU64,
     /// The last seconds with bytes, and those bytes.
@@ -40,6 +43,7 @@ pub(in crate::mirrors) struct Fetching {
 pub(in crate::mirrors) async fn run(broker: Arc<BrokerContext>, mirror: Arc<Running>) {
     tokio::join!(
         route(&broker, &mirror),
+        audit_gaps(&broker, &mirror),
         renew_epochs(&broker, &mirror),
         follow_log_starts(&broker, &mirror),
         watch_unserved(&broker, &mirror),

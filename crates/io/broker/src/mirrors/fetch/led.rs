@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use metadata::proto::{MirrorPartition, MirrorTopic};
-use mirror::{
-    Answer, Compaction, Following, LocalLog, Position, Problem, SourceLeader, SourceMetadata, Step, Unserved,
-};
+use mirror::{Answer, Following, LocalLog, Position, Problem, SourceLeader, SourceMetadata, Step, Unserved};
 use parking_lot::Mutex;
 use replicas::{AppendError, MirrorCut, MirroredLog, Partition};
 use types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
@@ -48,8 +46,7 @@ impl Led {
         topic: Arc<MirrorTopic>,
         now: TimestampMs,
     ) -> Arc<Self> {
-        let copied_since = TimestampMs(if topic.is_adopted { 0 } else { topic.started_ms });
-        let mut following = Following::new(copied_since, now);
+        let mut following = Following::new(now);
         if topic.has_diverged(partition.id().partition) {
             following.on_problem(Problem::Diverged, now);
         }
@@ -75,6 +72,15 @@ impl Led {
             epoch,
             topic,
         })
+    }
+
+    /// The log, while this broker leads and mirrors it.
+    pub(super) fn log(&self) -> Option<LocalLog> {
+        self.partition.mirrored_log(self.epoch).map(local)
+    }
+
+    pub(super) fn is_compacted(&self) -> bool {
+        self.partition.settings().log.compaction.is_some()
     }
 
     pub(super) fn leader_in(&self, metadata: &SourceMetadata) -> Result<SourceLeader, Problem> {
@@ -112,7 +118,7 @@ impl Led {
         (asked, asked_at): (Position, TimestampMs),
         answer: Answer,
     ) -> usize {
-        let Some(log) = self.partition.mirrored_log(self.epoch).map(local) else {
+        let Some(log) = self.log() else {
             return 0;
         };
         let own = if asked.offset < log.end {
@@ -120,13 +126,8 @@ impl Led {
         } else {
             None
         };
-        let (settings, now) = (self.partition.settings(), broker.mirrors.now());
-        let compaction = settings.log.compaction.as_ref().map(|rules| Compaction {
-            delete_retention_ms: rules.delete_retention_ms,
-        });
-        let wall_ahead_ms = broker.shared.clock.now().0.saturating_sub(now.0);
+        let (is_compacted, now) = (self.is_compacted(), broker.mirrors.now());
         let batches = self.update(mirror, |state| {
-            state.following.set_wall_ahead(wall_ahead_ms);
             let is_current = state
                 .leader
                 .as_ref()
@@ -134,7 +135,7 @@ impl Led {
             is_current.then(|| {
                 state
                     .following
-                    .on_answer((&log, own.as_ref()), (asked, answer), compaction, now)
+                    .on_answer((&log, own.as_ref()), (asked, answer), is_compacted, now)
             })
         });
         let Some((batches, last)) = batches.as_ref().and_then(|batches| Some((batches, batches.last()?))) else {
@@ -179,7 +180,7 @@ impl Led {
     }
 
     /// Changes the state, and tells the tasks and the log what they must know of it.
-    fn update<T>(&self, mirror: &Running, change: impl FnOnce(&mut LedState) -> T) -> T {
+    pub(super) fn update<T>(&self, mirror: &Running, change: impl FnOnce(&mut LedState) -> T) -> T {
         let mut state = self.state.lock();
         let had_failed = state.following.problem().is_some_and(Problem::is_failure);
         let had_diverged = state.following.has_diverged();
@@ -195,6 +196,7 @@ impl Led {
             Some(Problem::Unreachable(_) | Problem::NoLeader | Problem::Refused(_)) => {
                 mirror.fetching.doubts.notify_one()
             }
+            Some(Problem::Auditing) => mirror.fetching.gaps.notify_one(),
             _ if state.following.restart().is_some() => mirror.fetching.deletions.notify_one(),
             _ => {}
         }

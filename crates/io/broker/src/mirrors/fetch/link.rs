@@ -23,7 +23,7 @@ use crate::coordinator::milliseconds;
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::Running;
 use crate::mirrors::source::{
-    CALL_TIMEOUT, EARLIEST, Source, checked, list_offsets_request, listed_offsets, wire_name,
+    CALL_TIMEOUT, EARLIEST, Source, THROTTLE_MAX, checked, list_offsets_request, listed_offsets, wire_name,
 };
 
 /// How long the source may wait for records. A partition with a new leader here joins the session after this time.
@@ -36,8 +36,6 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(15);
 const FIRST_BYTES: usize = 512 << 10;
 /// The first and the longest pause after a failed connection.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
-/// The longest throttle time of the source that is obeyed.
-const THROTTLE_MAX: Duration = Duration::from_secs(30);
 /// A session is replaced after this time. The source then reports every partition, so no wrong offset lasts.
 const SESSION_AGE: Duration = Duration::from_secs(10);
 /// A connection to a broker that lacks a partition is replaced at this age. The name may have led to another broker.

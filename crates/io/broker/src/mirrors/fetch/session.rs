@@ -8,10 +8,7 @@ use wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchRequest, FetchResponse, TopicName};
 
-use crate::mirrors::source::checked;
-
-/// The last version of Fetch that names topics by name.
-const LAST_WITH_NAMES: i16 = 12;
+use crate::mirrors::source::{LAST_WITH_NAMES, checked};
 
 /// A partition of the source. The topic id is nil if the source has none.
 #[derive(Debug, Clone)]
