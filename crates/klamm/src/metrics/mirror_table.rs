@@ -24,6 +24,12 @@ pub(super) const MIRRORS: &[Row] = &[
         MirrorTopic(|topic| topic.bytes_left),
     ),
     Row(
+        "klamm_mirror_skipped_records",
+        Gauge,
+        "Offsets of the partitions led here that the source has deleted before they were copied, since the topic's start",
+        MirrorTopic(|topic| Some(topic.skipped_records)),
+    ),
+    Row(
         "klamm_mirror_failed_partitions",
         Gauge,
         "Partitions that won't follow the source again by themselves",

@@ -9,7 +9,7 @@ use std::ops::Range;
 use metadata::proto::{MirrorFinding, MirrorPartition};
 use types::{Offset, TimestampMs, TopicPartition};
 
-use crate::finding::{blocking, waiting};
+use crate::finding::{blocking, note, waiting};
 
 /// The offsets of a source's partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,6 +91,22 @@ pub fn missing_start(own: &MirrorPartition, source: SourceOffsets) -> Option<Mir
             ),
         )
     })
+}
+
+/// The note for a partition that the source's deletions have overtaken. Neither cluster has these records now.
+#[must_use]
+pub fn skipped_records(own: &MirrorPartition) -> Option<MirrorFinding> {
+    let skipped = own.skipped?;
+    Some(note(
+        format!("partition {}-{}", own.topic, own.partition),
+        format!(
+            "the source has deleted {} offsets before they were copied, last {} to {}",
+            skipped.count,
+            skipped.start,
+            skipped.end - 1
+        ),
+        "consumers here never get these records. The source's retention must cover every pause and outage",
+    ))
 }
 
 /// The finding for a stopped partition whose source has `count` offsets beyond the stop.

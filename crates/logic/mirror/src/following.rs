@@ -119,6 +119,9 @@ pub struct Following {
     lag: Lag,
     gaps: Gaps,
     since: TimestampMs,
+    /// Whether the log has followed the source in this epoch.
+    has_followed: bool,
+    skipped: Option<Range<Offset>>,
     proof: Proof,
     /// The doubt, and from when on it counts.
     doubt: Option<(Doubt, TimestampMs)>,
@@ -145,6 +148,8 @@ impl Following {
             lag: Lag::default(),
             gaps: Gaps::default(),
             since: now,
+            has_followed: false,
+            skipped: None,
             proof: Proof::default(),
             doubt: None,
         }
@@ -261,6 +266,10 @@ impl Following {
             // The response had no room for this partition.
             Phase::Skip(start) if first.is_none() && source.end > start => return Ok(batches),
             Phase::Skip(start) => {
+                // A new copy begins at the source's start, and misses nothing.
+                if start > log.end && (self.has_followed || log.end > Offset::ZERO) {
+                    self.skipped = Some(log.end..start);
+                }
                 // The log start offset can lie inside a batch.
                 let base = first.map_or(start, |first| first.base_offset.min(start));
                 if base > log.end {
@@ -279,7 +288,7 @@ impl Following {
         self.gaps.hold_back(log.end, &mut batches, is_compacted);
         let has_batches = !batches.is_empty();
         let batches = self.proof.admit(log, batches)?;
-        (self.phase, self.has_diverged) = (Phase::Follow, false);
+        (self.phase, self.has_diverged, self.has_followed) = (Phase::Follow, false, true);
         // An answer without the next batch doesn't show that the batch is right now.
         if !batches.is_empty() || source.end <= log.end || !self.problem.as_ref().is_some_and(Problem::is_failure) {
             self.problem = None;
@@ -410,6 +419,12 @@ impl Following {
     pub fn deleted_below(&self) -> Option<Offset> {
         let source = self.source.filter(|_| self.phase == Phase::Follow)?;
         Some(source.start.min(self.listed_start))
+    }
+
+    /// The last offsets that the source has deleted before they were copied.
+    #[must_use]
+    pub fn skipped(&self) -> Option<Range<Offset>> {
+        self.skipped.clone()
     }
 
     /// The offset at which the log must start anew, because the source has deleted all up to it.

@@ -179,6 +179,7 @@ fn a_start_inside_the_next_batch_needs_no_restart() {
     copying.out_of_range(25);
     assert_eq!(copying.answer(records(25, 30, &[batch(20)])), 30);
     assert_eq!(copying.following.deleted_below(), Some(Offset(25)));
+    assert_eq!(copying.following.skipped(), Some(Offset(20)..Offset(25)));
 }
 
 #[test]

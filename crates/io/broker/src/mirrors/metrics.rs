@@ -38,6 +38,8 @@ pub struct MirrorTopicSnapshot {
     pub lag_records: Option<f64>,
     /// An estimate of their size.
     pub bytes_left: Option<f64>,
+    /// The offsets that the source has deleted before they were copied.
+    pub skipped_records: f64,
     /// The offsets that the source has beyond the stop.
     pub records_after_stop: f64,
     /// Whether the source has answered for each stopped partition, so that a 0 there is known.
@@ -86,6 +88,10 @@ impl MirrorTopicSnapshot {
             },
             partitions: partitions.len(),
             failed_partitions: problems.filter(|it| it.severity() == MirrorSeverity::Blocking).count(),
+            skipped_records: partitions
+                .iter()
+                .map(|one| one.skipped.unwrap_or_default().count as f64)
+                .sum(),
             lag_ms: following().map(|one| one.lag_ms).max().unwrap_or(0),
             lag_records,
             bytes_left: lag_records.map(|_| following().map(|one| one.bytes_left as f64).sum()),

@@ -7,7 +7,9 @@ use imbl::OrdMap;
 use types::{PartitionIndex, TopicId};
 
 use super::{ConfigMap, MetadataImage, TopicImage};
-use crate::proto::{AccessControlEntry, MetadataRecord, Mirror, MirrorAcl, MirrorGroup, MirrorState, MirrorTopic};
+use crate::proto::{
+    AccessControlEntry, MetadataRecord, Mirror, MirrorAcl, MirrorGroup, MirrorState, MirrorTopic, SkippedOffsets,
+};
 use crate::record::{ReplayError, uuid_from};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -20,6 +22,7 @@ pub(super) struct MirrorsImage {
 
 // prost doesn't derive it for a message with a list of messages.
 impl Eq for Mirror {}
+impl Eq for MirrorTopic {}
 
 impl MirrorGroup {
     /// The settings by key.
@@ -43,6 +46,13 @@ impl MirrorTopic {
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.state() == MirrorState::Stopped
+    }
+
+    /// The offsets of the partition that the source has deleted before they were copied.
+    #[must_use]
+    pub fn skipped_in(&self, partition: PartitionIndex) -> Option<SkippedOffsets> {
+        let at = self.skipped.binary_search_by_key(&partition.0, |skipped| skipped.index);
+        self.skipped.get(at.ok()?).copied()
     }
 
     /// Whether a leader has reported that the partition has records which the source lacks.

@@ -8,7 +8,7 @@ use metadata::proto::{CheckMirror, MirrorFinding, MirrorReply, MirrorSeverity, M
 use mirror::finding::{blocking, note, unchecked, waiting, worst};
 use mirror::{
     AfterStop, Demand, SourceMetadata, SourceOffsets, compare_partition, ends_before_stop, late_records, missing_start,
-    records_of_new_topic,
+    records_of_new_topic, skipped_records,
 };
 use tokio::time::{Instant, sleep};
 use types::TopicPartition;
@@ -230,6 +230,6 @@ impl Comparison {
                         .or_else(|| missing_start(own, *source).filter(|_| adopted.contains(&name.topic))),
                     None => Some(without_leader(name)),
                 });
-        findings.collect()
+        findings.chain(own.values().filter_map(skipped_records)).collect()
     }
 }

@@ -7,7 +7,7 @@ use metadata::proto::mirror_call::Call;
 use metadata::proto::{
     MirrorDescription, MirrorFinding, MirrorPartition, MirrorReply, MirrorTopicDescription, NoArguments,
 };
-use mirror::{finding, shown_settings};
+use mirror::{finding, shown_settings, skipped_records};
 use types::{PartitionIndex, TopicName, TopicPartition};
 
 use super::asked::{Asked, done};
@@ -69,6 +69,7 @@ pub(super) async fn describe(asked: &Asked<'_>) -> Result<MirrorReply, Refusal> 
                 match statuses.partitions.remove(&name) {
                     Some(status) => {
                         mirror.findings.extend(status.problem.clone());
+                        mirror.findings.extend(skipped_records(&status));
                         if !status.uncounted.is_empty() {
                             let why = format!(
                                 "writes to the source after the stop aren't counted: {}",

@@ -183,9 +183,9 @@ impl Led {
     pub(super) fn update<T>(&self, mirror: &Running, change: impl FnOnce(&mut LedState) -> T) -> T {
         let mut state = self.state.lock();
         let had_failed = state.following.problem().is_some_and(Problem::is_failure);
-        let had_diverged = state.following.has_diverged();
+        let reported = (state.following.has_diverged(), state.following.skipped());
         let result = change(&mut state);
-        if state.following.has_diverged() != had_diverged {
+        if (state.following.has_diverged(), state.following.skipped()) != reported {
             mirror.fetching.renewals.notify_one();
         }
         match state.following.problem() {
@@ -231,6 +231,8 @@ impl Led {
 
     /// The fields of the status that need no lock of the partition.
     pub(super) fn progress(&self, broker: &BrokerContext) -> MirrorPartition {
+        let image = broker.mirrors.image();
+        let stored = image.mirror_topic(self.partition.id().topic_id);
         let (log, state) = (self.partition.gauges(), self.state.lock());
         let (start, end, following) = (log.log_start_offset, log.log_end_offset, &state.following);
         let lag_records = following
@@ -261,6 +263,7 @@ impl Led {
                 .map(|problem| problem.finding(&self.topic.mirror, topic, partition)),
             records_after_stop: state.records_after_stop,
             uncounted: state.uncounted.clone(),
+            skipped: stored.and_then(|topic| topic.skipped_in(self.name.partition)),
             ..MirrorPartition::default()
         };
         state.unserved.added_to(status, broker.mirrors.now())

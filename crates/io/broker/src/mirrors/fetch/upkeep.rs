@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use metadata::MetadataImage;
 use metadata::control::has_epoch_margin;
+use metadata::levels::Level;
 use metadata::proto::control_request::Request;
-use metadata::proto::{DivergedLog, RenewMirrorEpochsRequest, RenewedEpoch};
+use metadata::proto::{DivergedLog, OvertakenLog, RenewMirrorEpochsRequest, RenewedEpoch};
 use mirror::{AfterStop, Problem, late_records};
 use replicas::{AppendError, MirrorCut};
 use tokio::time::{sleep, timeout};
@@ -37,7 +38,7 @@ pub(super) async fn renew_epochs(broker: &BrokerContext, mirror: &Running) {
             ..RenewMirrorEpochsRequest::default()
         };
         add_due(&mut request, &mirror.led(broker), &broker.mirrors.image());
-        if request.partitions.is_empty() && request.diverged.is_empty() {
+        if request.partitions.is_empty() && request.diverged.is_empty() && request.overtaken.is_empty() {
             let _ = timeout(DIVERGENCE_INTERVAL, mirror.fetching.renewals.notified()).await;
             continue;
         }
@@ -60,6 +61,21 @@ fn add_due(request: &mut RenewMirrorEpochsRequest, partitions: &[Arc<Led>], imag
                 topic_id: led.topic.topic_id.clone(),
                 index: led.name.partition.0,
                 leader_epoch: led.epoch.0,
+            });
+        }
+        let stored = topic
+            .and_then(|topic| topic.skipped_in(led.name.partition))
+            .unwrap_or_default();
+        if let Some(skipped) = state.following.skipped()
+            && skipped.end.0 > stored.end
+            && image.level() >= Level::HOSTS
+        {
+            request.overtaken.push(OvertakenLog {
+                topic_id: led.topic.topic_id.clone(),
+                index: led.name.partition.0,
+                leader_epoch: led.epoch.0,
+                start: skipped.start.0,
+                end: skipped.end.0,
             });
         }
         let source_epoch = state.leader.as_ref().map(|leader| leader.epoch);

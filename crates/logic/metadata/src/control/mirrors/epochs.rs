@@ -48,6 +48,11 @@ pub(in crate::control) fn renew_mirror_epochs(
             divergences.set(id, true);
         }
     }
+    for log in &request.overtaken {
+        if let Some((id, _)) = led(&log.topic_id, log.index, log.leader_epoch) {
+            divergences.skip(id, log);
+        }
+    }
     for renewed in &request.partitions {
         if let Some((id, partition)) = led(&renewed.topic_id, renewed.index, renewed.leader_epoch) {
             changes.push(MetadataRecord::from(renewal(id, partition, renewed)));

@@ -194,7 +194,7 @@ fn an_epoch_is_renewed_once_and_never_after_the_stop() {
             broker_id: leader,
             broker_epoch: cluster.epoch(leader),
             partitions,
-            diverged: Vec::new(),
+            ..Default::default()
         };
         cluster.request(Request::RenewMirrorEpochs(request));
         (cluster.partition(id).leader_epoch.0, cluster.partition(id).isr.len())
@@ -216,6 +216,7 @@ fn a_divergence_lasts_until_its_leader_ends_it_and_late_requests_change_nothing(
             broker_epoch: cluster.epoch(leader),
             partitions,
             diverged,
+            overtaken: Vec::new(),
         };
         cluster.request(Request::RenewMirrorEpochs(request));
         let topic = cluster.image.mirror_topic(id.topic_id).unwrap();

@@ -47,6 +47,8 @@ fn a_log_start_beyond_the_log_end_restarts_the_log() {
             sites.expect(B, offsets)?;
         }
         sites.restart(B)?;
+        let skipped = operator.see(sites, "MIR-9", Input, |_| true)?.skipped.unwrap();
+        assert_eq!((skipped.count, skipped.start..skipped.end), (70, 120..150));
         operator.stop(sites, (), 0)?;
         sites.write(B, Input, 1)?;
         sites.expect(B, 150..160)
