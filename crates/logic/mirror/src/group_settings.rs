@@ -1,6 +1,6 @@
 //! Compares the settings of groups, and the brokers' settings that act on groups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use config::BrokerDefaults;
 use config::group_keys::group_keys;
@@ -36,8 +36,8 @@ pub struct GroupSettings {
     pub groups: BTreeMap<String, Result<ConfigMap, ErrorCode>>,
     /// Whether the source has listed the groups with settings. Otherwise `groups` has all groups that exist.
     pub is_listed: bool,
-    /// Whether consumer groups are left out, because the source doesn't tell whether they have settings.
-    pub has_hidden: bool,
+    /// The source's share groups. They are only asked for if it has denied a group's settings.
+    pub share_groups: BTreeSet<String>,
 }
 
 impl GroupSettings {
@@ -78,18 +78,21 @@ impl GroupSettings {
     #[must_use]
     pub fn findings(&self, image: &MetadataImage, refused: &BTreeMap<String, String>) -> Vec<MirrorFinding> {
         let allow = "the mirror's user needs DescribeConfigs on the cluster and on the groups there";
-        let hidden = || {
-            note(
-                "consumer groups of the source",
-                "their settings, if any, aren't copied",
-                allow,
-            )
-        };
-        let mut findings = Vec::from_iter(self.has_hidden.then(hidden));
+        let mut findings = Vec::new();
         for (id, there) in &self.groups {
             let (subject, here) = (format!("group {id}"), image.config(&ConfigResource::Group(id.clone())));
             let there = match there {
                 Ok(there) => there,
+                // Only a share group's settings decide which records it gets.
+                Err(ErrorCode::GroupAuthorizationFailed) if !self.share_groups.contains(id) => {
+                    let subject = if self.is_listed { subject.as_str() } else { "groups" };
+                    findings.push(note(
+                        subject,
+                        "the source hides the settings, so they aren't copied",
+                        allow,
+                    ));
+                    continue;
+                }
                 Err(code) => {
                     let why = format!("its settings aren't copied: the source answers {}", code.name());
                     findings.push(unchecked(subject, why, allow));
@@ -143,6 +146,7 @@ mod tests {
             .groups
             .insert("g".to_owned(), Err(ErrorCode::GroupAuthorizationFailed));
         assert!(source.changed(&mirror).is_empty());
+        source.share_groups.insert("g".to_owned());
         assert!(source.findings(&MetadataImage::default(), &BTreeMap::new())[0].is_unchecked);
         for is_listed in [false, true] {
             let mut source = GroupSettings {

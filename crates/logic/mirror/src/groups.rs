@@ -164,7 +164,8 @@ impl GroupGap {
                 subject,
                 format!("it also reads {topic} on the source, which this mirror doesn't copy"),
                 format!(
-                    "run `klamm mirror start {mirror} --topics {topic}`, or delete its offsets in that topic there"
+                    "run `klamm mirror start {mirror} --topics {topic}`, which topics.include and topics.exclude must \
+                     allow. If it no longer needs that topic, delete those offsets on the source"
                 ),
             ),
             Self::UnknownTopics => unchecked(
@@ -231,6 +232,11 @@ impl GroupGap {
                 format!("it has committed a higher offset in {partition} here than on the source"),
                 format!("unless it has moved already, it would skip records: {trial}"),
             )),
+            Self::Moved if is_moving => unchecked(
+                subject,
+                "it has members and other offsets here: it has moved already, or a trial still runs",
+                trial,
+            ),
             Self::Moved => note(subject, "it already reads here, and keeps its own offsets", trial),
             Self::Unfit => blocking(
                 subject,
@@ -261,7 +267,7 @@ pub fn group_findings(mirror: &str, gaps: &[(String, GroupGap)], is_moving: bool
 /// Turns the findings of [`group_findings`] that don't count for `demand` into notes.
 pub fn relax_group_findings(findings: &mut [MirrorFinding], demand: Demand) {
     for finding in findings {
-        if demand == Demand::Complete && finding.hint == STOP_CONSUMERS {
+        if demand == Demand::Complete && (finding.hint == STOP_CONSUMERS || !finding.rewound_group.is_empty()) {
             finding.set_severity(MirrorSeverity::Note);
         }
     }
@@ -347,6 +353,7 @@ mod tests {
             gaps[2..],
             [GroupGap::NotMirrored(TopicName::new("t")), GroupGap::UnknownTopics]
         );
+        gaps.push(GroupGap::Moved);
         for gap in gaps {
             assert!(worst(&group_findings("m", &[("g".to_owned(), gap)], true)) > MirrorSeverity::Note);
         }

@@ -18,11 +18,11 @@ pub fn copy_start(
     let Some(topic) = topic else {
         return (None, CopyOutcome::after_stop(Some(start), source.offset));
     };
-    if held.is_some() && (source.offset == start || source.offset == NO_START_OFFSET) {
-        return (None, CopyOutcome::Complete);
-    }
     if start != NO_START_OFFSET && held.is_some_and(|held| is_changed_here(held, topic)) {
         return (None, CopyOutcome::of_own(start, source.offset, has_members));
+    }
+    if held.is_some() && (source.offset == start || source.offset == NO_START_OFFSET) {
+        return (None, CopyOutcome::Complete);
     }
     if has_members {
         // Without a state, the members would later skip the topic's backlog.
@@ -103,6 +103,7 @@ mod tests {
         assert_eq!(copy(5, Some((4, None)), true), (None, InUse));
         assert_eq!(copy(2, Some((4, Some(6))), false), (Some(2), Complete));
         assert_eq!(copy(2, Some((4, Some(7))), false), (None, CommittedHigher));
+        assert_eq!(copy(-1, Some((4, Some(7))), false), (None, CommittedHigher));
         assert_eq!(copy(5, Some((4, Some(7))), false), (None, CommittedLower));
         assert_eq!(copy(2, Some((4, Some(7))), true), (None, Moved));
     }

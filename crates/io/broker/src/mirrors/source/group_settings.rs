@@ -1,6 +1,6 @@
 //! Asks a source for the settings of its groups (Kafka 4.0 and later), and for those of a broker.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use metadata::ConfigMap;
 use metadata::proto::ConfigResourceType;
@@ -10,7 +10,7 @@ use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::DescribeConfigsResult;
 use wire::messages::{ConsumerGroupDescribeRequest, DescribeConfigsRequest, ListConfigResourcesRequest};
 
-use super::group_list::GroupKind;
+use super::group_list::{GroupKind, Listed};
 use super::{Source, checked, wire_name};
 use crate::mirrors::refusal::Refusal;
 
@@ -30,7 +30,7 @@ impl Source {
         if self.version_of::<ConsumerGroupDescribeRequest>(&address).await? < Some(1) {
             return Ok(found);
         }
-        let (mut ids, mut optional) = (Vec::<String>::new(), BTreeSet::<String>::new());
+        let mut ids: Vec<String> = Vec::new();
         if self.version_of::<ListConfigResourcesRequest>(&address).await? >= Some(1) {
             let request =
                 ListConfigResourcesRequest::default().with_resource_types(vec![ConfigResourceType::Group as i8]);
@@ -44,14 +44,7 @@ impl Source {
             );
         }
         if !found.is_listed {
-            let list = self.list_groups(takes, false).await?;
-            if let Some(finding) = list.findings.first() {
-                return Err(Refusal::new(ErrorCode::NetworkException, &finding.text));
-            }
-            ids.extend(list.groups().map(|(id, _)| id.clone()));
-            // Only a share group's settings decide which records it gets.
-            let others = list.groups().filter(|(_, kind)| **kind != GroupKind::Share);
-            optional.extend(others.map(|(id, _)| id.clone()));
+            ids.extend(self.group_kinds(takes).await?.into_keys());
         }
         ids.retain(|id| !id.is_empty() && takes(id));
         for ids in ids.chunks(GROUPS_AT_ONCE) {
@@ -63,13 +56,29 @@ impl Source {
                 .map(|result| (result.resource_name.as_str(), result))
                 .collect();
             for id in ids {
-                match configs_in(results.get(id.as_str()).copied(), Some(GROUP_CONFIG)) {
-                    Err(ErrorCode::GroupAuthorizationFailed) if optional.contains(id) => found.has_hidden = true,
-                    configs => _ = found.groups.insert(id.clone(), configs),
-                }
+                found.groups.insert(
+                    id.clone(),
+                    configs_in(results.get(id.as_str()).copied(), Some(GROUP_CONFIG)),
+                );
             }
         }
+        let denied = Err(ErrorCode::GroupAuthorizationFailed);
+        if found.groups.values().any(|configs| *configs == denied) {
+            let kinds = self.group_kinds(takes).await?;
+            found.share_groups = kinds
+                .into_iter()
+                .filter_map(|(id, kind)| (kind == GroupKind::Share).then_some(id))
+                .collect();
+        }
         Ok(found)
+    }
+
+    async fn group_kinds(&self, takes: &(dyn Fn(&str) -> bool + Sync)) -> Result<Listed, Refusal> {
+        let list = self.list_groups(takes, false).await?;
+        match list.findings.first() {
+            Some(finding) => Err(Refusal::new(ErrorCode::NetworkException, &finding.text)),
+            None => Ok(list.coordinators.into_values().flatten().collect()),
+        }
     }
 
     /// The values that one broker has for [`GROUP_DEFAULTS`].

@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::{ComparedLog, LowerOffsetsRequest, OffsetToCopy};
+use coordinator::{
+    ComparedLog, GroupRequest, GroupResponse, LowerOffsetsRequest, OffsetFetchRequest, OffsetToCopy, Stability,
+};
 use futures::future::join_all;
 use metadata::proto::mirror_call::Call;
 use metadata::proto::{CheckMirror, MirrorFinding, MirrorReply, SyncedGroups};
@@ -141,6 +143,7 @@ impl Round<'_> {
             self.gaps.extend(group.gap().map(|gap| (id.clone(), gap)));
         }
         let wanted = self.fit_to_source(&mut groups).await?;
+        self.add_own_partitions(&mut groups).await?;
         let logs = self.wait_for_logs(&wanted).await;
         let (shared, groups): (SourceGroups, SourceGroups) = groups.into_iter().partition(|(_, group)| group.is_share);
         let starts: Vec<_> = self.by_shard(shared, &wanted, &logs).into_values().flatten().collect();
@@ -236,6 +239,45 @@ impl Round<'_> {
             }
         }
         Ok(wanted)
+    }
+
+    /// Gives the named groups the offset -1 where they have one only here. A trial run may have left it.
+    async fn add_own_partitions(&self, groups: &mut SourceGroups) -> Result<(), Refusal> {
+        for id in &self.only {
+            let Some(group) = groups
+                .get_mut(id)
+                .filter(|group| !group.is_share && group.error.is_none())
+            else {
+                continue;
+            };
+            let request = GroupRequest::OffsetFetch(OffsetFetchRequest {
+                stability: Stability::NotRequired,
+                group_id: id.clone(),
+                topics: None,
+                member: None,
+            });
+            let own = match self.asked.broker.groups.ask(id, request).await {
+                Ok(GroupResponse::OffsetFetch(own))
+                    if matches!(own.error, ErrorCode::None | ErrorCode::GroupIdNotFound) =>
+                {
+                    own.offsets
+                }
+                Ok(_) | Err(_) => {
+                    return Err(Refusal::new(
+                        ErrorCode::RequestTimedOut,
+                        "a group coordinator here isn't ready",
+                    ));
+                }
+            };
+            for held in own.into_iter().filter(|held| self.topics.contains_key(&held.topic)) {
+                let name = TopicPartition {
+                    topic: held.topic,
+                    partition: held.partition,
+                };
+                group.offsets.entry(name).or_insert((Offset(-1), String::new()));
+            }
+        }
+        Ok(())
     }
 
     /// The logs that may take offsets. A check gives those that have no problem a moment to reach the `wanted` offsets.

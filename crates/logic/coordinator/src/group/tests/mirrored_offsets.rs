@@ -185,7 +185,9 @@ fn members_keep_their_offset_unless_it_is_from_before_an_adoption() {
 #[test]
 fn only_members_show_that_a_commit_is_not_from_a_trial_run() {
     let shell = &mut mirrored();
+    assert_eq!(copy(shell, -1, 90), (Complete, None));
     commit(shell, 10);
+    assert_eq!(copy(shell, -1, 90), (CommittedHigher, Some(10)));
     assert_eq!(copy(shell, 5, 90), (CommittedHigher, Some(10)));
     assert_eq!(copy(shell, 10, 90), (Complete, Some(10)));
     shell.join(join("", "a"));

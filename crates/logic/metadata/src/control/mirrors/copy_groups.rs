@@ -1,5 +1,5 @@
 //! Copies the settings of groups. The mirror's record has their last copy, and only what the source has changed since
-//! then is applied. So a setting that the operator makes here stays.
+//! then is applied. So a setting that the operator makes here stays. Only in a failback does a first copy replace it.
 
 use std::collections::BTreeMap;
 
@@ -22,6 +22,7 @@ pub(super) fn copy_groups(
     let mut decision = Decision::unchanged(ChangeMirrorResponse::default());
     let mut copies: BTreeMap<_, _> = mirror.groups.iter().map(|group| (&group.name, group)).collect();
     let mut bytes: usize = mirror.groups.iter().map(MirrorGroup::encoded_len).sum();
+    let is_failback = image.topics_of_mirror(&mirror.name).any(|(_, topic)| topic.is_adopted);
     for group in &request.groups {
         let last = copies.get(&group.name).copied();
         let grown = bytes + group.encoded_len() - last.map_or(0, MirrorGroup::encoded_len);
@@ -31,7 +32,7 @@ pub(super) fn copy_groups(
                 BYTES_MAX >> 10
             ))
         } else {
-            changes(image, last, group, context)
+            changes(image, last, group, is_failback, context)
         };
         match decided {
             Ok(records) => {
@@ -66,6 +67,7 @@ fn changes(
     image: &MetadataImage,
     last: Option<&MirrorGroup>,
     group: &MirrorGroup,
+    is_failback: bool,
     context: &ControlContext<'_>,
 ) -> Result<Vec<MetadataRecord>, String> {
     let (last, source) = (last.map(MirrorGroup::configs).unwrap_or_default(), group.configs());
@@ -78,6 +80,9 @@ fn changes(
         }
     }
     for (key, value) in source.iter().filter(|(key, value)| last.get(*key) != Some(*value)) {
+        if configs.contains_key(key) && !last.contains_key(key) && !is_failback {
+            continue;
+        }
         configs.insert(key.clone(), value.clone());
         records.push(config_record(&resource, key, Some(value)));
     }

@@ -91,6 +91,8 @@ fn a_group_moves_only_with_all_its_topics_and_without_the_offsets_of_a_trial() {
     new.run("mirror start old --wait");
     new.comes_to_say(check, "can move to this cluster");
 
+    new.commit("billing", ("orders", 1), 2);
+    new.refuses(check, "a higher offset in orders-1");
     new.commit("billing", ORDERS, 0);
     new.refuses(check, "a lower offset");
     new.refuses("mirror copy-back old", "--further rewind");

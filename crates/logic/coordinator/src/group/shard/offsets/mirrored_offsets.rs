@@ -41,7 +41,7 @@ pub struct OffsetToCopy {
     pub group_id: Arc<str>,
     /// The partition.
     pub partition: TopicPartition,
-    /// The next offset to read.
+    /// The next offset to read, or -1 if the source has none.
     pub offset: Offset,
     /// The client's text. Kafka Streams keeps its stream time there.
     pub metadata: String,
@@ -73,7 +73,7 @@ pub enum CopyOutcome {
 impl CopyOutcome {
     /// For an offset that a client has set here. Without members, it may be left from a trial run.
     pub(crate) fn of_own(held: Offset, source: Offset, is_read: bool) -> Self {
-        match held.cmp(&source) {
+        match held.cmp(&source.max(Offset::ZERO)) {
             Ordering::Equal => Self::Complete,
             _ if is_read => Self::Moved,
             Ordering::Less => Self::CommittedLower,
@@ -277,6 +277,7 @@ impl GroupShard {
         };
         match held.map(|held| (Author::of(held, topic), held)) {
             Some((Author::Client, held)) => Some(CopyOutcome::of_own(held.offset, source.offset, is_read())),
+            _ if source.offset < Offset::ZERO => Some(CopyOutcome::Complete),
             Some((Author::Mirror, held)) if is_same(held) => Some(CopyOutcome::Complete),
             // A later record would replace the transaction's offset, even if the transaction commits.
             _ if is_pending => Some(CopyOutcome::Pending),
