@@ -31,6 +31,9 @@ pub enum Problem {
     /// The logs differ.
     #[error("the log has records that the source lacks")]
     Diverged,
+    /// The source has returned with a higher log start offset.
+    #[error("the source seems restored, and lacks the records below offset {0}")]
+    Restored(Offset),
     /// An audit runs.
     #[error("the source has compacted records that aren't copied yet, so the keys of both logs are being compared")]
     Auditing,
@@ -64,6 +67,7 @@ impl Problem {
             Self::Deleted
             | Self::Recreated
             | Self::Diverged
+            | Self::Restored(_)
             | Self::MissedTombstone(_)
             | Self::MissedMarker(_)
             | Self::OldFormat(_)
@@ -89,6 +93,7 @@ impl Problem {
             Self::Refused(_) => "give the mirror's user Read on the topic, on the source".to_owned(),
             Self::Deleted => format!("{keep}, and {anew} deletes them"),
             Self::Recreated => format!("{keep}. After {anew}, the mirror copies the new topic"),
+            Self::Restored(_) => format!("{keep}. After {anew}, the mirror copies what the source has"),
             Self::Diverged => {
                 format!("{keep}. `klamm mirror start {which} --truncate` drops those that differ, and {anew} all")
             }

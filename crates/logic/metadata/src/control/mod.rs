@@ -53,7 +53,7 @@ pub use configs::kafka_config_rules::{KafkaConfigRules, stored_value_error};
 pub use configs::tiered_topics::bucket_feature;
 pub use decision::{ApiError, BrokerEpochError, ControlContext, ControlDefaults, Decision};
 pub use mark_history::mark_history;
-pub use mirrors::{SOURCE_EPOCH_MAX, check_new_mirror, has_epoch_margin};
+pub use mirrors::{SOURCE_EPOCH_MAX, check_new_mirror, has_epoch_jumped, has_epoch_margin};
 pub use partitions::alter_partition::{AlterPartitionError, alter_partition};
 pub use partitions::alter_partition_reassignments::{ReassignmentError, alter_partition_reassignments};
 pub use partitions::change_report::{ChangeKind, ChangeReport};

@@ -31,6 +31,8 @@ pub(super) struct LedState {
     pub(super) following: Following,
     pub(super) leader: Option<SourceLeader>,
     pub(super) unserved: Unserved,
+    /// The source has jumped to this leader epoch, and has lost no records at its start.
+    pub(super) checked_jump: Option<LeaderEpoch>,
     /// The cut after which this leader has resigned.
     pub(super) cut: Option<MirrorCut>,
     /// After the stop: the offsets that the source has got since.
@@ -59,6 +61,7 @@ impl Led {
                 following,
                 leader: None,
                 unserved: Unserved::default(),
+                checked_jump: None,
                 cut: None,
                 records_after_stop: 0,
                 uncounted: if topic.is_stopped() {

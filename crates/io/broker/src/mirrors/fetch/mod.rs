@@ -7,6 +7,7 @@ mod audits;
 mod fetching;
 mod led;
 mod link;
+mod restored;
 mod routes;
 mod session;
 mod truncation;

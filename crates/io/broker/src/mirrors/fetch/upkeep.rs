@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::MetadataImage;
-use metadata::control::has_epoch_margin;
+use metadata::control::{has_epoch_jumped, has_epoch_margin};
 use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::{DivergedLog, OvertakenLog, RenewMirrorEpochsRequest, RenewedEpoch};
@@ -15,6 +15,7 @@ use tokio::time::{sleep, timeout};
 use types::{LeaderEpoch, Offset, TopicPartition};
 
 use super::led::Led;
+use super::restored::check_epoch_jumps;
 use super::routes::topics_of;
 use crate::context::BrokerContext;
 use crate::mirrors::calls::{Asked, statuses};
@@ -79,7 +80,10 @@ fn add_due(request: &mut RenewMirrorEpochsRequest, partitions: &[Arc<Led>], imag
             });
         }
         let source_epoch = state.leader.as_ref().map(|leader| leader.epoch);
-        let is_close = source_epoch.is_some_and(|source| !has_epoch_margin(led.epoch, source));
+        let is_close = source_epoch.is_some_and(|source| {
+            !has_epoch_margin(led.epoch, source)
+                && (state.checked_jump == Some(source) || !has_epoch_jumped(led.epoch, source))
+        });
         let ends_divergence = state.cut.is_some() || (is_stored && !has_diverged);
         if is_close || ends_divergence {
             request.partitions.push(RenewedEpoch {
@@ -98,6 +102,7 @@ fn add_due(request: &mut RenewMirrorEpochsRequest, partitions: &[Arc<Led>], imag
 pub(super) async fn follow_log_starts(broker: &BrokerContext, mirror: &Arc<Running>) {
     loop {
         let _ = timeout(LOG_START_INTERVAL, mirror.fetching.deletions.notified()).await;
+        check_epoch_jumps(broker, mirror).await;
         if let Err(error) = delete_records(broker, mirror).await {
             tracing::debug!(mirror = mirror.name, %error, "failed to follow the source's log starts, retrying");
         }

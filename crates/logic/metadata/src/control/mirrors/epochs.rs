@@ -26,6 +26,12 @@ pub fn has_epoch_margin(own: LeaderEpoch, source: LeaderEpoch) -> bool {
     own.0 >= above(source.0) - MARGIN / 2
 }
 
+/// Whether the source's epoch is far beyond the one at which `own` would have been renewed, as after a restore.
+#[must_use]
+pub fn has_epoch_jumped(own: LeaderEpoch, source: LeaderEpoch) -> bool {
+    own.0 < above(source.0) - MARGIN * 3 / 4
+}
+
 /// Gives the leader's partitions new leader epochs, and stores which logs have diverged. The leader stays.
 pub(in crate::control) fn renew_mirror_epochs(
     image: &MetadataImage,

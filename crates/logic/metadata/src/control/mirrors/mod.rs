@@ -11,4 +11,4 @@ mod states;
 pub(super) use change_mirror::change_mirror;
 pub use change_mirror::check_new_mirror;
 pub(super) use epochs::renew_mirror_epochs;
-pub use epochs::{SOURCE_EPOCH_MAX, has_epoch_margin};
+pub use epochs::{SOURCE_EPOCH_MAX, has_epoch_jumped, has_epoch_margin};

@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 use types::{ErrorCode, Offset, Uuid};
 use wire::messages::fetch_response::PartitionData;
-use wire::messages::{FetchResponse, MetadataResponse};
+use wire::messages::{FetchResponse, ListOffsetsResponse, MetadataResponse};
 use wire::protocol::{Decodable, Encodable};
 
 use super::script::{RESUME, ROUNDS_MS, script};
@@ -129,6 +129,37 @@ fn a_topic_that_the_source_creates_anew_keeps_its_records() {
         sites.write(A, Input, 5)?;
         sites.delete(A, 40)?.unwrap();
         keeps_its_records(sites, operator, "created again", 30)
+    });
+}
+
+/// Moves the leader epochs of Metadata as a restore does, and starts each log at 20.
+fn as_restored((key, version): (i16, i16), mut response: Bytes) -> Option<Bytes> {
+    if key != 2 && key != 3 {
+        return Some(response);
+    }
+    let mut changed = BytesMut::from(&response.split_to(5)[..]);
+    if key == 2 {
+        let mut listed = ListOffsetsResponse::decode(&mut response, version).unwrap();
+        for partition in listed.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            (partition.error_code, partition.offset) = (0, 20);
+        }
+        listed.encode(&mut changed, version).unwrap();
+    } else {
+        let mut metadata = MetadataResponse::decode(&mut response, version).unwrap();
+        for partition in metadata.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            partition.leader_epoch += 1_000;
+        }
+        metadata.encode(&mut changed, version).unwrap();
+    }
+    Some(changed.freeze())
+}
+
+#[test]
+fn a_source_that_is_restored_without_its_first_records_deletes_none_here() {
+    script!(2, |sites| {
+        let operator = sites.begin(&[("retention.ms", "-1")])?;
+        sites.tamper(Some((A, as_restored)));
+        keeps_its_records(sites, operator, "lacks the records below offset 20", 30)
     });
 }
 
