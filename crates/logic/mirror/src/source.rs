@@ -25,6 +25,8 @@ pub struct SourceMetadata {
 pub struct SourceTopic {
     /// Its topic id. Empty if the source has none.
     pub id: Bytes,
+    /// The id of this cluster's topic, if the source is known to have copied it under another id.
+    pub origin_id: Bytes,
     /// Each partition's leader and leader epoch. The leader is -1 if there is none.
     pub partitions: Vec<(BrokerId, LeaderEpoch)>,
     /// The lowest number of replicas of a partition.

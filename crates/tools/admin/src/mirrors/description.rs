@@ -319,6 +319,7 @@ mod tests {
             state: state.into(),
             partition_count: 2,
             partitions,
+            ..MirrorTopicDescription::default()
         };
         MirrorStatus::from(MirrorDescription {
             topics: vec![topic],

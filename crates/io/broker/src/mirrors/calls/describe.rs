@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use futures::future::join_all;
 use metadata::proto::mirror_call::Call;
 use metadata::proto::{
@@ -38,6 +39,11 @@ pub(super) fn list(asked: &Asked<'_>) -> Result<MirrorReply, Refusal> {
                 state: state.state,
                 partition_count: topic.partition_count().unsigned_abs(),
                 partitions: Vec::new(),
+                origin_id: if state.source_topic_id == state.topic_id {
+                    Bytes::new()
+                } else {
+                    state.source_topic_id.clone()
+                },
             });
         MirrorDescription {
             name: mirror.name.clone(),

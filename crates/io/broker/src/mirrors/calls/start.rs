@@ -81,7 +81,12 @@ pub(super) async fn foresee(
     source: &Source,
     adopts: bool,
 ) -> Result<(TopicPlan, MirrorReply), Refusal> {
-    let metadata = source.metadata_with_permissions().await?;
+    let mut metadata = source.metadata_with_permissions().await?;
+    let origins = source.find_origins(&mut metadata, &asked.broker.mirrors.image()).await;
+    // Without an adoption, such a topic is refused whatever its origin is.
+    if adopts {
+        origins?;
+    }
     // A test copy also has all topics that were never lost.
     let skips_related = source.is_test_copy() && asked.pattern.is_empty();
     let takes = |name: &str, standing: &Standing| {

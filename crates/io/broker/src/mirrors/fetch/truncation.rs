@@ -24,7 +24,8 @@ pub(in crate::mirrors) async fn find_cuts(
     topics: &Pattern,
 ) -> Result<MirrorReply, Refusal> {
     let (source, image) = (&mirror.setup(broker).await?.source, broker.mirrors.image());
-    let (metadata, mut reply) = (source.metadata(None).await?, MirrorReply::default());
+    let (mut metadata, mut reply) = (source.metadata(None).await?, MirrorReply::default());
+    source.find_origins(&mut metadata, &image).await?;
     let mut logs: BTreeMap<TopicPartition, (Arc<Partition>, Offset)> = BTreeMap::new();
     let mut leaders: BTreeMap<TopicPartition, SourceLeader> = BTreeMap::new();
     let mut epochs: BTreeMap<TopicPartition, LeaderEpoch> = BTreeMap::new();

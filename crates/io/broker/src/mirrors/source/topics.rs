@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use access::Operation;
+use bytes::Bytes;
 use futures::future::try_join_all;
+use metadata::MetadataImage;
 use metadata::proto::mirror_call::Call;
-use metadata::proto::{ConfigResourceType, MirrorCall, MirrorState, NoArguments};
+use metadata::proto::{ConfigResourceType, MirrorCall, MirrorState, MirrorTopicDescription, NoArguments};
 use metadata::record::uuid_bytes;
 use mirror::{SourceConfig, SourceMetadata, SourceTopic};
 use rpc::PeerAddress;
@@ -139,6 +141,42 @@ impl Source {
 
     /// The topics that the source mirrors from the cluster `cluster_id`.
     pub(in crate::mirrors) async fn topics_mirrored_from(&self, cluster_id: &str) -> Result<BTreeSet<String>, Refusal> {
+        let topics = self.topics_copied_from(cluster_id).await?.into_iter();
+        Ok(topics
+            .filter(|topic| topic.state() != MirrorState::Stopped)
+            .map(|topic| topic.name)
+            .collect())
+    }
+
+    /// Finds the topics that the source has copied from this cluster under another id, because it had deleted a first copy.
+    pub(in crate::mirrors) async fn find_origins(
+        &self,
+        metadata: &mut SourceMetadata,
+        image: &MetadataImage,
+    ) -> Result<(), Refusal> {
+        let is_foreign = |name: &str, topic: &SourceTopic| {
+            image
+                .topic(name)
+                .is_some_and(|own| !image.is_mirrored(own.id) && !image.has_same_origin(own.id, &topic.id))
+        };
+        let has_foreign = metadata
+            .topics
+            .iter()
+            .any(|(name, topic)| topic.as_ref().is_ok_and(|topic| is_foreign(name, topic)));
+        let Some(own) = image.cluster_id().filter(|_| has_foreign) else {
+            return Ok(());
+        };
+        for copy in self.topics_copied_from(&own.0).await? {
+            if let Some(Ok(topic)) = metadata.topics.get_mut(&copy.name)
+                && is_foreign(&copy.name, topic)
+            {
+                topic.origin_id = copy.origin_id;
+            }
+        }
+        Ok(())
+    }
+
+    async fn topics_copied_from(&self, cluster_id: &str) -> Result<Vec<MirrorTopicDescription>, Refusal> {
         let list = MirrorCall {
             call: Some(Call::List(NoArguments {})),
             ..MirrorCall::default()
@@ -154,10 +192,7 @@ impl Source {
         let topics = mirrors
             .filter(|mirror| mirror.source_cluster_id == cluster_id)
             .flat_map(|mirror| mirror.topics);
-        Ok(topics
-            .filter(|topic| topic.state() != MirrorState::Stopped)
-            .map(|topic| topic.name)
-            .collect())
+        Ok(topics.collect())
     }
 }
 
@@ -181,6 +216,7 @@ fn source_topic(mut topic: MetadataResponseTopic) -> Result<SourceTopic, ErrorCo
         return Err(ErrorCode::LeaderNotAvailable);
     }
     Ok(SourceTopic {
+        origin_id: Bytes::new(),
         id: Some(topic.topic_id)
             .filter(|id| !id.is_nil())
             .map(uuid_bytes)

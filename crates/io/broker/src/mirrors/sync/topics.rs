@@ -117,6 +117,7 @@ impl TopicPlan {
                 let copied = CopiedTopic {
                     name: name.to_owned(),
                     source_topic_id: topic.id.clone(),
+                    origin_id: topic.origin_id.clone(),
                     source_epochs: topic.partitions.iter().map(|(_, epoch)| epoch.0).collect(),
                     replication_factor: factor.try_into().unwrap_or(1),
                     configs: changes.set,

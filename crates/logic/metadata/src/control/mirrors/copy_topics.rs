@@ -108,7 +108,8 @@ fn update(
     adopts: bool,
     context: &mut ControlContext<'_>,
 ) -> Records {
-    if !image.has_same_origin(topic.id, &copied.source_topic_id) {
+    let is_original = topic.id.0.as_bytes()[..] == copied.origin_id[..];
+    if !image.has_same_origin(topic.id, &copied.source_topic_id) && !is_original {
         return Err(CopyError::OtherTopic);
     }
     let mut records = Vec::new();

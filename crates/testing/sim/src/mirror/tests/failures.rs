@@ -217,6 +217,22 @@ fn a_topic_is_deleted_and_mirrored_again_while_a_broker_is_down() {
 }
 
 #[test]
+fn a_topic_that_was_copied_anew_fails_back() {
+    script!(2, |sites| {
+        let mut operator = sites.begin(&[])?;
+        sites.delete_topic(B, Input)?;
+        sites.run_for(ROUNDS_MS)?;
+        sites.expect(B, 0..30)?;
+        assert_ne!(sites.id(A, Input), sites.id(B, Input));
+        operator.force(sites)?;
+        sites.write(A, Input, 1)?;
+        sites.write(B, Input, 2)?;
+        Operator::create(sites, B, A)?.start_with_truncation(sites)?;
+        sites.expect(A, 0..50)
+    });
+}
+
+#[test]
 fn the_lag_grows_while_the_source_is_silent() {
     script!(2, |sites| {
         let mut operator = sites.begin(&[])?;
