@@ -13,6 +13,7 @@ mod following;
 mod group_settings;
 mod groups;
 mod lag;
+mod only_aborts;
 mod problem;
 mod selection;
 mod settings;
@@ -28,6 +29,7 @@ pub use following::{Answer, Doubt, Following, LocalLog, Position, Step};
 pub use group_settings::{GROUP_DEFAULTS, GroupSettings, differing_defaults};
 pub use groups::{GroupGap, SourceGroup, group_findings, offset_limit, relax_group_findings};
 pub use lag::{Unserved, known_lag};
+pub use only_aborts::OnlyAborts;
 pub use problem::Problem;
 pub use selection::{Filter, Pattern, Rules, Standing};
 pub use settings::{

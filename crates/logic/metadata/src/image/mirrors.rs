@@ -48,6 +48,12 @@ impl MirrorTopic {
         self.state() == MirrorState::Stopped
     }
 
+    /// Whether the topic was stopped without the source, so perhaps with open transactions.
+    #[must_use]
+    pub fn is_forced(&self) -> bool {
+        self.is_stopped() && self.stop_offsets.is_empty()
+    }
+
     /// The offsets of the partition that the source has deleted before they were copied.
     #[must_use]
     pub fn skipped_in(&self, partition: PartitionIndex) -> Option<SkippedOffsets> {

@@ -7,11 +7,11 @@ use metadata::Mirroring;
 use metadata::proto::{CheckMirror, MirrorFinding, MirrorReply, MirrorSeverity, MirrorState};
 use mirror::finding::{blocking, note, unchecked, waiting, worst};
 use mirror::{
-    AfterStop, Demand, SourceMetadata, SourceOffsets, compare_partition, ends_before_stop, late_records, missing_start,
-    records_of_new_topic, skipped_records,
+    AfterStop, Demand, SourceLeader, SourceMetadata, SourceOffsets, compare_partition, ends_before_stop, late_records,
+    missing_start, records_of_new_topic, skipped_records,
 };
 use tokio::time::{Instant, sleep};
-use types::TopicPartition;
+use types::{Offset, TopicPartition};
 
 use super::asked::{Asked, Selected, names};
 use super::describe::{name_of, statuses, without_leader};
@@ -208,6 +208,38 @@ impl Comparison {
                     self.findings
                         .push(problem.finding(mirror, name.topic.as_str(), name.partition.0))
                 }
+            }
+        }
+        self.leave_out_aborts(asked, source, &leaders).await;
+    }
+
+    /// Lets a source end at a forced stop if it has only aborted transactions beyond it.
+    async fn leave_out_aborts(
+        &mut self,
+        asked: &Asked<'_>,
+        source: &Source,
+        leaders: &BTreeMap<TopicPartition, SourceLeader>,
+    ) {
+        let forced: BTreeSet<_> = self
+            .topics
+            .iter()
+            .filter(|(_, state)| state.is_forced())
+            .map(|(topic, _)| topic.name.clone())
+            .collect();
+        if forced.is_empty() {
+            return;
+        }
+        let mut beyond = BTreeMap::new();
+        for (name, own) in statuses(asked).await.partitions {
+            if let Some((stop, offsets)) = own.stop_offset.zip(self.source.get(&name))
+                && forced.contains(&name.topic)
+            {
+                beyond.insert(name, Offset(stop)..offsets.end);
+            }
+        }
+        for name in source.with_only_aborts(leaders, beyond.clone()).await {
+            if let Some((offsets, beyond)) = self.source.get_mut(&name).zip(beyond.get(&name)) {
+                offsets.end = beyond.start;
             }
         }
     }

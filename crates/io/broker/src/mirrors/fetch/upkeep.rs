@@ -251,6 +251,13 @@ async fn count_late_records(
             }
         }
         let mut ends = source.log_ends(&leaders).await;
+        let mut beyond = BTreeMap::new();
+        for led in stopped.iter().filter(|led| led.topic.is_forced()) {
+            if let (Some(stop), Some(Ok(end))) = (led.stop_offset(broker), ends.get(&led.name)) {
+                beyond.insert(led.name.clone(), stop..*end);
+            }
+        }
+        let aborted = source.with_only_aborts(&leaders, beyond).await;
         for led in stopped {
             let late = match (side(led), ends.remove(&led.name).unwrap_or(Err(Problem::NoLeader))) {
                 (Ok(AfterStop::Deleted), _) => Ok(0),
@@ -260,6 +267,7 @@ async fn count_late_records(
                 }
                 (Err(problem), _) | (_, Err(problem)) => Err(problem.to_string()),
                 (Ok(AfterStop::Anew(_)), Ok(end)) => Ok(end.0),
+                (Ok(AfterStop::Same(_)), Ok(_)) if aborted.contains(&led.name) => Ok(0),
                 (Ok(AfterStop::Same(_)), Ok(end)) => match led.stop_offset(broker) {
                     Some(stop) if stop <= end => Ok(end.0 - stop.0),
                     Some(_) => Err("it ends before the stop".to_owned()),

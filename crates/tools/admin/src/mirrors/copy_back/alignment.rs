@@ -36,9 +36,9 @@ pub(super) struct Alignment {
 }
 
 impl Alignment {
-    pub(super) fn new(stop_offset: i64) -> Self {
+    pub(super) fn new(first_copy: i64) -> Self {
         Self {
-            explained: stop_offset,
+            explained: first_copy,
             has_gap: false,
             is_unproven: false,
         }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use anyhow::Result;
+use mirror::OnlyAborts;
 use records::Record;
 
 use super::alignment::{Alignment, Step};
@@ -22,6 +23,8 @@ const OVERHEAD_BYTES: usize = 32;
 pub(super) struct WayBack {
     pub(super) place: TopicPartition,
     stop_offset: i64,
+    /// The offset on the source of the first copy. Aborted transactions lie between the stop and it.
+    first_copy: i64,
     /// The offsets here that are still to copy.
     pub(super) left: Range<i64>,
     /// The offset on the source of the next copy.
@@ -51,6 +54,7 @@ impl WayBack {
         let mut way = Self {
             place: place.clone(),
             stop_offset,
+            first_copy: stop_offset,
             left: own.start.max(stop_offset)..own.stable.max(stop_offset),
             source_end: source.end,
             unplaced: commits,
@@ -84,7 +88,7 @@ impl WayBack {
 
     /// The records that the source has got from all runs so far.
     pub(super) fn copied(&self) -> u64 {
-        self.source_end.abs_diff(self.stop_offset)
+        self.source_end.abs_diff(self.first_copy)
     }
 
     /// After the copy: the offset on the source from which a group gets the same records as from `offset` here.
@@ -104,7 +108,7 @@ impl WayBack {
             source: &mut sides.source,
             place,
             producer,
-            stop_offset: self.stop_offset,
+            first_copy: self.first_copy,
             end: self.source_end,
             is_restamped: false,
         };
@@ -141,27 +145,44 @@ impl WayBack {
         self.left.start = offset + 1;
     }
 
-    /// The offset of the source's first batch after the stop that isn't a copy.
-    async fn other_write(&self, sides: &mut Sides, source: Bounds) -> Result<Option<i64>> {
+    /// Finds where the copies begin. Returns the offset of the source's first batch that is in their way.
+    async fn other_write(&mut self, sides: &mut Sides, source: Bounds) -> Result<Option<i64>> {
         let producer = producer_id(&sides.own.id, self.stop_offset);
         let mut batches = BatchReader::new(
             &mut sides.source,
             &self.place,
             self.stop_offset.max(source.start)..source.end,
         );
+        let (mut aborts, mut first_other, mut first_copy) = (OnlyAborts::default(), None, None);
         while let Some(batch) = batches.next().await? {
-            if batch.header.producer_id != producer {
-                return Ok(Some(batch.header.base_offset.0));
+            let offset = batch.header.base_offset.0;
+            if batch.header.producer_id == producer {
+                // The sequence counts the earlier copies, also removed ones. It wraps at 2^31.
+                let others = offset - self.stop_offset - i64::from(batch.header.base_sequence);
+                first_copy.get_or_insert(self.stop_offset + others.rem_euclid(1 << 31));
+            } else if first_copy.is_some() {
+                return Ok(Some(offset));
+            } else {
+                first_other.get_or_insert(offset);
+                if !aborts.note(&batch) {
+                    return Ok(first_other);
+                }
             }
         }
+        // Retention may have removed copies.
+        self.first_copy = first_copy.unwrap_or(if source.start > self.stop_offset {
+            self.stop_offset
+        } else {
+            source.end
+        });
         Ok(None)
     }
 
     /// Passes the records that the source has got. Returns false if it can't tell them.
     async fn pass_copied(&mut self, sides: &mut Sides, source: Bounds) -> Result<bool> {
-        let (place, mut alignment) = (&self.place.clone(), Alignment::new(self.stop_offset));
+        let (place, mut alignment) = (&self.place.clone(), Alignment::new(self.first_copy));
         let mut originals = RecordReader::new(&mut sides.own, place, self.left.clone());
-        let mut copies = RecordReader::new(&mut sides.source, place, self.stop_offset.max(source.start)..source.end);
+        let mut copies = RecordReader::new(&mut sides.source, place, self.first_copy.max(source.start)..source.end);
         let (mut next_copy, mut unpaired) = (copies.next().await?, None);
         if self.left.start > self.stop_offset {
             unpaired = originals.next().await?;

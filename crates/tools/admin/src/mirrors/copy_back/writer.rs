@@ -31,7 +31,8 @@ pub(super) struct Writer<'a> {
     pub(super) source: &'a mut Side,
     pub(super) place: &'a TopicPartition,
     pub(super) producer: ProducerId,
-    pub(super) stop_offset: i64,
+    /// The source's offset with the sequence 0.
+    pub(super) first_copy: i64,
     /// The source's log end offset.
     pub(super) end: i64,
     /// Whether the source has replaced timestamps with its own time.
@@ -101,7 +102,7 @@ impl Writer<'_> {
 
     fn batch(&self, records: &[Committed]) -> Result<Bytes> {
         // Sequences wrap from 2^31 - 1 to 0.
-        let sequence = i32::try_from((self.end - self.stop_offset) % (1 << 31))?;
+        let sequence = i32::try_from((self.end - self.first_copy) % (1 << 31))?;
         let codec = records
             .first()
             .context("a batch needs a record")?
