@@ -2,20 +2,16 @@
 
 use std::ops::Range;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use serde::Serialize;
 use types::ErrorCode;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use super::last_values::LastValues;
 use super::log_reader::{BatchReader, RecordReader};
-use super::side::{Side, Sides, subject};
+use super::side::{Sides, subject};
 use super::{Finding, MirrorStatus, Severity, State, bytes_text};
-use crate::configs::ResourceType;
-use crate::error_advice::{accepted, is_refused_with};
+use crate::error_advice::is_refused_with;
 use crate::groups::TopicPartition;
-use crate::message_fields::str_bytes;
 use crate::progress::Progress;
 
 /// The keys of one pass over a compacted partition. Each takes 57 bytes in the table.
@@ -105,7 +101,7 @@ impl Comparison<'_> {
         let Some(offset) = self.batches(place, start..own.end.min(source.end).min(limit)).await? else {
             return Ok(None);
         };
-        if !is_compacted(&mut self.sides.own, &place.0).await? {
+        if !self.sides.own.is_compacted(&place.0).await? {
             return Ok(Some(format!("the batch at offset {offset} differs from the source's")));
         }
         let found = self
@@ -159,24 +155,4 @@ impl Comparison<'_> {
         }
         Ok(None)
     }
-}
-
-async fn is_compacted(side: &mut Side, topic: &str) -> Result<bool> {
-    let resource = DescribeConfigsResource::default()
-        .with_resource_type(ResourceType::Topic.code())
-        .with_resource_name(str_bytes(topic))
-        .with_configuration_keys(Some(vec![str_bytes("cleanup.policy")]));
-    let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-    let found = side
-        .brokers
-        .call_any(&request)
-        .await?
-        .results
-        .pop()
-        .context("the response lacks the topic")?;
-    accepted(&format!("reading cleanup.policy of {topic}"), found.error_code, None)?;
-    Ok(found
-        .configs
-        .iter()
-        .any(|config| config.value.as_deref().is_some_and(|policy| policy.contains("compact"))))
 }

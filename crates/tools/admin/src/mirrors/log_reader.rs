@@ -31,6 +31,7 @@ pub(super) struct BatchReader<'a> {
     left: Range<i64>,
     is_committed: bool,
     responses: u64,
+    has_gap: bool,
     fetched: Batches,
     /// The response's aborted transactions that haven't begun yet, as first offset and producer. The next is last.
     aborts: Vec<(i64, i64)>,
@@ -47,6 +48,7 @@ impl<'a> BatchReader<'a> {
             left: range,
             is_committed: false,
             responses: 0,
+            has_gap: false,
             fetched: batches(&Bytes::new(), Tail::MayBeTruncated),
             aborts: Vec::new(),
             aborting: BTreeSet::new(),
@@ -57,7 +59,9 @@ impl<'a> BatchReader<'a> {
         let mut fetches = 0;
         while !self.left.is_empty() {
             let Some(batch) = self.fetched.next() else {
-                // Compaction keeps a log's last batch, so this isn't the end of the records.
+                if fetches == EMPTY_MAX && self.side.may_end_in_gap(&self.place.0).await? {
+                    break;
+                }
                 ensure!(
                     fetches < EMPTY_MAX,
                     "{}: the leader returns no batch for offset {}",
@@ -70,6 +74,8 @@ impl<'a> BatchReader<'a> {
             let batch = batch.and_then(|batch| batch.check_crc().map(|()| batch));
             let batch = batch.with_context(|| format!("{}, offset {}", subject(self.place), self.left.start))?;
             if batch.header.next_offset().0 > self.left.start {
+                self.has_gap |= batch.header.base_offset.0 > self.left.start
+                    || batch.header.record_count <= batch.header.last_offset_delta;
                 self.left.start = batch.header.next_offset().0;
                 return Ok((batch.header.base_offset.0 < self.left.end).then_some(batch));
             }
@@ -173,6 +179,11 @@ impl<'a> RecordReader<'a> {
             current: None,
             left: range,
         }
+    }
+
+    /// Whether compaction has removed one of the offsets so far.
+    pub(super) fn has_met_gap(&self) -> bool {
+        self.batches.has_gap
     }
 
     /// The number of responses so far.

@@ -7,12 +7,16 @@ use anyhow::{Context as _, Error, Result, ensure};
 use tokio::time::{Instant, sleep};
 use types::ErrorCode;
 use wire::ClientError;
+use wire::messages::DescribeConfigsRequest;
+use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use super::{Call, MirrorClient, MirrorStatus, NoArguments};
 use crate::brokers::Brokers;
+use crate::configs::ResourceType;
 use crate::connection::Connection;
 use crate::error_advice::{CONNECT_ADVICE, Refusal, accepted};
 use crate::groups::{EARLIEST, FoundOffsets, LATEST, TopicPartition, offsets_at, stable_offsets};
+use crate::message_fields::str_bytes;
 use crate::partitions::leaders;
 use crate::printable::printable;
 
@@ -37,6 +41,7 @@ const PASSING: [ErrorCode; 10] = [
 pub(super) struct Side {
     /// `this cluster` or `the source`, for messages.
     name: &'static str,
+    is_source: bool,
     pub(super) id: String,
     pub(super) brokers: Brokers,
     pub(super) leaders: BTreeMap<TopicPartition, i32>,
@@ -80,7 +85,10 @@ impl Sides {
         );
         Ok(Self {
             own: here,
-            source: found,
+            source: Side {
+                is_source: true,
+                ..found
+            },
         })
     }
 }
@@ -97,6 +105,7 @@ impl Side {
         let (brokers, metadata) = Brokers::of(connection).await?;
         Ok(Self {
             name,
+            is_source: false,
             leaders: leaders(&metadata),
             id: metadata.cluster_id.unwrap_or_default().to_string(),
             brokers,
@@ -133,6 +142,38 @@ impl Side {
                 self.leaders.extend(leaders(&metadata));
             }
         }
+    }
+
+    /// A topic's effective configs.
+    pub(super) async fn configs(&mut self, topic: &str) -> Result<BTreeMap<String, String>> {
+        let resource = DescribeConfigsResource::default()
+            .with_resource_type(ResourceType::Topic.code())
+            .with_resource_name(str_bytes(topic))
+            .with_configuration_keys(None);
+        let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+        let found = self.brokers.call_any(&request).await?.results.pop();
+        let found = found.context("the response lacks the topic")?;
+        accepted(
+            &format!("reading the configs of {topic} on {}", self.name),
+            found.error_code,
+            None,
+        )?;
+        let configs = found.configs.into_iter();
+        Ok(configs
+            .filter_map(|config| Some((config.name.to_string(), config.value?.to_string())))
+            .collect())
+    }
+
+    pub(super) async fn is_compacted(&mut self, topic: &str) -> Result<bool> {
+        let configs = self.configs(topic).await?;
+        Ok(configs
+            .get("cleanup.policy")
+            .is_some_and(|policy| policy.contains("compact")))
+    }
+
+    /// Kafka's compaction can remove a log's last batch (KAFKA-17076).
+    pub(super) async fn may_end_in_gap(&mut self, topic: &str) -> Result<bool> {
+        Ok(self.is_source && self.is_compacted(topic).await?)
     }
 
     pub(super) async fn bounds(&mut self, place: &TopicPartition) -> Result<Bounds> {

@@ -5,6 +5,7 @@ use admin::output::table;
 use admin::progress::thousands;
 use anyhow::{Result, ensure};
 use clap::Args;
+use types::Answer;
 
 use super::arguments::{Selected, SourceAccess};
 use super::report::{findings_text, listed, paragraphs};
@@ -44,6 +45,10 @@ impl CopyBackArgs {
         });
         ensure!(!result.is_refused, "nothing was written to the source");
         ensure!(
+            result.check.answer() != Answer::Unchecked,
+            "not everything could be checked"
+        );
+        ensure!(
             result.is_done,
             "the source may still lack something: another run copies only the rest"
         );
@@ -52,6 +57,10 @@ impl CopyBackArgs {
 
     fn verdict(&self, result: &CopiedBack) -> String {
         let records = counted(result.topics.values().map(|topic| topic.records).sum::<u64>(), "record");
+        let records = match result.topics.values().map(|topic| topic.deleted_keys).sum::<u64>() {
+            0 => records,
+            keys => format!("{records} and the deletion of {}", counted(keys, "key")),
+        };
         let what = format!(
             "{records} to the source, and set the offsets of {}",
             listed(&result.groups, "group")
@@ -64,7 +73,7 @@ impl CopyBackArgs {
             let has_copies = result
                 .topics
                 .values()
-                .any(|topic| topic.records + topic.earlier_records > 0);
+                .any(|topic| topic.records + topic.earlier_records + topic.deleted_keys > 0);
             let alert = if has_copies {
                 " Until `klamm mirror delete`, the copies count as offsets beyond the stop."
             } else {

@@ -85,6 +85,18 @@ impl Site {
         send_all(&self.producer(&[]), place, words);
     }
 
+    /// Deletes a key, and writes `tick` until compaction has removed the tombstone.
+    pub(super) fn erase(&self, place: Place, key: &'static str) {
+        let producer = self.producer(&[]);
+        let record = || FutureRecord::<str, str>::to(place.0).partition(place.1);
+        delivered(producer.send_result(record().key(key)).unwrap()).unwrap();
+        wait_until("the tombstone's removal", 60, || {
+            delivered(producer.send_result(record().key("t").payload("tick")).unwrap())?;
+            Ok(self.read(place).iter().all(|seen| !seen.value.is_empty()).then_some(()))
+        })
+        .unwrap();
+    }
+
     /// Opens a transaction with a record for each word. The words are also its transactional id.
     pub(crate) fn begin(&self, place: Place, words: &str) -> FutureProducer {
         let producer = self.producer(&[
@@ -123,7 +135,7 @@ impl Site {
             let headers = record.headers().map(|headers| Vec::from_iter(headers.iter()));
             all.push(Seen {
                 offset: record.offset(),
-                value: String::from_utf8_lossy(record.payload().unwrap()).into_owned(),
+                value: String::from_utf8_lossy(record.payload().unwrap_or_default()).into_owned(),
                 rest: format!("{:?} {:?} {headers:?}", record.key(), record.timestamp()),
             });
         }

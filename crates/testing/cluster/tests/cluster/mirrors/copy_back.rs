@@ -142,3 +142,28 @@ fn a_repartition_topic_returns_without_the_records_that_its_job_has_processed_an
     old.comes_to_have(place, "0:b 1:c 2:d");
     assert_eq!(old.committed("job", place), 1);
 }
+
+#[test]
+fn an_abort_on_the_source_leaves_the_way_open_and_a_dry_run_knows_its_limits() {
+    let (old, new) = two_sites(&nodes(1));
+    let open = old.begin(ORDERS, "open");
+    new.run("mirror start old --wait");
+    new.catch_up();
+    new.run("mirror stop old --force --yes");
+    open.abort_transaction(PATIENCE).unwrap();
+    old.wait_for_offset(ORDERS, 2);
+    new.catch_up();
+
+    new.write(ORDERS, "a");
+    let limit = "config alter topic orders --config message.timestamp.before.max.ms";
+    old.run(&format!("{limit}=60000"));
+    new.refuses(
+        &format!("{COPY_BACK} --dry-run"),
+        "message.timestamp.before.max.ms refuses the record",
+    );
+    old.run(&format!("{limit}={}", i64::MAX));
+    new.says(COPY_BACK, "Copied 1 record ");
+    new.write(ORDERS, "b");
+    new.says(COPY_BACK, "Copied 1 record ");
+    old.comes_to_have(ORDERS, "2:a 3:b");
+}

@@ -1,6 +1,7 @@
 //! `klamm mirror` between two clusters. The simulation has the faults and leader changes.
 
 pub(crate) mod clients;
+mod compacted;
 mod copy_back;
 mod cutover;
 mod groups;

@@ -63,6 +63,11 @@ impl Alignment {
         }
     }
 
+    /// Passes a tombstone on the source that is no copy.
+    pub(super) fn pass_deletion(&mut self) {
+        self.explained += 1;
+    }
+
     /// After the source's last record: whether exactly the records so far were copied.
     pub(super) fn is_certain(&self, source_end: i64) -> bool {
         !self.is_unproven && self.explained == source_end

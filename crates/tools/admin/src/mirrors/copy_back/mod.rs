@@ -4,7 +4,9 @@
 //! computes alike, and `alignment` finds the records that earlier runs have copied.
 
 mod alignment;
+mod deletions;
 mod groups;
+mod limits;
 mod partition;
 mod returning_groups;
 mod run;

@@ -3,21 +3,27 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use mirror::OnlyAborts;
 use records::Record;
+use types::{ProducerId, TimestampMs};
 
 use super::alignment::{Alignment, Step};
+use super::deletions::{DeletedKeys, deletion, is_deletion};
+use super::limits::Limits;
 use super::writer::{Writer, producer_id};
 use crate::groups::TopicPartition;
 use crate::mirrors::log_reader::{BatchReader, RecordReader};
-use crate::mirrors::side::{Bounds, Sides, subject};
+use crate::mirrors::side::{Bounds, Side, Sides, subject};
 use crate::mirrors::{Finding, Severity};
+use crate::transactions::now_ms;
 
 /// The records of one batch, before compression. Kafka's default limit is 1 MiB.
 const BATCH_BYTES: usize = 900_000;
 /// The most bytes that a record needs beside its key, value and headers, and that a header needs.
 const OVERHEAD_BYTES: usize = 32;
+/// The memory for the keys of one pass in the search for deleted ones.
+const KEYS_BYTES: usize = 256 << 20;
 
 #[derive(Debug)]
 pub(super) struct WayBack {
@@ -33,6 +39,8 @@ pub(super) struct WayBack {
     unplaced: BTreeSet<i64>,
     /// The groups' offsets, each with the offset of its next record on the source.
     placed: BTreeMap<i64, i64>,
+    /// Whether compaction has removed a record from after the stop, so perhaps a tombstone.
+    has_gap: bool,
     /// Whether a record has another offset on the source.
     pub(super) is_shifted: bool,
     /// Whether a record has another timestamp on the source.
@@ -59,6 +67,7 @@ impl WayBack {
             source_end: source.end,
             unplaced: commits,
             placed: BTreeMap::new(),
+            has_gap: false,
             is_shifted: false,
             is_restamped: false,
         };
@@ -86,6 +95,22 @@ impl WayBack {
         Ok(Err(Finding::new(Severity::Blocking, subject(place), text, hint)))
     }
 
+    /// The finding for the first record that the source would refuse.
+    pub(super) async fn find_refused(&self, sides: &mut Sides, limits: &Limits) -> Result<Option<Finding>> {
+        let mut reader = RecordReader::new(&mut sides.own, &self.place, self.left.clone());
+        while let Some(found) = reader.next().await? {
+            if let Some(key) = limits.refusing(&found)? {
+                let text = format!(
+                    "the source's {key} refuses the record at offset {}",
+                    found.record.offset
+                );
+                let hint = "change this config of the topic on the source, until the records are copied";
+                return Ok(Some(Finding::new(Severity::Blocking, subject(&self.place), text, hint)));
+            }
+        }
+        Ok(None)
+    }
+
     /// The records that the source has got from all runs so far.
     pub(super) fn copied(&self) -> u64 {
         self.source_end.abs_diff(self.first_copy)
@@ -104,14 +129,7 @@ impl WayBack {
     pub(super) async fn copy(&mut self, sides: &mut Sides, writes: bool, mut on_batch: impl FnMut(u64)) -> Result<()> {
         let (place, producer) = (&self.place.clone(), producer_id(&sides.own.id, self.stop_offset));
         let mut reader = RecordReader::new(&mut sides.own, place, self.left.clone());
-        let mut writer = Writer {
-            source: &mut sides.source,
-            place,
-            producer,
-            first_copy: self.first_copy,
-            end: self.source_end,
-            is_restamped: false,
-        };
+        let mut writer = self.writer(&mut sides.source, place, producer);
         while !self.left.is_empty() {
             let (from, mut batch, mut bytes) = (self.left.start, Vec::new(), 0);
             let responses = reader.responses();
@@ -131,8 +149,66 @@ impl WayBack {
             }
             on_batch(self.left.start.abs_diff(from));
         }
+        self.has_gap |= reader.has_met_gap();
         self.is_restamped = writer.is_restamped;
         Ok(())
+    }
+
+    /// After the copy: sends a tombstone for each key whose own one is compacted away, or only counts them.
+    pub(super) async fn send_deletions(&mut self, sides: &mut Sides, writes: bool) -> Result<u64> {
+        let (place, producer) = (&self.place.clone(), producer_id(&sides.own.id, self.stop_offset));
+        let (mut next, mut count) = (self.has_gap.then(|| DeletedKeys::first_pass(KEYS_BYTES)), 0);
+        while let Some(mut pass) = next {
+            let (own, source) = tokio::try_join!(sides.own.bounds(place), sides.source.bounds(place))?;
+            ensure!(
+                own.start <= self.stop_offset,
+                "{}: records from after the stop were deleted here",
+                subject(place)
+            );
+            // A value below this log's start was removed by retention, and not by a tombstone.
+            let of_source = own.start.max(source.start)..source.stable.min(self.source_end);
+            for (side, offsets, is_source) in [
+                (&mut sides.source, of_source, true),
+                (&mut sides.own, own.start..self.left.end, false),
+            ] {
+                let mut reader = RecordReader::new(side, place, offsets);
+                while let Some(found) = reader.next().await? {
+                    if let Some(key) = &found.record.key {
+                        pass.note(key, is_source && found.record.value.is_some());
+                    }
+                }
+            }
+            // A newer record may have replaced a key's value. The run reports that the partition still gets records.
+            if sides.own.bounds(place).await?.stable > self.left.end {
+                break;
+            }
+            count += pass.keys.len() as u64;
+            let mut writer = self.writer(&mut sides.source, place, producer);
+            while writes && !pass.keys.is_empty() {
+                let (mut batch, mut bytes, now) = (Vec::new(), 0, TimestampMs(now_ms()?));
+                while bytes < BATCH_BYTES
+                    && let Some(key) = pass.keys.pop_first()
+                {
+                    let tombstone = deletion(key, now)?;
+                    bytes += size(&tombstone.record);
+                    batch.push(tombstone);
+                }
+                writer.write(&batch).await?;
+            }
+            (self.source_end, next) = (writer.end, pass.next_pass());
+        }
+        Ok(count)
+    }
+
+    fn writer<'a>(&self, source: &'a mut Side, place: &'a TopicPartition, producer: ProducerId) -> Writer<'a> {
+        Writer {
+            source,
+            place,
+            producer,
+            first_copy: self.first_copy,
+            end: self.source_end,
+            is_restamped: false,
+        }
     }
 
     /// Notes that the next record here, at `offset`, is at `source_offset` on the source.
@@ -191,6 +267,11 @@ impl WayBack {
             first.follows_gap = true;
         }
         while let Some(copy) = &next_copy {
+            if is_deletion(&copy.record) {
+                alignment.pass_deletion();
+                next_copy = copies.next().await?;
+                continue;
+            }
             if unpaired.is_none() {
                 unpaired = originals.next().await?;
             }
@@ -205,11 +286,12 @@ impl WayBack {
                 next_copy = copies.next().await?;
             }
         }
+        self.has_gap = originals.has_met_gap();
         Ok(alignment.is_certain(source.end))
     }
 }
 
-fn size(record: &Record) -> usize {
+pub(super) fn size(record: &Record) -> usize {
     let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
     let headers = record
         .headers

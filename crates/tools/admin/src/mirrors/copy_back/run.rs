@@ -5,14 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Result;
 use mirror::Pattern;
 use serde::Serialize;
+use types::Check;
 
 use super::groups::{Commits, own_commits};
+use super::limits::Limits;
 use super::partition::WayBack;
 use super::returning_groups::ReturningGroups;
 use crate::groups::TopicPartition;
 use crate::mirrors::side::{Sides, subject};
-use crate::mirrors::{Finding, MirrorStatus, Severity, State, TopicStatus};
+use crate::mirrors::{Finding, MirrorStatus, Severity, State, TopicStatus, check_of};
 use crate::progress::{Progress, thousands};
+use crate::transactions::now_ms;
 
 /// What `copy-back` has done, or would do.
 #[derive(Debug, Default, Serialize)]
@@ -28,6 +31,9 @@ pub struct CopiedBack {
     pub groups: Vec<String>,
     /// What is missing, and what the operator should know.
     pub findings: Vec<Finding>,
+    /// The answer that the findings give.
+    #[serde(flatten)]
+    pub check: Check,
 }
 
 /// The records of a topic since its stop.
@@ -38,7 +44,9 @@ pub struct ReturnedTopic {
     pub records: u64,
     /// The records that earlier runs have copied.
     pub earlier_records: u64,
-    /// Whether records have lower offsets on the source, because of markers, aborts or compaction.
+    /// The keys that this run has deleted, because compaction had removed their tombstones here.
+    pub deleted_keys: u64,
+    /// Whether records have other offsets on the source, because of markers, aborts or compaction.
     pub is_shifted: bool,
 }
 
@@ -62,9 +70,15 @@ pub async fn copy_back(
     for topic in &mirror.topics {
         result.survey(sides, topic, &groups, &mut ways).await?;
     }
-    result.is_refused = result.findings.iter().any(|finding| finding.severity > Severity::Note);
+    let unchecked = result.check_limits(sides, &ways).await?;
+    result.check = check_of(&result.findings);
+    result.is_refused = !result.check.is_yes();
     if result.is_refused {
         return Ok(result);
+    }
+    // A run that writes gets the answer from the source.
+    if !writes {
+        result.findings.extend(unchecked);
     }
     result.copy(sides, &mut ways, writes).await?;
     for (group, mut commits) in groups.clone() {
@@ -80,7 +94,8 @@ pub async fn copy_back(
         }
     }
     result.look_again(sides, mirror, &ways, &groups).await?;
-    result.is_done = result.findings.iter().all(|finding| finding.severity == Severity::Note);
+    result.check = check_of(&result.findings);
+    result.is_done = result.check.is_yes();
     Ok(result)
 }
 
@@ -170,6 +185,25 @@ impl CopiedBack {
         Ok(None)
     }
 
+    /// Reports the records that the source would refuse. Returns findings for the partitions whose limits it doesn't tell.
+    async fn check_limits(&mut self, sides: &mut Sides, ways: &Ways) -> Result<Vec<Finding>> {
+        let mut unchecked = Vec::new();
+        for (place, way) in ways.iter().filter(|(_, way)| !way.left.is_empty()) {
+            let configs = sides.source.configs(&place.0).await;
+            match configs {
+                Ok(configs) => self
+                    .findings
+                    .extend(way.find_refused(sides, &Limits::of(&configs, now_ms()?)).await?),
+                Err(error) => unchecked.push(Finding::unchecked(
+                    subject(place),
+                    format!("the source may refuse its records: {error:#}"),
+                    "the user of --mirror-config needs DescribeConfigs on the topic",
+                )),
+            }
+        }
+        Ok(unchecked)
+    }
+
     async fn copy(&mut self, sides: &mut Sides, ways: &mut Ways, writes: bool) -> Result<()> {
         let all: u64 = ways.values().map(|way| way.left.end.abs_diff(way.left.start)).sum();
         let (mut progress, mut done) = (Progress::begin(), 0);
@@ -190,6 +224,7 @@ impl CopiedBack {
             let topic = self.topics.entry(way.place.0.clone()).or_default();
             topic.records += way.copied() - earlier;
             topic.earlier_records += earlier;
+            topic.deleted_keys += way.send_deletions(sides, writes).await?;
             topic.is_shifted |= way.is_shifted;
             if way.is_restamped {
                 self.report(

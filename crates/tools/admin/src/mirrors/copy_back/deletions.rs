@@ -1,0 +1,102 @@
+//! Finds the keys that were deleted here, and whose tombstones compaction has removed: the source has a value, and this
+//! cluster has no record. If there are too many keys, each pass takes a range of their hashes.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use anyhow::{Context as _, Result};
+use bytes::Bytes;
+use records::{Batch, BatchBuilder, NewRecord, Record, RecordHeader};
+use types::{TimestampMs, crc32c};
+
+use crate::mirrors::log_reader::Committed;
+
+/// This header tells a later run that a tombstone on the source has no original.
+const HEADER: &str = "klamm.copy-back";
+/// The bytes that a key needs in the table, beside its own.
+const OVERHEAD_BYTES: usize = 80;
+
+/// One pass over both logs: first the source's, and then this cluster's.
+#[derive(Debug)]
+pub(super) struct DeletedKeys {
+    hashes: RangeInclusive<u32>,
+    bytes_max: usize,
+    bytes: usize,
+    pub(super) keys: BTreeSet<Bytes>,
+}
+
+impl DeletedKeys {
+    pub(super) fn first_pass(bytes_max: usize) -> Self {
+        Self {
+            hashes: 0..=u32::MAX,
+            bytes_max,
+            bytes: 0,
+            keys: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn next_pass(&self) -> Option<Self> {
+        let start = self.hashes.end().checked_add(1)?;
+        Some(Self {
+            hashes: start..=start.saturating_add(self.hashes.end() - self.hashes.start()),
+            ..Self::first_pass(self.bytes_max)
+        })
+    }
+
+    /// Notes a key's next record. Only a value on the source makes it a candidate.
+    pub(super) fn note(&mut self, key: &[u8], is_candidate: bool) {
+        if !is_candidate {
+            self.bytes -= self.keys.take(key).map_or(0, |key| key.len() + OVERHEAD_BYTES);
+        } else if self.hashes.contains(&crc32c(key)) && self.keys.insert(Bytes::copy_from_slice(key)) {
+            self.bytes += key.len() + OVERHEAD_BYTES;
+        }
+        while self.bytes > self.bytes_max && self.keys.len() > 1 && self.hashes.start() < self.hashes.end() {
+            self.hashes = *self.hashes.start()..=self.hashes.start().midpoint(*self.hashes.end());
+            self.keys.retain(|key| self.hashes.contains(&crc32c(key)));
+            self.bytes = self.keys.iter().map(|key| key.len() + OVERHEAD_BYTES).sum();
+        }
+    }
+}
+
+/// The tombstone that stands in for a removed one.
+pub(super) fn deletion(key: Bytes, timestamp: TimestampMs) -> Result<Committed> {
+    let header = RecordHeader {
+        key: HEADER.into(),
+        value: Some("deleted".into()),
+    };
+    let record = NewRecord {
+        timestamp,
+        key: Some(key),
+        value: None,
+        headers: vec![header],
+    };
+    let batch = Batch::parse(&BatchBuilder::new().with(record).finish()?)?;
+    Ok(Committed {
+        record: batch.records()?.next().context("a batch needs a record")??,
+        header: batch.header,
+        follows_gap: false,
+    })
+}
+
+pub(super) fn is_deletion(record: &Record) -> bool {
+    record.value.is_none() && record.headers.iter().any(|header| header.key == HEADER)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn small_passes_find_each_deleted_key_once() {
+        let (mut next, mut deleted) = (Some(DeletedKeys::first_pass(1_000)), Vec::<u8>::new());
+        while let Some(mut pass) = next {
+            (0..100).for_each(|key| pass.note(&[key], true));
+            assert!(pass.bytes <= 1_000);
+            (0..60).for_each(|key| pass.note(&[key], false));
+            deleted.extend(pass.keys.iter().map(|key| key[0]));
+            next = pass.next_pass();
+        }
+        deleted.sort_unstable();
+        assert_eq!(deleted, Vec::from_iter(60..100_u8));
+    }
+}
