@@ -157,6 +157,13 @@ impl WayBack {
     /// After the copy: sends a tombstone for each key whose own one is compacted away, or only counts them.
     pub(super) async fn send_deletions(&mut self, sides: &mut Sides, writes: bool) -> Result<u64> {
         let (place, producer) = (&self.place.clone(), producer_id(&sides.own.id, self.stop_offset));
+        // Without compaction a gap is a loss, which the source must not follow.
+        if self.has_gap
+            && matches!(sides.own.is_compacted(&place.0).await, Ok(false))
+            && !matches!(sides.source.is_compacted(&place.0).await, Ok(true))
+        {
+            return Ok(0);
+        }
         let (mut next, mut count) = (self.has_gap.then(|| DeletedKeys::first_pass(KEYS_BYTES)), 0);
         while let Some(mut pass) = next {
             let (own, source) = tokio::try_join!(sides.own.bounds(place), sides.source.bounds(place))?;
