@@ -60,9 +60,22 @@ impl Tier {
             self.lost_manifests.lock().insert(partition.id(), mark.manifest.clone());
         }
         let manifest = Arc::new(loaded?);
+        // The manifest of tiered records is read once by each leader. An older release has written no spare.
+        if mark.has_remote() && partition.gauges().is_leader && self.lacks_spare(mark).await {
+            self.suspect(partition.id());
+        }
         self.lost_manifests.lock().remove(&partition.id());
         self.manifests.remember(partition, mark, &manifest);
         Ok(manifest)
+    }
+
+    /// Whether the spare of the mark's manifest is known to be missing or damaged.
+    pub(super) async fn lacks_spare(&self, mark: &TierMark) -> bool {
+        let Some(spare) = spare_name(&mark.manifest) else {
+            return false;
+        };
+        let loaded = bucket::load_exact::<Manifest>(&*self.bucket, &spare).await;
+        loaded.is_err_and(|error| error.is_loss())
     }
 
     /// Whether this broker has found neither the manifest of `mark` nor its spare.

@@ -114,6 +114,7 @@ impl Plan {
             Err(error) if error.is_loss() => self.is_changed = true,
             loaded => drop(loaded?),
         }
+        self.is_changed |= status.has_remote && tier.lacks_spare(mark).await;
         for piece in &self.manifest.pieces {
             let start = Offset(piece.start_offset);
             if start.max(status.log_start) < status.local_start {

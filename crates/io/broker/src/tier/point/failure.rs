@@ -36,6 +36,11 @@ pub(in crate::tier) enum Failure {
     Unseen(String),
     #[error("the cluster has lost records, and the bucket keeps them until `klamm bucket accept-loss`")]
     Loss,
+    #[error(
+        "the bucket keeps records that the cluster has lost; turn klamm.bucket.copy on and run \
+         `klamm bucket accept-loss`, or delete the folder {0}/points"
+    )]
+    LossWithoutCopy(String),
     #[error("no broker makes points now, because a restore, a start or a stop is under way")]
     NoMaker,
     #[error("until `klamm cluster upgrade finish`, only broker {0} can be asked for a point")]

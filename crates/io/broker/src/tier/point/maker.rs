@@ -12,7 +12,7 @@ use types::TimestampMs;
 
 use super::failure::Failure;
 use super::pace::Pace;
-use super::proof::Proof;
+use super::proof::{Proof, check_whole};
 use super::requests::Waiting;
 use super::round::Round;
 use super::worker::Worker;
@@ -95,8 +95,11 @@ impl Maker {
         let (interval, requests) = (worker.tier.config.point_interval, &worker.tier.points.requests);
         while worker.is_in_charge() {
             let (began, time, mut waiting) = (Instant::now(), worker.now(), requests.take());
-            let accepted_loss = waiting.iter().map(|(request, _)| request.accepted_loss).max();
-            let made = self.make_point(worker, accepted_loss).await;
+            let accepted_loss = waiting.iter().map(|it| it.accepted_loss).max();
+            let mut made = self.make_point(worker, accepted_loss).await;
+            if made.is_ok() && waiting.iter().any(|it| it.needs_check) {
+                made = check_whole(worker, &self.last.point).await;
+            }
             if worker.tier.is_closed() {
                 // Nothing was acknowledged since the point began, so it also serves the later requests.
                 waiting.extend(requests.take());
@@ -133,7 +136,7 @@ impl Maker {
     /// `began` is the time at which the attempt began.
     fn answer(&self, worker: &Worker, waiting: Vec<Waiting>, failure: Option<&Failure>, began: TimestampMs) {
         let has_point = failure.is_none() || self.latest.time_ms >= began.0;
-        for (_, sender) in waiting {
+        for Waiting { sender, .. } in waiting {
             let _ = sender.send(MakePointResponse {
                 error_code: 0,
                 failure: failure.map(Failure::to_string).unwrap_or_default(),

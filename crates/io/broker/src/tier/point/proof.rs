@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use ::tier::points::forget_lost;
 use ::tier::proto::{MarkedManifest, Point};
-use bucket::catalogue::NeededObject;
+use bucket::catalogue::{NeededObject, check_point};
 use bucket::{Bucket, BucketError};
 use futures::TryStreamExt;
 use futures::future::try_join_all;
@@ -62,6 +62,14 @@ impl Proof {
         forget_lost(point, &missing);
         Err(failure)
     }
+}
+
+/// Looks for every object of a point that the operator has asked for. The next attempts replace the lost ones.
+pub(super) async fn check_whole(worker: &Worker, point: &Point) -> Result<(), Failure> {
+    let found = check_point(&*worker.tier.bucket, point).await;
+    replace_lost(worker, &found.lost).await;
+    let lost = found.lost.into_iter().next().map(|(_, error)| error);
+    lost.or(found.failure).map_or(Ok(()), |error| Err(error.into()))
 }
 
 async fn find_missing(bucket: &dyn Bucket, mut names: BTreeSet<String>) -> Result<BTreeSet<String>, BucketError> {

@@ -21,7 +21,13 @@ use crate::context::BrokerContext;
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 
 /// A request, with the way back.
-pub(super) type Waiting = (MakePointRequest, oneshot::Sender<MakePointResponse>);
+#[derive(Debug)]
+pub(super) struct Waiting {
+    pub(super) accepted_loss: u64,
+    /// Whether the maker must look for all objects of the point.
+    pub(super) needs_check: bool,
+    pub(super) sender: oneshot::Sender<MakePointResponse>,
+}
 
 /// The requests that wait for the maker's next attempt. Each belongs to an open stream.
 #[derive(Debug, Default)]
@@ -31,10 +37,14 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    pub(super) async fn ask(&self, request: MakePointRequest) -> Result<RoundReply, Failure> {
+    pub(super) async fn ask(&self, request: MakePointRequest, needs_check: bool) -> Result<RoundReply, Failure> {
         let (sender, made) = oneshot::channel();
-        self.waiting.lock().retain(|(_, sender)| !sender.is_closed());
-        self.waiting.lock().push((request, sender));
+        self.waiting.lock().retain(|it| !it.sender.is_closed());
+        self.waiting.lock().push(Waiting {
+            accepted_loss: request.accepted_loss,
+            needs_check,
+            sender,
+        });
         self.arrived.notify_one();
         Ok(RoundReply {
             made: Some(made.await.map_err(|_| Failure::NoMaker)?),
@@ -45,7 +55,7 @@ impl Requests {
     /// The requests whose callers still wait.
     pub(super) fn take(&self) -> Vec<Waiting> {
         let mut all = std::mem::take(&mut *self.waiting.lock());
-        all.retain(|(_, sender)| !sender.is_closed());
+        all.retain(|it| !it.sender.is_closed());
         all
     }
 
@@ -63,18 +73,23 @@ impl Points {
     /// Answers an operator's request.
     pub(crate) async fn make(context: &Arc<BrokerContext>, request: MakePointRequest) -> MakePointResponse {
         match Worker::of(context).filter(|worker| worker.tier.config.copy) {
-            Some(worker) => make(&worker, request, usize::MAX).await,
+            Some(worker) => make(&worker, Step::Make, request, usize::MAX).await,
             None => failed(&Failure::CopyOff),
         }
     }
 }
 
 /// Asks the maker until a point is complete, a loss prevents that, or the time or the attempts are used up.
-pub(super) async fn make(worker: &Worker, request: MakePointRequest, attempts: usize) -> MakePointResponse {
+pub(super) async fn make(
+    worker: &Worker,
+    step: fn(MakePointRequest) -> Step,
+    request: MakePointRequest,
+    attempts: usize,
+) -> MakePointResponse {
     let (mut last, mut pause) = (failed(&Failure::TimedOut), PAUSES.0);
     let asking = async {
         for left in (0..attempts).rev() {
-            let made = ask_maker(worker, request).await;
+            let made = ask_maker(worker, step(request)).await;
             let is_refused = matches!(made, Err(Failure::OldLevel(_)));
             let written_ms = last.time_ms;
             last = made.unwrap_or_else(|failure| failed(&failure));
@@ -97,13 +112,13 @@ pub(super) async fn make(worker: &Worker, request: MakePointRequest, attempts: u
     last
 }
 
-async fn ask_maker(worker: &Worker, request: MakePointRequest) -> Result<MakePointResponse, Failure> {
+async fn ask_maker(worker: &Worker, step: Step) -> Result<MakePointResponse, Failure> {
     let image = worker.image();
     let maker = point_maker(&image).ok_or(Failure::NoMaker)?;
     if image.level() < Level::HOSTS && maker != worker.context.shared.local {
         return Err(Failure::OldLevel(maker));
     }
-    let reply = Peer::open(worker, maker).await?.call(Step::Make(request)).await?;
+    let reply = Peer::open(worker, maker).await?.call(step).await?;
     reply.made.ok_or(Failure::Silent)
 }
 

@@ -42,8 +42,12 @@ struct Served<'a> {
 
 impl Served<'_> {
     async fn answer(&mut self) -> Result<RoundReply, Failure> {
+        let worker = self.worker;
+        let requests = &worker.tier.points.requests;
         match self.receive().await? {
-            Step::Prepare(_) | Step::Make(_) if !self.worker.tier.config.copy => Err(Failure::CopyOff),
+            Step::Prepare(_) | Step::Make(_) | Step::MakeAtStop(_) if !self.worker.tier.config.copy => {
+                Err(Failure::CopyOff)
+            }
             Step::Prepare(prepare) => self.take_part(prepare).await,
             Step::Suspects(suspects) => {
                 for (manifest, name) in suspects.manifests.iter().zip(&suspects.objects) {
@@ -54,10 +58,8 @@ impl Served<'_> {
                 }
                 Ok(RoundReply::default())
             }
-            Step::Make(request) => {
-                let worker = self.worker;
-                self.await_reply(worker.tier.points.requests.ask(request)).await
-            }
+            Step::Make(request) => self.await_reply(requests.ask(request, true)).await,
+            Step::MakeAtStop(request) => self.await_reply(requests.ask(request, false)).await,
             Step::FindHome(_) => Ok(RoundReply {
                 sees_home: self.worker.tier.sees_home().await?,
                 ..RoundReply::default()

@@ -9,10 +9,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ::tier::points::is_restoring;
+use ::tier::proto::round_call::Step;
 use config::RestoreChoice;
 use futures::future::BoxFuture;
 use metadata::proto::MakePointRequest;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use types::TimestampMs;
 
 use super::requests;
@@ -68,13 +69,14 @@ impl Points {
             timeout_ms,
             accepted_loss: 0,
         };
-        let mut made = requests::make(&worker, within(FIRST_MS), ATTEMPTS).await;
+        let deadline = Instant::now() + Duration::from_millis(FIRST_MS.into());
+        let mut made = requests::make(&worker, Step::MakeAtStop, within(FIRST_MS), ATTEMPTS).await;
+        // A bucket that was too slow would only delay the stop again.
+        let is_over = worker.tier.is_closed() || Instant::now() >= deadline;
         handover.await;
-        if !worker.tier.is_closed() {
-            let second = requests::make(&worker, within(SECOND_MS), ATTEMPTS).await;
-            if second.failure.is_empty() {
-                made = second;
-            }
+        if !is_over {
+            // Only this point has the records that were acknowledged during the first one.
+            made = requests::make(&worker, Step::MakeAtStop, within(SECOND_MS), ATTEMPTS).await;
         }
         let time = (made.time_ms != 0).then(|| RestoreChoice::time_text(TimestampMs(made.time_ms)));
         if made.failure.is_empty() {
@@ -84,8 +86,8 @@ impl Points {
                 reason = made.failure,
                 incomplete_point = time,
                 effect = "a restore may lack the newest records",
-                hint = "keep the disks until `klamm bucket point` succeeds",
-                "the stop has no complete restore point"
+                hint = "keep the disks, or give klamm.bucket.restore the exact time of an incomplete point",
+                "the stop doesn't end with a complete restore point"
             );
         }
     }

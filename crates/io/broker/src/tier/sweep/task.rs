@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::tier::points::{adoption_name, marked_manifests};
-use ::tier::proto::Adoption;
+use ::tier::points::{adoption_name, generation_of, marked_manifests};
+use ::tier::proto::{Adoption, Point};
 use ::tier::sweep::{Listing, Needs, sweep_interval};
 use bucket::BucketError;
 use futures::TryStreamExt;
@@ -75,6 +75,13 @@ async fn sweep(worker: &Worker, needs: &mut Needs) -> Result<usize, Failure> {
         replace_lost(worker, &lost).await;
     }
     walked?;
+    // With the copy, the point maker reports a loss.
+    if !worker.tier.config.copy
+        && let Some(name) = listing.latest_points().first()
+        && bucket::load::<Point>(bucket, name).await?.loss.is_some()
+    {
+        return Err(Failure::LossWithoutCopy(generation_of(name).to_owned()));
+    }
     let mut deleted = 0;
     for names in needs.finish_sweep(&listing) {
         let count = names.len() as u64;

@@ -37,6 +37,20 @@ async fn a_lost_manifest_costs_no_record() {
 }
 
 #[tokio::test]
+async fn an_idle_partition_without_a_spare_gets_one() {
+    let replica = tiered().await;
+    let spare = || replica.path_of(&spare_name(&replica.mark().manifest).unwrap());
+    fs::remove_file(spare()).unwrap();
+    replica
+        .tier
+        .manifest_of(&replica.partition, &replica.mark())
+        .await
+        .unwrap();
+    replica.upload(0).await;
+    assert!(spare().exists());
+}
+
+#[tokio::test]
 async fn without_its_spare_it_leaves_a_gap_until_it_is_back() {
     let replica = tiered().await;
     let (mark, manifest) = (replica.mark(), replica.manifest().await);

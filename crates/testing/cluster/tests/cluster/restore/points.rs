@@ -39,6 +39,12 @@ fn after_a_blank_broker_no_point_is_complete_until_the_operator_accepts_the_loss
     let mut site = on_request(&backup);
     site.write(ORDERS, "apple");
     site.run("bucket point");
+    // The command replaces a journal that has been lost since.
+    for journal in backup.objects_with("journals", "apple") {
+        std::fs::remove_file(journal).unwrap();
+    }
+    site.run("bucket point");
+    backup.objects_with("journals", "apple");
     let broker = site.0.nodes().iter().find(|node| node.is_broker()).unwrap().id();
     // The second start must find the loss in the bucket.
     for is_blank in [true, false] {
