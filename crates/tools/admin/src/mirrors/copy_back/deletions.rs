@@ -1,7 +1,7 @@
 //! Finds the keys that were deleted here, and whose tombstones compaction has removed: the source has a value, and this
 //! cluster has no record. If there are too many keys, each pass takes a range of their hashes.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use anyhow::{Context as _, Result};
@@ -22,7 +22,8 @@ pub(super) struct DeletedKeys {
     hashes: RangeInclusive<u32>,
     bytes_max: usize,
     bytes: usize,
-    pub(super) keys: BTreeSet<Bytes>,
+    /// The offset of each key's last value on the source.
+    pub(super) keys: BTreeMap<Bytes, i64>,
 }
 
 impl DeletedKeys {
@@ -31,7 +32,7 @@ impl DeletedKeys {
             hashes: 0..=u32::MAX,
             bytes_max,
             bytes: 0,
-            keys: BTreeSet::new(),
+            keys: BTreeMap::new(),
         }
     }
 
@@ -43,17 +44,19 @@ impl DeletedKeys {
         })
     }
 
-    /// Notes a key's next record. Only a value on the source makes it a candidate.
-    pub(super) fn note(&mut self, key: &[u8], is_candidate: bool) {
-        if !is_candidate {
-            self.bytes -= self.keys.take(key).map_or(0, |key| key.len() + OVERHEAD_BYTES);
-        } else if self.hashes.contains(&crc32c(key)) && self.keys.insert(Bytes::copy_from_slice(key)) {
+    /// Notes a key's next record, with its offset if it is a value on the source.
+    pub(super) fn note(&mut self, key: &[u8], source_offset: Option<i64>) {
+        if self.keys.remove(key).is_some() {
+            self.bytes -= key.len() + OVERHEAD_BYTES;
+        }
+        if let Some(offset) = source_offset.filter(|_| self.hashes.contains(&crc32c(key))) {
+            self.keys.insert(Bytes::copy_from_slice(key), offset);
             self.bytes += key.len() + OVERHEAD_BYTES;
         }
         while self.bytes > self.bytes_max && self.keys.len() > 1 && self.hashes.start() < self.hashes.end() {
             self.hashes = *self.hashes.start()..=self.hashes.start().midpoint(*self.hashes.end());
-            self.keys.retain(|key| self.hashes.contains(&crc32c(key)));
-            self.bytes = self.keys.iter().map(|key| key.len() + OVERHEAD_BYTES).sum();
+            self.keys.retain(|key, _| self.hashes.contains(&crc32c(key)));
+            self.bytes = self.keys.keys().map(|key| key.len() + OVERHEAD_BYTES).sum();
         }
     }
 }
@@ -90,10 +93,10 @@ mod tests {
     fn small_passes_find_each_deleted_key_once() {
         let (mut next, mut deleted) = (Some(DeletedKeys::first_pass(1_000)), Vec::<u8>::new());
         while let Some(mut pass) = next {
-            (0..100).for_each(|key| pass.note(&[key], true));
+            (0..100).for_each(|key| pass.note(&[key], Some(0)));
             assert!(pass.bytes <= 1_000);
-            (0..60).for_each(|key| pass.note(&[key], false));
-            deleted.extend(pass.keys.iter().map(|key| key[0]));
+            (0..60).for_each(|key| pass.note(&[key], None));
+            deleted.extend(pass.keys.keys().map(|key| key[0]));
             next = pass.next_pass();
         }
         deleted.sort_unstable();

@@ -41,6 +41,8 @@ pub(super) struct WayBack {
     placed: BTreeMap<i64, i64>,
     /// Whether compaction has removed a record from after the stop, so perhaps a tombstone.
     has_gap: bool,
+    /// The keys that only the source has, without a proof that they were deleted here.
+    pub(super) unproven_keys: usize,
     /// Whether a record has another offset on the source.
     pub(super) is_shifted: bool,
     /// Whether a record has another timestamp on the source.
@@ -68,6 +70,7 @@ impl WayBack {
             unplaced: commits,
             placed: BTreeMap::new(),
             has_gap: false,
+            unproven_keys: 0,
             is_shifted: false,
             is_restamped: false,
         };
@@ -84,7 +87,11 @@ impl WayBack {
         } else if let Some(offset) = way.other_write(sides, source).await? {
             format!("the source's log has grown by other writes, from offset {offset} on")
         } else if source.stable < source.end {
-            "a transaction is open on the source".to_owned()
+            let (text, hint) = (
+                "a transaction is open on the source",
+                "run the command again after its time-out",
+            );
+            return Ok(Err(Finding::new(Severity::Waiting, subject(place), text, hint)));
         } else if !way.pass_copied(sides, source).await? {
             "records since the stop were removed, so it is unknown which ones the source has got".to_owned()
         } else {
@@ -157,13 +164,7 @@ impl WayBack {
     /// After the copy: sends a tombstone for each key whose own one is compacted away, or only counts them.
     pub(super) async fn send_deletions(&mut self, sides: &mut Sides, writes: bool) -> Result<u64> {
         let (place, producer) = (&self.place.clone(), producer_id(&sides.own.id, self.stop_offset));
-        // Without compaction a gap is a loss, which the source must not follow.
-        if self.has_gap
-            && matches!(sides.own.is_compacted(&place.0).await, Ok(false))
-            && !matches!(sides.source.is_compacted(&place.0).await, Ok(true))
-        {
-            return Ok(0);
-        }
+        let has_proof = self.has_gap && self.lacks_only_deleted_keys(sides).await?;
         let (mut next, mut count) = (self.has_gap.then(|| DeletedKeys::first_pass(KEYS_BYTES)), 0);
         while let Some(mut pass) = next {
             let (own, source) = tokio::try_join!(sides.own.bounds(place), sides.source.bounds(place))?;
@@ -172,8 +173,7 @@ impl WayBack {
                 "{}: records from after the stop were deleted here",
                 subject(place)
             );
-            // A value below this log's start was removed by retention, and not by a tombstone.
-            let of_source = own.start.max(source.start)..source.stable.min(self.source_end);
+            let of_source = source.start..source.stable.min(self.source_end);
             for (side, offsets, is_source) in [
                 (&mut sides.source, of_source, true),
                 (&mut sides.own, own.start..self.left.end, false),
@@ -181,7 +181,10 @@ impl WayBack {
                 let mut reader = RecordReader::new(side, place, offsets);
                 while let Some(found) = reader.next().await? {
                     if let Some(key) = &found.record.key {
-                        pass.note(key, is_source && found.record.value.is_some());
+                        pass.note(
+                            key,
+                            (is_source && found.record.value.is_some()).then_some(found.record.offset.0),
+                        );
                     }
                 }
             }
@@ -189,12 +192,16 @@ impl WayBack {
             if sides.own.bounds(place).await?.stable > self.left.end {
                 break;
             }
+            // Retention has removed a value below this log's start, whether or not a tombstone followed.
+            let missing = pass.keys.len();
+            pass.keys.retain(|_, offset| has_proof && *offset >= own.start);
+            self.unproven_keys += missing - pass.keys.len();
             count += pass.keys.len() as u64;
             let mut writer = self.writer(&mut sides.source, place, producer);
             while writes && !pass.keys.is_empty() {
                 let (mut batch, mut bytes, now) = (Vec::new(), 0, TimestampMs(now_ms()?));
                 while bytes < BATCH_BYTES
-                    && let Some(key) = pass.keys.pop_first()
+                    && let Some((key, _)) = pass.keys.pop_first()
                 {
                     let tombstone = deletion(key, now)?;
                     bytes += size(&tombstone.record);
@@ -205,6 +212,19 @@ impl WayBack {
             (self.source_end, next) = (writer.end, pass.next_pass());
         }
         Ok(count)
+    }
+
+    /// Without compaction a gap is a loss. A log that had diverged at its stop never got some of the source's keys.
+    async fn lacks_only_deleted_keys(&self, sides: &mut Sides) -> Result<bool> {
+        let mut last = Vec::new();
+        for side in [&mut sides.own, &mut sides.source] {
+            let from = side.bounds(&self.place).await?.start.max(self.stop_offset - 1);
+            let batch = BatchReader::new(side, &self.place, from..self.stop_offset)
+                .next()
+                .await?;
+            last.extend(batch.map(|batch| (batch.header.base_offset, batch.header.leader_epoch)));
+        }
+        Ok(last.first() == last.last() && sides.own.is_compacted(&self.place.0).await.unwrap_or(false))
     }
 
     fn writer<'a>(&self, source: &'a mut Side, place: &'a TopicPartition, producer: ProducerId) -> Writer<'a> {

@@ -226,6 +226,13 @@ impl CopiedBack {
             topic.earlier_records += earlier;
             topic.deleted_keys += way.send_deletions(sides, writes).await?;
             topic.is_shifted |= way.is_shifted;
+            if way.unproven_keys > 0 {
+                self.findings.push(Finding::unchecked(
+                    subject(&way.place),
+                    format!("{} of the source's keys are missing here, and nothing proves their deletion", way.unproven_keys),
+                    "they stay on the source. A proof needs a compacted topic here, DescribeConfigs on it, and a log start that isn't above the source's",
+                ));
+            }
             if way.is_restamped {
                 self.report(
                     Severity::Note,
