@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use records::Batch;
-use types::{LeaderEpoch, Offset, ProducerId};
+use types::{ErrorCode, LeaderEpoch, Offset, ProducerId};
 
 use super::orphans::Orphans;
 use super::{BareEnd, OpenTransaction, Proof};
@@ -109,10 +109,11 @@ impl Audit {
     /// Why the log can't take the gap.
     pub fn on_source(&mut self, from: Offset, source: SourceOffsets, records: &Bytes) -> Result<AuditStep, Problem> {
         let batches = checked_batches(records, from, source.end, self.source_epoch)?;
-        if source.start > from
-            || source.end < self.log.end
-            || (batches.is_empty() && !records.is_empty() && from < source.end)
-        {
+        // Retention has moved during the fetch, or a new leader doesn't know its high watermark yet.
+        if source.start > from || source.end < self.log.end {
+            return Err(Problem::Refused(ErrorCode::OffsetNotAvailable));
+        }
+        if batches.is_empty() && !records.is_empty() && from < source.end {
             return Err(Problem::Invalid(format!("it has no whole batch for offset {from}")));
         }
         self.source = SourceOffsets {

@@ -24,7 +24,7 @@ const AUDITS_MAX: usize = 4;
 const READ_BYTES: i32 = 1 << 20;
 /// How often the partitions are looked at without a reason.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The attempts to read this cluster's log, and the pause between them. It waits for followers, or for the bucket.
+/// The attempts to read this cluster's log, and the pause between them. It waits for the bucket.
 const OWN_READS: (usize, Duration) = (500, Duration::from_millis(20));
 
 pub(super) async fn audit_gaps(broker: &BrokerContext, mirror: &Running) {
@@ -39,6 +39,7 @@ pub(super) async fn audit_gaps(broker: &BrokerContext, mirror: &Running) {
             if let Some((doubt, leader)) = doubt.zip(leader)
                 && busy.len() < AUDITS_MAX
                 && let Some(log) = led.log()
+                && led.partition.gauges().high_watermark >= log.end
                 && busy.insert(led.name.clone())
             {
                 audits.push(
