@@ -87,15 +87,10 @@ impl Tier {
         self.lost_manifests.lock().get(&id) == Some(&mark.manifest)
     }
 
-    /// Writes a manifest, and for tiered records also its spare.
-    pub(super) async fn store_manifest(
-        &self,
-        name: &str,
-        manifest: &Manifest,
-        is_tiered: bool,
-    ) -> Result<(), BucketError> {
+    /// Writes a manifest and its spare. Nothing else says which pieces belong to a partition.
+    pub(super) async fn store_manifest(&self, name: &str, manifest: &Manifest) -> Result<(), BucketError> {
         let content = ::tier::encode(manifest);
-        if let Some(spare) = spare_name(name).filter(|_| is_tiered) {
+        if let Some(spare) = spare_name(name) {
             self.bucket.put(&spare, content.clone()).await?;
         }
         self.bucket.put(name, content).await

@@ -207,12 +207,11 @@ impl<'a> Job<'a> {
     async fn publish(&self, plan: Plan) -> Result<(), Stop> {
         let (tier, manifest) = (self.tier, Arc::new(plan.manifest));
         let mut name = self.mark.manifest.clone();
-        let is_tiered = self.status.has_remote || self.status.tiers_uploads;
-        // The manifest of a mere copy has no spare.
+        // A manifest of release 0.3 has no spare.
         let needs_spare = self.status.tiers_uploads && !self.status.has_remote;
         if (plan.is_changed || needs_spare) && !manifest.pieces.is_empty() {
             name = tier.new_name("manifests").ok_or(Stop::Overtaken)?;
-            tier.store_manifest(&name, &manifest, is_tiered).await?;
+            tier.store_manifest(&name, &manifest).await?;
         }
         for _ in 0..PROPOSALS_MAX {
             let status = self.partition.tier_status();
