@@ -22,6 +22,7 @@ use tier::restore::{Lineage, address, choose_point, describe, heirs, may_begin};
 use tokio::time::Instant;
 use types::{Clock, ClusterId, MetadataOffset, TimestampMs};
 
+use crate::addresses::advertised_listeners;
 use crate::environment::NodeEnvironment;
 
 /// After a refusal, the bucket isn't asked again for this time, or for as long as the attempt took. The founder asks twice
@@ -43,11 +44,15 @@ struct BucketPoints {
 
 /// `None` if the node has no bucket.
 pub(crate) fn restore_source(config: &ServerConfig, environment: &NodeEnvironment) -> Option<Arc<dyn RestoreSource>> {
-    let endpoints = config.listeners.advertised.iter().map(|listener| &listener.endpoint);
+    let listeners = advertised_listeners(config, &environment.host_name);
     Some(Arc::new(BucketPoints {
         bucket: environment.bucket.clone()?,
         config: config.bucket.clone()?,
-        address: address(endpoints.map(|it| (it.host.as_str(), it.port))),
+        address: address(
+            listeners
+                .iter()
+                .map(|it| (it.host.as_str(), u16::try_from(it.port).unwrap_or(0))),
+        ),
         has_authorizer: environment.security.authorizer().is_some(),
         release: environment.release.clone(),
         clock: Arc::clone(&environment.clock),
@@ -93,6 +98,7 @@ impl BucketPoints {
                 let left_out = heirs(&all, point, &self.address, options).map_err(|error| error.to_string())?;
                 self.check(&all, point).await?;
                 let loaded = self.load(&point.name).await?;
+                warn_of_guesses(&all, point, *until, generation.is_some());
                 if !left_out.is_empty() {
                     tracing::warn!(
                         point = point.name,
@@ -221,6 +227,28 @@ impl BucketPoints {
     }
 }
 
+/// Says what the choice of `point` has assumed.
+fn warn_of_guesses(all: &[Lineage], point: &PointName, until: Option<TimestampMs>, is_named: bool) {
+    let Some(own) = all.iter().find(|one| one.name() == generation_of(&point.name)) else {
+        return;
+    };
+    if let Some(newest) = own.newest(until).filter(|newest| *newest != point) {
+        tracing::warn!(
+            point = point.name,
+            newest = RestoreChoice::time_text(newest.time),
+            hint = "for their records, empty the disks and set klamm.bucket.restore to exactly the newest time",
+            "the restore leaves out newer points, which are incomplete"
+        );
+    }
+    if !is_named && !own.ancestors.is_empty() {
+        tracing::warn!(
+            taken = describe([own]),
+            hint = "if that was a trial, empty the disks and set klamm.bucket.restore=latest@GENERATION",
+            "the restore takes a cluster that was itself restored"
+        );
+    }
+}
+
 fn logs_of(point: &Point) -> Vec<RestoredLog> {
     let logs = point.partitions.iter().map(|entry| RestoredLog {
         partition: Some(entry.id().into()),
@@ -240,5 +268,6 @@ fn stale_partitions(point: &Point, lost: &MetadataImage) -> Vec<String> {
             entry.index
         ))
     });
-    names.collect()
+    let emptied = point.loss.iter().flat_map(|loss| &loss.partitions);
+    names.chain(emptied.cloned()).collect()
 }

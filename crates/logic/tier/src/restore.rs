@@ -50,8 +50,8 @@ pub enum Unchosen {
     },
     /// The newest point is incomplete, and no complete one is near.
     #[error(
-        "the restore point of {newest} is incomplete, so it may have parts of transactions: set \
-         klamm.bucket.restore to exactly this time, or to that of the last complete point ({complete})"
+        "the restore point of {newest} is incomplete, so it may lack records and have parts of transactions: set \
+         klamm.bucket.restore to the time of the last complete point ({complete}), or to exactly this one"
     )]
     Incomplete {
         /// The time of the newest point.
@@ -68,7 +68,9 @@ impl Lineage {
         self.points.first().map_or("", |point| generation_of(&point.name))
     }
 
-    fn newest(&self, until: Option<TimestampMs>) -> Option<&PointName> {
+    /// The last point at or before `until`.
+    #[must_use]
+    pub fn newest(&self, until: Option<TimestampMs>) -> Option<&PointName> {
         self.points
             .iter()
             .rfind(|point| until.is_none_or(|until| point.time <= until))

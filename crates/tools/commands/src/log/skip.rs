@@ -103,7 +103,7 @@ impl SkipArgs {
             let lines = skipped.iter().map(|skipped| {
                 let rest = match &skipped.reason {
                     Some(reason) => {
-                        format!(", because {reason}. Keys that they updated or deleted have their older values")
+                        format!(", because {reason}. Their keys may have older values, and their transactions are torn")
                     }
                     None => format!(
                         ". Broker {} keeps what is left of them in {}",

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ::tier::proto::{Aborted, Piece, Point, PointPartition};
+use ::tier::proto::{Aborted, Block, Piece, Point, PointPartition};
 use bucket::BucketError;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
@@ -79,9 +79,20 @@ impl RestoredReplica {
 
     /// Replaces the log by one that the journals continue. Tiered pieces stay in the bucket.
     pub(super) async fn begin(&self, tier: &Tier) -> Result<(), Stop> {
+        self.try_bad_piece(tier).await?;
         let manifest = tier
             .until_answered(|| tier.manifest_of(&self.partition, &self.mark))
             .await;
+        if let Err(error) = &manifest
+            && self.mark.has_remote()
+        {
+            self.losses.lock().skipped.push(Finding {
+                start_offset: self.mark.start_offset,
+                end_offset: self.mark.tiered_end,
+                reason: format!("{error}; those that an older manifest names return after the next record"),
+                ..self.finding(error)
+            });
+        }
         let manifest = manifest.or_else(|error| self.lose(error, None).map(|()| Arc::default()))?;
         let (epoch, start) = (self.epoch, self.local_start());
         let producers = if self.mark.has_remote() {
@@ -138,6 +149,29 @@ impl RestoredReplica {
         LeaderEpoch(self.mark.tiered_epoch.max(0))
     }
 
+    /// Fails if the download would stop where the last one has.
+    async fn try_bad_piece(&self, tier: &Tier) -> Result<(), BucketError> {
+        let bad = tier.skips.bad_pieces.lock().get(&self.partition.id()).cloned();
+        match bad.filter(|_| !self.may_skip) {
+            Some((piece, Some(block))) => tier
+                .until_answered(|| bucket::load_block(&*tier.bucket, &piece, &block))
+                .await
+                .map(drop),
+            Some((piece, None)) => tier
+                .until_answered(|| bucket::load_trailer(&*tier.bucket, &piece))
+                .await
+                .map(drop),
+            None => Ok(()),
+        }
+    }
+
+    fn note_bad(&self, tier: &Tier, piece: &Piece, block: Option<Block>) {
+        tier.skips
+            .bad_pieces
+            .lock()
+            .insert(self.partition.id(), (piece.clone(), block));
+    }
+
     fn local_start(&self) -> Offset {
         Offset(self.mark.start_offset.max(self.mark.tiered_end))
     }
@@ -145,13 +179,17 @@ impl RestoredReplica {
     async fn download(&self, tier: &Tier, piece: &Piece) -> Result<(), Stop> {
         let (mut blocks, aborted) = match tier.until_answered(|| bucket::load_trailer(&*tier.bucket, piece)).await {
             Ok(trailer) => (trailer.blocks, trailer.aborted),
-            Err(error) => return self.lose(error, None),
+            Err(error) => {
+                self.note_bad(tier, piece, None);
+                return self.lose(error, None);
+            }
         };
         blocks.retain(|block| block.end_offset > self.mark.start_offset);
         let mut blocks = stream::iter(blocks)
             .map(|block| async move {
                 tier.until_answered(|| bucket::load_block(&*tier.bucket, piece, &block))
                     .await
+                    .inspect_err(|_| self.note_bad(tier, piece, Some(block)))
             })
             .buffered(BLOCKS_AT_ONCE);
         while let Some(bytes) = blocks.next().await {

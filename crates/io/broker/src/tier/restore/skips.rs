@@ -2,9 +2,10 @@
 //!
 //! The consent is kept only in memory. After a restart the partition waits again, and its finding is back.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use ::tier::proto::{Block, Piece};
 use metadata::proto::{Finding, SkipDamageRequest, SkipDamageResponse};
 use parking_lot::Mutex;
 use replicas::Partition;
@@ -12,8 +13,10 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use types::{ErrorCode, TopicIdPartition};
 
+use super::task::SUBJECT;
 use crate::tier::Tier;
 use crate::tier::marks::PAUSE;
+use crate::tier::rounds::FINDINGS_MAX;
 
 /// The longest time that a reply waits for the load.
 const WAIT_MAX: Duration = Duration::from_secs(600);
@@ -23,12 +26,19 @@ const WAIT_MAX: Duration = Duration::from_secs(600);
 pub(in crate::tier) struct Skips {
     /// `None` until the operator agrees. Then it has what the last load has left out.
     stopped: Mutex<BTreeMap<TopicIdPartition, Option<Vec<Finding>>>>,
+    findings: Mutex<BTreeMap<TopicIdPartition, Finding>>,
+    /// The block, or else the index, at which a download has stopped. The next attempt reads it first, so that a
+    /// partition which waits for the operator isn't downloaded again and again.
+    pub(super) bad_pieces: Mutex<BTreeMap<TopicIdPartition, (Piece, Option<Block>)>>,
+    /// The same for journals: names with the positions of blocks.
+    pub(super) bad_journals: Mutex<BTreeSet<(String, u64)>>,
     /// Ends the pause between two attempts.
     pub(super) agreed: Notify,
 }
 
 impl Skips {
-    pub(super) fn on_stopped(&self, id: TopicIdPartition) {
+    pub(super) fn on_stopped(&self, id: TopicIdPartition, finding: Finding) {
+        self.findings.lock().insert(id, finding);
         self.stopped.lock().entry(id).or_default();
     }
 
@@ -82,6 +92,22 @@ impl Tier {
             response.skipped.extend(skipped.flatten().unwrap_or_default());
         }
         response
+    }
+
+    /// Shows the partitions that still wait because of a lost object.
+    pub(super) fn report_stopped(&self) {
+        let mut findings = self.skips.findings.lock().clone();
+        findings.retain(|id, _| self.replicas.partition(*id).is_some_and(|it| self.is_unrestored(&it)));
+        if let Some(first) = findings.values().next() {
+            tracing::warn!(
+                partition_count = findings.len(),
+                topic = first.topic,
+                reason = first.reason,
+                hint = "put the object back, or give its records up with `klamm log skip --restore`",
+                "partitions can't be restored"
+            );
+        }
+        self.report_all(SUBJECT, &Vec::from_iter(findings.into_values().take(FINDINGS_MAX)));
     }
 
     fn is_unrestored(&self, partition: &Partition) -> bool {

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use ::tier::points::is_restoring;
 use ::tier::proto::Point;
+use futures::FutureExt;
 use metadata::proto::{Finding, FindingKind};
 use replicas::Partition;
 use tokio::time::timeout;
 
-use super::replica::RestoredReplica;
+use super::replica::{RestoredReplica, Urgency};
 use super::wave;
 use crate::context::BrokerContext;
 use crate::tier::Tier;
@@ -20,7 +21,6 @@ use crate::tier::marks::PAUSE;
 pub(super) const SUBJECT: &str = "the restore";
 /// The pause after an attempt doubles up to this time. A lost object may be put back.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-const FINDINGS_MAX: usize = 100;
 
 /// Ends when no partition of the cluster waits for its records.
 pub(in crate::tier) async fn run(context: Arc<BrokerContext>, tier: Arc<Tier>) {
@@ -49,33 +49,24 @@ pub(in crate::tier) async fn run(context: Arc<BrokerContext>, tier: Arc<Tier>) {
             let _ = timeout(PAUSE * 10, changes.changed()).await;
             continue;
         }
-        let mut findings = attempt(&tier, &restore.point, waiting).await;
-        if let Some(first) = findings.first() {
-            tracing::warn!(
-                partition_count = findings.len(),
-                topic = first.topic,
-                reason = first.reason,
-                hint = "put the object back, or give its records up with `klamm log skip --restore`",
-                "partitions can't be restored"
-            );
-        }
-        findings.truncate(FINDINGS_MAX);
-        tier.report_all(SUBJECT, &findings);
+        attempt(&tier, &restore.point, waiting).await;
         let _ = timeout(pause, tier.skips.agreed.notified()).await;
         pause = (pause * 2).min(PAUSE_MAX);
     }
 }
 
-/// Restores the partitions, and returns the findings of those that lack an object.
-async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) -> Vec<Finding> {
+/// Restores the partitions, and reports those that lack an object.
+async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) {
     let point: Point = match tier.until_answered(|| bucket::load(&*tier.bucket, name)).await {
         Ok(point) => point,
         Err(error) => {
-            return vec![Finding {
+            let finding = Finding {
                 kind: FindingKind::BucketFails.into(),
                 reason: format!("{SUBJECT} waits, because {error}"),
                 ..Finding::default()
-            }];
+            };
+            tracing::warn!(%error, hint = "put the object back, or restore an earlier point", "the restore point is lost");
+            return tier.report(SUBJECT, Some(finding));
         }
     };
     let mut waves: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -84,9 +75,21 @@ async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) -> Vec<F
             waves.entry(replica.urgency()).or_default().push(replica);
         }
     }
-    let mut findings = Vec::new();
-    for replicas in waves.into_values() {
-        findings.extend(wave::restore(tier, &point, replicas).await);
+    for (urgency, mut replicas) in waves {
+        // A wave's partitions lead together, and a kill loses the work of one wave.
+        let size = if urgency == Urgency::Large {
+            wave::AT_ONCE
+        } else {
+            usize::MAX
+        };
+        while !replicas.is_empty() {
+            let later = replicas.split_off(size.min(replicas.len()));
+            wave::restore(tier, &point, std::mem::replace(&mut replicas, later)).await;
+            tier.report_stopped();
+            if tier.skips.agreed.notified().now_or_never().is_some() {
+                // The operator waits, so the next attempt begins at once.
+                return tier.skips.agreed.notify_one();
+            }
+        }
     }
-    findings
 }

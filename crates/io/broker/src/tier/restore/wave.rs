@@ -8,7 +8,6 @@ use ::tier::proto::Point;
 use bucket::catalogue::{load_journal_block, plan_journals};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
-use metadata::proto::Finding;
 use tokio::time::{Instant, sleep};
 use types::TopicIdPartition;
 
@@ -19,7 +18,7 @@ use crate::tier::rounds::Stop;
 
 /// The replicas that download pieces, or the journals' blocks that are downloaded, at a time. It bounds the memory at
 /// about 128 MiB.
-const AT_ONCE: usize = 16;
+pub(super) const AT_ONCE: usize = 16;
 /// The marks of one request.
 const MARKS_MAX: usize = 2_000;
 
@@ -27,11 +26,10 @@ struct Wave<'a> {
     tier: &'a Tier,
     /// The replicas that have lacked nothing so far.
     intact: BTreeMap<TopicIdPartition, RestoredReplica>,
-    findings: Vec<Finding>,
 }
 
-/// Loads the replicas and lets them lead. Returns the findings of those that lack an object (RESTORE-6).
-pub(super) async fn restore(tier: &Tier, point: &Point, replicas: Vec<RestoredReplica>) -> Vec<Finding> {
+/// Loads the replicas and lets them lead. Those that lack an object go on waiting (RESTORE-6).
+pub(super) async fn restore(tier: &Tier, point: &Point, replicas: Vec<RestoredReplica>) {
     let began = Instant::now();
     let mut wave = Wave {
         tier,
@@ -39,9 +37,9 @@ pub(super) async fn restore(tier: &Tier, point: &Point, replicas: Vec<RestoredRe
             .into_iter()
             .map(|replica| (replica.partition.id(), replica))
             .collect(),
-        findings: Vec::new(),
     };
     let blocks = wave.plan(point).await;
+    wave.try_bad_blocks(&blocks).await;
     wave.for_each(|replica, tier| replica.begin(tier).boxed()).await;
     wave.append_journals(blocks).await;
     wave.for_each(|replica, tier| replica.end(tier).boxed()).await;
@@ -54,14 +52,32 @@ pub(super) async fn restore(tier: &Tier, point: &Point, replicas: Vec<RestoredRe
         wave.publish().await;
         tracing::info!(partition_count = loaded.len(), took = ?began.elapsed(), "restored partitions from the bucket");
     }
-    wave.findings
 }
 
 impl Wave<'_> {
     fn leave_out(&mut self, id: TopicIdPartition, stop: &Stop) {
-        if let (Some(replica), Stop::Bucket(error)) = (self.intact.remove(&id), stop) {
-            self.tier.skips.on_stopped(id);
-            self.findings.push(replica.finding(error));
+        let Some(replica) = self.intact.remove(&id) else { return };
+        if let Stop::Bucket(error) = stop {
+            self.tier.skips.on_stopped(id, replica.finding(error));
+        } else if self.tier.warnings.is_due("an interrupted load", Instant::now()) {
+            tracing::warn!(topic = %replica.partition.topic(), partition = %id.partition, reason = %stop,
+                hint = "if the disks are too small, empty them and append ,lazy to klamm.bucket.restore",
+                "the restore of a partition begins again");
+        }
+    }
+
+    /// Leaves out the replicas that would stop at the same block of a journal as before.
+    async fn try_bad_blocks(&mut self, blocks: &[PlannedBlock]) {
+        let tier = self.tier;
+        for block in blocks {
+            let key = (block.journal.clone(), block.range.start);
+            let was_bad = tier.skips.bad_journals.lock().contains(&key);
+            if was_bad && let Err(error) = tier.until_answered(|| load_journal_block(&*tier.bucket, block)).await {
+                let stop = Stop::Bucket(error);
+                for id in block.partitions().filter(|id| !tier.skips.is_allowed(*id)) {
+                    self.leave_out(id, &stop);
+                }
+            }
         }
     }
 
@@ -109,6 +125,10 @@ impl Wave<'_> {
                 replica.pass_lost_journal();
             }
             let parts = parts.unwrap_or_else(|error| {
+                tier.skips
+                    .bad_journals
+                    .lock()
+                    .insert((block.journal.clone(), block.range.start));
                 for id in block.partitions() {
                     if let Some(Err(stop)) = self.intact.get(&id).map(|replica| replica.lose(error.clone(), None)) {
                         self.leave_out(id, &stop);
