@@ -196,6 +196,29 @@ pub fn may_begin(check: &Check, options: &RestoreOptions) -> bool {
     check.is_yes() || options.partial
 }
 
+/// The pieces of one replica. The order is that in which replicas get room.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Download<Id> {
+    /// Whether the partition also works with its pieces in the bucket.
+    pub is_optional: bool,
+    /// The size of the pieces.
+    pub size_bytes: u64,
+    /// The partition.
+    pub id: Id,
+}
+
+/// The optional downloads that don't fit into `room_bytes`. A quarter stays free for journals and new records.
+#[must_use]
+pub fn without_room<Id: Ord>(mut downloads: Vec<Download<Id>>, room_bytes: u64) -> Vec<Id> {
+    downloads.sort_unstable();
+    let mut total = 0_u64;
+    downloads.retain(|download| {
+        total = total.saturating_add(download.size_bytes);
+        download.is_optional && total > room_bytes / 4 * 3
+    });
+    downloads.into_iter().map(|download| download.id).collect()
+}
+
 /// Names each generation with the times of its points.
 pub fn describe<'a>(all: impl IntoIterator<Item = &'a Lineage>) -> String {
     let described = all.into_iter().filter_map(|one| {
@@ -331,5 +354,18 @@ mod tests {
         // The real restore after a trial, and the return to an earlier time.
         assert_eq!(left_out("spare", 1, "x", ""), Some(1));
         assert_eq!(left_out("x y z", 0, "x", ""), Some(1));
+    }
+
+    #[test]
+    fn the_largest_ordinary_partitions_stay_in_the_bucket_of_a_small_disk() {
+        let all = [("large", true, 40), ("small", true, 10), ("compacted", false, 60)];
+        let all = all.map(|(id, is_optional, size_bytes)| Download {
+            is_optional,
+            size_bytes,
+            id,
+        });
+        assert_eq!(without_room(all.to_vec(), 200), [""; 0]);
+        assert_eq!(without_room(all.to_vec(), 100), ["large"]);
+        assert_eq!(without_room(all.to_vec(), 10), ["small", "large"]);
     }
 }

@@ -8,6 +8,7 @@ mod losses;
 mod missed;
 mod replica;
 mod requests;
+mod room;
 mod skips;
 mod task;
 mod wave;

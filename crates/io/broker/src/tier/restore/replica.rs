@@ -67,6 +67,14 @@ impl RestoredReplica {
         })
     }
 
+    /// Lets the partition read its pieces from the bucket, like a tiered one.
+    pub(super) fn leave_pieces(&mut self) {
+        tracing::warn!(topic = %self.partition.topic(), partition = self.entry.index, size_bytes = self.mark.size_bytes,
+            effect = "its older records stay in the bucket, and are read from there",
+            "the disk is too small for a restored partition");
+        (self.mark.tiered_end, self.mark.tiered_epoch) = (self.mark.end_offset, self.mark.last_epoch);
+    }
+
     pub(super) fn urgency(&self) -> Urgency {
         if crate::apis::is_internal(self.partition.topic().as_str()) {
             Urgency::Internal

@@ -12,7 +12,7 @@ use replicas::Partition;
 use tokio::time::timeout;
 
 use super::replica::{RestoredReplica, Urgency};
-use super::wave;
+use super::{room, wave};
 use crate::context::BrokerContext;
 use crate::tier::Tier;
 use crate::tier::marks::PAUSE;
@@ -69,9 +69,13 @@ async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) {
             return tier.report(SUBJECT, Some(finding));
         }
     };
+    let too_large = room::too_large(tier).await;
     let mut waves: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for partition in waiting {
-        if let Some(replica) = RestoredReplica::new(tier, partition, &point) {
+        if let Some(mut replica) = RestoredReplica::new(tier, partition, &point) {
+            if too_large.contains(&replica.partition.id()) {
+                replica.leave_pieces();
+            }
             waves.entry(replica.urgency()).or_default().push(replica);
         }
     }
