@@ -87,6 +87,13 @@ async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) {
             usize::MAX
         };
         while !replicas.is_empty() {
+            if urgency == Urgency::Large {
+                tracing::warn!(
+                    partition_count = replicas.len(),
+                    hint = "to serve ordinary topics at once, empty the disks and append ,lazy to klamm.bucket.restore",
+                    "large partitions are offline until they are downloaded"
+                );
+            }
             let later = replicas.split_off(size.min(replicas.len()));
             wave::restore(tier, &point, std::mem::replace(&mut replicas, later)).await;
             tier.report_stopped();

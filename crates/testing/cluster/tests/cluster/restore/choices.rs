@@ -163,4 +163,11 @@ fn a_restored_cluster_needs_the_old_folder_and_a_new_value() {
     backup.lose(&mut site);
     site.0.start_all().unwrap();
     waits_because(&site, &format!("append ,ignore={second}"));
+
+    // Tiered storage without the copy leaves pieces, but no points.
+    for point in backup.objects_with("points", "") {
+        fs::remove_file(point).unwrap();
+    }
+    restart_with(&mut site.0, RESTORE, "latest");
+    waits_because(&site, "can't be restored without a point");
 }
