@@ -1,6 +1,8 @@
 //! Tombstones that compaction removes before the other cluster has them.
 
-use super::clients::Place;
+use rdkafka::producer::Producer as _;
+
+use super::clients::{PATIENCE, Place, delivered, send};
 use super::sites::{STOP, Site, nodes, two_sites};
 
 const USERS: Place = ("users", 0);
@@ -39,4 +41,29 @@ fn copy_back_deletes_a_key_whose_tombstone_is_gone() {
     assert!(last.value.is_empty() && last.rest.starts_with("Some([97])"), "{last:?}");
     new.write(USERS, "carol");
     new.says("mirror copy-back old", "Copied 1 record to the source");
+}
+
+#[test]
+fn a_record_whose_abort_marker_is_gone_stays_aborted() {
+    let (old, new) = mirrored_users();
+    let producer = old.begin(USERS, "carol-aborted");
+    new.catch_up();
+    new.run("mirror pause old");
+    new.comes_to_say("mirror check old", "it is paused");
+    old.run(EAGER);
+    producer.abort_transaction(PATIENCE).unwrap();
+    producer.begin_transaction().unwrap();
+    delivered(send(&producer, USERS, "carol")).unwrap();
+    producer.commit_transaction(PATIENCE).unwrap();
+    old.wait_for_offset(USERS, 6);
+    // A tombstone goes after two passes of the cleaner, and a marker after three.
+    old.erase(USERS, "x");
+    old.erase(USERS, "x");
+    new.run("mirror resume old");
+    new.run(STOP);
+    let values = new.read(USERS).into_iter().map(|seen| seen.value);
+    assert_eq!(
+        Vec::from_iter(values.filter(|value| value != "tick")),
+        ["alice", "bob", "carol"]
+    );
 }
