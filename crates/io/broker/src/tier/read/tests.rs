@@ -329,3 +329,19 @@ async fn a_search_by_time_downloads_one_block() {
     assert_eq!(header.unwrap().base_offset, Offset(15));
     assert_eq!(*world.downloaded_blocks.lock(), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn searches_that_time_out_share_one_download_and_get_its_block() {
+    let Tiered {
+        world,
+        downloads,
+        source,
+    } = Tiered::new(1, 1);
+    let mut has_block = false;
+    for _ in 0..10 {
+        let (catalog, located) = downloads.locate(&source, Offset(0)).await.unwrap();
+        let search = downloads.look_at(&source, &catalog, located);
+        has_block = tokio::time::timeout(LATENCY / 2, search).await.is_ok();
+    }
+    assert_eq!((has_block, *world.requests.lock()), (true, 1));
+}

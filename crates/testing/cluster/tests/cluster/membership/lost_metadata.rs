@@ -79,6 +79,12 @@ fn the_topics_of_an_emptied_controller_are_rescued_from_the_most_complete_logs()
     // A topic that is deleted while a broker is down isn't set aside.
     cluster.terminate(1).unwrap();
     run(&cluster, "topic delete orders");
+    wait_until("the empty list to be no yes", SECONDS, || {
+        let output = cluster.klamm(&["log", "list"])?;
+        let is_named = String::from_utf8(output.stderr)?.contains("couldn't check the logs of broker 1");
+        Ok((is_named && !output.status.success()).then_some(()))
+    })
+    .unwrap();
     cluster.restart(1).unwrap();
     let log = cluster.node(1).unwrap().log_dir().join("orders-0");
     wait_until("the log to go", SECONDS, || Ok((!log.exists()).then_some(()))).unwrap();

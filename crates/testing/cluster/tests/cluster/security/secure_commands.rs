@@ -248,6 +248,11 @@ fn acls(dev: &Dev<'_>) {
         1,
         "couldn't check the topics that this user can't see",
     );
+    dev.says(
+        "transaction find-hanging --command-config alice",
+        1,
+        "the search is incomplete",
+    );
     assert_eq!(dev.run("acl list --group g -o json --command-config alice", ""), "[]\n");
     dev.says("bench produce -n 1000 -p 1 -r 1", 0, "relay");
 }
