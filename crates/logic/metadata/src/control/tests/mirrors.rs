@@ -4,12 +4,12 @@ use bytes::Bytes;
 use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TopicIdPartition};
 
 use super::cluster::{Cluster, code};
-use crate::Mirroring;
 use crate::levels::Level;
 use crate::proto::change_mirror_request::Change;
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::{self, ControlResponse, MirrorState};
+use crate::{ConfigResource, Mirroring};
 
 const SOURCE_ID: Bytes = Bytes::from_static(&[7; 16]);
 
@@ -94,6 +94,31 @@ fn mirroring() -> (Cluster, TopicIdPartition) {
     assert!(copy(&mut cluster, "orders", &[50], false));
     let (topic_id, partition) = (cluster.image.topic("orders").unwrap().id, PartitionIndex(0));
     (cluster, TopicIdPartition { topic_id, partition })
+}
+
+#[test]
+fn a_group_gets_the_changes_of_the_source_and_keeps_its_own_settings() {
+    let (mut cluster, _) = mirroring();
+    cluster.set_config(proto::ConfigResourceType::Group, "g", "b", Some("own"));
+    let before = version(&cluster);
+    for (source, expected) in [("a=1 b=1", "1 own"), ("a=2 b=1", "2 own"), ("", "own")] {
+        let pairs = source.split(' ').filter_map(|pair| pair.split_once('='));
+        let settings = pairs.map(|(key, value)| proto::MirrorSetting {
+            key: key.to_owned(),
+            value: value.to_owned(),
+        });
+        let groups = vec![proto::MirrorGroup {
+            name: "g".to_owned(),
+            settings: settings.collect(),
+        }];
+        assert_eq!(
+            change(&mut cluster, Change::CopyGroups(proto::CopyGroups { groups })),
+            ErrorCode::None
+        );
+        let configs = cluster.image.config(&ConfigResource::Group("g".to_owned()));
+        assert_eq!(Vec::from_iter(configs.values().cloned()).join(" "), expected);
+    }
+    assert_eq!(version(&cluster), before);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::pin::pin;
 
 use coordinator::share_state::StateMarks;
+use metadata::proto::ClusterLevel;
 use share::AckType::{Accept, Reject, Release};
 use tokio::time::sleep;
 use types::{ErrorCode, Offset, PartitionIndex};
@@ -93,6 +94,27 @@ async fn the_next_leader_writes_a_waiting_dead_letter_although_no_member_fetches
     assert_eq!(letters.read_view().high_watermark, Offset(1));
     assert_eq!(queue.stored_start().await, 1);
     assert_eq!(broker.share_partitions.counts().partitions, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_election_that_loses_records_takes_the_group_back() {
+    let queue = Queue::new().await;
+    queue.lone.replay(ClusterLevel { level: 4 }.into()).await;
+    queue.produce(2).await;
+    let (mut member, broker) = (queue.member("a"), queue.lone.context());
+    assert_eq!(member.fetch(9).await, [(0, 1, 1)]);
+    member.must(Accept, 0, 1).await;
+    // The leader has also finished five records that its successor lacks.
+    let mut state = broker.share_state.summary(&key()).await.unwrap().unwrap();
+    state.start_offset = Offset(7);
+    broker.share_state.write(&key(), state).await.unwrap();
+    queue.interrupt_leadership().await;
+    queue.produce(6).await;
+    assert_eq!(broker.share_leaders.progress(&key()).await.unwrap().lag, 6);
+    assert_eq!(member.fetch(9).await, [(2, 7, 1)]);
+    member.must(Accept, 2, 3).await;
+    queue.interrupt_leadership().await;
+    assert_eq!(member.fetch(9).await, [(4, 7, 1)]);
 }
 
 #[tokio::test(start_paused = true)]
