@@ -33,7 +33,7 @@ pub(crate) enum ApiFault {
     #[error("this broker reaches no active controller, so the client must ask another broker")]
     Stranded,
     /// A response could acknowledge something that the last restore point lacks.
-    #[error("all brokers stop, and the last restore point has begun")]
+    #[error("the broker stops, and its last restore point has begun")]
     Closed,
 }
 

@@ -100,7 +100,7 @@ impl Maker {
             if made.is_ok() && waiting.iter().any(|it| it.needs_check) {
                 made = check_whole(worker, &self.last.point).await;
             }
-            if worker.tier.is_closed() {
+            if made.is_ok() && self.last.is_last {
                 // Nothing was acknowledged since the point began, so it also serves the later requests.
                 waiting.extend(requests.take());
             }

@@ -31,6 +31,8 @@ pub(super) struct Round {
     pub(super) manifests: Vec<MarkedManifest>,
     /// The partitions that have lost records since the previous round.
     pub(super) lost: Vec<String>,
+    /// All brokers stop, and have closed before the cut.
+    pub(super) is_last: bool,
     /// The cluster stops, and no controller is left to confirm that all leaders were asked.
     pub(super) is_unconfirmed: bool,
 }
@@ -60,6 +62,7 @@ impl Round {
             backlog_bytes: replies.iter().map(|reply| reply.backlog_bytes).sum(),
             manifests: marked_manifests(&image),
             lost: replies.iter().flat_map(|reply| &reply.lost).cloned().collect(),
+            is_last,
             is_unconfirmed: !is_confirmed,
             point: Point {
                 sequence: (self.point.sequence + 1).max(time.0.unsigned_abs()),
@@ -74,8 +77,9 @@ impl Round {
 
     /// A broker that is dead or behind fails here, before any shard is paused. Also returns whether all brokers stop.
     async fn prepare(&self, worker: &Worker, image: &MetadataImage) -> Result<(Vec<Peer>, bool), Failure> {
-        let opening: Vec<_> = asked_brokers(image).map(|id| Peer::open(worker, id)).collect();
-        let (mut peers, leaders) = (try_join_all(opening).await?, leaders_checksum(image));
+        let opening: Vec<_> = asked_brokers(image).map(|id| open(worker, image, id)).collect();
+        let mut peers: Vec<Peer> = try_join_all(opening).await?.into_iter().flatten().collect();
+        let leaders = leaders_checksum(image);
         let prepare = |broker| {
             Step::Prepare(PrepareRound {
                 round: self.point.round + 1,
@@ -97,6 +101,14 @@ impl Round {
             return Ok(self.point.snapshot.clone());
         }
         worker.write_snapshot(Arc::clone(image)).await
+    }
+}
+
+/// A broker that has stopped together with the quorum is never fenced. The last point does without its partitions.
+async fn open(worker: &Worker, image: &MetadataImage, id: BrokerId) -> Result<Option<Peer>, Failure> {
+    match Peer::open(worker, id).await {
+        Err(_) if worker.tier.points.stop.has_begun() && !image.is_active(id) => Ok(None),
+        opened => opened.map(Some),
     }
 }
 

@@ -75,6 +75,10 @@ impl Points {
         let is_over = worker.tier.is_closed() || Instant::now() >= deadline;
         handover.await;
         if !is_over {
+            if worker.image().partitions_led_by(context.shared.local).next().is_some() {
+                // No other broker will upload what this one still acknowledges.
+                worker.tier.points.stop.close();
+            }
             // Only this point has the records that were acknowledged during the first one.
             made = requests::make(&worker, Step::MakeAtStop, within(SECOND_MS), ATTEMPTS).await;
         }
