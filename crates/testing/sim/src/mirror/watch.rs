@@ -17,7 +17,7 @@ use crate::invariants::CommittedLog;
 use crate::transactions::Place;
 
 /// The requests that change nothing in a source.
-const READING: [ApiKey; 16] = [
+const READING: [ApiKey; 19] = [
     ApiKey::ApiVersions,
     ApiKey::ConsumerGroupDescribe,
     ApiKey::DescribeAcls,
@@ -26,13 +26,16 @@ const READING: [ApiKey; 16] = [
     ApiKey::DescribeConfigs,
     ApiKey::DescribeGroups,
     ApiKey::DescribeLogDirs,
+    ApiKey::DescribeShareGroupOffsets,
     ApiKey::DescribeUserScramCredentials,
     ApiKey::Fetch,
+    ApiKey::ListConfigResources,
     ApiKey::ListGroups,
     ApiKey::ListOffsets,
     ApiKey::Metadata,
     ApiKey::OffsetFetch,
     ApiKey::OffsetForLeaderEpoch,
+    ApiKey::ShareGroupDescribe,
     ApiKey::StreamsGroupDescribe,
 ];
 
