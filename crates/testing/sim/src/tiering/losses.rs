@@ -18,6 +18,7 @@ use crate::hosts::End;
 use crate::mirror::{Crew, Outcome, ensure};
 use crate::run::SETTLE_MS;
 use crate::transactions::{Place, TABLE};
+use crate::trust::make_point;
 use crate::world::{World, fault};
 
 /// Clients have got or given up all responses of a dead node after this time.
@@ -75,7 +76,28 @@ impl World {
         self.calm_down()?;
         self.tiering.seen.given_up.clear();
         self.hire_readers();
+        self.accept_loss()?;
         self.wait_for_uploads()
+    }
+
+    /// The operator gives up the lost records, so that points are complete again (POINT-3).
+    fn accept_loss(&mut self) -> Outcome {
+        if !self.tiering.plan.copies {
+            return Ok(());
+        }
+        let mut client = Client::new(self.clients.clone(), self.seed());
+        self.perform("the acceptance of the loss", async move {
+            loop {
+                let asking = Client::new(client.clients.clone(), client.dice.random());
+                if make_point(asking, u64::MAX)
+                    .await
+                    .is_some_and(|made| made.failure.is_empty())
+                {
+                    return;
+                }
+                client.back_off().await;
+            }
+        })
     }
 
     /// Ends a node, and lets the others go on. Returns the offsets below which its logs are committed.

@@ -19,3 +19,4 @@ mod traffic;
 
 pub(crate) use cluster::Trusting;
 pub(crate) use course::chaos;
+pub(crate) use restores::make_point;

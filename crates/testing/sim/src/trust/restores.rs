@@ -78,7 +78,7 @@ fn mark(sites: &Sites<'_>, site: Site, place: Place) -> Option<Arc<TierMark>> {
     mark.filter(|it| !it.manifest.is_empty())
 }
 
-async fn make_point(mut client: Client, accepted_loss: u64) -> Option<MakePointResponse> {
+pub(crate) async fn make_point(mut client: Client, accepted_loss: u64) -> Option<MakePointResponse> {
     let call = MakePointRequest {
         timeout_ms: CREATE_MS.unsigned_abs(),
         accepted_loss,
