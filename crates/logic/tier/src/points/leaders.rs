@@ -47,3 +47,11 @@ pub fn were_all_leaders_asked(image: &MetadataImage, confirmed: &MetadataImage) 
     confirmed.brokers().all(|broker| asked.contains(&broker.id))
         || leaders_checksum(image) == leaders_checksum(confirmed)
 }
+
+/// Whether only asked brokers can be elected cleanly. So it is for the last brokers of a stop in sequence.
+#[must_use]
+pub fn are_all_eligible_asked(image: &MetadataImage) -> bool {
+    let asked: Vec<BrokerId> = asked_brokers(image).collect();
+    let mut partitions = image.topics().flat_map(|topic| topic.partitions.iter());
+    partitions.all(|partition| partition.isr.iter().chain(&partition.elr).all(|id| asked.contains(id)))
+}

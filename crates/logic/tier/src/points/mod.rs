@@ -24,7 +24,9 @@ mod tests;
 pub use assembly::{assemble, forget_lost, led_partitions};
 pub use chain::LeaderLog;
 pub use journal::{JournalBuilder, JournalPlan, PlannedBlock};
-pub use leaders::{asked_brokers, is_restoring, leaders_checksum, point_maker, were_all_leaders_asked};
+pub use leaders::{
+    are_all_eligible_asked, asked_brokers, is_restoring, leaders_checksum, point_maker, were_all_leaders_asked,
+};
 pub use loss::Kept;
 pub use names::{JOURNALS, POINTS, PointName, SNAPSHOTS, SPARES, adoption_name, generation_of, kind_of, spare_name};
 pub use snapshot::{marked_manifests, snapshot_of};

@@ -307,6 +307,7 @@ fn an_election_after_the_pause_spoils_a_point_only_if_a_broker_was_not_asked() {
     let (all, two) = (image(0, &[(2, 0)]), image(1, &[(2, 0)]));
     assert_eq!([&all, &two].map(point_maker), [Some(BrokerId(1)), Some(BrokerId(2))]);
     assert!(were_all_leaders_asked(&two, &all));
+    assert!(are_all_eligible_asked(&all) && !are_all_eligible_asked(&two));
     for later in [image(0, &[(1, 1)]), image(0, &[(2, 0), (1, 0)])] {
         assert!(were_all_leaders_asked(&all, &later) && !were_all_leaders_asked(&two, &later));
     }

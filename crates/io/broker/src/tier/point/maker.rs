@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ::tier::points::{POINTS, PointName, forget_lost, generation_of, leaders_checksum};
+use ::tier::points::{POINTS, PointName, are_all_eligible_asked, forget_lost, generation_of, leaders_checksum};
 use ::tier::proto::Point;
 use bucket::{BucketError, catalogue};
 use config::RestoreChoice;
@@ -218,14 +218,17 @@ impl Maker {
         self.published_at.is_some_and(|at| worker.elapsed(at) < limit)
     }
 
-    /// The last broker stops after the controllers. Its new records get an incomplete point, unless another broker has
-    /// made points meanwhile: then this one was only cut off.
+    /// The last broker stops after the controllers. If another broker has made points meanwhile, this one was only cut
+    /// off. Otherwise its new records get a point, which is incomplete if another broker could have been elected.
     async fn end_unconfirmed(&mut self, worker: &Worker) -> Result<(), Failure> {
         let listed = catalogue::points(&*worker.tier.bucket, &worker.tier.generation())
             .await?
             .pop();
         if listed.as_ref().is_some_and(|listed| listed.name != self.latest.name) {
             return Err(Failure::Unconfirmed);
+        }
+        if self.last.point.is_complete && are_all_eligible_asked(&worker.image()) {
+            return self.publish(worker).await;
         }
         let is_whole = std::mem::take(&mut self.last.point.is_complete);
         if !self.latest.ends_like(&self.last.point) {
