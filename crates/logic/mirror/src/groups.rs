@@ -25,6 +25,8 @@ pub struct SourceGroup {
     pub error: Option<ErrorCode>,
     /// Whether it is a share group.
     pub is_share: bool,
+    /// A share group's unfinished records, where the source tells them.
+    pub lags: BTreeMap<TopicPartition, i64>,
 }
 
 impl SourceGroup {
@@ -58,6 +60,27 @@ impl SourceGroup {
             gaps.push(GroupGap::UnknownTopics);
         }
         gaps
+    }
+
+    /// The records that a share group has finished above its start offsets. Apache Kafka stores the start offset from
+    /// before the last acknowledgement, and doesn't tell which records are finished.
+    #[must_use]
+    pub fn repeats(&self, end_of: impl Fn(&TopicPartition) -> Option<Offset>) -> Option<GroupGap> {
+        let finished = self
+            .offsets
+            .iter()
+            .filter(|(_, (start, _))| *start >= Offset::ZERO)
+            .filter_map(|(name, (start, _))| {
+                Some(
+                    end_of(name)?
+                        .0
+                        .saturating_sub(start.0)
+                        .saturating_sub(*self.lags.get(name)?)
+                        .max(0),
+                )
+            });
+        let count = finished.fold(0, i64::saturating_add);
+        (count > 0).then_some(GroupGap::Repeats(count))
     }
 
     /// Changes with each offset. The groups' fingerprints are added up, so their coordinators don't matter.
@@ -102,6 +125,8 @@ pub enum GroupGap {
     Unstored(ErrorCode),
     /// It is a share group that has no start offset on the source.
     Unstarted(TopicPartition),
+    /// It is a share group that has finished this many records above its start offsets.
+    Repeats(i64),
     /// The partition isn't ready for the source's offset.
     Lagging(TopicPartition),
     /// An open transaction has committed an offset here.
@@ -195,6 +220,11 @@ impl GroupGap {
                     code.name()
                 ),
                 "`klamm cluster describe` shows the brokers",
+            ),
+            Self::Repeats(count) => note(
+                subject,
+                format!("up to {count} finished records lie above its start offsets, and come again here"),
+                "",
             ),
             Self::Unstarted(partition) => note(
                 subject,
@@ -361,6 +391,18 @@ mod tests {
             severity([GroupGap::CommittedLower(partition())], Demand::Final),
             MirrorSeverity::Waiting
         );
+    }
+
+    #[test]
+    fn finished_records_above_a_start_offset_are_named() {
+        let repeats = |lag| {
+            SourceGroup {
+                lags: [(partition(), lag)].into(),
+                ..at(3)
+            }
+            .repeats(|_| Some(Offset(10)))
+        };
+        assert_eq!([5, 7].map(repeats), [Some(GroupGap::Repeats(2)), None]);
     }
 
     #[test]

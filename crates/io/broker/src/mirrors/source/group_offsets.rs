@@ -176,6 +176,7 @@ impl Reading<'_> {
                         topic: name.clone(),
                         partition: PartitionIndex(row.partition_index),
                     };
+                    group.lags.extend((row.lag >= 0).then(|| (partition.clone(), row.lag)));
                     let start = (Offset(row.start_offset.max(-1)), String::new());
                     match checked(row.error_code) {
                         Ok(()) => _ = group.offsets.insert(partition, start),

@@ -194,7 +194,7 @@ impl Round<'_> {
 
     /// Returns the highest offset of each partition whose topic is still the mirrored one. A source can hold offsets that
     /// no log will reach: beyond its own log end, or in a partition that it lacks. They must not hold up a stop.
-    async fn fit_to_source(&self, groups: &mut SourceGroups) -> Result<BTreeMap<TopicPartition, Offset>, Refusal> {
+    async fn fit_to_source(&mut self, groups: &mut SourceGroups) -> Result<BTreeMap<TopicPartition, Offset>, Refusal> {
         let partitions: BTreeSet<TopicPartition> = groups
             .values()
             .flat_map(|group| group.offsets.keys().cloned())
@@ -215,6 +215,12 @@ impl Round<'_> {
             wanted.insert(name, Offset::ZERO);
         }
         let ends = self.source.list_offsets(&leaders, LATEST).await;
+        if !self.only.is_empty() {
+            for (id, group) in &*groups {
+                let repeats = group.repeats(|name| ends.get(name)?.as_ref().ok().copied());
+                self.gaps.extend(repeats.map(|gap| (id.clone(), gap)));
+            }
+        }
         let is_absent = |name: &TopicPartition| {
             let topic = metadata
                 .topics
