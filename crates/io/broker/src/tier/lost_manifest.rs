@@ -3,7 +3,7 @@
 //! It continues the manifest before that one, which a metadata snapshot names. The offsets from there to the local log
 //! become a gap. Their pieces stay in the bucket, so the gap ends if the manifest is put back.
 
-use ::tier::points::{SNAPSHOTS, generation_of};
+use ::tier::points::{SNAPSHOTS, generation_of, spare_name};
 use ::tier::proto::{LostManifest, Manifest, Snapshot};
 use bucket::BucketError;
 use bucket::catalogue::open_snapshot;
@@ -14,6 +14,8 @@ use replicas::{Partition, TierStatus};
 use types::Offset;
 
 use super::{Tier, gaps};
+
+const REPEATED_READS: usize = 2;
 
 /// The manifest to continue in place of that of `mark`. Returns `lost` until the log has a record, because a mark must
 /// end with a piece.
@@ -31,6 +33,14 @@ pub(super) async fn replacement(
     let stable = status.last_stable_offset;
     if stable <= status.local_start || stable.0 < mark.tiered_end || !tier.sees_home().await? {
         return Err(lost);
+    }
+    for name in [Some(mark.manifest.clone()), spare_name(&mark.manifest)]
+        .iter()
+        .flatten()
+    {
+        if !is_lost_in_store(tier, name).await? {
+            return Err(lost);
+        }
     }
     let mut manifest = Manifest::default();
     if let Some(older) = older_mark(tier, mark).await?.filter(|older| !older.manifest.is_empty()) {
@@ -65,6 +75,32 @@ pub(super) async fn take_back(tier: &Tier, manifest: &mut Manifest, status: &Tie
     }
     let found = unless_lost(bucket::load::<Manifest>(&*tier.bucket, &lost.name).await)?;
     Ok(found.is_some_and(|found| manifest.take_back(found, end)))
+}
+
+/// Whether the manifest is missing, or has the same damage in each read. Damage on the way must not cause a gap.
+async fn is_lost_in_store(tier: &Tier, name: &str) -> Result<bool, BucketError> {
+    let first = match tier.bucket.get(name, None).await {
+        Err(BucketError::Missing(_)) => return Ok(!is_listed(tier, name).await?),
+        read => read?,
+    };
+    for _ in 0..REPEATED_READS {
+        if tier.bucket.get(name, None).await? != first {
+            return Ok(false);
+        }
+    }
+    Ok(::tier::decode::<Manifest>(first).is_err())
+}
+
+/// A store may answer for a moment that an object is missing.
+async fn is_listed(tier: &Tier, name: &str) -> Result<bool, BucketError> {
+    let folder = name.rsplit_once('/').unwrap_or_default().0;
+    let mut listing = tier.bucket.list(folder);
+    while let Some(object) = listing.try_next().await? {
+        if object.name == name {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The partition's newest mark with another manifest. A day has thousands of snapshots, so the search is binary.
