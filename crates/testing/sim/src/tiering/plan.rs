@@ -63,6 +63,7 @@ impl Plan {
     }
 
     pub(super) fn settings(self, restore: &str) -> String {
+        // A node that is cut off while the clocks jump keeps the old time, and would refuse the producers' timestamps.
         format!(
             "{}klamm.bucket.url=file:///bucket\n\
              klamm.bucket.copy={}\n\
@@ -70,6 +71,7 @@ impl Plan {
              klamm.bucket.restore={restore}\n\
              klamm.bucket.point.interval.ms=300\n\
              remote.log.manager.task.interval.ms=200\n\
+             log.message.timestamp.after.max.ms=9223372036854775807\n\
              remote.fetch.max.wait.ms=200\n\
              remote.list.offsets.request.timeout.ms=400\n",
             mirror::SETTINGS,
