@@ -54,7 +54,7 @@ impl Plan {
         let restore = Restore::ALL.choose(dice).copied().filter(|_| parts != 0);
         let moving = Move::ALL.choose(dice).copied().filter(|_| parts != 1);
         // A mirror can't truncate records that only the bucket has, or read across a gap.
-        let may_tier = moving != Some(Move::Failback);
+        let may_tier = !moving.is_some_and(Move::returns);
         Self {
             restore,
             moving,
@@ -66,7 +66,7 @@ impl Plan {
 
     /// The site that restores.
     fn restoring(self) -> Site {
-        let stays = self.restores_first || self.moving.is_none_or(|it| it == Move::Failback);
+        let stays = self.restores_first || self.moving.is_none_or(Move::returns);
         if stays { A } else { B }
     }
 

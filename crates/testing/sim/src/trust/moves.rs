@@ -1,11 +1,13 @@
 //! The clients move from A to B by the steps of docs/migration.md, beside a mishap.
 
 use metadata::proto::mirror_call::Call;
-use metadata::proto::{CheckMirror, MirrorReply, MirrorSeverity, NoArguments, StartMirror, StopMirror};
+use metadata::proto::{
+    CheckMirror, ConfigureMirror, MirrorReply, MirrorSetting, MirrorSeverity, NoArguments, StartMirror, StopMirror,
+};
 use types::{BrokerId, TimestampMs};
 
 use super::course::Story;
-use super::ledger::EVER;
+use super::ledger::{EVER, Share};
 use super::queue::WORKERS;
 use super::traffic::{TOPIC_RESOURCE, Write};
 use crate::clients::{GROUP, TOPIC};
@@ -19,6 +21,8 @@ use crate::world::fault;
 
 /// For this long the operator asks for a yes that would be wrong. A mirror makes several rounds meanwhile.
 const TEMPT_MS: u64 = 1_000;
+/// A source lists a dead broker for this long (PEER-2). No stop succeeds meanwhile, whatever the logs have.
+const LISTED_MS: u64 = 5_000;
 
 /// What happens beside a move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,10 +40,12 @@ pub(super) enum Move {
     BlankSource,
     /// The source is lost with records that both groups have read. It returns, and the clients move back.
     Failback,
+    /// The same, but the way back leaves out the share group. So no copy replaces its state from before the truncation.
+    FailbackWithoutQueue,
 }
 
 impl Move {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Plain,
         Self::OneTopic,
         Self::ShortRetention,
@@ -47,7 +53,12 @@ impl Move {
         Self::EmptySource,
         Self::BlankSource,
         Self::Failback,
+        Self::FailbackWithoutQueue,
     ];
+
+    pub(super) fn returns(self) -> bool {
+        matches!(self, Self::Failback | Self::FailbackWithoutQueue)
+    }
 }
 
 fn check(group: Option<&str>) -> Call {
@@ -94,7 +105,7 @@ impl Story<'_, '_> {
             Move::ShortRetention => self.miss_tombstone(operator),
             Move::BelowMinIsr => self.stop_below_min_isr(operator),
             Move::EmptySource | Move::BlankSource => self.empty_source(operator, mishap),
-            Move::Failback => self.fail_over_and_back(operator),
+            Move::Failback | Move::FailbackWithoutQueue => self.fail_over_and_back(operator, mishap),
         }
     }
 
@@ -226,6 +237,7 @@ impl Story<'_, '_> {
         // A point has only the records below the high watermark.
         self.world(A).trusting.judged_from = None;
         self.write(Write::LeaderOnly(Place::Input))?;
+        self.sites.run_for(LISTED_MS)?;
         if self.tempt(operator, &stop(false))? {
             return self.move_clients(B, "the stop has succeeded", EVER);
         }
@@ -258,7 +270,25 @@ impl Story<'_, '_> {
         self.move_clients(B, "the standby had everything", EVER)
     }
 
-    fn fail_over_and_back(&mut self, forth: &mut Operator) -> Outcome {
+    /// The share group may then repeat records, but must skip none.
+    fn exclude_queue(&mut self, operator: &mut Operator) -> Outcome {
+        for entry in self
+            .ledger()
+            .records
+            .values_mut()
+            .filter(|it| it.share != Share::Waiting)
+        {
+            entry.share = Share::Delivered;
+        }
+        let mut call = ConfigureMirror::default();
+        call.settings.push(MirrorSetting {
+            key: "groups.exclude".to_owned(),
+            value: WORKERS.to_owned(),
+        });
+        operator.insist(self.sites, &Call::Alter(call)).map(drop)
+    }
+
+    fn fail_over_and_back(&mut self, forth: &mut Operator, mishap: Move) -> Outcome {
         self.sites.count(A, "failback");
         // This waits for all markers, so the forced stop tears no transaction.
         self.read()?;
@@ -266,7 +296,7 @@ impl Story<'_, '_> {
         let due = self.stamp();
         self.sites.silence(A);
         // The groups get further on A than they will on B.
-        for _ in 0..self.sites.draw(0..5) {
+        for _ in 0..self.sites.draw(1..6) {
             self.write(Write::Commit)?;
         }
         self.work()?;
@@ -276,9 +306,15 @@ impl Story<'_, '_> {
         self.boot(A);
         self.calm(A)?;
         let back = &mut Operator::create(self.sites, B, A)?;
+        if mishap == Move::FailbackWithoutQueue {
+            self.exclude_queue(back)?;
+        }
         self.stir(A)?;
         back.repeat(self.sites, ("LIVE", "the truncation"), truncate)?;
-        if self.one_in(2) {
+        if mishap == Move::FailbackWithoutQueue {
+            self.get_yes(back, &stop(false))?;
+            self.move_clients(A, "the stop has succeeded", EVER)?;
+        } else if self.one_in(2) {
             self.cut_over(back)?;
         } else {
             self.read()?;

@@ -264,6 +264,9 @@ impl Story<'_, '_> {
         self.calm(site)?;
         self.write(Write::Commit)?;
         self.sweep()?;
+        self.world(site).judge_points_from_now();
+        self.sites.run_for(POINTS_MS)?;
+        self.world(site).trusting.judged_from = None;
         if self.demand_point(loses_spare)? {
             let (end, ledger) = (Offset(mark.tiered_end), self.ledger());
             ledger.gaps.insert(place, end);

@@ -35,7 +35,7 @@ macro_rules! found {
 
 found! {
     a_group_moves_only_with_all_its_topics: GroupCheckSkipsOtherTopics, moving = Move::OneTopic;
-    a_share_group_skips_nothing_after_a_failback: ShareStartAboveCut, moving = Move::Failback;
+    a_share_group_skips_nothing_after_a_failback: ShareStartAboveCut, moving = Move::FailbackWithoutQueue;
     a_share_group_moves_with_its_backlog: ShareOffsetsStayBehind, moving = Move::Plain;
     a_deleted_key_stays_deleted: MirrorTrustsOldRetention, moving = Move::ShortRetention;
     a_stop_waits_for_the_sources_min_isr: StopBelowMinIsr, moving = Move::BelowMinIsr;
