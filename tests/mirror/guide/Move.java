@@ -3,6 +3,7 @@ import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicReference;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -46,7 +47,7 @@ final class Move {
         Checks.step("the mirror is created, and catches up", this::startMirror);
         Checks.step("a new topic and a new partition come along", this::addTopic);
         if (kafka.size() > 1) Checks.step("the mirror follows a new leader after a kill on Kafka", this::killLeader);
-        Checks.step("check --records passes under load", () -> shell.run(guide.next("Check")));
+        Checks.step("check --records passes under load", this::checkRecords);
         Checks.step("the group moves", this::moveGroup);
         Checks.step("the cutover waits for the last producer on Kafka", this::cutOver);
         Checks.step("old, aborted, deleted and compacted records are as on Kafka", () -> {
@@ -124,6 +125,17 @@ final class Move {
         Checks.await("the new leader's records are mirrored", () -> klamm.sum(partitions, OffsetSpec.latest()) > end);
         shell.run(script + "start " + leader);
         kafka.awaitInSync("orders");
+    }
+
+    /** The job's purges can overtake the mirror. The check then asks for another run, and only that answer is repeated. */
+    private void checkRecords() throws Exception {
+        String check = guide.next("Check");
+        var last = new AtomicReference<Shell.Result>();
+        Checks.await("the check waits for nothing", () -> {
+            last.set(shell.attempt(check, ""));
+            return !last.get().output().contains("run the check again");
+        });
+        Checks.require(last.get().code() == 0, last.get().output());
     }
 
     private void moveGroup() throws Exception {

@@ -1,8 +1,9 @@
 //! `klamm mirror start`: shows the plan, starts the topics, and may wait until they have caught up.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use admin::mirrors::{Call, MirrorClient, PASSED_BY_SOURCE, Severity, StartMirror, State, counted};
+use admin::mirrors::{Call, MirrorClient, PASSED_BY_SOURCE, Severity, StartMirror, State, TopicStatus, counted};
 use admin::output::{note, table, write_line};
 use anyhow::{Result, bail, ensure};
 use clap::Args;
@@ -17,6 +18,8 @@ use crate::question::confirm;
 const POLL: Duration = Duration::from_millis(200);
 /// Problems count after this time. Until then, leaders may be creating their logs or ending a truncation.
 const SETTLING: Duration = Duration::from_secs(5);
+/// A partition counts for this long after it was caught up. Under steady writes, all of them rarely are at one moment.
+const RECENT: Duration = Duration::from_secs(5);
 /// The rows of the table of cuts. JSON has them all.
 const CUTS_SHOWN: usize = 20;
 
@@ -130,12 +133,13 @@ impl StartArgs {
 
     async fn catch_up(&self, client: &mut MirrorClient) -> Result<()> {
         let (mut waiting, began) = (Waiting::begin(), Instant::now());
+        let mut seen = CaughtUp::default();
         loop {
             let mirror = client.status().await?;
             let behind: Vec<_> = mirror
                 .topics
                 .iter()
-                .filter(|topic| !topic.totals.is_caught_up)
+                .filter(|topic| !seen.note(topic, began.elapsed()))
                 .collect();
             if behind.is_empty() {
                 waiting.progress.clear();
@@ -179,6 +183,33 @@ impl StartArgs {
     }
 }
 
+/// When each partition was last seen caught up, since the wait began.
+#[derive(Debug, Default)]
+struct CaughtUp(BTreeMap<String, BTreeMap<i32, Duration>>);
+
+impl CaughtUp {
+    /// Whether each partition of the topic was caught up recently, and has had no problem since.
+    fn note(&mut self, topic: &TopicStatus, now: Duration) -> bool {
+        let times = self.0.entry(topic.name.clone()).or_default();
+        let before = std::mem::take(times);
+        for one in topic
+            .partitions
+            .iter()
+            .filter(|one| one.problem.is_none() && one.state != State::Paused)
+        {
+            let recent = before.get(&one.partition).copied().filter(|at| now <= *at + RECENT);
+            times.extend(
+                one.totals
+                    .is_caught_up
+                    .then_some(now)
+                    .or(recent)
+                    .map(|at| (one.partition, at)),
+            );
+        }
+        topic.totals.is_caught_up || times.len() == topic.partition_count as usize
+    }
+}
+
 fn closed_text(report: &Report) -> String {
     match &report.plan {
         Some(plan) if !plan.closed_topics.is_empty() => format!(
@@ -214,4 +245,36 @@ fn cuts_text(cuts: &[Cut]) -> String {
         counted(cuts.len(), "partition"),
         table(&["topic", "partition", "offsets", "count"], rows)
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use admin::mirrors::MirrorStatus;
+    use metadata::proto::{MirrorDescription, MirrorPartition, MirrorTopicDescription};
+
+    use super::*;
+
+    #[test]
+    fn busy_partitions_need_not_catch_up_at_the_same_moment() {
+        let mut seen = CaughtUp::default();
+        let mut look = |caught_up: i32, second| {
+            let partitions = (0..2).map(|partition| MirrorPartition {
+                partition,
+                is_following: true,
+                lag_records: Some(i64::from(partition != caught_up)),
+                ..MirrorPartition::default()
+            });
+            let topic = MirrorTopicDescription {
+                partition_count: 2,
+                partitions: partitions.collect(),
+                ..MirrorTopicDescription::default()
+            };
+            let mirror = MirrorStatus::from(MirrorDescription {
+                topics: vec![topic],
+                ..MirrorDescription::default()
+            });
+            seen.note(&mirror.topics[0], Duration::from_secs(second))
+        };
+        assert_eq!([look(0, 0), look(1, 9), look(0, 10)], [false, false, true]);
+    }
 }
