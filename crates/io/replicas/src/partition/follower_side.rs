@@ -437,6 +437,29 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_mirrored_follower_does_not_take_the_end_of_a_gap_for_the_log_start() {
+        let ((_lone, partition), follow_id) = (follower().await, FollowId(10));
+        let acks = Arc::new(AckQueue::default());
+        partition
+            .begin_follow(&turn_of(&partition, 1), follow_id, &acks)
+            .unwrap();
+        partition.on_push(follow_id, &push_at(&[0, 1, 2])).unwrap();
+        partition.lock().mirroring = metadata::Mirroring::Mirrored;
+        let answer = rpc::proto::FollowTruncate {
+            follow_id: follow_id.0,
+            epoch: LEADER_EPOCH.0,
+            end_offset: 2,
+            deleted_below: 9,
+            unclean_election: false,
+        };
+        partition.on_truncate(&answer).unwrap();
+        assert_eq!(
+            (partition.status().log_start_offset, partition.log_end().1),
+            (Offset(0), Offset(2))
+        );
+    }
+
+    #[tokio::test]
     async fn a_lane_with_an_older_turn_does_not_take_the_follow_from_the_newest() {
         let (_lone, partition) = follower().await;
         let acks = Arc::new(AckQueue::default());
