@@ -13,6 +13,7 @@ fn mirrored_users() -> (Site, Site) {
     old.run("topic create users --partitions 1 --config cleanup.policy=compact");
     old.write(USERS, "alice bob");
     new.run("mirror start old --wait");
+    new.catch_up();
     (old, new)
 }
 

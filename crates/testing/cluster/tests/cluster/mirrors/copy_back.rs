@@ -157,12 +157,13 @@ fn an_abort_on_the_source_leaves_the_way_open_and_a_dry_run_knows_its_limits() {
     new.write(ORDERS, "a");
     let limit = "config alter topic orders --config message.timestamp.before.max.ms";
     old.run(&format!("{limit}=60000"));
-    new.refuses(
+    new.comes_to_say(
         &format!("{COPY_BACK} --dry-run"),
         "message.timestamp.before.max.ms refuses the record",
     );
     old.run(&format!("{limit}={}", i64::MAX));
-    new.says(COPY_BACK, "Copied 1 record ");
+    new.wait_for_offset(ORDERS, 3);
+    new.comes_to_say(COPY_BACK, "Copied 1 record ");
     new.write(ORDERS, "b");
     new.says(COPY_BACK, "Copied 1 record ");
     old.comes_to_have(ORDERS, "2:a 3:b");
