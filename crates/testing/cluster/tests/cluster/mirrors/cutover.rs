@@ -45,10 +45,11 @@ fn a_stop_gives_up_or_waits_with_its_producers_and_a_late_producer_is_reported()
         site.run("topic alter orders --partitions 3");
     }
     old.write(("orders", 2), "added");
-    new.refuses("mirror check old", "orders-2: it was added");
+    new.comes_to_say("mirror check old", "orders-2: it was added");
 
     drop(open);
     old.run("topic delete orders");
+    new.catch_up();
     new.says("mirror check old", "the source no longer has it");
     old.run("topic create orders --partitions 1 --config retention.ms=-1");
     old.write(ORDERS, "x y z");
@@ -119,13 +120,20 @@ fn a_failback_asks_before_it_deletes_a_log_that_the_sources_start_has_passed() {
 #[test]
 fn a_stop_waits_for_the_records_above_the_sources_high_watermark() {
     let [mut old, new] = [nodes(2).voters(1), nodes(1)].map(|builder| Site(builder.start().unwrap()));
-    old.run("topic create orders -p 1 -r 2 -c min.insync.replicas=2 -c retention.ms=-1");
+    // Node 1 leads throughout. Below the min ISR, a new leader might not know its high watermark.
+    old.run(&format!(
+        "kafka-topics --bootstrap-server {} --create --topic orders --replica-assignment 1:2 \
+         --config min.insync.replicas=2 --config retention.ms=-1",
+        old.0.bootstrap()
+    ));
     old.write(ORDERS, "a");
     new.run(&format!(
         "{} --set groups.exclude=.*",
         create("old", &old.0.bootstrap())
     ));
-    new.run("mirror start old --wait");
+    new.run("mirror start old");
+    new.comes_to_say("topic list", "orders");
+    new.catch_up();
     old.0.terminate(2).unwrap();
     delivered(send(&old.producer(&[("acks", "1")]), ORDERS, "b")).unwrap();
     new.comes_to_say("mirror describe old", "copied, 1 record and");

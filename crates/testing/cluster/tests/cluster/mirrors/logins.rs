@@ -206,6 +206,7 @@ fn a_source_without_its_topics_removes_no_acl() {
     let (old, new) = two_sites(&nodes_with_acls(1));
     old.run("acl allow app read --topic orders");
     new.run("mirror start old --wait");
+    new.comes_to_say("acl list", "User:app");
     old.run("topic delete orders");
     old.run("topic create later");
     new.comes_to_say("topic list", "later");
@@ -220,13 +221,16 @@ fn a_failback_waits_until_a_revoked_acl_is_gone() {
     let (old, new) = two_sites(&nodes_with_acls(1));
     old.run("acl allow eve read --topic orders");
     new.run("mirror start old --wait");
+    new.comes_to_say("acl list", "User:eve");
     new.run("mirror stop old --force --yes");
     new.run("acl remove eve read --topic orders");
+    new.comes_to_say("acl list --output json", "[]");
     old.run(&create("back", &new.0.bootstrap()));
     old.run("mirror start back --truncate --wait");
     for call in ["check", "check --group billing", "stop"] {
         old.refuses(&format!("mirror {call} back"), "may have been revoked");
     }
     old.run("acl remove eve read --topic orders");
+    old.comes_to_say("mirror check back", "Nothing is missing");
     old.run("mirror stop back --quiet-for 0");
 }

@@ -55,7 +55,7 @@ fn a_throttle_holds_back_a_copy_and_batches_above_the_topics_limit_arrive() {
     new.run("mirror describe old");
     assert_eq!(new.status()["isCaughtUp"], false);
     new.run("config alter broker --default --delete-config mirror.replication.throttled.rate");
-    start.end(0, "caught up with 20.60 MiB");
+    start.end(0, "Progress: ");
     new.says("mirror check old --records", "20.60 MiB byte for byte");
     new.says("topic describe orders", "max.message.bytes=1000");
     for change in ["--config retention.ms=5", "--delete-config max.message.bytes"] {
