@@ -102,7 +102,7 @@ fn a_group_moves_only_with_all_its_topics_and_without_the_offsets_of_a_trial() {
     new.catch_up();
 
     new.says(STOP, "a higher offset");
-    new.run(check);
+    new.comes_to_say(check, "can move to this cluster");
     new.refuses("mirror check old --group misspelt", "no such group");
     old.commit("late", ORDERS, 1);
     new.refuses("mirror check old --group late", "whose copy has stopped");

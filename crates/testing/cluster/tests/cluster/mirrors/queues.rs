@@ -33,8 +33,8 @@ fn a_share_group_moves_and_returns_with_its_backlog_and_its_settings() {
     let limit = "config alter group workers --config share.delivery.count.limit=7";
     new.run(limit);
     old.run("config alter group workers --config share.isolation.level=read_committed");
+    new.comes_to_say("config describe group workers", "read_committed");
     new.says(STOP, "share.delivery.count.limit is not set on the source, and 7 here");
-    new.says("config describe group workers", "read_committed");
     new.write(ORDERS, "job5");
     new.refuses("mirror copy-back old", "share.delivery.count.limit is '7' here");
     old.run(limit);
