@@ -139,6 +139,8 @@ fn as_restored((key, version): (i16, i16), mut response: Bytes) -> Option<Bytes>
     }
     let mut changed = BytesMut::from(&response.split_to(5)[..]);
     if key == 2 {
+        // The library lacks the newest version, whose response has the same form.
+        let version = version.min(9);
         let mut listed = ListOffsetsResponse::decode(&mut response, version).unwrap();
         for partition in listed.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
             (partition.error_code, partition.offset) = (0, 20);
