@@ -5,6 +5,7 @@ use bugs::Bug;
 use super::course::{Plan, follow};
 use super::moves::Move;
 use super::restores::Restore;
+use crate::run::run;
 use crate::tests::{assert_found, run_one_seed_twice, run_seeds};
 use crate::world::Scenario;
 
@@ -19,6 +20,11 @@ fn every_yes_agrees_with_the_history_of_the_clients() {
     for kind in ["judged point", "judged yes", "restore"] {
         assert!(reports.iter().any(|it| it.faults.contains_key(kind)), "no {kind}");
     }
+}
+
+#[test]
+fn the_copy_of_a_share_group_is_finished_after_a_crash_of_its_coordinator() {
+    assert_eq!(run(Scenario::with_trust(394), 1).violation, None);
 }
 
 /// Each test runs one mishap on the smallest clusters. The run must break TRUE with the bug, and pass without it.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use coordinator::record::Assignment;
 use coordinator::share_state::{NO_START_OFFSET, SharePartitionKey, copy_start};
 use coordinator::{CopyOutcome, GroupRequest, GroupResponse, MirroredTopic, OffsetToCopy};
 use futures::future::join_all;
@@ -46,7 +47,8 @@ async fn copy_group(broker: &BrokerContext, id: &str, offsets: &[OffsetToCopy]) 
     if !broker.share_state.has_marks() {
         return Err(ErrorCode::UnsupportedVersion);
     }
-    let (image, has_members) = (broker.mirrors.image(), has_members(broker, id).await?);
+    let image = broker.mirrors.image();
+    let (has_members, initialized) = describe(broker, id).await?;
     let (mut keys, mut states) = (Vec::new(), Vec::new());
     for source in offsets {
         let topic = image
@@ -67,6 +69,10 @@ async fn copy_group(broker: &BrokerContext, id: &str, offsets: &[OffsetToCopy]) 
     let (mut starts, mut gaps) = (BTreeMap::new(), BTreeMap::new());
     for ((source, key), held) in offsets.iter().zip(&keys).zip(states) {
         let (held, topic) = (held?, mirrored(broker, key.partition.topic_id));
+        // A copy that a crash has interrupted leaves a state that the group doesn't list. It is made again.
+        let listed = initialized.get(&key.partition.topic_id);
+        let is_listed = listed.is_some_and(|listed| listed.contains(&key.partition.partition));
+        let held = held.filter(|_| is_listed || has_members || topic.is_none());
         let (start, outcome) = copy_start(source, held.as_ref(), topic, has_members);
         starts.extend(start.map(|start| (key.partition, start)));
         let is_unstarted =
@@ -93,14 +99,15 @@ async fn copy_group(broker: &BrokerContext, id: &str, offsets: &[OffsetToCopy]) 
     Ok(gaps.into_values().collect())
 }
 
-async fn has_members(broker: &BrokerContext, id: &str) -> Result<bool, ErrorCode> {
+/// Whether the group has members, and the partitions whose states it lists.
+async fn describe(broker: &BrokerContext, id: &str) -> Result<(bool, Assignment), ErrorCode> {
     let request = GroupRequest::ShareGroupDescribe(id.to_owned());
     let GroupResponse::ShareGroupDescribe(response) = broker.groups.ask(id, request).await? else {
         return Err(ErrorCode::UnknownServerError);
     };
     match response.0 {
-        Ok(group) => Ok(!group.members.is_empty()),
-        Err(refusal) if refusal.error == ErrorCode::GroupIdNotFound => Ok(false),
+        Ok(group) => Ok((!group.members.is_empty(), group.initialized)),
+        Err(refusal) if refusal.error == ErrorCode::GroupIdNotFound => Ok((false, Assignment::new())),
         Err(refusal) => Err(refusal.error),
     }
 }
