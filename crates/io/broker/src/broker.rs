@@ -208,7 +208,7 @@ impl Broker {
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
         let tier = Tier::new(&environment, &publisher, &controllers, &metrics.bucket);
         if let Some(tier) = &tier {
-            reader.attach(tier);
+            reader.attach(crate::tier::remote_records(tier));
         }
         replicas.start_tasks(config, faults.clone(), queues.disk);
         tokio::spawn(Arc::clone(&controllers).compare_images());

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use types::{Offset, TopicIdPartition};
 
 use super::downloads::{Downloads, Host, Source};
-use super::log_reader::source_of;
+use super::remote::source_of;
 use crate::tier::Tier;
 
 /// The first and the longest pause before a failed download is tried again, to see whether its finding still holds.

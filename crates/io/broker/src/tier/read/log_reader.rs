@@ -5,28 +5,24 @@ use std::time::Duration;
 
 use ::records::BatchHeader;
 use ::tier::lookup;
-use ::tier::proto::Manifest;
-use bucket::BucketError;
+use ::tier::proto::{EpochStart, Manifest};
+use async_trait::async_trait;
 use partition::IsolationLevel;
 use replicas::{
-    KafkaError, ListOffsetsTarget, ListedOffset, Partition, ReadError, ReadRequest, ReadResult, RemoteRead,
-    ReplicaManager,
+    BlockingPool, KafkaError, ListOffsetsTarget, ListedOffset, Partition, ReadError, ReadRequest, ReadResult,
+    RemoteRead, ReplicaManager,
 };
 use thiserror::Error;
 use tokio::time::{Instant, timeout_at};
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TimestampMs};
-
-use super::downloads::{Downloads, Source};
-use super::host::BrokerHost;
-use crate::tier::Tier;
 
 /// Why a read failed.
 #[derive(Debug, Error)]
 pub(crate) enum LogReadError {
     #[error(transparent)]
     Local(#[from] ReadError),
-    #[error(transparent)]
-    Bucket(#[from] BucketError),
+    #[error("{0}")]
+    Bucket(String),
     #[error("the bucket hasn't answered yet")]
     Waiting,
     #[error("the search in the bucket has timed out")]
@@ -51,25 +47,44 @@ pub(crate) struct SearchLimit {
     pub(crate) timeout: Option<Duration>,
 }
 
+/// The records that only the bucket has. A read of local records calls none of these methods.
+#[async_trait]
+pub(crate) trait RemoteRecords: std::fmt::Debug + Send + Sync {
+    /// Adds the downloaded batches to `read`, without waiting. Returns the offset below which there are no others.
+    fn fill(
+        &self,
+        partition: &Partition,
+        remote: &RemoteRead,
+        request: &ReadRequest,
+        read: &mut ReadResult,
+    ) -> Result<Offset, LogReadError>;
+    /// The first match in the bucket, or else `local`. Fails if a gap lies just before it, because the time may be in there.
+    async fn find_time(
+        &self,
+        partition: &Partition,
+        remote: &RemoteRead,
+        time: TimestampMs,
+        local: ListedOffset,
+        pool: &BlockingPool,
+    ) -> Result<ListedOffset, LogReadError>;
+    /// The header of the batch that has `offset`. The download outlives this call.
+    async fn header_at(&self, partition: &Partition, remote: &RemoteRead, offset: Offset) -> Option<BatchHeader>;
+    /// The epochs of the manifest, which is downloaded if necessary.
+    async fn epochs(&self, partition: &Partition, remote: &RemoteRead) -> Result<Arc<[EpochStart]>, LogReadError>;
+    /// The manifest, if the partition's leader has it in memory.
+    fn known_manifest(&self, partition: &Partition, remote: &RemoteRead) -> Option<Arc<Manifest>>;
+}
+
 /// Reads from the local logs and from the bucket.
 #[derive(Debug)]
 pub(crate) struct LogReader {
     replicas: Arc<ReplicaManager>,
-    downloads: OnceLock<Arc<Downloads>>,
+    remote: OnceLock<Box<dyn RemoteRecords>>,
 }
 
 /// Whether a result of [`LogReader::read`] is empty although there are records. They are on their way.
 pub(crate) fn awaits_download(read: &ReadResult) -> bool {
     read.remote.is_some() && read.records.is_empty()
-}
-
-pub(super) fn source_of(partition: &Partition, remote: &RemoteRead) -> Source {
-    Source {
-        id: partition.id(),
-        topic: partition.topic().clone(),
-        mark: Arc::clone(&remote.mark),
-        end: remote.offsets.end,
-    }
 }
 
 /// The records in the bucket, if `epoch` ends among them. `local` is its end by the local log.
@@ -93,18 +108,13 @@ impl LogReader {
     pub(crate) fn new(replicas: &Arc<ReplicaManager>) -> Arc<Self> {
         Arc::new(Self {
             replicas: Arc::clone(replicas),
-            downloads: OnceLock::new(),
+            remote: OnceLock::new(),
         })
     }
 
     /// Gives the reader the broker's bucket. The tier is built after the queues, which need the reader.
-    pub(crate) fn attach(&self, tier: &Arc<Tier>) {
-        let host = BrokerHost {
-            tier: Arc::downgrade(tier),
-            reported: Arc::default(),
-        };
-        self.downloads
-            .get_or_init(|| Downloads::new(Arc::clone(&tier.bucket), Arc::new(host)));
+    pub(crate) fn attach(&self, remote: Box<dyn RemoteRecords>) {
+        self.remote.get_or_init(|| remote);
     }
 
     /// As [`Partition::read`], with the downloaded records. It doesn't wait for the bucket: see [`awaits_download`].
@@ -121,11 +131,11 @@ impl LogReader {
                 Err(ReadError::Log(_)) if is_remote(request.from) => continue,
                 read => read?,
             };
-            let Some(source) = read.remote.as_ref().map(|remote| source_of(partition, remote)) else {
+            let Some(remote) = read.remote.clone() else {
                 return Ok(read);
             };
-            let reached = self.downloads()?.fill(&source, &request, &mut read)?;
-            if reached < source.end || !read.records.is_empty() {
+            let reached = self.remote()?.fill(partition, &remote, &request, &mut read)?;
+            if reached < remote.offsets.end || !read.records.is_empty() {
                 return Ok(read);
             }
             // The last offsets in the bucket have no records.
@@ -157,33 +167,12 @@ impl LogReader {
                 let timeout = limit
                     .timeout
                     .unwrap_or_else(|| self.duration("remote.list.offsets.request.timeout.ms"));
-                let search = Box::pin(self.find_time(partition, &remote, time, local));
+                let search = self.remote()?.find_time(partition, &remote, time, local, pool);
                 let found = timeout_at(limit.since + timeout, search).await;
-                Ok(found.map_err(|_| LogReadError::TimedOut)??)
+                found.map_err(|_| LogReadError::TimedOut)?
             }
             _ => Ok(local),
         }
-    }
-
-    /// The first match in the bucket, or else `local`. Fails if a gap lies just before it, because the time may be in there.
-    async fn find_time(
-        &self,
-        partition: &Partition,
-        remote: &RemoteRead,
-        time: TimestampMs,
-        local: ListedOffset,
-    ) -> Result<ListedOffset, BucketError> {
-        let (downloads, source) = (self.downloads()?, source_of(partition, remote));
-        let (status, pool) = (partition.tier_status(), self.replicas.reads_of(partition.directory()));
-        let found = downloads
-            .find_time(&source, remote.offsets.start, time, pool)
-            .await?
-            .or(local);
-        let next = found.map_or(status.high_watermark, |(_, offset, _)| offset);
-        let catalog = downloads.catalog(&source).await?;
-        let mut gaps = lookup::gaps(&catalog.pieces, remote.offsets.clone()).chain(status.gap);
-        gaps.find(|gap| gap.end == next)
-            .map_or(Ok(found), |gap| Err(BucketError::Gap(gap)))
     }
 
     /// The epoch of a record in the bucket, if it is known without waiting (TIER-5). Clients don't need one.
@@ -193,7 +182,7 @@ impl LogReader {
     }
 
     fn known_manifest(&self, partition: &Partition, remote: &RemoteRead) -> Option<Arc<Manifest>> {
-        self.downloads.get()?.host.known_manifest(&source_of(partition, remote))
+        self.remote.get()?.known_manifest(partition, remote)
     }
 
     /// As [`Partition::end_of_epoch`], with the tiered records. `None` also while the leader lacks their manifest.
@@ -222,11 +211,11 @@ impl LogReader {
         if let Some(end) = end_by_mark(&remote, epoch) {
             return Ok(Some(end));
         }
-        let catalog = self.downloads()?.catalog(&source_of(partition, &remote));
-        let catalog = timeout_at(since + self.fetch_wait(), catalog).await;
+        let epochs = self.remote()?.epochs(partition, &remote);
+        let epochs = timeout_at(since + self.fetch_wait(), epochs).await;
         // Consumers retry both errors. A guess would hide a truncation from them, or make them read records twice.
-        let catalog = catalog.map_err(|_| LogReadError::Waiting)??;
-        Ok(lookup::epoch_end(&catalog.epochs, epoch).or(local))
+        let epochs = epochs.map_err(|_| LogReadError::Waiting)??;
+        Ok(lookup::epoch_end(&epochs, epoch).or(local))
     }
 
     /// As [`Partition::header_at`]. For a record in the bucket, it waits as long as a fetch does.
@@ -236,11 +225,8 @@ impl LogReader {
                 .header_at(offset, self.replicas.reads_of(partition.directory()))
                 .await;
         };
-        let search = Arc::clone(self.downloads.get()?).header_at(source_of(partition, &remote), offset);
-        timeout_at(Instant::now() + self.fetch_wait(), tokio::spawn(search))
-            .await
-            .ok()?
-            .ok()?
+        let search = self.remote.get()?.header_at(partition, &remote, offset);
+        timeout_at(Instant::now() + self.fetch_wait(), search).await.ok()?
     }
 
     /// How long a fetch waits for downloads.
@@ -253,8 +239,12 @@ impl LogReader {
         Duration::from_millis(ms.unwrap_or(0).clamp(0, i32::MAX.into()).unsigned_abs())
     }
 
-    fn downloads(&self) -> Result<&Arc<Downloads>, BucketError> {
-        let unset = || BucketError::Unavailable("this broker has no klamm.bucket.url".to_owned());
-        self.downloads.get().ok_or_else(unset)
+    fn remote(&self) -> Result<&dyn RemoteRecords, LogReadError> {
+        let unset = "the bucket is unavailable: this broker has no klamm.bucket.url";
+        let remote = self
+            .remote
+            .get()
+            .ok_or_else(|| LogReadError::Bucket(unset.to_owned()))?;
+        Ok(&**remote)
     }
 }
