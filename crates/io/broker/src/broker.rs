@@ -13,8 +13,8 @@ use login::NodeSecurity;
 use metadata::proto::{Listener, MetadataPosition, RegisterBrokerRequest};
 use replicas::{
     BlockingPool, BrokerIdentity, BrokerSession, BrokerShared, ControllerClient, Fault, FaultSink, FoundLogs,
-    ImageListener, LogManager, LogManagerError, MetadataPublisher, ReplicaFetchers, ReplicaManager, ReplicationServer,
-    SharedAddressWatch, StallWatch, report_isr_changes,
+    ImageListener, LogManager, LogManagerError, LogReader, MetadataPublisher, ReplicaFetchers, ReplicaManager,
+    ReplicationServer, SharedAddressWatch, StallWatch, report_isr_changes,
 };
 use rpc::{Network, PeerAddress, PeerIdentity, PointService, ReplicationService, ShareService, TransactionService};
 use storage::FileSystem;
@@ -31,7 +31,7 @@ use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
 use crate::share::SharePartitions;
 use crate::share_state::{ShareLeaders, ShareStateClient};
-use crate::tier::{LogReader, Points, Tier};
+use crate::tier::{Points, Tier};
 use crate::transactions::TransactionCalls;
 
 /// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead

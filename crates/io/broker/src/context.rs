@@ -11,7 +11,7 @@ use config::ServerConfig;
 use login::{Images, NodeSecurity};
 use metadata::proto::Origin;
 use parking_lot::Mutex;
-use replicas::{BrokerShared, ControllerClient, FaultSink, MetadataPublisher, ReplicaManager, SessionState};
+use replicas::{BrokerShared, ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager, SessionState};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use types::Uuid;
@@ -24,7 +24,7 @@ use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
 use crate::share::SharePartitions;
 use crate::share_state::{ShareLeaders, ShareStateClient};
-use crate::tier::{LogReader, Tier};
+use crate::tier::Tier;
 use crate::transactions::TransactionCalls;
 
 /// The parts of a running broker that API handlers use.

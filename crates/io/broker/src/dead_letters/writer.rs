@@ -10,7 +10,7 @@ use metadata::proto::CreateTopicItem;
 use partition::IsolationLevel;
 use prometheus_client::metrics::gauge::Gauge;
 use records::{Tail, batches};
-use replicas::{ControllerClient, Partition, ReadRequest, ReplicaManager};
+use replicas::{ControllerClient, LogReadError, LogReader, Partition, ReadRequest, ReplicaManager, awaits_download};
 use rpc::proto::ShareCall;
 use rpc::proto::share_call::Call;
 use thiserror::Error;
@@ -25,7 +25,6 @@ use crate::own_topics::{create_topic, setting};
 use crate::peer_calls::LeaderCalls;
 use crate::repeated_warnings::RepeatedWarnings;
 use crate::share_state::call_about;
-use crate::tier::{LogReadError, LogReader, awaits_download};
 
 /// Maximum number of batches that are being read, built or appended. It bounds the memory for letters.
 const BATCHES_MAX: usize = 16;

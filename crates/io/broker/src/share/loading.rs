@@ -11,14 +11,13 @@ use std::time::Duration;
 use config::ShareOffsetReset;
 use coordinator::share_state::ShareState;
 use partition::IsolationLevel;
-use replicas::{KafkaError, ListOffsetsTarget};
+use replicas::{KafkaError, ListOffsetsTarget, SearchLimit};
 use share::{RecordState, SharePartition, StateBatch};
 use tokio::time::{Instant, sleep};
 use types::{ErrorCode, LeaderEpoch, Offset};
 
 use super::led_partition::LedPartition;
 use super::services::millis;
-use crate::tier::SearchLimit;
 
 /// The pause before the coordinator or the log is asked again.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(20);

@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use config::{ServerConfig, ShareOffsetReset};
 use partition::IsolationLevel;
-use replicas::{Partition, ReplicaManager};
+use replicas::{LogReader, Partition, ReplicaManager};
 use share::ShareRules;
 use tokio::time::Instant;
 use types::{EpochEnd, ErrorCode, LeaderEpoch, TimestampMs, TopicIdPartition};
 
 use crate::dead_letters::DeadLetters;
 use crate::share_state::ShareStateClient;
-use crate::tier::LogReader;
 
 /// The parts of the broker that share-partitions use.
 #[derive(Debug)]

@@ -12,7 +12,7 @@ use coordinator::share_state::SharePartitionKey;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::{Mutex, RwLock};
 use partition::ReadRole;
-use replicas::{ImageListener, Partition, ReplicaManager};
+use replicas::{ImageListener, LogReader, Partition, ReplicaManager};
 use share::{AckBatch, SharePartition, Totals, WindowDescription};
 use tokio::time::Instant;
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
@@ -23,7 +23,6 @@ use super::sessions::{Session, SessionRequest, SessionTurn, Sessions};
 use super::task;
 use crate::dead_letters::DeadLetters;
 use crate::share_state::ShareStateClient;
-use crate::tier::LogReader;
 
 /// The state of one loaded share-partition, for metrics.
 #[derive(Debug, Clone)]

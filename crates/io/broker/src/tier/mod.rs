@@ -31,5 +31,5 @@ mod upload;
 mod upload_plan;
 
 pub(crate) use point::Points;
-pub(crate) use read::{LogReadError, LogReader, SearchLimit, awaits_download, remote_records};
+pub(crate) use read::remote_records;
 pub(crate) use tasks::Tier;

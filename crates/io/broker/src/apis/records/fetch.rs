@@ -12,7 +12,7 @@ use std::time::Duration;
 use access::{Operation, Resource};
 use metadata::MetadataImage;
 use partition::IsolationLevel;
-use replicas::{KafkaError, Partition, ReadRequest, ReadResult, ReadWaiter};
+use replicas::{KafkaError, LogReadError, Partition, ReadRequest, ReadResult, ReadWaiter, awaits_download};
 use tokio::time::{Instant, timeout_at};
 use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicName};
 use wire::messages::FetchRequest;
@@ -25,7 +25,6 @@ use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, timeout, topic_name};
 use crate::clients::{Charge, Notice, QuotaKind};
 use crate::context::{ApiRequest, BrokerContext, ClientConnection};
-use crate::tier::{LogReadError, awaits_download};
 
 /// From this version on, requests identify topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use access::{Operation, Resource};
 use futures::future::join_all;
 use partition::IsolationLevel;
-use replicas::{KafkaError, ListOffsetsTarget, ListedOffset};
+use replicas::{KafkaError, ListOffsetsTarget, ListedOffset, SearchLimit};
 use tokio::time::Instant;
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs};
 use wire::messages::list_offsets_request::ListOffsetsPartition;
@@ -17,7 +17,6 @@ use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, timeout};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::tier::SearchLimit;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;

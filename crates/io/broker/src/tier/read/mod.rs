@@ -11,11 +11,9 @@ mod block_cache;
 mod downloads;
 mod host;
 mod index_cache;
-mod log_reader;
 mod records;
 mod remote;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use log_reader::{LogReadError, LogReader, SearchLimit, awaits_download};
 pub(crate) use remote::remote_records;

@@ -7,12 +7,13 @@ use ::tier::lookup;
 use ::tier::proto::{EpochStart, Manifest};
 use async_trait::async_trait;
 use bucket::BucketError;
-use replicas::{BlockingPool, ListedOffset, Partition, ReadRequest, ReadResult, RemoteRead};
+use replicas::{
+    BlockingPool, ListedOffset, LogReadError, Partition, ReadRequest, ReadResult, RemoteRead, RemoteRecords,
+};
 use types::{Offset, TimestampMs};
 
 use super::downloads::{Downloads, Source};
 use super::host::BrokerHost;
-use super::log_reader::{LogReadError, RemoteRecords};
 use crate::tier::Tier;
 
 #[derive(Debug)]

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use metadata::proto::FindingKind;
 use partition::IsolationLevel;
-use replicas::{KafkaError, ListOffsetsTarget};
+use replicas::{KafkaError, ListOffsetsTarget, SearchLimit};
 use tokio::time::Instant;
 use types::ErrorCode::{self, KafkaStorageError};
 use types::{Offset, TimestampMs};
 
 use super::replica::{HOUR, Replica};
-use crate::tier::{SearchLimit, gaps};
+use crate::tier::gaps;
 
 /// The offsets 0 and 1 are tiered, and 4 and 5 are local. Only lost metadata knew the pieces between.
 async fn with_gap() -> Replica {

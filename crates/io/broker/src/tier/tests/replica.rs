@@ -14,7 +14,7 @@ use metadata::proto::{
 use partition::{Acks, IsolationLevel};
 use records::{Batch, BatchBuilder, NewRecord};
 use replicas::testing::{FakeController, NoNetwork};
-use replicas::{BlockingPool, KafkaError, MetadataPublisher, Partition, ReadRequest, ReadWaiter};
+use replicas::{BlockingPool, KafkaError, MetadataPublisher, Partition, ReadRequest, ReadWaiter, awaits_download};
 use rpc::PeerAddress;
 use rpc::proto::{ControlCall, ControlReply};
 use storage::testing::MemoryFileSystem;
@@ -25,7 +25,7 @@ use types::{ErrorCode, Offset, PartitionIndex, TimestampMs};
 use crate::apis::fixture::LoneBroker;
 use crate::apis::secured_fixture::decide;
 use crate::tier::marks::mark_of;
-use crate::tier::{Tier, awaits_download, local_retention, upload};
+use crate::tier::{Tier, local_retention, upload};
 
 pub(super) const HOUR: Duration = Duration::from_secs(3_600);
 

@@ -3,28 +3,33 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ::records::BatchHeader;
-use ::tier::lookup;
-use ::tier::proto::{EpochStart, Manifest};
 use async_trait::async_trait;
 use partition::IsolationLevel;
-use replicas::{
-    BlockingPool, KafkaError, ListOffsetsTarget, ListedOffset, Partition, ReadError, ReadRequest, ReadResult,
-    RemoteRead, ReplicaManager,
-};
+use records::BatchHeader;
 use thiserror::Error;
+use tier::lookup;
+use tier::proto::{EpochStart, Manifest};
 use tokio::time::{Instant, timeout_at};
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
+use crate::{
+    BlockingPool, KafkaError, ListOffsetsTarget, ListedOffset, Partition, ReadError, ReadRequest, ReadResult,
+    RemoteRead, ReplicaManager,
+};
+
 /// Why a read failed.
 #[derive(Debug, Error)]
-pub(crate) enum LogReadError {
+pub enum LogReadError {
+    /// The replica refuses the read, or its log fails.
     #[error(transparent)]
     Local(#[from] ReadError),
+    /// The bucket fails, or lacks the records.
     #[error("{0}")]
     Bucket(String),
+    /// The download goes on, so a retry may succeed.
     #[error("the bucket hasn't answered yet")]
     Waiting,
+    /// The [`SearchLimit`] has passed.
     #[error("the search in the bucket has timed out")]
     TimedOut,
 }
@@ -41,15 +46,16 @@ impl KafkaError for LogReadError {
 
 /// How long a search by time may wait for the bucket.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct SearchLimit {
-    pub(crate) since: Instant,
+pub struct SearchLimit {
+    /// The request's arrival.
+    pub since: Instant,
     /// `None`: `remote.list.offsets.request.timeout.ms`.
-    pub(crate) timeout: Option<Duration>,
+    pub timeout: Option<Duration>,
 }
 
 /// The records that only the bucket has. A read of local records calls none of these methods.
 #[async_trait]
-pub(crate) trait RemoteRecords: std::fmt::Debug + Send + Sync {
+pub trait RemoteRecords: std::fmt::Debug + Send + Sync {
     /// Adds the downloaded batches to `read`, without waiting. Returns the offset below which there are no others.
     fn fill(
         &self,
@@ -77,13 +83,13 @@ pub(crate) trait RemoteRecords: std::fmt::Debug + Send + Sync {
 
 /// Reads from the local logs and from the bucket.
 #[derive(Debug)]
-pub(crate) struct LogReader {
+pub struct LogReader {
     replicas: Arc<ReplicaManager>,
     remote: OnceLock<Box<dyn RemoteRecords>>,
 }
 
 /// Whether a result of [`LogReader::read`] is empty although there are records. They are on their way.
-pub(crate) fn awaits_download(read: &ReadResult) -> bool {
+pub fn awaits_download(read: &ReadResult) -> bool {
     read.remote.is_some() && read.records.is_empty()
 }
 
@@ -105,7 +111,8 @@ fn end_by_mark(remote: &RemoteRead, epoch: LeaderEpoch) -> Option<EpochEnd> {
 }
 
 impl LogReader {
-    pub(crate) fn new(replicas: &Arc<ReplicaManager>) -> Arc<Self> {
+    /// A reader without a bucket.
+    pub fn new(replicas: &Arc<ReplicaManager>) -> Arc<Self> {
         Arc::new(Self {
             replicas: Arc::clone(replicas),
             remote: OnceLock::new(),
@@ -113,12 +120,12 @@ impl LogReader {
     }
 
     /// Gives the reader the broker's bucket. The tier is built after the queues, which need the reader.
-    pub(crate) fn attach(&self, remote: Box<dyn RemoteRecords>) {
+    pub fn attach(&self, remote: Box<dyn RemoteRecords>) {
         self.remote.get_or_init(|| remote);
     }
 
     /// As [`Partition::read`], with the downloaded records. It doesn't wait for the bucket: see [`awaits_download`].
-    pub(crate) async fn read(&self, partition: &Partition, request: &ReadRequest) -> Result<ReadResult, LogReadError> {
+    pub async fn read(&self, partition: &Partition, request: &ReadRequest) -> Result<ReadResult, LogReadError> {
         let (pool, mut request) = (self.replicas.reads_of(partition.directory()), *request);
         loop {
             let is_remote = |offset| {
@@ -144,7 +151,7 @@ impl LogReader {
     }
 
     /// As [`Partition::list_offset`], with the records in the bucket. Only a search by time waits for the bucket.
-    pub(crate) async fn list_offset(
+    pub async fn list_offset(
         &self,
         partition: &Partition,
         target: ListOffsetsTarget,
@@ -186,7 +193,7 @@ impl LogReader {
     }
 
     /// As [`Partition::end_of_epoch`], with the tiered records. `None` also while the leader lacks their manifest.
-    pub(crate) fn end_of_epoch(&self, partition: &Partition, epoch: LeaderEpoch) -> Option<EpochEnd> {
+    pub fn end_of_epoch(&self, partition: &Partition, epoch: LeaderEpoch) -> Option<EpochEnd> {
         let local = partition.end_of_epoch(epoch);
         match remote_with_end(partition, epoch, local) {
             None => local,
@@ -196,7 +203,7 @@ impl LogReader {
     }
 
     /// As [`Partition::epoch_end`], with the epochs that only the manifest has. `since` is the request's arrival.
-    pub(crate) async fn epoch_end(
+    pub async fn epoch_end(
         &self,
         partition: &Partition,
         epoch: LeaderEpoch,
@@ -219,7 +226,7 @@ impl LogReader {
     }
 
     /// As [`Partition::header_at`]. For a record in the bucket, it waits as long as a fetch does.
-    pub(crate) async fn header_at(&self, partition: &Partition, offset: Offset) -> Option<BatchHeader> {
+    pub async fn header_at(&self, partition: &Partition, offset: Offset) -> Option<BatchHeader> {
         let Some(remote) = partition.remote_records().filter(|it| it.offsets.contains(&offset)) else {
             return partition
                 .header_at(offset, self.replicas.reads_of(partition.directory()))
@@ -230,7 +237,7 @@ impl LogReader {
     }
 
     /// How long a fetch waits for downloads.
-    pub(crate) fn fetch_wait(&self) -> Duration {
+    pub fn fetch_wait(&self) -> Duration {
         self.duration("remote.fetch.max.wait.ms")
     }
 
