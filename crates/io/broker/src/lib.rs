@@ -12,7 +12,6 @@ mod mirrors;
 mod network;
 mod own_topics;
 mod peer_calls;
-mod repeated_warnings;
 mod server;
 mod share;
 mod share_state;

@@ -14,7 +14,6 @@ use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 use crate::clock::SteadyClock;
 use crate::findings::Findings;
 use crate::healing::DamageReports;
-use crate::logging;
 use crate::metadata::{MetadataConfirmation, Peers, SessionLease};
 use crate::metrics::ReplicaMetrics;
 use crate::partition::Activity;

@@ -2,8 +2,6 @@
 
 use tokio::sync::watch;
 
-use crate::logging;
-
 /// A fault that ends this process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {

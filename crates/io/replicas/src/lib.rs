@@ -11,7 +11,6 @@ mod findings;
 mod healing;
 mod internal_topics;
 mod log_reader;
-mod logging;
 mod logs;
 mod manager;
 mod metadata;

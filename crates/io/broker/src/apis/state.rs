@@ -1,13 +1,13 @@
 //! State that the APIs keep between requests. The broker's context owns it.
 
 use config::NetworkConfig;
+use logging::RepeatedWarnings;
 
 use crate::apis::audit_log::AuditLog;
 use crate::apis::records::check_threads::CheckThreads;
 use crate::apis::records::fetch_session_cache::FetchSessionCache;
 use crate::apis::records::producer_ids::ProducerIdAllocator;
 use crate::apis::topics::metadata_cache::MetadataCache;
-use crate::repeated_warnings::RepeatedWarnings;
 
 /// The state that the API handlers of one broker keep between requests.
 #[derive(Debug)]

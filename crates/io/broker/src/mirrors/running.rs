@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use logging::RepeatedWarnings;
 use metadata::MetadataImage;
 use metadata::proto::change_mirror_request::Change;
 use metadata::proto::control_request::Request;
@@ -20,7 +21,6 @@ use super::fetch::Fetching;
 use super::refusal::Refusal;
 use super::source::Source;
 use crate::context::BrokerContext;
-use crate::repeated_warnings::RepeatedWarnings;
 
 /// The wait for the controller, and then for this broker's metadata.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);

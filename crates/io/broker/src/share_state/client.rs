@@ -7,6 +7,7 @@ use coordinator::share_state::{
     FreshState, SharePartitionKey, ShareState, ShareStateRequest, ShareStateResponse, StateMarks, StateOperation,
     StateWrite,
 };
+use logging::RepeatedWarnings;
 use metadata::levels::Level;
 use metadata::proto::CreateTopicItem;
 use metadata::{ImageDelta, MetadataImage};
@@ -22,7 +23,6 @@ use crate::coordinator::ShareCoordinator;
 use crate::metrics::ShareMetrics;
 use crate::own_topics::{create_topic, setting};
 use crate::peer_calls::LeaderCalls;
-use crate::repeated_warnings::RepeatedWarnings;
 
 /// The way to the stored states of share-partitions. Holds this broker's share coordinator.
 ///

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use bucket::Bucket;
 use config::BucketConfig;
+use logging::RepeatedWarnings;
 use metadata::proto::{Finding, FindingKind};
 use parking_lot::Mutex;
 use replicas::{ControllerClient, MetadataPublisher, ReplicaManager};
@@ -15,7 +16,6 @@ use super::{Points, local_retention, manifests, recover, restore, retention, upl
 use crate::broker::BrokerEnvironment;
 use crate::context::{BrokerContext, NewUuid};
 use crate::metrics::BucketMetrics;
-use crate::repeated_warnings::RepeatedWarnings;
 
 /// What the tasks share.
 #[derive(Debug)]

@@ -10,7 +10,6 @@ use tokio::time::{Instant, sleep_until};
 use types::{Offset, TopicIdPartition};
 
 use super::repair::{Repair, Unrepaired};
-use crate::logging;
 use crate::manager::ReplicaManager;
 use crate::partition::Partition;
 

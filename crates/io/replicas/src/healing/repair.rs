@@ -16,7 +16,6 @@ use types::{BrokerId, LeaderEpoch, Offset};
 
 use super::peer_copies::PeerCopies;
 use super::seams::{Seams, Sides};
-use crate::logging;
 use crate::manager::ReplicaManager;
 use crate::partition::Partition;
 

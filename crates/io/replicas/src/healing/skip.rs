@@ -6,7 +6,6 @@ use metadata::proto::{SkipDamageRequest, SkipDamageResponse};
 use types::{ErrorCode, PartitionIndex};
 
 use super::repair::{Repair, Unrepaired};
-use crate::logging;
 use crate::manager::ReplicaManager;
 
 impl ReplicaManager {

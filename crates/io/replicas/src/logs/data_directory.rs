@@ -16,7 +16,6 @@ use types::{
 use super::listing::Listing;
 use super::unopened::UnopenedLog;
 use super::{FoundLog, LogManagerError, on_threads};
-use crate::logging;
 
 /// The topic name of the metadata log. As in Kafka, its directory sits next to the partition directories.
 const METADATA_TOPIC: &str = "__cluster_metadata";

@@ -9,7 +9,6 @@ use storage::Incarnation;
 use types::{BootId, BrokerEpoch};
 
 use super::{LogManager, LogManagerError};
-use crate::logging;
 
 impl LogManager {
     /// Writes the boot id and broker epoch to each directory's incarnation file, after the controller has committed the

@@ -11,7 +11,6 @@ use types::{TimestampMs, TopicId, TopicIdPartition, TopicPartition, Uuid};
 
 use super::unopened::UnopenedLog;
 use super::{LogManager, LogManagerError};
-use crate::logging;
 
 impl LogManager {
     /// The set-aside log at `path`, with the index of its data directory.

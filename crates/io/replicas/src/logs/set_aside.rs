@@ -8,7 +8,6 @@ use storage::{CheckpointedOffsets, DirectoryRemoval, SetAsideLog, SetAsideNote};
 use types::{TopicId, TopicIdPartition, TopicName, TopicPartition};
 
 use super::{FoundLog, LogManager, LogManagerError};
-use crate::logging;
 
 /// The notes of at most this many logs are synced. With thousands of logs, the syncs would delay the start by minutes.
 const SYNCED_NOTES_MAX: usize = 100;

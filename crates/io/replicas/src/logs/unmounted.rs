@@ -5,7 +5,6 @@
 use types::TopicIdPartition;
 
 use super::{FoundLog, LogManager};
-use crate::logging;
 
 impl LogManager {
     /// Paths of the online directories without any partition.

@@ -14,7 +14,6 @@ use storage::{Checkpoint, CheckpointEntry, CheckpointedOffsets, OpenInput};
 use types::{Offset, TimestampMs, TopicIdPartition, TopicPartition};
 
 use super::LogManager;
-use crate::logging;
 
 /// The checkpointed state of a log that couldn't be opened.
 #[derive(Debug, Clone)]

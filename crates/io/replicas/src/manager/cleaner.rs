@@ -12,13 +12,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use config::{BrokerDefaults, ServerConfig};
+use logging::Reminder;
 use storage::{Cleaning, CleaningStep, LogError};
 use tokio::time::{Instant, sleep};
 use types::Offset;
 
 use super::ReplicaManager;
 use crate::internal_topics::OFFSETS_TOPIC;
-use crate::logging::{self, Reminder};
 use crate::partition::Partition;
 use crate::replication::Throttle;
 

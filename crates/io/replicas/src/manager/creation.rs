@@ -15,7 +15,6 @@ use super::removal::name_of;
 use super::replica_manager::ReplicaManager;
 use super::role_news::RoleNews;
 use super::volumes::arrival;
-use crate::logging;
 use crate::logs::LogManagerError;
 use crate::partition::{Partition, PartitionSettings, ReplicaDisk, RoleChange};
 

@@ -13,7 +13,6 @@ use tokio::time::sleep;
 use types::{ErrorCode, TopicIdPartition};
 
 use super::ReplicaManager;
-use crate::logging;
 use crate::logs::{FoundLog, LogManagerError, RecoveryThreads, on_threads};
 use crate::partition::Partition;
 

@@ -8,7 +8,6 @@ use types::Offset;
 
 use super::ReplicaManager;
 use super::removal::name_of;
-use crate::logging;
 use crate::logs::LogManagerError;
 use crate::partition::{EndCopy, Partition};
 

@@ -18,7 +18,6 @@ use types::{TopicIdPartition, TopicName};
 use super::ReplicaManager;
 use super::retention::check_retention;
 use crate::broker_shared::FlushRequest;
-use crate::logging;
 use crate::partition::Partition;
 
 /// Number of checks for lagging replicas per `replica.lag.time.max.ms`. The next two constants bound the interval.

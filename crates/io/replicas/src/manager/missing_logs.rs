@@ -4,7 +4,6 @@
 use metadata::MetadataImage;
 
 use super::ReplicaManager;
-use crate::logging;
 
 /// Maximum number of partitions listed in one warning.
 const NAMED: usize = 20;

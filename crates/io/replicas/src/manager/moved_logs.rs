@@ -17,7 +17,6 @@ use types::{BrokerId, LeaderEpoch, Offset, TopicId, TopicIdPartition};
 
 use super::ReplicaManager;
 use crate::healing::PeerCopies;
-use crate::logging;
 
 /// The pause after a replica hasn't answered. It doubles up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(100);

@@ -20,7 +20,6 @@ use types::{ErrorCode, PartitionIndex, TopicIdPartition, TopicName, TopicPartiti
 
 use super::ReplicaManager;
 use super::removal::name_of;
-use crate::logging;
 use crate::logs::LogManagerError;
 use crate::partition::{Adoption, NewDirectory, Partition, RelocationError};
 

@@ -14,7 +14,6 @@ use types::{LeaderEpoch, Offset, TopicIdPartition, TopicName, TopicPartition};
 
 use super::ReplicaManager;
 use super::set_aside::note_of;
-use crate::logging;
 use crate::logs::FoundLog;
 use crate::partition::Partition;
 

@@ -11,7 +11,6 @@ use types::{TopicId, TopicIdPartition, TopicPartition};
 
 use super::ReplicaManager;
 use super::removal::name_of;
-use crate::logging;
 use crate::logs::{LogManager, LogManagerError};
 
 /// Why an operator's call about a set-aside log failed.

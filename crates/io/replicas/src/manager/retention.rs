@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use logging::Reminder;
 use tokio::time::{Instant, sleep};
 
 use super::ReplicaManager;
-use crate::logging::{self, Reminder};
 
 /// Applies retention to the replicas of one data directory, once in each `period`.
 pub(super) async fn check_retention(replicas: Arc<ReplicaManager>, directory: usize, period: Duration) {
     let pool = replicas.pool_of(directory);
-    let failures = Arc::new(Reminder::default());
+    let failures = Arc::<Reminder>::default();
     loop {
         sleep(period).await;
         loop {

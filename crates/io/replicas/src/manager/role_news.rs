@@ -4,8 +4,6 @@
 
 use types::BrokerId;
 
-use crate::logging;
-
 /// Maximum number of partitions that one log line names.
 const NAMED: usize = 5;
 

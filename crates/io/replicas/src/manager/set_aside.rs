@@ -9,7 +9,6 @@ use types::TopicIdPartition;
 
 use super::ReplicaManager;
 use super::removal::name_of;
-use crate::logging;
 use crate::partition::Partition;
 
 impl ReplicaManager {

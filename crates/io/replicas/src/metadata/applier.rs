@@ -13,7 +13,6 @@ use tokio::time::{sleep, timeout};
 use types::MetadataOffset;
 
 use super::publisher::{MetadataPublisher, PublishError};
-use crate::logging;
 
 /// Maximum number of metadata chunks that wait to be applied. While the queue is full, the controller session stops
 /// reading from the controller.

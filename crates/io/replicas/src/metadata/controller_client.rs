@@ -15,7 +15,6 @@ use tokio::time::{Instant, sleep};
 use types::MetadataOffset;
 
 use crate::broker_shared::BrokerShared;
-use crate::logging;
 
 /// Pause after all controllers were asked and none was active. An election takes tens of milliseconds.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);

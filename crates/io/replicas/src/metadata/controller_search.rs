@@ -10,8 +10,6 @@ use std::time::Duration;
 use rpc::PeerAddress;
 use tokio::time::Instant;
 
-use crate::logging;
-
 /// The first warning is logged after no active controller was found for this time.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// Interval between two warnings.

@@ -28,7 +28,6 @@ use super::controller_search::ControllerSearch;
 use super::lease::Renewals;
 use super::publisher::MetadataPublisher;
 use super::session_openings::SessionOpenings;
-use crate::logging;
 
 /// Timeout for a registration, for which the controller must commit a record to the metadata log.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);

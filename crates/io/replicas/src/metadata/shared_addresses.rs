@@ -12,7 +12,6 @@ use parking_lot::Mutex;
 use types::BrokerId;
 
 use super::ImageListener;
-use crate::logging;
 
 /// Warns if another broker advertises one of this broker's addresses. Each such conflict is logged once while it lasts.
 #[derive(Debug)]

@@ -8,8 +8,6 @@ use metadata::control::stored_value_error;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use types::BrokerId;
 
-use crate::logging;
-
 /// Warns about ignored values in the configurations that `delta` changed. At startup, `delta` covers all
 /// configurations.
 pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image: &MetadataImage, delta: &ImageDelta) {

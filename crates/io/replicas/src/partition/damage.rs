@@ -16,7 +16,6 @@ use super::wakes::Wakes;
 use crate::blocking::BlockingPool;
 use crate::healing::DamageReports;
 use crate::internal_topics::is_internal;
-use crate::logging;
 
 /// Bytes of records in one reply to a replica that repairs itself. A single larger batch may exceed it.
 const COPY_BYTES: usize = 1 << 20;

@@ -21,7 +21,6 @@ use super::ack_queue::AckQueue;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 use super::writer::{NotWritten, Written};
-use crate::logging;
 
 /// This follower's offsets after it has written the batches that the leader sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

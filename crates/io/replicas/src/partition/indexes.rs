@@ -4,7 +4,6 @@ use storage::LogError;
 use types::Offset;
 
 use super::partition::Partition;
-use crate::logging;
 
 impl Partition {
     /// Checks the indexes of the segment with this base offset against their checksums. Rebuilds them from the batches if

@@ -18,7 +18,6 @@ use super::partition::{LogEpochs, Partition, Role, State};
 use super::push_stream::PushStream;
 use super::tiered::producers_before;
 use super::writer::handed_over;
-use crate::logging;
 
 /// Each log directory of a follower has two replication streams (lanes) to the leader's broker. A replica at most this
 /// many bytes behind uses the tail lane, the stream for caught-up replicas. A replica that is further behind uses the

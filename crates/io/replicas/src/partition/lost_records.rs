@@ -15,7 +15,6 @@ use types::{LeaderEpoch, Offset};
 
 use super::follower_side::PushError;
 use super::partition::{Partition, State};
-use crate::logging;
 
 /// A copy of the end of a log, which isn't filled yet.
 #[derive(Debug)]

@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use logging::Reminder;
 use metadata::Mirroring;
 use parking_lot::Mutex;
 use partition::producer_state::ProducerEntry;
@@ -30,7 +31,6 @@ use super::stall::StallMark;
 use super::tiered::TierState;
 use super::wakes::{Waiter, Wakes};
 use crate::broker_shared::BrokerShared;
-use crate::logging::Reminder;
 use crate::metrics::{ReplicaMetrics, TopicTraffic};
 
 /// The replica's current role.

@@ -16,7 +16,6 @@ use types::Offset;
 use super::follower_side::FollowTurn;
 use super::partition::{Partition, Role};
 use crate::broker_shared::BrokerShared;
-use crate::logging;
 
 /// The pause after the first failures. It is short, because the leader's metadata may lag slightly after an election.
 const PAUSE_MIN: Duration = Duration::from_millis(20);

@@ -14,7 +14,6 @@ use super::PartitionSettings;
 use super::partition::{Partition, Role, State};
 use super::progress::FollowProgress;
 use super::wakes::Wakes;
-use crate::logging;
 
 /// How long `give_up` waits for the partition's lock before it assumes that a hanging write holds the lock.
 const GIVE_UP_WAIT: Duration = Duration::from_millis(50);

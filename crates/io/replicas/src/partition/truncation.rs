@@ -9,7 +9,6 @@ use types::{EpochEnd, FollowId, LeaderEpoch, Offset};
 
 use super::follower_side::PushError;
 use super::partition::{LogEpochs, Partition, Role, State};
-use crate::logging;
 
 /// What the replication stream must do after a truncation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -13,7 +13,6 @@ use types::{ErrorCode, FollowId, TopicIdPartition};
 
 use super::super::to_leader::{Closed, ToLeaderTx, unfollow};
 use super::{FULL_PAUSE, LaneTask};
-use crate::logging;
 use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback};
 
 /// Each partition that already pauses on a stream adds this to the minimum pause of the next one, up to the limit below.

@@ -14,7 +14,6 @@ use super::cut_watch::{CutWatch, TICK};
 use super::replica_fetchers::FetcherShared;
 use super::routes::Route;
 use super::to_leader::send;
-use crate::logging;
 
 /// Timeout for opening a stream.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use logging::Reminder;
 use parking_lot::Mutex;
 use partition::{EpochMismatch, FollowRefusal, FollowRequest};
 use rpc::proto::follower_to_leader::Message as FromFollower;
@@ -32,7 +33,6 @@ use crate::partition::{ColdRead, FollowReply, NextPush, PushStream};
 use super::cold_reads::{ColdFollow, ColdReads};
 use super::follows::Follows;
 use super::ready_queue::ReadyQueue;
-use crate::logging::{self, Reminder};
 use crate::replication::throttle::Sending;
 
 /// A follower must send its first message within this time.

@@ -16,7 +16,6 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 use types::{ErrorCode, MetadataOffset, PartitionEpoch, TopicIdPartition};
 
-use crate::logging;
 use crate::manager::ReplicaManager;
 use crate::metadata::ControllerClient;
 

@@ -20,7 +20,6 @@ use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep};
 use types::{BrokerId, Offset, TopicIdPartition};
 
-use crate::logging;
 use crate::manager::ReplicaManager;
 
 /// The number of rounds in `broker.session.timeout.ms`. The next three constants count rounds.

@@ -1,49 +1,33 @@
-//! This crate's log macros. They are those of `tracing`, with targets below `broker`.
+//! The log macros of the crates that make up a broker. They are those of `tracing`, with targets below `broker`.
 //!
 //! Each log line shows its target, and operators' filters name it: `RUST_LOG=broker::replication=debug`. So the released
-//! targets stay, although `tracing` would take the module path. The module `replicas::x` logs as `broker::x`, and
-//! `replicas::manager` logs as `broker::replicas`.
+//! targets stay, although `tracing` would take the module path.
 
-use std::time::Duration;
-
-use parking_lot::Mutex;
-use tokio::time::Instant;
-
-/// The time between two log lines about a failure that repeats.
-const REMINDER_INTERVAL: Duration = Duration::from_secs(300);
-
-/// Lets a failure that repeats be logged the first time, and then rarely.
-#[derive(Debug, Default)]
-pub(crate) struct Reminder(Mutex<Option<Instant>>);
-
-impl Reminder {
-    /// Whether to log the failure now.
-    pub(crate) fn is_due(&self) -> bool {
-        let mut logged = self.0.lock();
-        let is_due = logged.is_none_or(|at| at.elapsed() >= REMINDER_INTERVAL);
-        if is_due {
-            *logged = Some(Instant::now());
-        }
-        is_due
-    }
-}
+/// Modules and their targets. A row also covers the modules inside its module, and the first row that matches applies.
+/// A module without a row logs under its own path.
+const RELEASED: &[(&str, &str)] = &[
+    ("replicas::manager", "broker::replicas"),
+    ("replicas", "broker"),
+    ("tiering", "broker::tier"),
+    ("mirroring", "broker::mirrors"),
+    #[cfg(test)]
+    ("logging::targets", "broker::logging"),
+];
 
 /// The length of the longest target, with room to spare. A longer one doesn't compile.
 const TARGET_BYTES: usize = 96;
 
 /// A log target that is computed at compile time, as `tracing` requires.
-pub(crate) struct Target {
+#[derive(Debug)]
+pub struct Target {
     bytes: [u8; TARGET_BYTES],
     length: usize,
 }
 
 impl Target {
     /// The target of the module with this path.
-    pub(crate) const fn of(module: &str) -> Self {
-        let (start, rest) = match after(module, "replicas::manager") {
-            Some(rest) => ("broker::replicas", rest),
-            None => ("broker", module.split_at("replicas".len()).1),
-        };
+    pub const fn of(module: &str) -> Self {
+        let (start, rest) = released(module, RELEASED);
         let mut bytes = [0; TARGET_BYTES];
         let length = start.len() + rest.len();
         let (head, tail) = bytes.split_at_mut(length).0.split_at_mut(start.len());
@@ -52,7 +36,8 @@ impl Target {
         Self { bytes, length }
     }
 
-    pub(crate) const fn as_str(&self) -> &str {
+    /// The target as text.
+    pub const fn as_str(&self) -> &str {
         match str::from_utf8(self.bytes.split_at(self.length).0) {
             Ok(target) => target,
             Err(_) => "broker",
@@ -60,49 +45,63 @@ impl Target {
     }
 }
 
-/// `str::strip_prefix` for constants.
-const fn after<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
-    match text.split_at_checked(prefix.len()) {
-        Some((start, rest)) if start.eq_ignore_ascii_case(prefix) => Some(rest),
-        _ => None,
+/// The target of the first row that covers `module`, and the rest of the module's path.
+const fn released<'a>(module: &'a str, rows: &[(&str, &'static str)]) -> (&'static str, &'a str) {
+    let [(prefix, target), later @ ..] = rows else {
+        return ("", module);
+    };
+    match module.split_at_checked(prefix.len()) {
+        Some((start, rest)) if start.eq_ignore_ascii_case(prefix) && matches!(rest.as_bytes(), [] | [b':', ..]) => {
+            (*target, rest)
+        }
+        _ => released(module, later),
     }
 }
 
+#[doc(hidden)]
+#[macro_export]
 macro_rules! event {
     ($level:ident, $($line:tt)+) => {
-        tracing::event!(
+        $crate::tracing::event!(
             target: {
-                const TARGET: &$crate::logging::Target = &$crate::logging::Target::of(module_path!());
+                const TARGET: &$crate::Target = &$crate::Target::of(module_path!());
                 const { TARGET.as_str() }
             },
-            tracing::Level::$level,
+            $crate::tracing::Level::$level,
             $($line)+
         )
     };
 }
 
+/// `tracing::error!` with the released target.
+#[macro_export]
 macro_rules! error {
-    ($($line:tt)+) => { $crate::logging::event!(ERROR, $($line)+) };
+    ($($line:tt)+) => { $crate::event!(ERROR, $($line)+) };
 }
 
-macro_rules! warning {
-    ($($line:tt)+) => { $crate::logging::event!(WARN, $($line)+) };
+/// `tracing::warn!` with the released target.
+#[macro_export]
+macro_rules! warn {
+    ($($line:tt)+) => { $crate::event!(WARN, $($line)+) };
 }
 
+/// `tracing::info!` with the released target.
+#[macro_export]
 macro_rules! info {
-    ($($line:tt)+) => { $crate::logging::event!(INFO, $($line)+) };
+    ($($line:tt)+) => { $crate::event!(INFO, $($line)+) };
 }
 
+/// `tracing::debug!` with the released target.
+#[macro_export]
 macro_rules! debug {
-    ($($line:tt)+) => { $crate::logging::event!(DEBUG, $($line)+) };
+    ($($line:tt)+) => { $crate::event!(DEBUG, $($line)+) };
 }
 
+/// `tracing::trace!` with the released target.
+#[macro_export]
 macro_rules! trace {
-    ($($line:tt)+) => { $crate::logging::event!(TRACE, $($line)+) };
+    ($($line:tt)+) => { $crate::event!(TRACE, $($line)+) };
 }
-
-// A macro that is defined as `warn` can't be exported, because the attribute has the same name.
-pub(crate) use {debug, error, event, info, trace, warning as warn};
 
 #[cfg(test)]
 mod tests {
@@ -123,6 +122,9 @@ mod tests {
                 "broker::replication::follower_side::lane",
             ),
             ("replicas::manager::cleaner", "broker::replicas::cleaner"),
+            ("replicas::managers", "broker::managers"),
+            ("tiering::point", "broker::tier::point"),
+            ("broker::apis", "broker::apis"),
         ] {
             assert_eq!(Target::of(module).as_str(), target);
         }
@@ -151,13 +153,17 @@ mod tests {
 
     #[test]
     fn no_file_logs_past_these_macros() {
-        let mut paths = vec![PathBuf::from("src")];
+        let crates = RELEASED.iter().filter_map(|(module, _)| module.split("::").next());
+        let folders = crates
+            .filter(|name| *name != "logging")
+            .map(|name| PathBuf::from(format!("../{name}/src")));
+        let mut paths: Vec<_> = folders.collect();
         while let Some(path) = paths.pop() {
             if path.is_dir() {
                 paths.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
-            } else if !path.ends_with("logging.rs") {
+            } else if path.is_file() {
                 let text = fs::read_to_string(&path).unwrap();
-                assert!(!text.contains("tracing::"), "{path:?} must use crate::logging");
+                assert!(!text.contains("tracing::"), "{path:?} must use the macros of `logging`");
             }
         }
     }
