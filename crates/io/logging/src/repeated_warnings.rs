@@ -57,6 +57,17 @@ mod tests {
         assert!(!warnings.is_due("two brokers", now + REPEATED_AFTER));
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_reminder_is_due_at_first_and_then_after_its_own_interval() {
+        let reminder = Reminder::<10>::default();
+        let mut due = Vec::new();
+        for second in 0..25 {
+            due.extend(reminder.is_due().then_some(second));
+            tokio::time::advance(Duration::from_secs(1)).await;
+        }
+        assert_eq!(due, [0, 10, 20]);
+    }
+
     #[test]
     fn any_number_of_reasons_gives_a_bounded_number_of_lines() {
         let warnings: RepeatedWarnings = RepeatedWarnings::default();

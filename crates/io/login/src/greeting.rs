@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use config::security::ClusterSecret;
+use logging::Reminder;
 use parking_lot::Mutex;
 use rpc::{NodeLogin, PeerAddress};
 use sasl::scram::{ClientFirst, ScramClient, ScramCredential, ScramMechanism, ScramPassword};
@@ -43,14 +44,14 @@ const CLIENT_ID: &str = "klamm-node";
 const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 /// The minimum interval between two warnings about a failed login to another node. Logins are retried many times a
 /// second.
-const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+const WARNING_INTERVAL_SECONDS: u64 = 10;
 
 /// The connecting node's side of the greeting, in which two nodes prove that they know the cluster secret.
 #[derive(Debug)]
 pub(crate) struct Greeter {
     pub(crate) connector: Connector,
     pub(crate) secret: Option<ClusterSecret>,
-    pub(crate) warned_at: Mutex<Option<Instant>>,
+    pub(crate) refusals: Reminder<WARNING_INTERVAL_SECONDS>,
     pub(crate) failed: FailedLogins,
 }
 
@@ -68,9 +69,7 @@ impl NodeLogin for Greeter {
             Err(_) => {}
         }
         greeted.map_err(|error| {
-            let mut warned_at = self.warned_at.lock();
-            if error.is_refusal() && warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
-                *warned_at = Some(Instant::now());
+            if error.is_refusal() && self.refusals.is_due() {
                 tracing::warn!(address = %to, reason = error.to_string(), "failed to authenticate to another node");
             }
             io::Error::other(error.to_string())

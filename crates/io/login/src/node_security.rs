@@ -181,7 +181,7 @@ fn greeter(connector: Connector, secret: Option<&ClusterSecret>, failed: &Failed
     Some(Arc::new(Greeter {
         connector,
         secret: secret.cloned(),
-        warned_at: Mutex::default(),
+        refusals: logging::Reminder::default(),
         failed: failed.clone(),
     }))
 }

@@ -80,8 +80,8 @@ pub struct BrokerShared {
     /// The number of threads that are writing batches to a log right now. It is used to limit how many async runtime
     /// threads block on the disk (WRITER-3).
     pub writing: AtomicUsize,
-    /// When the warning about too many open files or too little memory was last logged, in milliseconds since 1970.
-    pub limit_warned_at: AtomicI64,
+    /// Limits the warning about too many open files or too little memory.
+    limit_warning: logging::Reminder<LIMIT_WARNING_SECONDS>,
     /// The replicas' metrics.
     pub metrics: Arc<ReplicaMetrics>,
     /// The problems that this broker has found in its logs.
@@ -121,7 +121,7 @@ pub struct FlushRequest {
 
 /// Minimum time between two warnings about too many open files or too little memory. Without it, every failed append
 /// and flush would log a warning.
-const LIMIT_WARNING_MS: u64 = 10_000;
+const LIMIT_WARNING_SECONDS: u64 = 10;
 
 impl BrokerShared {
     /// Creates the state of a broker that hasn't registered yet, and the receivers of its queues.
@@ -152,7 +152,7 @@ impl BrokerShared {
             log_start_moved: config.log_dirs.iter().map(|_| Notify::new()).collect(),
             tails: TailBudget::new(TAILS_BYTES),
             writing: AtomicUsize::new(0),
-            limit_warned_at: AtomicI64::new(0),
+            limit_warning: logging::Reminder::default(),
             any_full: AtomicBool::new(false),
             metrics: Arc::default(),
             findings: Findings::default(),
@@ -173,10 +173,7 @@ impl BrokerShared {
     /// Warns that the process has run out of file descriptors or memory. Clients only get a retriable error, so this
     /// warning is the only place that shows the cause.
     pub(crate) fn warn_of_limit(&self, error: &dyn std::error::Error) {
-        let now = self.clock.now().0;
-        let told = self.limit_warned_at.load(Ordering::Relaxed);
-        let due = now.abs_diff(told) >= LIMIT_WARNING_MS;
-        if due && self.limit_warned_at.swap(now, Ordering::Relaxed) == told {
+        if self.limit_warning.is_due() {
             logging::warn!(
                 %error,
                 effect = "the broker rejects produced records",

@@ -8,10 +8,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use logging::Reminder;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 /// The pause after a failed accept. The usual cause is the limit of open files, so an immediate retry would also fail.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -20,7 +20,7 @@ const SILENCE: Duration = Duration::from_millis(100);
 /// How long a connection in a spare place may take to log in and to show that it comes from a node.
 const PROOF: Duration = Duration::from_secs(5);
 /// Minimum time between two warnings of the same kind.
-const WARNING_PAUSE: Duration = Duration::from_secs(60);
+const WARNING_PAUSE_SECONDS: u64 = 60;
 
 /// The places for the connections of some listeners.
 #[derive(Debug)]
@@ -28,8 +28,8 @@ pub struct SocketBudget {
     size: usize,
     regular: Arc<Semaphore>,
     spare: Arc<Semaphore>,
-    warned_of_limit: Mutex<Option<Instant>>,
-    warned_of_error: Mutex<Option<Instant>>,
+    warned_of_limit: Reminder<WARNING_PAUSE_SECONDS>,
+    warned_of_error: Reminder<WARNING_PAUSE_SECONDS>,
 }
 
 /// The place of one connection. It is free again when this is dropped.
@@ -48,8 +48,8 @@ impl SocketBudget {
             size: regular,
             regular: places(regular),
             spare: places(spare),
-            warned_of_limit: Mutex::default(),
-            warned_of_error: Mutex::default(),
+            warned_of_limit: Reminder::default(),
+            warned_of_error: Reminder::default(),
         })
     }
 
@@ -66,7 +66,7 @@ impl SocketBudget {
                     return (stream, peer, self.regular_if_free(place, listener));
                 }
                 Err(error) => {
-                    if is_due(&self.warned_of_error) {
+                    if self.warned_of_error.is_due() {
                         tracing::warn!(%error, listener, "a connection could not be accepted, retrying");
                     }
                     sleep(ACCEPT_PAUSE).await;
@@ -95,7 +95,7 @@ impl SocketBudget {
             let is_spare = false;
             return SocketPlace { _permit, is_spare };
         }
-        if is_due(&self.warned_of_limit) {
+        if self.warned_of_limit.is_due() {
             tracing::warn!(
                 listener,
                 connection_count = self.size,
@@ -127,15 +127,6 @@ impl SocketPlace {
         }
         steps.await
     }
-}
-
-fn is_due(warned: &Mutex<Option<Instant>>) -> bool {
-    let mut warned = warned.lock();
-    let is_due = warned.is_none_or(|at| at.elapsed() >= WARNING_PAUSE);
-    if is_due {
-        *warned = Some(Instant::now());
-    }
-    is_due
 }
 
 #[cfg(test)]

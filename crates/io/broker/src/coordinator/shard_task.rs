@@ -37,7 +37,7 @@ const SHORT_LOAD: Duration = Duration::from_millis(500);
 /// Pause before the shard retries loading, after its log couldn't be read.
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 /// A shard that can't be loaded logs this at most once in this time.
-const RELOAD_LOG_INTERVAL: Duration = Duration::from_secs(60);
+const RELOAD_LOG_SECONDS: u64 = 60;
 /// Pause between two attempts to remove the records about deleted topics.
 const REMOVAL_PAUSE: Duration = Duration::from_secs(1);
 
@@ -127,7 +127,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
     /// Loads the shard, and retries while its log is unreadable. Returns false if the leadership ends first.
     async fn load(&mut self) -> bool {
         let began = Instant::now();
-        let mut log_at = began;
+        let failures = logging::Reminder::<RELOAD_LOG_SECONDS>::default();
         loop {
             let loading = load::<Kind>(self.partition, &*self.log, &mut self.shard);
             match refuse_during(loading, &mut self.operations, began + SHORT_LOAD).await {
@@ -138,8 +138,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
                 }
                 Err(LoadError::LeadershipOver) => return false,
                 Err(error @ LoadError::Damaged { .. }) => {
-                    if log_at <= Instant::now() {
-                        log_at = Instant::now() + RELOAD_LOG_INTERVAL;
+                    if failures.is_due() {
                         let (topic, partition) = (Kind::TOPIC, self.partition.0);
                         tracing::error!(topic, partition, %error, "loading the coordinator failed, retrying");
                     }

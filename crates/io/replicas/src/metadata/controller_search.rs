@@ -7,19 +7,20 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use logging::Reminder;
 use rpc::PeerAddress;
 use tokio::time::Instant;
 
 /// The first warning is logged after no active controller was found for this time.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// Interval between two warnings.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNING_INTERVAL_SECONDS: u64 = 60;
 
 /// One search for the active controller. It lasts from the end of a controller session to the start of the next one.
 #[derive(Debug, Default)]
 pub(super) struct ControllerSearch {
     since: Option<Instant>,
-    warned: Option<Instant>,
+    warned: Reminder<WARNING_INTERVAL_SECONDS>,
     outnumbered_since: Option<Instant>,
     has_met_stranger: bool,
     /// The controller that refuses this broker's id as a duplicate, and since when.
@@ -59,15 +60,10 @@ impl ControllerSearch {
 
     /// Returns each controller's address and failure as one text, or `None` if no warning is due yet.
     pub(super) fn warning(&mut self) -> Option<String> {
-        let now = Instant::now();
-        let is_long = self.since.is_some_and(|since| now.duration_since(since) >= PATIENCE);
-        let is_due = self
-            .warned
-            .is_none_or(|warned| now.duration_since(warned) >= WARNING_INTERVAL);
-        if !is_long || !is_due {
+        let is_long = self.since.is_some_and(|since| since.elapsed() >= PATIENCE);
+        if !is_long || !self.warned.is_due() {
             return None;
         }
-        self.warned = Some(now);
         let failures = std::mem::take(&mut self.failures);
         let each = failures.iter().map(|(address, why)| {
             // A connection error already begins with the address, so it isn't added again.
