@@ -19,12 +19,12 @@ use replicas::{
 use rpc::{Network, PeerAddress, PeerIdentity, PointService, ReplicationService, ShareService, TransactionService};
 use storage::FileSystem;
 use tokio::sync::watch;
-use types::{BootId, BrokerEpoch, Clock, ClusterId, ProducerId};
+use types::{BootId, BrokerEpoch, Clock, ClusterId, NewUuid, ProducerId};
 use wire::Dialer;
 
 use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, Departures};
-use crate::context::{BrokerContext, NewUuid};
+use crate::context::BrokerContext;
 use crate::coordinator::{GroupCoordinator, ShareGroups};
 use crate::dead_letters::DeadLetters;
 use crate::metrics::BrokerMetrics;

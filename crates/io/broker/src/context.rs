@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use replicas::{BrokerShared, ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager, SessionState};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use types::Uuid;
+use types::NewUuid;
 use wire::RequestHeader;
 
 use crate::apis::ApiState;
@@ -87,12 +87,6 @@ impl BrokerContext {
         let shared = Arc::clone(&self.shared);
         Arc::new(move || shared.image.load_full())
     }
-}
-
-/// A source of random ids. The simulator uses a seeded implementation.
-pub trait NewUuid: std::fmt::Debug + Send + Sync + 'static {
-    /// A new random id.
-    fn new_uuid(&self) -> Uuid;
 }
 
 /// A client's Kafka request, as an API handler receives it.

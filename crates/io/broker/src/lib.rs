@@ -22,7 +22,7 @@ mod view;
 pub use apis::ApiState;
 pub use broker::{Broker, BrokerEnvironment};
 pub use clients::ClientTelemetry;
-pub use context::{ApiRequest, BrokerContext, ClientConnection, ClientSoftware, NewUuid};
+pub use context::{ApiRequest, BrokerContext, ClientConnection, ClientSoftware};
 pub use coordinator::GroupCoordinator;
 pub use metrics::{
     ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, BucketMetrics, BucketSnapshot, BucketTopic, BucketTraffic,

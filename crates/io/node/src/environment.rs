@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use broker::{BlockingPool, Dialer, NewUuid};
+use broker::{BlockingPool, Dialer};
 use bucket::Bucket;
 use controller::raft::{LogIo, QuorumConfig, RaftThreads};
 use login::NodeSecurity;
@@ -14,7 +14,7 @@ use rand::{RngCore, SeedableRng};
 use rpc::Network;
 use storage::FileSystem;
 use tokio::sync::watch;
-use types::{BootId, Clock, Uuid, random_uuid};
+use types::{BootId, Clock, NewUuid, Uuid, random_uuid};
 
 /// The network, disk, clock and other resources of a node. They are real in the server, and simulated in tests.
 #[derive(Debug)]

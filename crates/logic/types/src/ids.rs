@@ -143,6 +143,12 @@ kafka_uuid! {
     DirectoryId
 }
 
+/// A source of random ids. The simulator uses a seeded implementation.
+pub trait NewUuid: std::fmt::Debug + Send + Sync + 'static {
+    /// A new random id.
+    fn new_uuid(&self) -> Uuid;
+}
+
 /// Generates a random UUID of version 4. Like Kafka, it avoids the reserved ids, and ids whose text form starts with a
 /// dash. A command-line parser would mistake such an id for an option.
 #[must_use]

@@ -18,7 +18,7 @@ pub use clock::{Clock, WallTime};
 pub use error_code::ErrorCode;
 pub use ids::{
     BootId, BrokerEpoch, BrokerId, ClientInstanceId, ClusterId, DirectoryId, FollowId, LeaderEpoch, MetadataOffset,
-    PartitionEpoch, ProducerEpoch, ProducerId, TopicId, random_uuid,
+    NewUuid, PartitionEpoch, ProducerEpoch, ProducerId, TopicId, random_uuid,
 };
 pub use offsets::{EpochEnd, Offset, TimestampMs};
 pub use topic::{PartitionIndex, TopicIdPartition, TopicName, TopicNameError, TopicPartition};

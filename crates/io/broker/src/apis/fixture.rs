@@ -11,15 +11,13 @@ pub(crate) use replicas::testing::{image, topic_id_of};
 use rpc::PeerIdentity;
 use storage::FileSystem;
 use tempfile::TempDir;
-use types::{BootId, BrokerId, Uuid};
+use types::{BootId, BrokerId, NewUuid, Uuid};
 use wire::protocol::{Decodable, Encodable, Message, Request};
 use wire::{RequestHeader, response_header_version};
 
 use super::exchange::respond;
 use super::{Handled, Handling, dispatch};
-use crate::{
-    ApiRequest, BlockingPool, Broker, BrokerContext, BrokerEnvironment, ClientConnection, NewUuid, SystemClock,
-};
+use crate::{ApiRequest, BlockingPool, Broker, BrokerContext, BrokerEnvironment, ClientConnection, SystemClock};
 
 /// A single broker with node id 1.
 pub(crate) struct LoneBroker {

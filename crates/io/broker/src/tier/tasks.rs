@@ -10,11 +10,11 @@ use logging::RepeatedWarnings;
 use metadata::proto::{Finding, FindingKind};
 use parking_lot::Mutex;
 use replicas::{ControllerClient, MetadataPublisher, ReplicaManager};
-use types::TopicIdPartition;
+use types::{NewUuid, TopicIdPartition};
 
 use super::{Points, local_retention, manifests, recover, restore, retention, upload};
 use crate::broker::BrokerEnvironment;
-use crate::context::{BrokerContext, NewUuid};
+use crate::context::BrokerContext;
 use crate::metrics::BucketMetrics;
 
 /// What the tasks share.
