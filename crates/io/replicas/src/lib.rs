@@ -15,6 +15,7 @@ mod logs;
 mod manager;
 mod metadata;
 mod metrics;
+pub mod misdirected;
 mod partition;
 mod replication;
 pub mod testing;

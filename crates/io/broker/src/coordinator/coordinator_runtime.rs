@@ -87,7 +87,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
     ) -> Result<Response<Kind>, ErrorCode> {
         let handle = self.shards.read().get(&partition).map(|shard| shard.handle.clone());
         if handle.is_none() {
-            crate::network::note_misdirected((Kind::TOPIC, partition));
+            replicas::misdirected::note_misdirected((Kind::TOPIC, partition));
         }
         let handle = handle.ok_or(ErrorCode::NotCoordinator)?;
         handle.ask(request, write, self.kind.commit_timeout()).await

@@ -26,6 +26,7 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use login::Session;
+use replicas::misdirected;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -35,7 +36,6 @@ use wire::{FrameError, FrameReader, RequestHeader, decode_body, decode_header, w
 use super::dispatcher::Dispatcher;
 use super::in_flight::{Done, InFlight, Started};
 use super::limits::RequestBudget;
-use super::misdirected;
 use crate::apis::{ApiFault, api_name};
 use crate::context::{ApiRequest, ClientConnection, ClientSoftware};
 use crate::metrics::{ApiLabels, BrokerMetrics};

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use metadata::proto::{BrokerChange, MetadataRecord, PartitionChange};
 use records::{BatchBuilder, NewRecord};
 use replicas::BlockingPool;
+use replicas::misdirected::{is_stuck, watch};
 use storage::testing::MemoryFileSystem;
 use tokio::time::{Instant, sleep};
 use types::{ProducerEpoch, ProducerId, TimestampMs};
@@ -15,7 +16,6 @@ use wire::messages::{FetchRequest, FetchResponse, MetadataRequest, ProduceReques
 use super::*;
 use crate::apis::exchange::text;
 use crate::apis::fixture::{LoneBroker, topic_id_of};
-use crate::network::{is_stuck, watch};
 
 const TOPICS: [&str; 2] = ["a", "b"];
 const SECOND: Duration = Duration::from_secs(1);

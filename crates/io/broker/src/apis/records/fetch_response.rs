@@ -44,7 +44,7 @@ pub(crate) fn response(
     let mut topics: Vec<FetchTopic> = Vec::new();
     for (target, mut answer) in answers {
         if answer.error == ErrorCode::NotLeaderOrFollower && unhinted != Some(&target) {
-            crate::network::note_misdirected(&target);
+            replicas::misdirected::note_misdirected(&target);
         }
         let elsewhere = matches!(
             answer.error,

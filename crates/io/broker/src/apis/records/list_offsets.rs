@@ -99,7 +99,7 @@ async fn answer(
         // No record matches. The response has no error, and -1 in all fields.
         Ok(None) => failed(asked, ErrorCode::None),
         Err(error @ ErrorCode::NotLeaderOrFollower) => {
-            crate::network::note_misdirected((topic, asked.partition_index));
+            replicas::misdirected::note_misdirected((topic, asked.partition_index));
             failed(asked, error)
         }
         // Clients before KIP-207 don't know this error.

@@ -34,7 +34,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 Err(error) => Err(error),
             };
             if matches!(found, Err(ErrorCode::NotLeaderOrFollower)) {
-                crate::network::note_misdirected((name, asked.partition));
+                replicas::misdirected::note_misdirected((name, asked.partition));
             }
             ends.push(to_response(asked.partition, found));
         }

@@ -136,7 +136,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             return None;
         }
         if wrong && let Some(id) = part.id {
-            crate::network::note_if_led_elsewhere(&broker.shared, id);
+            replicas::misdirected::note_if_led_elsewhere(&broker.shared, id);
         }
         // librdkafka reads the addresses only if the response also names a leader.
         part.id

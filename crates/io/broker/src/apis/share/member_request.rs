@@ -160,7 +160,7 @@ impl<'a> MemberRequest<'a> {
         error: ErrorCode,
     ) -> Option<(i32, i32)> {
         (error == ErrorCode::NotLeaderOrFollower).then(|| {
-            crate::network::note_if_led_elsewhere(&self.broker.shared, id);
+            replicas::misdirected::note_if_led_elsewhere(&self.broker.shared, id);
             let named = leaders.name(&self.broker.shared.image.load(), id, &self.client.listener);
             named.map_or((-1, -1), |(leader, epoch)| (leader.0, epoch.0))
         })

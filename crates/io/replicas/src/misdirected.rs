@@ -11,9 +11,10 @@ use std::cell::Cell;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::time::Duration;
 
-use replicas::BrokerShared;
 use tokio::time::Instant;
 use types::TopicIdPartition;
+
+use crate::BrokerShared;
 
 /// After a change of leaders, a client finds the new one much sooner than this.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -33,12 +34,12 @@ tokio::task_local! {
 }
 
 /// Runs a connection, and keeps its refusals.
-pub(crate) fn watch<F: Future>(connection: F) -> impl Future<Output = F::Output> {
+pub fn watch<F: Future>(connection: F) -> impl Future<Output = F::Output> {
     SERIES.scope(Cell::new(None), connection)
 }
 
 /// Notes that the running request is for a partition that this broker doesn't lead.
-pub(crate) fn note_misdirected(partition: impl Hash) {
+pub fn note_misdirected(partition: impl Hash) {
     // Outside a connection, the request is this broker's own.
     let _ = SERIES.try_with(|series| {
         let (partition, last) = (
@@ -58,7 +59,7 @@ pub(crate) fn note_misdirected(partition: impl Hash) {
 }
 
 /// Notes a refusal only if the metadata names another leader. The true leader also uses the error to ask for a retry.
-pub(crate) fn note_if_led_elsewhere(shared: &BrokerShared, id: TopicIdPartition) {
+pub fn note_if_led_elsewhere(shared: &BrokerShared, id: TopicIdPartition) {
     let leader = shared.image.load().partition(id).and_then(|partition| partition.leader);
     if leader.is_some_and(|leader| leader != shared.local) {
         note_misdirected(id);
@@ -66,7 +67,7 @@ pub(crate) fn note_if_led_elsewhere(shared: &BrokerShared, id: TopicIdPartition)
 }
 
 /// Whether the client has asked for the same partition for too long. `api` is that of its last request.
-pub(crate) fn is_stuck(api: &str) -> bool {
+pub fn is_stuck(api: &str) -> bool {
     SERIES.with(|series| {
         // A mirror describes groups at every broker on purpose.
         series.set(series.get().filter(|_| api != "DescribeGroups"));
