@@ -29,6 +29,7 @@ use crate::coordinator::{GroupCoordinator, ShareGroups};
 use crate::dead_letters::DeadLetters;
 use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
+use crate::peer_calls::LeaderCalls;
 use crate::share::SharePartitions;
 use crate::share_state::{ShareLeaders, ShareStateClient};
 use crate::tier::{Points, Tier};
@@ -168,10 +169,22 @@ impl Broker {
             environment.controllers.clone(),
             config.listeners.controller_names.first().cloned().unwrap_or_default(),
         ));
-        let groups = GroupCoordinator::new(Arc::clone(&replicas), config, Arc::clone(&metrics));
-        let transaction_calls =
-            TransactionCalls::new(&environment, &replicas, &groups, &controllers, &metrics.transactions);
-        let share_state = ShareStateClient::new(&environment, &replicas, &controllers, &metrics.shares);
+        let groups = GroupCoordinator::new(Arc::clone(&replicas), config, &metrics.coordinators);
+        let transaction_calls = TransactionCalls::new(
+            &config.transactions,
+            &replicas,
+            &groups,
+            &controllers,
+            LeaderCalls::new(&shared, network, identity, &environment.inter_broker_listener),
+            &metrics.coordinators,
+        );
+        let share_state = ShareStateClient::new(
+            config.share_state,
+            &replicas,
+            &controllers,
+            LeaderCalls::new(&shared, network, identity, &environment.inter_broker_listener),
+            &metrics.coordinators,
+        );
         let reader = LogReader::new(&replicas);
         let dead_letters = DeadLetters::new(
             config,
@@ -179,7 +192,7 @@ impl Broker {
             &reader,
             &controllers,
             &share_state.calls,
-            &metrics.shares,
+            &metrics.letters,
         );
         let share_partitions = SharePartitions::new(
             Arc::clone(&replicas),
@@ -212,7 +225,7 @@ impl Broker {
         }
         replicas.start_tasks(config, faults.clone(), queues.disk);
         tokio::spawn(Arc::clone(&controllers).compare_images());
-        tokio::spawn(Arc::clone(&transaction_calls).replace_lost_markers());
+        transaction_calls.start();
         tokio::spawn(StallWatch::new(Arc::clone(&replicas), Arc::clone(network), config).run());
         tokio::spawn(report_isr_changes(
             Arc::clone(&replicas),

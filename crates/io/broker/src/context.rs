@@ -49,7 +49,7 @@ pub struct BrokerContext {
     /// State of the APIs between requests, for example fetch sessions.
     pub apis: ApiState,
     /// The group coordinator.
-    pub groups: Arc<GroupCoordinator>,
+    pub(crate) groups: Arc<GroupCoordinator>,
     /// This broker's transaction coordinator, and the means to call the transaction coordinators of other brokers.
     pub(crate) transaction_calls: Arc<TransactionCalls>,
     /// The share-partitions that this broker leads, and the share sessions.

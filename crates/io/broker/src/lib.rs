@@ -23,7 +23,6 @@ pub use apis::ApiState;
 pub use broker::{Broker, BrokerEnvironment};
 pub use clients::ClientTelemetry;
 pub use context::{ApiRequest, BrokerContext, ClientConnection, ClientSoftware};
-pub use coordinator::GroupCoordinator;
 pub use metrics::{
     ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, BucketMetrics, BucketSnapshot, BucketTopic, BucketTraffic,
     GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes, SharePartitionValue, TimeCounts, Transfers, VolumeSnapshot,

@@ -6,11 +6,11 @@ use std::time::Duration;
 use access::Operation::{Create, Delete, Describe, IdempotentWrite, Read, Write};
 use access::{Permission, Resource};
 use metadata::proto;
+use replicas::OFFSETS_TOPIC;
 use wire::messages::*;
 
 use super::exchange::text;
 use super::fixture::{LoneBroker, topic_id_of};
-use crate::coordinator::OFFSETS_TOPIC;
 
 fn topic(name: &str) -> TopicName {
     TopicName(text(name))

@@ -37,8 +37,8 @@ mod share_state;
 mod tests;
 mod transaction;
 
-pub use group::GroupCoordinator;
-pub(crate) use group::{GroupRequest, ShareGroups, milliseconds};
-pub(crate) use replicas::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
+pub(crate) use group::GroupCoordinator;
+pub(crate) use group::{ShareGroups, milliseconds};
+pub(crate) use shard_metrics::LoadMetrics;
 pub(crate) use share_state::ShareCoordinator;
 pub(crate) use transaction::TransactionCoordinator;

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::metrics::histogram::Histogram;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::Registry;
 
 /// The metrics of one kind of coordinator, summed over its shards.
 #[derive(Debug, Clone)]
-pub(super) struct LoadMetrics {
+pub(crate) struct LoadMetrics {
     /// The number of shards that are being loaded.
     pub(super) loading: Gauge,
     /// Seconds to load a shard.
@@ -16,7 +17,39 @@ pub(super) struct LoadMetrics {
     /// The number of records that were replayed while loading shards.
     pub(super) loaded_records: Counter,
     /// The number of groups or transactional ids in the loaded coordinator partitions.
-    pub(super) entries: Gauge,
+    pub(crate) entries: Gauge,
+}
+
+impl Default for LoadMetrics {
+    fn default() -> Self {
+        Self {
+            loading: Gauge::default(),
+            load_seconds: Histogram::new(exponential_buckets(0.000_25, 2.0, 16)),
+            loaded_records: Counter::default(),
+            entries: Gauge::default(),
+        }
+    }
+}
+
+impl LoadMetrics {
+    /// Adds the metrics about the loading of `topic` to `registry`.
+    pub(crate) fn register(self, registry: &mut Registry, topic: &str) {
+        registry.register(
+            "loading_partitions",
+            format!("Partitions of {topic} that are being loaded"),
+            self.loading,
+        );
+        registry.register(
+            "loaded_records",
+            format!("Records of {topic} that were replayed"),
+            self.loaded_records,
+        );
+        registry.register(
+            "load_seconds",
+            format!("Seconds to load a partition of {topic}"),
+            self.load_seconds,
+        );
+    }
 }
 
 /// One shard's contribution to the coordinator's gauges. Dropping it subtracts the contribution.

@@ -18,7 +18,7 @@ use super::coordinator_runtime::CoordinatorRuntime;
 use super::image_view::ImageView;
 use super::shard_gate::ShardGate;
 use super::shard_metrics::LoadMetrics;
-use crate::metrics::ShareMetrics;
+use crate::metrics::CoordinatorMetrics;
 
 /// The share-partitions with records that wait for their dead letters, as each shard has last reported them.
 type Archiving = Arc<Mutex<BTreeMap<PartitionIndex, BTreeSet<SharePartitionKey>>>>;
@@ -26,7 +26,7 @@ type Archiving = Arc<Mutex<BTreeMap<PartitionIndex, BTreeSet<SharePartitionKey>>
 #[derive(Debug)]
 struct ShareStateKind {
     config: ShareStateConfig,
-    metrics: ShareMetrics,
+    metrics: LoadMetrics,
     replicas: Arc<ReplicaManager>,
     archiving: Archiving,
 }
@@ -57,13 +57,7 @@ impl CoordinatorKind for ShareStateKind {
     }
 
     fn metrics(&self) -> LoadMetrics {
-        let metrics = self.metrics.clone();
-        LoadMetrics {
-            loading: metrics.loading,
-            load_seconds: metrics.load_seconds.0,
-            loaded_records: metrics.loaded_records,
-            entries: metrics.states,
-        }
+        self.metrics.clone()
     }
 
     fn on_committed(&self, partition: PartitionIndex, shard: &mut ShareStateShard) {
@@ -109,11 +103,11 @@ pub(crate) struct ShareCoordinator {
 
 impl ShareCoordinator {
     /// Creates the coordinator. It loads its states when the first metadata image arrives.
-    pub(crate) fn new(replicas: &Arc<ReplicaManager>, config: ShareStateConfig, metrics: ShareMetrics) -> Self {
+    pub(crate) fn new(replicas: &Arc<ReplicaManager>, config: ShareStateConfig, metrics: &CoordinatorMetrics) -> Self {
         let archiving = Archiving::default();
         let kind = ShareStateKind {
             config,
-            metrics,
+            metrics: metrics.share_states.clone(),
             replicas: Arc::clone(replicas),
             archiving: Arc::clone(&archiving),
         };

@@ -59,19 +59,7 @@ impl CoordinatorKind for TransactionKind {
     }
 
     fn metrics(&self) -> LoadMetrics {
-        let TransactionMetrics {
-            loading,
-            load_seconds,
-            loaded_records,
-            ids,
-            ..
-        } = self.metrics.clone();
-        LoadMetrics {
-            loading,
-            load_seconds: load_seconds.0,
-            loaded_records,
-            entries: ids,
-        }
+        self.metrics.shards.clone()
     }
 
     fn on_committed(&self, partition: PartitionIndex, shard: &mut TransactionShard) {

@@ -10,9 +10,11 @@
 
 mod append;
 mod letter;
+mod metrics;
 #[cfg(test)]
 mod tests;
 mod writer;
 
 pub(crate) use append::append_letters;
+pub(crate) use metrics::LetterMetrics;
 pub(crate) use writer::{DeadLetterCause, DeadLetters, DeadRecords};

@@ -14,9 +14,9 @@ use tokio::time::timeout;
 use types::{Offset, PartitionIndex, TimestampMs};
 use wire::dead_letter as header;
 
+use super::LetterMetrics;
 use super::{DeadLetterCause, DeadLetters, DeadRecords};
 use crate::apis::fixture::{LoneBroker, topic_id_of};
-use crate::metrics::ShareMetrics;
 
 const SOURCE: &str = "jobs";
 const LETTERS: &str = "dlq.jobs";
@@ -27,13 +27,13 @@ const ACCEPTS: &str = "errors.deadletterqueue.group.enable";
 struct Queue {
     lone: LoneBroker,
     writer: Arc<DeadLetters>,
-    metrics: ShareMetrics,
+    metrics: LetterMetrics,
 }
 
 impl Queue {
     async fn new() -> Self {
         let lone = LoneBroker::with_topics(&[SOURCE, LETTERS]).await;
-        let (broker, metrics) = (lone.context(), ShareMetrics::default());
+        let (broker, metrics) = (lone.context(), LetterMetrics::default());
         let calls = &broker.share_state.calls;
         let writer = DeadLetters::new(
             &broker.config,

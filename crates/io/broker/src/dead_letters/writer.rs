@@ -19,9 +19,9 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 use types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition, TopicName};
 
+use super::LetterMetrics;
 use super::append_letters;
 use super::letter::{LETTER_BYTES_MAX, LetterForm, Letters};
-use crate::metrics::ShareMetrics;
 use crate::own_topics::{create_topic, setting};
 use crate::peer_calls::LeaderCalls;
 use crate::share_state::call_about;
@@ -101,7 +101,7 @@ pub(crate) struct DeadLetters {
     reader: Arc<LogReader>,
     controllers: Arc<ControllerClient>,
     calls: Arc<LeaderCalls<ShareCall>>,
-    metrics: ShareMetrics,
+    metrics: LetterMetrics,
     batches: Semaphore,
     /// Held while a topic is being created, so that only one of many letters asks the controller.
     creation: tokio::sync::Mutex<()>,
@@ -130,7 +130,7 @@ impl DeadLetters {
         reader: &Arc<LogReader>,
         controllers: &Arc<ControllerClient>,
         calls: &Arc<LeaderCalls<ShareCall>>,
-        metrics: &ShareMetrics,
+        metrics: &LetterMetrics,
     ) -> Arc<Self> {
         Arc::new(Self {
             config: Arc::clone(config),

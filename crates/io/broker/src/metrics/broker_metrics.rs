@@ -8,12 +8,12 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use replicas::ReplicaMetrics;
 
 use super::request_times::RequestTimes;
-use super::{BucketMetrics, ShareMetrics, TransactionMetrics};
+use super::{BucketMetrics, CoordinatorMetrics};
+use crate::dead_letters::LetterMetrics;
 
 /// Labels of per-API metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -42,28 +42,10 @@ pub struct BrokerMetrics {
     pub fetched_bytes: Counter,
     /// Operations that the authorizer denied. Checks that only filter a list aren't counted.
     pub authorization_refusals: Counter,
-    /// The number of groups that this broker coordinates.
-    pub group_count: Gauge,
-    /// Partitions of the offsets topic that are being loaded.
-    pub group_shards_loading: Gauge,
-    /// Seconds to load a partition of the offsets topic.
-    pub(crate) group_load_seconds: LoadSeconds,
-    /// The number of records that were replayed to load partitions of the offsets topic.
-    pub group_loaded_records: Counter,
     /// The traffic with the bucket.
     pub bucket: Arc<BucketMetrics>,
-    pub(crate) transactions: TransactionMetrics,
-    pub(crate) shares: ShareMetrics,
-}
-
-/// A histogram of how long a coordinator takes to load one partition of its topic.
-#[derive(Debug, Clone)]
-pub(crate) struct LoadSeconds(pub(crate) Histogram);
-
-impl Default for LoadSeconds {
-    fn default() -> Self {
-        Self(Histogram::new(exponential_buckets(0.000_25, 2.0, 16)))
-    }
+    pub(crate) coordinators: CoordinatorMetrics,
+    pub(crate) letters: LetterMetrics,
 }
 
 impl BrokerMetrics {
@@ -106,16 +88,6 @@ impl BrokerMetrics {
             "klamm_server_fenced",
             "1 while the controller has this broker fenced",
             &self.replicas.fenced,
-        );
-        gauge(
-            "klamm_group_coordinator_groups",
-            "Groups coordinated here",
-            &self.group_count,
-        );
-        gauge(
-            "klamm_group_coordinator_loading_partitions",
-            "Partitions of the offsets topic that are being loaded",
-            &self.group_shards_loading,
         );
         for (name, old_name, text, gauge) in [
             (
@@ -206,11 +178,6 @@ impl BrokerMetrics {
             &self.replicas.replicated_bytes,
         );
         counter(
-            "klamm_group_coordinator_loaded_records",
-            "Records of the offsets topic that were replayed",
-            &self.group_loaded_records,
-        );
-        counter(
             "klamm_log_cleaner_read_bytes",
             "Bytes of segments that were compacted",
             &self.replicas.cleaner_read_bytes,
@@ -235,13 +202,8 @@ impl BrokerMetrics {
             "Client operations that the authorizer denied",
             &self.authorization_refusals,
         );
-        registry.register(
-            "klamm_group_coordinator_load_seconds",
-            "Seconds to load a partition of the offsets topic",
-            self.group_load_seconds.0.clone(),
-        );
-        self.transactions.register(registry);
-        self.shares.register(registry);
+        self.coordinators.register(registry);
+        self.letters.register(registry);
         registry.register("klamm_network_requests", "Requests by API", self.requests.clone());
         registry.register(
             "klamm_network_request_seconds",

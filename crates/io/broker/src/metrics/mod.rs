@@ -4,22 +4,20 @@
 mod broker_metrics;
 mod bucket_metrics;
 mod bucket_snapshot;
+mod coordinator_metrics;
 mod group_lag;
 mod request_times;
 mod share_lag;
-mod share_metrics;
 mod snapshot;
 #[cfg(test)]
 mod snapshot_tests;
-mod transaction_metrics;
 
 pub use broker_metrics::{ApiLabels, BrokerMetrics};
 pub use bucket_metrics::{BucketMetrics, BucketTraffic, Transfers};
 pub(crate) use bucket_snapshot::bucket_progress;
 pub use bucket_snapshot::{BucketSnapshot, BucketTopic};
+pub(crate) use coordinator_metrics::{CoordinatorMetrics, TransactionMetrics};
 pub use group_lag::{GroupLag, PartitionLag};
 pub use request_times::{RequestTimes, TimeCounts};
 pub use share_lag::SharePartitionValue;
-pub(crate) use share_metrics::ShareMetrics;
 pub use snapshot::{BrokerScraper, BrokerSnapshot, ReplicaSnapshot, VolumeSnapshot};
-pub(crate) use transaction_metrics::TransactionMetrics;

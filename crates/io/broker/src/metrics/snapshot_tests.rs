@@ -8,6 +8,7 @@ use bytes::Bytes;
 use metadata::proto::{self, MetadataRecord};
 use partition::Acks;
 use records::{Batch, BatchBuilder, NewRecord};
+use replicas::OFFSETS_TOPIC;
 use replicas::testing::hold_locks;
 use storage::testing::MemoryFileSystem;
 use tokio::time::{sleep, timeout};
@@ -17,7 +18,6 @@ use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, Offset
 use wire::messages::{GroupId, ListOffsetsRequest, OffsetCommitRequest, TopicName};
 
 use crate::apis::fixture::{LoneBroker, topic_id_of};
-use crate::coordinator::OFFSETS_TOPIC;
 use crate::{BlockingPool, BrokerScraper};
 
 /// The timeout after which a hanging test fails.

@@ -6,14 +6,13 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use replicas::BrokerShared;
-use rpc::{Link, PeerAddress, PeerIdentity};
+use rpc::{Link, Network, PeerAddress, PeerIdentity};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex};
 
 use super::peer_call::PeerCall;
 use super::peer_stream::PeerStreams;
-use crate::broker::BrokerEnvironment;
 
 /// Maximum number of calls in progress on one stream. At this limit, the broker stops reading from the stream.
 const CALLS_MAX: usize = 16_384;
@@ -40,12 +39,18 @@ pub(crate) struct LeaderCalls<Call: PeerCall> {
 }
 
 impl<Call: PeerCall> LeaderCalls<Call> {
-    pub(crate) fn new(environment: &BrokerEnvironment, shared: &Arc<BrokerShared>) -> Self {
+    /// Opens no stream yet. `listener` names the listener for other brokers.
+    pub(crate) fn new(
+        shared: &Arc<BrokerShared>,
+        network: &Arc<dyn Network>,
+        identity: &PeerIdentity,
+        listener: &str,
+    ) -> Self {
         Self {
             shared: Arc::clone(shared),
-            identity: environment.identity.clone(),
-            inter_broker_listener: environment.inter_broker_listener.clone(),
-            streams: PeerStreams::new(Arc::clone(&environment.network), environment.identity.clone()),
+            identity: identity.clone(),
+            inter_broker_listener: listener.to_owned(),
+            streams: PeerStreams::new(Arc::clone(network), identity.clone()),
             image_changes: watch::Sender::new(()),
         }
     }

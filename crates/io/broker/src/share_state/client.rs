@@ -18,9 +18,8 @@ use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 use super::messages::{call_about, operation_to_call, state_from_message};
 use super::retries::retry;
-use crate::broker::BrokerEnvironment;
 use crate::coordinator::ShareCoordinator;
-use crate::metrics::ShareMetrics;
+use crate::metrics::CoordinatorMetrics;
 use crate::own_topics::{create_topic, setting};
 use crate::peer_calls::LeaderCalls;
 
@@ -42,15 +41,15 @@ pub(crate) struct ShareStateClient {
 
 impl ShareStateClient {
     pub(crate) fn new(
-        environment: &BrokerEnvironment,
+        config: ShareStateConfig,
         replicas: &Arc<ReplicaManager>,
         controllers: &Arc<ControllerClient>,
-        metrics: &ShareMetrics,
+        calls: LeaderCalls<ShareCall>,
+        metrics: &CoordinatorMetrics,
     ) -> Arc<Self> {
-        let config = environment.config.share_state;
         Arc::new(Self {
-            coordinator: ShareCoordinator::new(replicas, config, metrics.clone()),
-            calls: Arc::new(LeaderCalls::new(environment, replicas.shared())),
+            coordinator: ShareCoordinator::new(replicas, config, metrics),
+            calls: Arc::new(calls),
             shared: Arc::clone(replicas.shared()),
             controllers: Arc::clone(controllers),
             config,

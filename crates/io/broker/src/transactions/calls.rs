@@ -4,9 +4,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use config::TransactionConfig;
 use metadata::record::uuid_bytes;
 use metadata::{ImageDelta, MetadataImage};
-use replicas::{ControllerClient, ImageListener, ReplicaManager};
+use replicas::{ControllerClient, ImageListener, ReplicaManager, TRANSACTIONS_TOPIC};
 use rpc::proto::transaction_call::Call;
 use rpc::proto::{EnlistPartitions, NamedPartition, TransactionCall, TransactionReply};
 use types::{
@@ -14,9 +15,8 @@ use types::{
 };
 
 use super::lost_markers::UncleanPartitions;
-use crate::broker::BrokerEnvironment;
-use crate::coordinator::{GroupCoordinator, TRANSACTIONS_TOPIC, TransactionCoordinator};
-use crate::metrics::TransactionMetrics;
+use crate::coordinator::{GroupCoordinator, TransactionCoordinator};
+use crate::metrics::{CoordinatorMetrics, TransactionMetrics};
 use crate::peer_calls::{LeaderCalls, Leadership};
 
 /// The partitions that failed verification because they aren't in the transaction, or the error of the whole call.
@@ -38,25 +38,26 @@ pub(crate) struct TransactionCalls {
 
 impl TransactionCalls {
     pub(crate) fn new(
-        environment: &BrokerEnvironment,
+        config: &TransactionConfig,
         replicas: &Arc<ReplicaManager>,
         groups: &Arc<GroupCoordinator>,
         controllers: &Arc<ControllerClient>,
-        metrics: &TransactionMetrics,
+        leaders: LeaderCalls<TransactionCall>,
+        metrics: &CoordinatorMetrics,
     ) -> Arc<Self> {
         Arc::new_cyclic(|this| Self {
             coordinator: TransactionCoordinator::new(
                 Arc::clone(replicas),
-                &environment.config.transactions,
+                config,
                 this.clone(),
-                metrics.clone(),
+                metrics.transactions.clone(),
             ),
             replicas: Arc::clone(replicas),
             groups: Arc::clone(groups),
             controllers: Arc::clone(controllers),
-            leaders: LeaderCalls::new(environment, replicas.shared()),
+            leaders,
             unclean: UncleanPartitions::default(),
-            metrics: metrics.clone(),
+            metrics: metrics.transactions.clone(),
             verifies: AtomicBool::new(true),
         })
     }

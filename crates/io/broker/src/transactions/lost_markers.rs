@@ -14,7 +14,7 @@ use futures::future::join_all;
 use metadata::{ImageDelta, LeaderRecovery, MetadataImage};
 use parking_lot::Mutex;
 use partition::producer_state::ProducerEntry;
-use replicas::{KafkaError, Partition};
+use replicas::{KafkaError, OFFSETS_TOPIC, Partition, TRANSACTIONS_TOPIC};
 use rpc::proto::transaction_call::Call;
 use rpc::proto::{FindResult, FoundResult};
 use tokio::time::timeout;
@@ -23,7 +23,6 @@ use types::{
 };
 
 use super::TransactionCalls;
-use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 /// The pause after a failed check for lost markers. It is long because each check writes a record to every partition of
 /// `__transaction_state`. A metadata update ends the pause early.
@@ -64,7 +63,11 @@ impl UncleanPartitions {
 impl TransactionCalls {
     /// Checks the open transactions of uncleanly elected partitions, one at a time, and appends the lost markers. Runs
     /// until the async runtime shuts down.
-    pub(crate) async fn replace_lost_markers(self: Arc<Self>) {
+    pub(crate) fn start(self: &Arc<Self>) {
+        tokio::spawn(Arc::clone(self).replace_lost_markers());
+    }
+
+    async fn replace_lost_markers(self: Arc<Self>) {
         let mut images = self.leaders.image_changes();
         loop {
             let due = std::mem::take(&mut *self.unclean.0.lock());

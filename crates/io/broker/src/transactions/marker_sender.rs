@@ -8,13 +8,13 @@ use coordinator::transaction::{MarkerJob, TransactionRequest};
 use futures::future::join_all;
 use metadata::proto::AlterPartitionRequest;
 use metadata::proto::control_request::Request;
+use replicas::TRANSACTIONS_TOPIC;
 use rpc::proto::WriteMarker;
 use rpc::proto::transaction_call::Call;
 use tokio::time::timeout;
 use types::{ErrorCode, PartitionIndex, TopicPartition, TransactionMarker};
 
 use super::TransactionCalls;
-use crate::coordinator::TRANSACTIONS_TOPIC;
 
 /// The first and the longest pause between attempts to send a marker. The pause doubles, and new metadata ends it
 /// early.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use coordinator::transaction::{AddPartitions, ProducerOperation, TransactionResponse, TransactionResult};
 use metadata::levels::Level;
-use replicas::KafkaError;
+use replicas::{KafkaError, OFFSETS_TOPIC};
 use rpc::proto::transaction_call::Call;
 use rpc::proto::{FoundResult, NamedPartition, TransactionCall, TransactionReply};
 use rpc::{Link, TransactionService};
@@ -17,7 +17,6 @@ use types::{
 
 use super::TransactionCalls;
 use super::calls::{CallResult, from_message, topic_id_of};
-use crate::coordinator::OFFSETS_TOPIC;
 
 /// How long the leader waits for the in-sync replicas to acknowledge a transaction marker.
 const MARKER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -9,7 +9,7 @@ use metadata::proto::{self, ClusterLevel, MetadataRecord, PartitionChange};
 use metadata::record::uuid_bytes;
 use partition::Acks;
 use records::{Batch, BatchBuilder, NewRecord};
-use replicas::Partition;
+use replicas::{Partition, TRANSACTIONS_TOPIC};
 use rpc::proto::transaction_call::Call;
 use rpc::proto::{EnlistPartitions, NamedPartition, TransactionCall, WriteMarker};
 use tempfile::TempDir;
@@ -28,7 +28,6 @@ use wire::messages::{
 use super::TransactionCalls;
 use crate::BlockingPool;
 use crate::apis::fixture::{LoneBroker, topic_id_of};
-use crate::coordinator::TRANSACTIONS_TOPIC;
 
 const ID: &str = "id";
 const PRODUCER: ProducerIdAndEpoch = ProducerIdAndEpoch::new(7, 0);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::{Operation, Resource};
 use coordinator::record::Assignment;
-use coordinator::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedConsumer};
+use coordinator::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedConsumer, GroupRequest};
 use futures::future::join_all;
 use metadata::MetadataImage;
 use types::ErrorCode;
@@ -17,7 +17,6 @@ use super::group_answers::{HIDDEN_TOPICS, ask, check_group, pick, wire_group, wi
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 const FIRST_VERSION_WITH_MEMBER_TYPE: i16 = 1;
 /// The member type for the `consumer` group protocol. Responses have a member type from version 1 on.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::{Operation, Resource};
 use coordinator::record::Assignment;
-use coordinator::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicFilter};
+use coordinator::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, GroupRequest, TopicFilter};
 use metadata::features::serves_consumer_groups;
 use types::{ErrorCode, PartitionIndex, TopicId, TopicName};
 use wire::messages::consumer_group_heartbeat_response::{Assignment as WireAssignment, TopicPartitions};
@@ -14,7 +14,6 @@ use super::group_answers::{ask, owned, pick, wire_text};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
 use crate::context::{ApiRequest, BrokerContext, ClientConnection};
-use crate::coordinator::GroupRequest;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::GroupResponse;
+use coordinator::{GroupRequest, GroupResponse};
 use futures::future::join_all;
 use types::{ErrorCode, PartitionIndex};
 use wire::messages::delete_groups_response::DeletableGroupResult;
@@ -13,7 +13,6 @@ use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

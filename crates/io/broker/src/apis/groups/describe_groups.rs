@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::{DescribeGroupRequest, DescribeGroupResponse};
+use coordinator::{DescribeGroupRequest, DescribeGroupResponse, GroupRequest};
 use futures::future::join_all;
 use types::ErrorCode;
 use wire::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
@@ -13,7 +13,6 @@ use super::group_answers::{ask, pick, wire_group, wire_text};
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 const FIRST_VERSION_WITH_OPERATIONS: i16 = 3;
 const FIRST_VERSION_WITH_INSTANCE_IDS: i16 = 4;

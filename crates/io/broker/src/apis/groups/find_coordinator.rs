@@ -11,7 +11,7 @@ use coordinator::share_state::SharePartitionKey;
 use metadata::MetadataImage;
 use metadata::features::serves_share_groups;
 use metadata::levels::Level;
-use replicas::Asker;
+use replicas::{Asker, OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use tokio::time::{Instant, timeout};
 use types::{BrokerId, ErrorCode, PartitionIndex, TopicName};
 use wire::messages::find_coordinator_response::Coordinator;
@@ -22,7 +22,6 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::topics::auto_create::create_topics;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;

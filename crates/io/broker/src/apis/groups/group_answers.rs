@@ -2,7 +2,7 @@
 //! protocol's types.
 
 use access::{Operation, Resource};
-use coordinator::OffsetCommitResponse;
+use coordinator::{GroupRequest, OffsetCommitResponse};
 use types::ErrorCode;
 use wire::messages::GroupId;
 use wire::protocol::StrBytes;
@@ -10,7 +10,6 @@ use wire::protocol::StrBytes;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::text;
 use crate::context::BrokerContext;
-use crate::coordinator::GroupRequest;
 
 /// The message for a client that may describe a group, but not all topics that are assigned in it.
 pub(crate) const HIDDEN_TOPICS: &str =

@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use access::Operation;
-use coordinator::HeartbeatRequest;
+use coordinator::{GroupRequest, HeartbeatRequest};
 use wire::messages::{self, HeartbeatResponse};
 
 use super::group_answers::{ask, check_group, owned, pick};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

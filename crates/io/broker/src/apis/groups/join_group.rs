@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::Operation;
-use coordinator::{JoinGroupRequest, JoinGroupResponse, JoinProtocol, new_member_id};
+use coordinator::{GroupRequest, JoinGroupRequest, JoinGroupResponse, JoinProtocol, new_member_id};
 use types::ErrorCode;
 use wire::messages::join_group_response::JoinGroupResponseMember;
 use wire::{RequestHeader, messages};
@@ -12,7 +12,6 @@ use super::group_answers::{ask, check_group, owned, pick, wire_text};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext, ClientConnection};
-use crate::coordinator::GroupRequest;
 
 /// From this version on, a missing protocol name is null instead of empty.
 const FIRST_VERSION_WITH_NULL_PROTOCOL: i16 = 7;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::Operation;
-use coordinator::{LeaveGroupRequest, LeaveGroupResponse, LeavingMember};
+use coordinator::{GroupRequest, LeaveGroupRequest, LeaveGroupResponse, LeavingMember};
 use types::ErrorCode;
 use wire::messages;
 use wire::messages::leave_group_response::MemberResponse;
@@ -12,7 +12,6 @@ use super::group_answers::{ask, check_group, owned, pick, wire_text};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 const FIRST_VERSION_WITH_MEMBERS: i16 = 3;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::{OffsetCommitRequest, OffsetToCommit};
+use coordinator::{GroupRequest, OffsetCommitRequest, OffsetToCommit};
 use metadata::MetadataImage;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex};
 use wire::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
@@ -14,7 +14,6 @@ use super::group_answers::{ask, commit_error, owned, pick};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 /// From this version on, OffsetCommit identifies topics by id.
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 10;
@@ -166,7 +165,7 @@ mod tests {
     /// The test broker leads only partition 0 of the offsets topic's three partitions. Group `f` maps to it.
     #[tokio::test]
     async fn a_commit_goes_through_the_partitions_log_and_is_fetched() {
-        let lone = LoneBroker::with_topics(&["a", crate::coordinator::OFFSETS_TOPIC]).await;
+        let lone = LoneBroker::with_topics(&["a", replicas::OFFSETS_TOPIC]).await;
         let error = loop {
             let answer: OffsetCommitResponse = lone.ask(9, &commit("a", 42)).await;
             let error = answer.topics[0].partitions[0].error_code;

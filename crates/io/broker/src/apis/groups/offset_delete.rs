@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::{OffsetDeleteRequest, TopicPartitions};
+use coordinator::{GroupRequest, OffsetDeleteRequest, TopicPartitions};
 use types::{ErrorCode, PartitionIndex, TopicName};
 use wire::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use wire::messages::{self, OffsetDeleteResponse};
@@ -13,7 +13,6 @@ use super::group_answers::{ask, check_group, pick};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

@@ -4,9 +4,10 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};
+use coordinator::{FetchedOffset, GroupRequest, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};
 use futures::future::join_all;
 use metadata::MetadataImage;
+use replicas::TRANSACTIONS_TOPIC;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 use wire::messages;
 use wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -21,7 +22,6 @@ use super::group_answers::{ask, owned, pick, wire_group};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text, topic_name, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::{GroupRequest, TRANSACTIONS_TOPIC};
 
 const FIRST_VERSION_WITH_GROUPS: i16 = 8;
 const FIRST_VERSION_WITH_MEMBERS: i16 = 9;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::Operation;
-use coordinator::{MemberAssignment, SyncGroupRequest};
+use coordinator::{GroupRequest, MemberAssignment, SyncGroupRequest};
 use types::ErrorCode;
 use wire::messages::{self, SyncGroupResponse};
 
@@ -11,7 +11,6 @@ use super::group_answers::{ask, check_group, owned, pick, wire_text};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 const FIRST_VERSION_WITH_PROTOCOL: i16 = 5;
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use access::{Operation, Resource};
 use coordinator::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit};
 use metadata::MetadataImage;
+use replicas::OFFSETS_TOPIC;
 use types::{
     ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerIdAndEpoch, TopicName, TopicPartition, TransactionVersion,
 };
@@ -17,7 +18,6 @@ use super::group_answers::{commit_error, owned};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::OFFSETS_TOPIC;
 
 /// Producers that use an earlier version treat COORDINATOR_LOAD_IN_PROGRESS as fatal (KAFKA-7296).
 const FIRST_VERSION_WITH_LOAD_IN_PROGRESS: i16 = 2;
@@ -161,6 +161,7 @@ fn known_in(version: i16, error: ErrorCode) -> ErrorCode {
 
 #[cfg(test)]
 mod tests {
+    use coordinator::GroupRequest;
     use partition::VerificationGuard;
     use types::TransactionMarker;
     use wire::messages::OffsetFetchRequest;
@@ -169,7 +170,6 @@ mod tests {
     use super::*;
     use crate::apis::exchange::text;
     use crate::apis::fixture::LoneBroker;
-    use crate::coordinator::GroupRequest;
 
     /// A group whose `__consumer_offsets` partition the test broker leads.
     const GROUP: &str = "c";

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::{DeleteShareOffsetsRequest, ShareRefusal, TopicDeletion};
+use coordinator::{DeleteShareOffsetsRequest, GroupRequest, ShareRefusal, TopicDeletion};
 use types::ErrorCode;
 use wire::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as Topic;
 use wire::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
@@ -13,7 +13,6 @@ use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text, topic_name, wire_topic};
 use crate::apis::groups::group_answers::{ask, check_group, pick};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

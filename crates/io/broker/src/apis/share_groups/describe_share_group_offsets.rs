@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
+use coordinator::GroupRequest;
 use coordinator::share_state::SharePartitionKey;
 use futures::future::join_all;
 use types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition};
@@ -22,7 +23,6 @@ use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, wire_topic};
 use crate::apis::groups::group_answers::{ask, pick};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 /// The most partitions of one topic that are looked up together.
 const PARTITIONS_AT_ONCE: usize = 256;

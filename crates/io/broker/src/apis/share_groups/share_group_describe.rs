@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::{DescribedShareGroup, DescribedShareMember, ShareRefusal};
+use coordinator::{DescribedShareGroup, DescribedShareMember, GroupRequest, ShareRefusal};
 use futures::future::join_all;
 use metadata::MetadataImage;
 use wire::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
@@ -14,7 +14,6 @@ use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::apis::groups::group_answers::{HIDDEN_TOPICS, ask, check_group, pick, wire_text};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use access::{Operation, Resource};
 use coordinator::record::Assignment;
-use coordinator::{ShareGroupHeartbeatRequest, ShareMembership, ShareRefusal};
+use coordinator::{GroupRequest, ShareGroupHeartbeatRequest, ShareMembership, ShareRefusal};
 use tokio::time::{Instant, sleep, timeout_at};
 use wire::messages;
 use wire::messages::share_group_heartbeat_response::{Assignment as WireAssignment, TopicPartitions};
@@ -18,7 +18,7 @@ use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
 use crate::apis::groups::group_answers::{ask, owned, pick, wire_text};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::{GroupRequest, milliseconds};
+use crate::coordinator::milliseconds;
 
 /// The longest time that a heartbeat waits for states to be created.
 const STATE_WAIT: Duration = Duration::from_secs(1);

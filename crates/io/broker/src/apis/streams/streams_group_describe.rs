@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::{Operation, Resource};
 use coordinator::streams::{ASSIGNOR_NAME, InternalTopic, Role, TaskOffsets, Tasks, Topology, by_subtopology};
-use coordinator::{DescribedStreamsGroup, DescribedStreamsMember, StreamsGroupDescribeRequest};
+use coordinator::{DescribedStreamsGroup, DescribedStreamsMember, GroupRequest, StreamsGroupDescribeRequest};
 use futures::future::join_all;
 use types::ErrorCode;
 use wire::messages::{self, GroupId, streams_group_describe_response as shown};
@@ -14,7 +14,6 @@ use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::apis::groups::group_answers::{ask, check_group, pick, wire_text};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
 
 /// The message for a client that may describe a group, but not all topics of its topology.
 const HIDDEN_TOPICS: &str = "The described group uses topics that the client is not authorized to describe.";

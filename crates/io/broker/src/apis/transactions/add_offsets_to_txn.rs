@@ -5,6 +5,7 @@ use std::sync::Arc;
 use access::{Operation, Resource};
 use coordinator::partition_for;
 use coordinator::transaction::AddPartitions;
+use replicas::OFFSETS_TOPIC;
 use types::{ProducerIdAndEpoch, TopicName, TopicPartition, TransactionVersion};
 use wire::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
@@ -12,7 +13,6 @@ use super::producer_call::{FENCED_SINCE, code_of};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::OFFSETS_TOPIC;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

@@ -25,7 +25,7 @@ use crate::coordinator::shard_gate::ShardGate;
 use crate::coordinator::shard_handle::Write;
 use crate::coordinator::shard_log::InTransaction;
 use crate::coordinator::shard_metrics::LoadMetrics;
-use crate::metrics::BrokerMetrics;
+use crate::metrics::CoordinatorMetrics;
 
 /// The group coordinator's `CoordinatorKind`, which holds the settings and metrics for its shards.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(super) struct GroupKind {
     pub(super) config: GroupConfig,
     /// `offsets.commit.timeout.ms`
     pub(super) commit_timeout: Duration,
-    pub(super) metrics: Arc<BrokerMetrics>,
+    pub(super) metrics: LoadMetrics,
     /// Receives the share groups whose state must be deleted.
     pub(super) share_deletions: watch::Sender<BTreeSet<String>>,
 }
@@ -67,12 +67,7 @@ impl CoordinatorKind for GroupKind {
     }
 
     fn metrics(&self) -> LoadMetrics {
-        LoadMetrics {
-            loading: self.metrics.group_shards_loading.clone(),
-            load_seconds: self.metrics.group_load_seconds.0.clone(),
-            loaded_records: self.metrics.group_loaded_records.clone(),
-            entries: self.metrics.group_count.clone(),
-        }
+        self.metrics.clone()
     }
 }
 
@@ -81,7 +76,7 @@ impl CoordinatorKind for GroupKind {
 /// Each broker has one instance. As an [`ImageListener`], it is notified of new metadata after the replicas have
 /// applied it.
 #[derive(Debug)]
-pub struct GroupCoordinator {
+pub(crate) struct GroupCoordinator {
     runtime: CoordinatorRuntime<GroupKind>,
     share_deletions: watch::Sender<BTreeSet<String>>,
 }
@@ -89,12 +84,12 @@ pub struct GroupCoordinator {
 impl GroupCoordinator {
     /// Creates the coordinator. It loads its groups when the first metadata image arrives.
     #[must_use]
-    pub fn new(replicas: Arc<ReplicaManager>, config: &ServerConfig, metrics: Arc<BrokerMetrics>) -> Arc<Self> {
+    pub(crate) fn new(replicas: Arc<ReplicaManager>, config: &ServerConfig, metrics: &CoordinatorMetrics) -> Arc<Self> {
         let share_deletions = watch::Sender::new(BTreeSet::new());
         let kind = GroupKind {
             config: group_config(config),
             commit_timeout: config.groups.offsets_commit_timeout,
-            metrics,
+            metrics: metrics.groups.clone(),
             share_deletions: share_deletions.clone(),
         };
         Arc::new(Self {

@@ -7,7 +7,6 @@ mod streams_config;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use coordinator::GroupRequest;
-pub use group_coordinator::GroupCoordinator;
+pub(crate) use group_coordinator::GroupCoordinator;
 pub(crate) use group_coordinator::milliseconds;
 pub(crate) use share_groups::ShareGroups;

@@ -14,8 +14,8 @@ use types::{
 use super::group_coordinator::GroupKind;
 use crate::coordinator::shard_handle::{Phase, Write};
 use crate::coordinator::shard_log::InTransaction;
+use crate::coordinator::shard_metrics::LoadMetrics;
 use crate::coordinator::tests::{FakeLog, LedShard};
-use crate::metrics::BrokerMetrics;
 
 /// The shard of the group `g`.
 type Shard = LedShard<GroupKind>;
@@ -26,14 +26,14 @@ impl Shard {
     }
 
     fn start_with(log: &Arc<FakeLog>, topics: &'static [&'static str]) -> Self {
-        Self::start_counted(log, topics, &Arc::default())
+        Self::start_counted(log, topics, &LoadMetrics::default())
     }
 
-    fn start_counted(log: &Arc<FakeLog>, topics: &'static [&'static str], metrics: &Arc<BrokerMetrics>) -> Self {
+    fn start_counted(log: &Arc<FakeLog>, topics: &'static [&'static str], metrics: &LoadMetrics) -> Self {
         let kind = GroupKind {
             config: GroupConfig::default(),
             commit_timeout: Duration::from_secs(5),
-            metrics: Arc::clone(metrics),
+            metrics: metrics.clone(),
             share_deletions: tokio::sync::watch::Sender::default(),
         };
         Self::begin(kind, log, 0, topics)
@@ -95,12 +95,12 @@ fn error_of(answer: GroupResponse) -> ErrorCode {
 #[tokio::test(start_paused = true)]
 async fn metrics_tell_of_groups_and_of_how_they_were_loaded() {
     let log: Arc<FakeLog> = Arc::default();
-    let metrics: Arc<BrokerMetrics> = Arc::default();
+    let metrics = LoadMetrics::default();
     let seen = || {
         (
-            metrics.group_shards_loading.get(),
-            metrics.group_count.get(),
-            metrics.group_loaded_records.get(),
+            metrics.loading.get(),
+            metrics.entries.get(),
+            metrics.loaded_records.get(),
         )
     };
     let first = Shard::start_counted(&log, &["t"], &metrics);

@@ -8,7 +8,6 @@ use tokio::task::JoinHandle;
 use types::{Clock, LeaderEpoch, PartitionIndex, TimestampMs};
 
 use super::FakeLog;
-use crate::apis::fixture;
 use crate::coordinator::coordinator_kind::{CoordinatorKind, Request, Response};
 use crate::coordinator::image_view::ImageSource;
 use crate::coordinator::shard_clock::ShardClock;
@@ -32,7 +31,7 @@ struct Topics(&'static [&'static str]);
 
 impl ImageSource for Topics {
     fn image(&self) -> Arc<MetadataImage> {
-        Arc::new(fixture::image(self.0))
+        Arc::new(replicas::testing::image(self.0))
     }
 }
 

@@ -10,13 +10,13 @@ use coordinator::partition_for;
 use futures::future::join_all;
 use metadata::proto::MirrorFinding;
 use mirror::finding::{blocking, unchecked};
+use replicas::OFFSETS_TOPIC;
 use types::{BrokerId, ErrorCode, TopicName};
 use wire::messages::list_groups_response::ListedGroup;
 use wire::messages::{DescribeGroupsRequest, GroupId, ListGroupsRequest};
 
 use super::topics::metadata_request;
 use super::{Source, checked, wire_name};
-use crate::coordinator::OFFSETS_TOPIC;
 use crate::mirrors::refusal::Refusal;
 
 /// The start of the unused group ids.

@@ -15,13 +15,13 @@ use metadata::proto::mirror_call::Call;
 use metadata::proto::{CheckMirror, MirrorFinding, MirrorReply, SyncedGroups};
 use mirror::finding::unchecked;
 use mirror::{Demand, GroupGap, Problem, group_findings, offset_limit, relax_group_findings};
+use replicas::OFFSETS_TOPIC;
 use tokio::time::{Instant, sleep};
 use types::{ErrorCode, Offset, PartitionIndex, TimestampMs, TopicName, TopicPartition};
 
 use super::shards::Shard;
 use super::share_groups::copy_share_groups;
 use crate::apis::ensure_offsets_topic;
-use crate::coordinator::OFFSETS_TOPIC;
 use crate::mirrors::calls::{Asked, Selected, statuses};
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::source::{GroupList, LATEST, Source, SourceGroups};

@@ -9,11 +9,11 @@ use futures::future::join_all;
 use metadata::proto::{MirrorCut, MirrorFinding};
 use mirror::GroupGap;
 use mirror::finding::blocking;
+use replicas::OFFSETS_TOPIC;
 use tokio::time::{Instant, sleep};
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName, TopicPartition};
 
 use crate::context::BrokerContext;
-use crate::coordinator::OFFSETS_TOPIC;
 
 /// The offsets in one decision. The shard answers no client meanwhile.
 const OFFSETS_AT_ONCE: usize = 1_000;
