@@ -8,6 +8,7 @@ use std::sync::Arc;
 use access::StandardAuthorizer;
 use bucket::Bucket;
 use config::ServerConfig;
+use coordinators::{GroupCoordinator, LeaderCalls, TransactionCalls};
 use futures::future::BoxFuture;
 use login::NodeSecurity;
 use metadata::proto::{Listener, MetadataPosition, RegisterBrokerRequest};
@@ -25,15 +26,13 @@ use wire::Dialer;
 use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, Departures};
 use crate::context::BrokerContext;
-use crate::coordinator::{GroupCoordinator, ShareGroups};
 use crate::dead_letters::DeadLetters;
 use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
-use crate::peer_calls::LeaderCalls;
 use crate::share::SharePartitions;
+use crate::share_groups::ShareGroups;
 use crate::share_state::{ShareLeaders, ShareStateClient};
 use crate::tier::{Points, Tier};
-use crate::transactions::TransactionCalls;
 
 /// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead
 /// process expires after one timeout. If the refusals last longer, another running process must be using this broker

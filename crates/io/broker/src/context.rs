@@ -8,6 +8,7 @@ use std::time::Duration;
 use access::{Principal, Requester, StandardAuthorizer};
 use bytes::Bytes;
 use config::ServerConfig;
+use coordinators::{GroupCoordinator, TransactionCalls};
 use login::{Images, NodeSecurity};
 use metadata::proto::Origin;
 use parking_lot::Mutex;
@@ -19,13 +20,12 @@ use wire::RequestHeader;
 
 use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, Departures, KnownDepartures, QuotaClient};
-use crate::coordinator::{GroupCoordinator, ShareGroups};
 use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
 use crate::share::SharePartitions;
+use crate::share_groups::ShareGroups;
 use crate::share_state::{ShareLeaders, ShareStateClient};
 use crate::tier::Tier;
-use crate::transactions::TransactionCalls;
 
 /// The parts of a running broker that API handlers use.
 #[derive(Debug)]

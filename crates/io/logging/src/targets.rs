@@ -8,6 +8,8 @@
 const RELEASED: &[(&str, &str)] = &[
     ("replicas::manager", "broker::replicas"),
     ("replicas", "broker"),
+    ("coordinators::shards", "broker::coordinator"),
+    ("coordinators", "broker"),
     ("tiering", "broker::tier"),
     ("mirroring", "broker::mirrors"),
     #[cfg(test)]

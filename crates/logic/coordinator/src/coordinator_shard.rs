@@ -1,4 +1,4 @@
-//! The interface between the broker's coordinator runtime (`broker/coordinator`) and the group and transaction
+//! The interface between the broker's coordinator runtime (`coordinators/shards`) and the group and transaction
 //! coordinators. This crate's `lib.rs` describes the order in which the runtime must call the methods.
 
 use std::fmt::Debug;

@@ -4,7 +4,7 @@
 //! of `__transaction_state`.
 //!
 //! A [`CoordinatorShard`] is pure: it replays a log, decides, and returns records and replies. It never waits, never
-//! reads a clock and never touches a socket. The runtime in the broker (`broker/coordinator`) does the waiting, the
+//! reads a clock and never touches a socket. The runtime in the broker (`coordinators/shards`) does the waiting, the
 //! timekeeping and the I/O for the shard.
 //!
 //! # The contract with the runtime

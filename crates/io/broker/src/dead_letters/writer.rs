@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use config::{DeadLetterSettings, ServerConfig};
 use coordinator::share_state::SharePartitionKey;
+use coordinators::LeaderCalls;
 use logging::RepeatedWarnings;
 use metadata::proto::CreateTopicItem;
 use partition::IsolationLevel;
@@ -23,7 +24,6 @@ use super::LetterMetrics;
 use super::append_letters;
 use super::letter::{LETTER_BYTES_MAX, LetterForm, Letters};
 use crate::own_topics::{create_topic, setting};
-use crate::peer_calls::LeaderCalls;
 use crate::share_state::call_about;
 
 /// Maximum number of batches that are being read, built or appended. It bounds the memory for letters.

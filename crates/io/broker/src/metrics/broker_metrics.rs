@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use coordinators::CoordinatorMetrics;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::Counter;
@@ -11,8 +12,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use replicas::ReplicaMetrics;
 
+use super::BucketMetrics;
 use super::request_times::RequestTimes;
-use super::{BucketMetrics, CoordinatorMetrics};
 use crate::dead_letters::LetterMetrics;
 
 /// Labels of per-API metrics.

@@ -4,7 +4,6 @@
 mod broker_metrics;
 mod bucket_metrics;
 mod bucket_snapshot;
-mod coordinator_metrics;
 mod group_lag;
 mod request_times;
 mod share_lag;
@@ -16,7 +15,6 @@ pub use broker_metrics::{ApiLabels, BrokerMetrics};
 pub use bucket_metrics::{BucketMetrics, BucketTraffic, Transfers};
 pub(crate) use bucket_snapshot::bucket_progress;
 pub use bucket_snapshot::{BucketSnapshot, BucketTopic};
-pub(crate) use coordinator_metrics::{CoordinatorMetrics, TransactionMetrics};
 pub use group_lag::{GroupLag, PartitionLag};
 pub use request_times::{RequestTimes, TimeCounts};
 pub use share_lag::SharePartitionValue;

@@ -7,6 +7,7 @@ use coordinator::share_state::{
     FreshState, SharePartitionKey, ShareState, ShareStateRequest, ShareStateResponse, StateMarks, StateOperation,
     StateWrite,
 };
+use coordinators::{CoordinatorMetrics, LeaderCalls, ShareCoordinator};
 use logging::RepeatedWarnings;
 use metadata::levels::Level;
 use metadata::proto::CreateTopicItem;
@@ -18,10 +19,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 use super::messages::{call_about, operation_to_call, state_from_message};
 use super::retries::retry;
-use crate::coordinator::ShareCoordinator;
-use crate::metrics::CoordinatorMetrics;
 use crate::own_topics::{create_topic, setting};
-use crate::peer_calls::LeaderCalls;
 
 /// The way to the stored states of share-partitions. Holds this broker's share coordinator.
 ///

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use coordinators::LeaderCalls;
 use rpc::proto::ShareCall;
 use tokio::time::timeout;
 use types::ErrorCode;
-
-use crate::peer_calls::LeaderCalls;
 
 /// The first and the longest pause between two attempts. New metadata ends a pause early. The pauses are short because
 /// nothing signals that a new coordinator has loaded its log.

@@ -1,6 +1,6 @@
 //! Groups: finding the coordinator, membership, committed offsets, administration.
 //!
-//! Each handler passes its request to the shard that owns the group (`crate::coordinator`). A shard is the
+//! Each handler passes its request to the shard that owns the group (`coordinators`). A shard is the
 //! coordinator's state for one partition of `__consumer_offsets`.
 
 pub(super) mod consumer_group_describe;

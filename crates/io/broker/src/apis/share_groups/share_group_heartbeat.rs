@@ -9,6 +9,7 @@ use std::time::Duration;
 use access::{Operation, Resource};
 use coordinator::record::Assignment;
 use coordinator::{GroupRequest, ShareGroupHeartbeatRequest, ShareMembership, ShareRefusal};
+use coordinators::milliseconds;
 use tokio::time::{Instant, sleep, timeout_at};
 use wire::messages;
 use wire::messages::share_group_heartbeat_response::{Assignment as WireAssignment, TopicPartitions};
@@ -18,7 +19,6 @@ use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
 use crate::apis::groups::group_answers::{ask, owned, pick, wire_text};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::milliseconds;
 
 /// The longest time that a heartbeat waits for states to be created.
 const STATE_WAIT: Duration = Duration::from_secs(1);

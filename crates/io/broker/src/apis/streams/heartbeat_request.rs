@@ -8,13 +8,13 @@ use coordinator::streams::{
     AssignorSettings, CopartitionGroup, Endpoint, InternalTopic, Role, StreamsSettings, Subtopology, Task, TaskId,
     Topology,
 };
+use coordinators::milliseconds;
 use types::PartitionIndex;
 use wire::messages::{self, streams_group_heartbeat_request as sent};
 
 use crate::apis::exchange::topic_name;
 use crate::apis::groups::group_answers::owned;
 use crate::context::ApiRequest;
-use crate::coordinator::milliseconds;
 
 pub(super) fn to_request(
     request: &ApiRequest,

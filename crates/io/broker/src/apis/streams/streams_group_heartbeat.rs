@@ -7,6 +7,7 @@ use access::{Operation, Resource};
 use config::StreamsGroupSettings;
 use coordinator::streams::{EndpointPartitions, InputPartitions, Role, StatusCode, Tasks, Topology, by_subtopology};
 use coordinator::{GroupRequest, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use coordinators::milliseconds;
 use types::{ErrorCode, TopicName};
 use wire::messages::{self, streams_group_heartbeat_response as told};
 
@@ -19,7 +20,6 @@ use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::apis::groups::group_answers::{ask, pick};
 use crate::apis::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::milliseconds;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let body: messages::StreamsGroupHeartbeatRequest = decode(&request.header, request.body.clone())?;

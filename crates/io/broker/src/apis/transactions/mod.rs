@@ -9,3 +9,6 @@ pub(super) mod list_transactions;
 pub(super) mod write_txn_markers;
 
 mod producer_call;
+
+#[cfg(test)]
+mod tests;

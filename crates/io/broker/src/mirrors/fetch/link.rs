@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use coordinators::milliseconds;
 use metadata::record::uuid_from;
 use mirror::{Answer, Problem, Step};
 use tokio::sync::watch;
@@ -19,7 +20,6 @@ use wire::messages::FetchResponse;
 use super::led::Led;
 use super::session::{Session, Target};
 use crate::context::BrokerContext;
-use crate::coordinator::milliseconds;
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::Running;
 use crate::mirrors::source::{

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use coordinators::milliseconds;
 use futures::future::join_all;
 use mirror::{Problem, SourceLeader};
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName, TopicPartition};
@@ -10,7 +11,6 @@ use wire::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, 
 use wire::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest};
 
 use super::{CALL_TIMEOUT, Source, by_topic, checked};
-use crate::coordinator::milliseconds;
 
 /// The timestamp that asks for the high watermark.
 pub(in crate::mirrors) const LATEST: i64 = -1;

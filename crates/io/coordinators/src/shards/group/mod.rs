@@ -1,0 +1,9 @@
+//! The group coordinator, which runs on the coordinator runtime.
+
+mod cluster_view;
+mod group_coordinator;
+mod streams_config;
+#[cfg(test)]
+mod tests;
+
+pub use group_coordinator::{GroupCoordinator, milliseconds};

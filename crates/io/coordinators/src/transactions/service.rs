@@ -1,0 +1,140 @@
+//! Handles the transaction RPCs of other brokers, as the transaction coordinator or as a partition's leader.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use coordinator::transaction::{AddPartitions, ProducerOperation, TransactionResponse, TransactionResult};
+use metadata::levels::Level;
+use replicas::{KafkaError, OFFSETS_TOPIC};
+use rpc::proto::transaction_call::Call;
+use rpc::proto::{FoundResult, NamedPartition, TransactionCall, TransactionReply};
+use rpc::{Link, TransactionService};
+use tokio::time::timeout;
+use types::{
+    ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicIdPartition, TopicPartition,
+    TransactionMarker, TransactionVersion,
+};
+
+use super::TransactionCalls;
+use super::calls::{CallResult, from_message, topic_id_of};
+
+/// How long the leader waits for the in-sync replicas to acknowledge a transaction marker.
+const MARKER_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[async_trait]
+impl TransactionService for TransactionCalls {
+    async fn calls(&self, link: Link<TransactionReply, TransactionCall>) {
+        self.leaders.serve(link, |call| self.answer(call)).await;
+    }
+}
+
+impl TransactionCalls {
+    /// Answers one call of this broker or of another one.
+    pub async fn answer(&self, call: TransactionCall) -> Result<TransactionReply, ErrorCode> {
+        let epoch = call.producer_epoch.try_into().map_err(|_| ErrorCode::InvalidRequest)?;
+        let producer = ProducerIdAndEpoch::new(call.producer_id, epoch);
+        let version = TransactionVersion::v2_if(call.second_protocol);
+        let mut reply = TransactionReply::default();
+        match call.call.ok_or(ErrorCode::UnsupportedVersion)? {
+            Call::Enlist(enlist) => {
+                // The topic ids must match this broker's metadata, because `__transaction_state` stores only topic
+                // names. With stale metadata, this broker would send the marker to a deleted topic of the same name.
+                let is_known = |named: &NamedPartition| topic_id_of(named) == self.topic_id(&named.topic);
+                if !enlist.partitions.iter().all(is_known) {
+                    return Err(ErrorCode::CoordinatorNotAvailable);
+                }
+                let request = AddPartitions {
+                    producer,
+                    partitions: enlist.partitions.iter().map(from_message).collect(),
+                    version,
+                };
+                let missing = self
+                    .add_here(&enlist.transactional_id, request, !call.second_protocol)
+                    .await?;
+                reply.missing = missing.iter().map(|partition| self.to_message(partition)).collect();
+            }
+            Call::WriteMarker(write) => {
+                let named = write.partition.ok_or(ErrorCode::InvalidRequest)?;
+                let marker = TransactionMarker {
+                    producer,
+                    committed: write.committed,
+                    coordinator_epoch: write.coordinator_epoch,
+                    version,
+                };
+                let leader_epoch = Some(LeaderEpoch(write.leader_epoch));
+                self.write_marker_by_id(topic_id_of(&named), PartitionIndex(named.index), marker, leader_epoch)
+                    .await?;
+            }
+            Call::FindResult(find) => {
+                let partition = from_message(&find.partition.ok_or(ErrorCode::InvalidRequest)?);
+                let found = self
+                    .coordinator
+                    .find_result(PartitionIndex(find.shard), producer, partition);
+                reply.found = found.await?.map(|result| FoundResult {
+                    ended: result != TransactionResult::Undecided,
+                    committed: result == TransactionResult::Committed,
+                });
+            }
+        }
+        Ok(reply)
+    }
+
+    /// Asks this broker's transaction coordinator to add partitions to a transaction, or only to verify them.
+    pub async fn add_here(&self, transactional_id: &str, request: AddPartitions, verify_only: bool) -> CallResult {
+        let operation = if verify_only {
+            ProducerOperation::Verify(request)
+        } else {
+            ProducerOperation::Add(request)
+        };
+        match self.coordinator.decide(transactional_id, operation, None).await? {
+            TransactionResponse::Missing(missing) => Ok(missing),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Writes a transaction marker that an operator has requested.
+    pub async fn write_marker(&self, to: &TopicPartition, marker: TransactionMarker) -> Result<(), ErrorCode> {
+        self.write_marker_by_id(self.topic_id(to.topic.as_str()), to.partition, marker, None)
+            .await
+    }
+
+    /// Appends a marker to a partition that this broker leads, and waits until it is committed.
+    async fn write_marker_by_id(
+        &self,
+        topic_id: Option<TopicId>,
+        index: PartitionIndex,
+        marker: TransactionMarker,
+        leader_epoch: Option<LeaderEpoch>,
+    ) -> Result<(), ErrorCode> {
+        self.check_level()?;
+        let hosted = topic_id.and_then(|topic_id| {
+            self.replicas.partition(TopicIdPartition {
+                topic_id,
+                partition: index,
+            })
+        });
+        let partition = hosted.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        if marker.producer.id.0 < 0 {
+            return Err(ErrorCode::InvalidProducerIdMapping);
+        }
+        if partition.topic().as_str() == OFFSETS_TOPIC {
+            if leader_epoch.is_some_and(|epoch| epoch != partition.status().leader_epoch) {
+                return Err(ErrorCode::NotLeaderOrFollower);
+            }
+            return self.groups.write_marker(index, marker).await;
+        }
+        let appended = partition
+            .append_marker(&marker, leader_epoch)
+            .map_err(|error| error.code())?;
+        timeout(MARKER_TIMEOUT, appended.committed())
+            .await
+            .unwrap_or(Err(ErrorCode::RequestTimedOut))
+    }
+
+    /// Refuses transactions until the cluster's upgrade is finished. Until then a node may be rolled back to Klamm 0.1,
+    /// which doesn't support transactions.
+    pub(super) fn check_level(&self) -> Result<(), ErrorCode> {
+        let is_served = self.replicas.shared().image.load().level() >= Level::TRANSACTIONS;
+        is_served.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
+    }
+}
