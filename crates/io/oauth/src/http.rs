@@ -5,13 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::security::{Secret, TlsConfig};
-use http_body_util::{BodyExt as _, Limited};
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
-use hyper::http::request::Builder;
-use hyper::{Request, StatusCode, Uri};
-use hyper_util::rt::TokioIo;
+use http_client::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
+use http_client::request::Builder;
+use http_client::{HttpError, Request, StatusCode, Uri};
 use serde_json::Value;
-use tokio::net::TcpStream;
 
 use crate::OAuthError;
 use crate::error::quote;
@@ -80,58 +77,32 @@ impl Endpoint {
 
     async fn send(&self, request: Builder, body: String) -> Result<Vec<u8>, OAuthError> {
         let request = request
-            .uri(
-                self.uri
-                    .path_and_query()
-                    .map_or_else(|| "/".to_owned(), ToString::to_string),
-            )
+            .uri(&self.uri)
             .header(HOST, self.host_and_port())
             .header(ACCEPT, "application/json")
             .header(USER_AGENT, "klamm")
             .body(body)
             .map_err(OAuthError::refusal)?;
-        // Box the large future of the HTTP request, so that it doesn't enlarge the future of every login.
-        let response = tokio::time::timeout(self.timeout, Box::pin(self.exchange(request))).await;
-        let (status, body) =
-            response.map_err(|_| OAuthError::unavailable(format!("no response within {:?}", self.timeout)))??;
-        if status.is_success() {
+        let exchange = async { http_client::send(request, self.current_tls().await, MAX_DOCUMENT_BYTES + 1).await };
+        let answer = tokio::time::timeout(self.timeout, exchange).await;
+        let answer = answer.map_err(|_| OAuthError::unavailable(format!("no response within {:?}", self.timeout)))?;
+        let (status, body) = answer.map_err(|error| match error {
+            HttpError::Handshake(error) => OAuthError::new(&error, error.is_refusal()),
+            HttpError::Other(text) => OAuthError::unavailable(text),
+        })?;
+        if body.len() > MAX_DOCUMENT_BYTES {
+            Err(OAuthError::unavailable(
+                "can't read the response: length limit exceeded",
+            ))
+        } else if status.is_success() {
             Ok(body)
         } else {
             Err(status_error(status, &body))
         }
     }
 
-    async fn exchange(&self, request: Request<String>) -> Result<(StatusCode, Vec<u8>), OAuthError> {
-        let stream = TokioIo::new(self.connect().await?);
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(stream)
-            .await
-            .map_err(http_error)?;
-        let response = async {
-            let (head, body) = sender.send_request(request).await.map_err(http_error)?.into_parts();
-            let body = Limited::new(body, MAX_DOCUMENT_BYTES).collect().await;
-            let body = body.map_err(|error| OAuthError::unavailable(format!("can't read the response: {error}")))?;
-            Ok((head.status, body.to_bytes().into()))
-        };
-        // The connection makes progress only while it is polled. Its errors are ignored, because `response` fails too.
-        let drive = async {
-            let _ = connection.await;
-            std::future::pending().await
-        };
-        tokio::select! {
-            response = response => response,
-            never = drive => never,
-        }
-    }
-
-    async fn connect(&self) -> Result<tls::Stream, OAuthError> {
-        let host = self.uri.host().unwrap_or_default().trim_matches(['[', ']']);
-        let port = self.uri.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
-        let tcp = TcpStream::connect((host, port))
-            .await
-            .map_err(|error| OAuthError::unavailable(format!("can't connect: {error}")))?;
-        let Some((client, config)) = &self.tls else {
-            return Ok(tls::Stream::plain(tcp));
-        };
+    async fn current_tls(&self) -> Option<&tls::Client> {
+        let (client, config) = self.tls.as_ref()?;
         let (stores, config) = (Arc::clone(client), config.clone());
         if let Ok(Err(error)) = tokio::task::spawn_blocking(move || stores.refresh(&config)).await {
             tracing::warn!(
@@ -140,10 +111,7 @@ impl Endpoint {
                 "can't reload the TLS stores for the identity provider"
             );
         }
-        client
-            .connect(host, tcp)
-            .await
-            .map_err(|error| OAuthError::new(&error, error.is_refusal()))
+        Some(client.as_ref())
     }
 
     fn host_and_port(&self) -> &str {
@@ -152,11 +120,6 @@ impl Endpoint {
             .and_then(|authority| authority.as_str().rsplit('@').next())
             .unwrap_or_default()
     }
-}
-
-fn http_error(error: hyper::Error) -> OAuthError {
-    let cause = std::error::Error::source(&error).map(|cause| format!(": {cause}"));
-    OAuthError::unavailable(format!("{error}{}", cause.unwrap_or_default()))
 }
 
 /// Builds the error for a failed HTTP status. It quotes only the error code (RFC 6749) from the body, because the

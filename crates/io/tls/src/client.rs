@@ -60,6 +60,20 @@ impl Client {
         }
     }
 
+    /// Gives the settings to a library that opens its own connection to `host`, and runs the library's future. The error
+    /// is a refused certificate or a panic. [`HandshakeError::of`] explains the library's other errors.
+    pub async fn lend<T, F>(&self, host: &str, connect: impl FnOnce(ClientConfig) -> F) -> Result<T, HandshakeError>
+    where
+        T: Send + 'static,
+        F: Future<Output = T> + Send + 'static,
+    {
+        let (setup, host) = (self.setup.current(), host.trim_matches(['[', ']']).to_owned());
+        let verifier = Arc::new(ServerVerifier::new(Arc::clone(&setup), host));
+        let config = client_config(&setup, Arc::clone(&verifier), self.is_node).map_err(HandshakeError::from_rustls)?;
+        let output = Lane::Caller.drive(connect(config)).await?;
+        verifier.refusal().map_or(Ok(output), Err)
+    }
+
     /// The certificates that are outside their dates at `now_ms`, or expire soon.
     #[must_use]
     pub fn expiry(&self, now_ms: i64) -> Option<Expiry> {

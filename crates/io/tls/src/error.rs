@@ -39,6 +39,12 @@ impl HandshakeError {
         error.get_ref()?.downcast_ref()
     }
 
+    /// Explains `error` if it is one of rustls.
+    #[must_use]
+    pub fn of(error: &(dyn std::error::Error + 'static)) -> Option<Self> {
+        error.downcast_ref::<rustls::Error>().cloned().map(Self::from_rustls)
+    }
+
     /// The error for a peer that closes the connection before its ClientHello, as a health check does.
     pub(crate) fn probe() -> Self {
         Self {

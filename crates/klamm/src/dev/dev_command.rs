@@ -121,7 +121,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
             ..NodeOptions::default()
         },
     )?;
-    cluster.wait_until_ready(|| stop.requested())?;
+    cluster.wait_until_ready(commands::is_ready, || stop.requested())?;
     // The console's port is bound last, so that a free one can't be a port that a node is about to bind.
     let has_console = !arguments.quiet || arguments.console_port.is_some();
     let console = has_console.then(|| dev_console::start(arguments.console_port, &connection));

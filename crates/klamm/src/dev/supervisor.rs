@@ -59,7 +59,7 @@ impl Supervisor {
                 }
                 Outage::Starting => {
                     let node = cluster.node(id)?;
-                    if let Some(pid) = node.pid().filter(|_| node.is_ready()) {
+                    if let Some(pid) = node.pid().filter(|_| commands::is_ready(node.http_address())) {
                         note(&format!("node {id} is ready again, with process id {pid}"));
                         self.outages.remove(&id);
                     }

@@ -1,10 +1,9 @@
 //! `klamm healthcheck`: one HTTP request to a node's health page, for containers without curl.
 //!
-//! The command uses blocking sockets to stay cheap, because it runs every few seconds in every container. The health
+//! The command uses one thread to stay cheap, because it runs every few seconds in every container. The health
 //! page needs no login, even on a secured node.
 
-use std::io::{Read as _, Write as _};
-use std::net::{TcpStream, ToSocketAddrs as _};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -14,9 +13,12 @@ use admin::program::runtime;
 use admin::size::parse_milliseconds;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::Args;
+use http_client::{Request, Uri};
 
 /// The maximum number of bytes to read from a response. A health page has only a few lines.
-const ANSWER_BYTES_MAX: u64 = 64 * 1024;
+const ANSWER_BYTES_MAX: usize = 64 * 1024;
+/// The time limit for the readiness check of a local node.
+const READY_ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 /// `klamm healthcheck`.
 #[derive(Debug, Args)]
@@ -38,9 +40,9 @@ pub struct HealthcheckArgs {
 impl HealthcheckArgs {
     /// Sends the request. An error says why the node isn't ready.
     pub fn run(self) -> Result<()> {
-        let url = Url::parse(&self.url)?;
+        let url = parse_url(&self.url)?;
         let timeout = Duration::from_millis(u64::from(self.timeout.max(1)));
-        let (status, body) = url.get(timeout).with_context(|| {
+        let (status, body) = get(url, timeout).with_context(|| {
             format!(
                 "{} doesn't answer: check that the node runs and that klamm.http.listener has this address, \
                  or give --url. `klamm dev` prints its address at the start",
@@ -58,94 +60,70 @@ impl HealthcheckArgs {
     }
 }
 
-#[derive(Debug, PartialEq, Eq)]
-struct Url<'a> {
-    authority: &'a str,
-    path: String,
+/// Whether `/readyz` at this address reports that the node is ready. It blocks, so don't call it in a runtime.
+pub fn is_ready(http: SocketAddr) -> bool {
+    let answer = parse_url(&format!("http://{http}/readyz")).and_then(|url| get(url, READY_ANSWER_WITHIN));
+    matches!(answer, Ok((200, _)))
 }
 
-impl<'a> Url<'a> {
-    fn parse(text: &'a str) -> Result<Self> {
-        let rest = text
-            .strip_prefix("http://")
-            .ok_or_else(|| anyhow!("{text} isn't an http:// address: give http://HOST:PORT/readyz"))?;
-        let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        if authority.is_empty() || text.contains(|letter: char| letter.is_control() || letter == ' ') {
-            bail!("{text:?} isn't a valid address: give http://HOST:PORT/readyz");
-        }
-        let path = if path.is_empty() {
-            "/".to_owned()
-        } else {
-            path.to_owned()
-        };
-        Ok(Self { authority, path })
+fn parse_url(text: &str) -> Result<Uri> {
+    if !text.starts_with("http://") {
+        bail!("{text} isn't an http:// address: give http://HOST:PORT/readyz");
     }
-
-    /// Status and body of an HTTP/1.1 GET.
-    fn get(&self, timeout: Duration) -> Result<(u16, String)> {
-        let host_and_port = if has_port(self.authority) {
-            self.authority.to_owned()
-        } else {
-            format!("{}:80", self.authority)
-        };
-        let mut last = anyhow!("{host_and_port} has no IP address");
-        let mut stream = None;
-        for address in host_and_port.to_socket_addrs()? {
-            match TcpStream::connect_timeout(&address, timeout) {
-                Ok(connected) => {
-                    stream = Some(connected);
-                    break;
-                }
-                Err(error) => last = anyhow!(error).context(format!("connecting to {address}")),
-            }
-        }
-        let Some(mut stream) = stream else { return Err(last) };
-        stream.set_read_timeout(Some(timeout))?;
-        stream.set_write_timeout(Some(timeout))?;
-        // Send the request with a single write, because a server may read only the first packet.
-        let request = format!(
-            "GET {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n",
-            self.path, self.authority
-        );
-        stream.write_all(request.as_bytes())?;
-        let mut answer = Vec::new();
-        stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer)?;
-        parse_answer(&String::from_utf8_lossy(&answer))
-    }
+    Uri::try_from(text).map_err(|_| anyhow!("{text:?} isn't a valid address: give http://HOST:PORT/readyz"))
 }
 
-fn has_port(authority: &str) -> bool {
-    authority
-        .rsplit_once(':')
-        .is_some_and(|(_, port)| port.parse::<u16>().is_ok())
-}
-
-fn parse_answer(answer: &str) -> Result<(u16, String)> {
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap_or((answer, ""));
-    let status = head
-        .strip_prefix("HTTP/1.")
-        .and_then(|rest| rest.split(' ').nth(1))
-        .and_then(|status| status.trim().parse::<u16>().ok())
-        .ok_or_else(|| anyhow!("the response has no valid HTTP status line"))?;
-    Ok((status, body.to_owned()))
+/// Status and body of an HTTP/1.1 GET.
+fn get(url: Uri, timeout: Duration) -> Result<(u16, String)> {
+    let request = Request::get(url).header("connection", "close").body(String::new())?;
+    let exchange = http_client::send(request, None, ANSWER_BYTES_MAX);
+    let answer = runtime()?.block_on(async { tokio::time::timeout(timeout, exchange).await });
+    let (status, body) = answer.map_err(|_| anyhow!("no response within {timeout:?}"))??;
+    Ok((status.as_u16(), String::from_utf8_lossy(&body).into_owned()))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::io::{Read as _, Write as _};
+
     use super::*;
+
+    /// Runs `client` with the URL of a server that sends `answer` once.
+    fn served<T>(answer: &'static str, client: impl FnOnce(String) -> T) -> T {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}/readyz", listener.local_addr().unwrap());
+        let server = std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            let mut request = Vec::new();
+            let mut byte = [0_u8];
+            while !request.ends_with(b"\r\n\r\n") {
+                stream.read_exact(&mut byte).unwrap();
+                request.push(byte[0]);
+            }
+            assert!(request.starts_with(b"GET /readyz HTTP/1.1\r\n"));
+            stream.write_all(answer.as_bytes()).unwrap();
+        });
+        let result = client(url);
+        server.join().unwrap();
+        result
+    }
 
     #[test]
     fn only_http_addresses_with_a_host_are_accepted() {
-        let url = Url::parse("http://[::1]:9644/readyz").unwrap();
-        assert_eq!((url.authority, url.path.as_str()), ("[::1]:9644", "/readyz"));
-        assert_eq!(Url::parse("http://h").unwrap().path, "/");
+        let url = parse_url("http://[::1]:9644/readyz").unwrap();
+        assert_eq!(
+            (url.authority().unwrap().as_str(), url.path()),
+            ("[::1]:9644", "/readyz")
+        );
+        assert_eq!(parse_url("http://h").unwrap().path(), "/");
         for text in ["https://h/", "h:1", "http:///x", "http://h/ HTTP/1.1\r\nX: y"] {
-            assert!(Url::parse(text).is_err(), "{text}");
+            assert!(parse_url(text).is_err(), "{text}");
         }
     }
 
     #[test]
     fn the_status_is_read_from_the_first_line() {
+        let parse_answer = |answer| served(answer, |url| get(parse_url(&url).unwrap(), Duration::from_hours(1)));
         assert_eq!(
             parse_answer("HTTP/1.1 200 OK\r\nA: b\r\n\r\nready").unwrap(),
             (200, "ready".to_owned())
@@ -160,27 +138,13 @@ mod tests {
             ("HTTP/1.1 200 OK\r\n\r\nok", true),
             ("HTTP/1.1 503 X\r\n\r\nfenced", false),
         ] {
-            let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-            let url = format!("http://{}/readyz", listener.local_addr().unwrap());
-            let server = std::thread::spawn(move || {
-                let (mut stream, _) = listener.accept().unwrap();
-                let mut request = Vec::new();
-                let mut byte = [0_u8];
-                while !request.ends_with(b"\r\n\r\n") {
-                    stream.read_exact(&mut byte).unwrap();
-                    request.push(byte[0]);
-                }
-                assert!(request.starts_with(b"GET /readyz HTTP/1.1\r\n"));
-                stream.write_all(answer.as_bytes()).unwrap();
-            });
-            let args = HealthcheckArgs {
+            let args = |url| HealthcheckArgs {
                 url,
                 timeout: 5_000,
                 bootstrap_server: None,
                 command_config: None,
             };
-            assert_eq!(args.run().is_ok(), is_ready);
-            server.join().unwrap();
+            assert_eq!(served(answer, |url| args(url).run()).is_ok(), is_ready);
         }
     }
 }

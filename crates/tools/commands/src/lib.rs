@@ -32,7 +32,7 @@ pub use completion::CompletionArgs;
 pub use config::ConfigCommand;
 pub use consume::ConsumeArgs;
 pub use group::GroupCommand;
-pub use healthcheck::HealthcheckArgs;
+pub use healthcheck::{HealthcheckArgs, is_ready};
 pub use log::LogCommand;
 pub use mirror::MirrorCommand;
 pub use point::PointCommand;

@@ -1,6 +1,7 @@
 //! Starts and stops the nodes of a cluster. Deletes its data afterwards if the data is temporary.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
@@ -93,11 +94,15 @@ impl LocalCluster {
         self.data.join(format!("node{id}.log"))
     }
 
-    /// Waits until all nodes are ready. If `is_stopping` returns true, the wait ends with an error.
-    pub fn wait_until_ready(&mut self, is_stopping: impl Fn() -> bool) -> anyhow::Result<()> {
+    /// Waits until each node's HTTP address `is_ready`. If `is_stopping` returns true, the wait ends with an error.
+    pub fn wait_until_ready(
+        &mut self,
+        is_ready: fn(SocketAddr) -> bool,
+        is_stopping: impl Fn() -> bool,
+    ) -> anyhow::Result<()> {
         let deadline = Instant::now() + READY_WITHIN;
         for at in 0..self.nodes.len() {
-            while !self.nodes.get(at).is_some_and(NodeProcess::is_ready) {
+            while !self.nodes.get(at).map(NodeProcess::http_address).is_some_and(is_ready) {
                 if let Some((id, status)) = self.ended()? {
                     bail!(
                         "node {id} exited during its start with {status}. Its log: {}",

@@ -1,13 +1,12 @@
 //! A node: its properties, its log file, and its process while it runs.
 
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::io::Write as _;
+use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
-use std::time::Duration;
 
 use anyhow::Context;
 use rustix::process::Signal;
@@ -29,8 +28,6 @@ const BUCKET_VARIABLES: [&str; 4] = [
     "KLAMM_BUCKET_URL",
     "REMOTE_LOG_STORAGE_SYSTEM_ENABLE",
 ];
-/// The time limit for a readiness check.
-const READY_ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 /// The options of all nodes of a cluster. Some faults need separate disks or clocks.
 #[derive(Debug, Clone, Default)]
@@ -299,18 +296,9 @@ impl NodeProcess {
         self.process.is_started()
     }
 
-    /// Whether `/readyz` reports that the node is ready.
-    pub fn is_ready(&self) -> bool {
-        let address = SocketAddr::from((self.place.host, self.place.http));
-        let Ok(mut stream) = TcpStream::connect_timeout(&address, READY_ANSWER_WITHIN) else {
-            return false;
-        };
-        if stream.set_read_timeout(Some(READY_ANSWER_WITHIN)).is_err() {
-            return false;
-        }
-        let asked = stream.write_all(b"GET /readyz HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
-        let mut answer = [0_u8; 12];
-        asked.is_ok() && stream.read_exact(&mut answer).is_ok() && answer.ends_with(b" 200")
+    /// The address in `klamm.http.listener`.
+    pub fn http_address(&self) -> SocketAddr {
+        SocketAddr::from((self.place.host, self.place.http))
     }
 }
 

@@ -72,7 +72,7 @@ impl TestCluster {
             chaos.node_options(trail, administer, security.as_ref()),
         )?;
         cluster
-            .wait_until_ready(|| stop.requested())
+            .wait_until_ready(commands::is_ready, || stop.requested())
             .inspect_err(|_| cluster.keep())?;
         Ok(Self {
             cluster: Some(Arc::new(Mutex::new(cluster))),

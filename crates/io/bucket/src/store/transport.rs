@@ -11,7 +11,6 @@ use object_store::client::{
 };
 use object_store::{ClientConfigKey, ClientOptions};
 use reqwest::Body;
-use reqwest::redirect::Policy;
 use tokio::sync::watch;
 
 use super::silence::{in_steps, stalled, unless_silent};
@@ -30,12 +29,9 @@ pub(super) struct Transport {
 impl HttpConnector for Transport {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let allows_http = options.get_config_value(&ClientConfigKey::AllowHttp).as_deref() == Some("true");
-        let mut builder = reqwest::Client::builder()
+        let mut builder = http_client::builder()
             .user_agent(concat!("klamm/", env!("CARGO_PKG_VERSION")))
-            .redirect(Policy::none())
-            .no_proxy()
             .https_only(!allows_http)
-            .http1_only()
             .connect_timeout(CONNECT_TIMEOUT)
             .pool_idle_timeout(IDLE_TIMEOUT);
         if !self.needs_tls {

@@ -1,5 +1,6 @@
 //! Tests against an identity provider in the same process.
 
 mod provider;
+mod requests;
 mod retrieval;
 mod validation;

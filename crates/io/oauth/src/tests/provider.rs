@@ -43,7 +43,7 @@ pub(super) struct Provider {
     pub(super) url: String,
     pub(super) trust: TlsConfig,
     pub(super) requests: Mutex<Vec<String>>,
-    response: Mutex<String>,
+    pub(super) response: Mutex<String>,
 }
 
 impl Provider {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use admin::progress::Progress;
 use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail, ensure};
+use commands::is_ready;
 use history::Property;
 use processes::{LocalCluster, NodeProcess};
 use rustix::process::Signal;
@@ -111,7 +112,7 @@ impl Nodes {
         until(within, stop, || {
             self.ensure_none_exited()?;
             self.each(|node| {
-                ensure!(node.is_ready(), "node {} isn't ready", node.id());
+                ensure!(is_ready(node.http_address()), "node {} isn't ready", node.id());
                 Ok(())
             })
         })
