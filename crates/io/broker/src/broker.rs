@@ -206,7 +206,15 @@ impl Broker {
             Arc::clone(&share_state),
             Arc::clone(&share_leaders),
         );
-        let mirrors = Mirrors::new(&environment);
+        let mirrors = Mirrors::new(
+            config,
+            &replicas,
+            &reader,
+            &controllers,
+            &groups,
+            (&share_groups, &share_state, &share_leaders),
+            (&environment.dialer, &environment.security.broker_client),
+        );
         let departures = Departures::new(&environment, &shared, &metrics);
         let listeners: Vec<Arc<dyn ImageListener>> = vec![
             Arc::clone(&groups) as _,
@@ -290,7 +298,7 @@ impl Broker {
 
     /// Starts to follow the sources of the mirrors in the metadata.
     pub fn start_mirrors(&self) {
-        Mirrors::start(&self.context);
+        self.context.mirrors.start(&(Arc::clone(&self.context) as _));
     }
 
     /// Starts to report disks and sizes to the active controller.

@@ -35,7 +35,6 @@ mod permission_tests;
 pub(crate) mod secured_fixture;
 
 pub(crate) use exchange::{ApiFault, Handled, Handling};
-pub(crate) use groups::find_coordinator::ensure_offsets_topic;
 pub(crate) use replicas::is_internal;
 pub use state::ApiState;
 pub(crate) use table::{api_name, dispatch};

@@ -142,7 +142,7 @@ impl BrokerScraper {
             share_lags,
             share_records_in_flight: records_in_flight(broker, &image),
             shares: broker.share_partitions.counts(),
-            mirrors: mirror_snapshots(broker, &image),
+            mirrors: mirror_snapshots(&broker.mirrors, &image),
             bucket: bucket_snapshot(broker),
             volumes: self.volumes(broker).await,
             image,

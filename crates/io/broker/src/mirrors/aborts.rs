@@ -14,7 +14,7 @@ use replicas::{AppendError, Partition};
 use tokio::time::timeout;
 use types::{BrokerId, TopicIdPartition};
 
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 
 /// The pause after a marker couldn't be written. New metadata ends it early.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -66,12 +66,12 @@ impl Aborts {
     }
 }
 
-pub(super) async fn abort_open_transactions(broker: Arc<BrokerContext>) {
-    let (aborts, mut images) = (&broker.mirrors.aborts, broker.mirrors.images.subscribe());
+pub(super) async fn abort_open_transactions(mirrors: Arc<Mirrors>) {
+    let (aborts, mut images) = (&mirrors.aborts, mirrors.images.subscribe());
     loop {
         let mut due = std::mem::take(&mut *aborts.due.lock());
         due.retain(|id| {
-            broker
+            mirrors
                 .replicas
                 .partition(*id)
                 .is_some_and(|partition| aborts.abort(&partition).is_err())

@@ -1,55 +1,92 @@
 //! Starts and ends the tasks of each mirror, as the metadata changes.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
+use config::ServerConfig;
+use coordinators::GroupCoordinator;
+use futures::future::BoxFuture;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::Mutex;
-use replicas::ImageListener;
+use replicas::{BrokerShared, ControllerClient, ImageListener, LogReader, ReplicaManager};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use types::{BrokerId, Clock, TimestampMs};
+use types::TimestampMs;
+use wire::{Connector, Dialer};
 
 use super::aborts::{Aborts, abort_open_transactions};
 use super::connections::Connections;
 use super::running::Running;
 use super::{fetch, sync};
-use crate::broker::BrokerEnvironment;
-use crate::context::BrokerContext;
+use crate::share_groups::ShareGroups;
+use crate::share_state::{ShareLeaders, ShareStateClient};
+
+/// The broker's way to `__consumer_offsets`, which FindCoordinator takes too.
+pub(crate) trait OffsetsTopic: Send + Sync {
+    /// Creates `__consumer_offsets` if it is missing, and waits until this broker has it. The error is the reason.
+    fn ensure(&self) -> BoxFuture<'_, Result<(), String>>;
+}
 
 /// This broker's part in all mirrors.
 #[derive(Debug)]
 pub(crate) struct Mirrors {
-    local: BrokerId,
+    pub(super) config: Arc<ServerConfig>,
+    pub(super) shared: Arc<BrokerShared>,
+    pub(super) replicas: Arc<ReplicaManager>,
+    pub(super) reader: Arc<LogReader>,
+    pub(super) controllers: Arc<ControllerClient>,
+    pub(super) groups: Arc<GroupCoordinator>,
+    pub(super) share_groups: Arc<ShareGroups>,
+    pub(super) share_state: Arc<ShareStateClient>,
+    pub(super) share_leaders: Arc<ShareLeaders>,
+    /// Set at the start. It is weak, because the broker holds the mirrors.
+    pub(super) offsets_topic: OnceLock<Weak<dyn OffsetsTopic>>,
     /// The connections to the other brokers of this cluster.
     pub(super) peers: Connections,
     /// The metadata that the replicas have applied.
     pub(super) images: watch::Sender<Arc<MetadataImage>>,
     pub(super) aborts: Aborts,
     running: Mutex<BTreeMap<String, Arc<Running>>>,
-    clock: Arc<dyn Clock>,
     /// The first reading of the clock. At the broker's start, the clock isn't compared with the others yet.
     started: OnceLock<(Instant, TimestampMs)>,
 }
 
 impl Mirrors {
-    pub(crate) fn new(environment: &BrokerEnvironment) -> Arc<Self> {
-        let connector = environment.security.broker_client.clone();
+    /// The mirrors of one broker. `connector` logs in to the other brokers of its cluster.
+    pub(crate) fn new(
+        config: &Arc<ServerConfig>,
+        replicas: &Arc<ReplicaManager>,
+        reader: &Arc<LogReader>,
+        controllers: &Arc<ControllerClient>,
+        groups: &Arc<GroupCoordinator>,
+        (share_groups, share_state, share_leaders): (&Arc<ShareGroups>, &Arc<ShareStateClient>, &Arc<ShareLeaders>),
+        (dialer, connector): (&Arc<dyn Dialer>, &Connector),
+    ) -> Arc<Self> {
         Arc::new(Self {
-            local: environment.config.node_id,
-            peers: Connections::new(Arc::clone(&environment.dialer), connector, "klamm-mirrors"),
+            config: Arc::clone(config),
+            shared: Arc::clone(replicas.shared()),
+            replicas: Arc::clone(replicas),
+            reader: Arc::clone(reader),
+            controllers: Arc::clone(controllers),
+            groups: Arc::clone(groups),
+            share_groups: Arc::clone(share_groups),
+            share_state: Arc::clone(share_state),
+            share_leaders: Arc::clone(share_leaders),
+            offsets_topic: OnceLock::new(),
+            peers: Connections::new(Arc::clone(dialer), connector.clone(), "klamm-mirrors"),
             images: watch::Sender::default(),
             aborts: Aborts::default(),
             running: Mutex::default(),
-            clock: Arc::clone(&environment.clock),
             started: OnceLock::new(),
         })
     }
 
-    pub(crate) fn start(broker: &Arc<BrokerContext>) {
-        tokio::spawn(run(Arc::clone(broker)));
-        tokio::spawn(abort_open_transactions(Arc::clone(broker)));
+    /// Starts to follow the sources of the mirrors in the metadata.
+    pub(crate) fn start(self: &Arc<Self>, offsets_topic: &Arc<dyn OffsetsTopic>) {
+        self.offsets_topic.get_or_init(|| Arc::downgrade(offsets_topic));
+        tokio::spawn(run(Arc::clone(self)));
+        tokio::spawn(abort_open_transactions(Arc::clone(self)));
     }
 
     /// The metadata that the replicas have applied.
@@ -68,7 +105,7 @@ impl Mirrors {
 
     /// The time, without the jumps of the wall clock.
     pub(super) fn now(&self) -> TimestampMs {
-        let (instant, time) = *self.started.get_or_init(|| (Instant::now(), self.clock.now()));
+        let (instant, time) = *self.started.get_or_init(|| (Instant::now(), self.shared.clock.now()));
         time.plus_ms(i64::try_from(instant.elapsed().as_millis()).unwrap_or(i64::MAX))
     }
 }
@@ -82,22 +119,22 @@ impl ImageListener for Mirrors {
                 .entry(mirror.name.clone())
                 .or_insert_with(|| Running::new(&mirror.name));
         }
-        self.aborts.on_image(image, delta, self.local);
+        self.aborts.on_image(image, delta, self.shared.local);
         self.images.send_replace(Arc::clone(image));
     }
 }
 
-async fn run(broker: Arc<BrokerContext>) {
-    let mut images = broker.mirrors.images.subscribe();
+async fn run(mirrors: Arc<Mirrors>) {
+    let mut images = mirrors.images.subscribe();
     let mut tasks: Vec<(Arc<Running>, JoinSet<()>)> = Vec::new();
     loop {
-        let mut mirrors = broker.mirrors.all();
-        tasks.retain(|(started, _)| mirrors.iter().any(|mirror| Arc::ptr_eq(mirror, started)));
-        mirrors.retain(|mirror| tasks.iter().all(|(started, _)| !Arc::ptr_eq(mirror, started)));
-        for mirror in mirrors {
+        let mut all = mirrors.all();
+        tasks.retain(|(started, _)| all.iter().any(|mirror| Arc::ptr_eq(mirror, started)));
+        all.retain(|mirror| tasks.iter().all(|(started, _)| !Arc::ptr_eq(mirror, started)));
+        for mirror in all {
             let mut own = JoinSet::new();
-            own.spawn(fetch::run(Arc::clone(&broker), Arc::clone(&mirror)));
-            own.spawn(sync::run(Arc::clone(&broker), Arc::clone(&mirror)));
+            own.spawn(fetch::run(Arc::clone(&mirrors), Arc::clone(&mirror)));
+            own.spawn(sync::run(Arc::clone(&mirrors), Arc::clone(&mirror)));
             tasks.push((mirror, own));
         }
         if images.changed().await.is_err() {

@@ -6,7 +6,7 @@ use metadata::MetadataImage;
 use metadata::proto::{MirrorPartition, MirrorSeverity, MirrorState};
 
 use super::running::Running;
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 
 /// This broker's part in one mirror.
 #[derive(Debug)]
@@ -47,13 +47,13 @@ pub struct MirrorTopicSnapshot {
 }
 
 /// The mirrors, ordered by name. It takes no partition's lock (SCRAPE-1).
-pub(crate) fn mirror_snapshots(broker: &BrokerContext, image: &MetadataImage) -> Vec<MirrorSnapshot> {
-    let mirrors = broker.mirrors.all();
-    mirrors.iter().map(|mirror| snapshot(broker, image, mirror)).collect()
+pub(crate) fn mirror_snapshots(mirrors: &Mirrors, image: &MetadataImage) -> Vec<MirrorSnapshot> {
+    let all = mirrors.all();
+    all.iter().map(|mirror| snapshot(mirrors, image, mirror)).collect()
 }
 
-fn snapshot(broker: &BrokerContext, image: &MetadataImage, mirror: &Running) -> MirrorSnapshot {
-    let (progress, findings) = (mirror.progress(broker), mirror.findings());
+fn snapshot(mirrors: &Mirrors, image: &MetadataImage, mirror: &Running) -> MirrorSnapshot {
+    let (progress, findings) = (mirror.progress(mirrors), mirror.findings());
     let topics = progress
         .chunk_by(|one, next| one.topic == next.topic)
         .filter_map(|partitions| {

@@ -19,7 +19,7 @@ mod running;
 mod source;
 mod sync;
 
-pub(crate) use all_mirrors::Mirrors;
+pub(crate) use all_mirrors::{Mirrors, OffsetsTopic};
 pub(crate) use calls::answer_call;
 pub(crate) use metrics::mirror_snapshots;
 pub use metrics::{MirrorSnapshot, MirrorTopicSnapshot};

@@ -20,7 +20,7 @@ use types::{ErrorCode, MetadataOffset, TopicId};
 use super::fetch::Fetching;
 use super::refusal::Refusal;
 use super::source::Source;
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 
 /// The wait for the controller, and then for this broker's metadata.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -70,9 +70,8 @@ impl Running {
     }
 
     /// The mirror's current record.
-    pub(super) fn record(&self, broker: &BrokerContext) -> Result<Arc<Mirror>, Refusal> {
-        broker
-            .mirrors
+    pub(super) fn record(&self, mirrors: &Mirrors) -> Result<Arc<Mirror>, Refusal> {
+        mirrors
             .image()
             .mirror(&self.name)
             .cloned()
@@ -80,9 +79,9 @@ impl Running {
     }
 
     /// The current version. It keeps the connections of the last one, unless the settings have changed.
-    pub(super) async fn setup(&self, broker: &BrokerContext) -> Result<Arc<Setup>, Refusal> {
+    pub(super) async fn setup(&self, mirrors: &Mirrors) -> Result<Arc<Setup>, Refusal> {
         let mut known = self.setup.lock().await;
-        let record = self.record(broker)?;
+        let record = self.record(mirrors)?;
         let source = match &*known {
             Some(setup) if setup.record.version == record.version => return Ok(Arc::clone(setup)),
             Some(setup)
@@ -91,7 +90,7 @@ impl Running {
             {
                 Arc::clone(&setup.source)
             }
-            Some(_) | None => Source::new(broker, &record.settings, Some(&record.source_cluster_id)).await?,
+            Some(_) | None => Source::new(mirrors, &record.settings, Some(&record.source_cluster_id)).await?,
         };
         let rules = Rules::of(&record)?;
         Ok(Arc::clone(known.insert(Arc::new(Setup { record, rules, source }))))
@@ -161,7 +160,7 @@ pub(super) fn no_such_mirror(name: &str) -> Refusal {
 /// Has the controller change this version of a mirror, and waits until this broker has applied the change. `origin` is
 /// the operator, if one has asked for it.
 pub(super) async fn change_mirror(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     mirror: &Mirror,
     change: Change,
     origin: Option<Origin>,
@@ -175,24 +174,21 @@ pub(super) async fn change_mirror(
         origin,
         ..Request::ChangeMirror(request).into()
     };
-    Ok(match ask_controller(broker, request).await? {
+    Ok(match ask_controller(mirrors, request).await? {
         Some(Response::ChangeMirror(response)) => response.refused,
         _ => Vec::new(),
     })
 }
 
 /// Returns when this broker has the metadata that the controller has decided on.
-pub(super) async fn ask_controller(
-    broker: &BrokerContext,
-    request: ControlRequest,
-) -> Result<Option<Response>, Refusal> {
-    let response = broker.controllers.request(request, CONTROLLER_TIMEOUT).await?;
-    wait_for_metadata(broker, response.metadata_offset).await?;
+pub(super) async fn ask_controller(mirrors: &Mirrors, request: ControlRequest) -> Result<Option<Response>, Refusal> {
+    let response = mirrors.controllers.request(request, CONTROLLER_TIMEOUT).await?;
+    wait_for_metadata(mirrors, response.metadata_offset).await?;
     Refusal::check(response.error_code, &response.error_message).map(|()| response.response)
 }
 
-pub(super) async fn wait_for_metadata(broker: &BrokerContext, offset: i64) -> Result<(), Refusal> {
-    let mut images = broker.mirrors.images.subscribe();
+pub(super) async fn wait_for_metadata(mirrors: &Mirrors, offset: i64) -> Result<(), Refusal> {
+    let mut images = mirrors.images.subscribe();
     // The first image is empty. The next one has this broker's registration (PUB-1).
     let reached = images.wait_for(|image| image.offset() >= MetadataOffset(offset.max(1)));
     let late = |_| {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use access::{Operation, Resource, ResourceType};
 use coordinator::partition_for;
 use coordinator::share_state::SharePartitionKey;
+use futures::future::BoxFuture;
 use metadata::MetadataImage;
 use metadata::features::serves_share_groups;
 use metadata::levels::Level;
@@ -22,6 +23,7 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::topics::auto_create::create_topics;
 use crate::context::{ApiRequest, BrokerContext};
+use crate::mirrors::OffsetsTopic;
 
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
@@ -127,12 +129,13 @@ fn refusal(refused: ApiError) -> Coordinator {
         .with_error_message(refused.text())
 }
 
-/// Creates `__consumer_offsets` if it is missing, and waits until this broker has it. The error is the reason.
-pub(crate) async fn ensure_offsets_topic(broker: &BrokerContext) -> Result<(), String> {
-    image_for(broker, GROUP)
-        .await
-        .map(drop)
-        .map_err(|refused| refused.message)
+impl OffsetsTopic for BrokerContext {
+    fn ensure(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            let found = image_for(self, GROUP).await;
+            found.map(drop).map_err(|refused| refused.message)
+        })
+    }
 }
 
 /// Returns the cluster metadata and the name of the coordinator's internal topic. Creates that topic if it is missing.

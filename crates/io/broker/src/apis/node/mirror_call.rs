@@ -24,7 +24,7 @@ pub(super) async fn handle(
 ) -> DescribeClusterResponse {
     let answer = async {
         let call = permitted(access, call)?;
-        let answered = answer_call(broker, Some(client.origin()), call).await;
+        let answered = answer_call(&broker.mirrors, Some(client.origin()), call).await;
         answered.map_err(|refusal| ApiError::new(refusal.code, refusal.message))
     };
     let reply = answer.await.unwrap_or_else(|error| MirrorReply {

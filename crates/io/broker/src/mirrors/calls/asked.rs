@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use types::{BrokerId, ErrorCode};
 
 use super::answer_call;
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::connections::{carried, carrier};
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::{Running, change_mirror, no_such_mirror};
@@ -31,7 +31,7 @@ pub(in crate::mirrors) type Selected = (Arc<TopicImage>, Arc<MirrorTopic>);
 /// A call that is being answered.
 #[derive(Debug, Clone)]
 pub(in crate::mirrors) struct Asked<'a> {
-    pub(in crate::mirrors) broker: &'a BrokerContext,
+    pub(in crate::mirrors) mirrors: &'a Mirrors,
     pub(super) origin: Option<Origin>,
     /// The mirror's name.
     pub(in crate::mirrors) name: String,
@@ -42,9 +42,9 @@ pub(in crate::mirrors) struct Asked<'a> {
 
 impl<'a> Asked<'a> {
     /// The broker's own call about all topics of a mirror.
-    pub(in crate::mirrors) fn about_all(broker: &'a BrokerContext, name: &str) -> Self {
+    pub(in crate::mirrors) fn about_all(mirrors: &'a Mirrors, name: &str) -> Self {
         Self {
-            broker,
+            mirrors,
             origin: None,
             name: name.to_owned(),
             topics: Pattern::default(),
@@ -53,15 +53,12 @@ impl<'a> Asked<'a> {
     }
 
     pub(in crate::mirrors) fn mirror(&self) -> Result<Arc<Running>, Refusal> {
-        self.broker
-            .mirrors
-            .get(&self.name)
-            .ok_or_else(|| no_such_mirror(&self.name))
+        self.mirrors.get(&self.name).ok_or_else(|| no_such_mirror(&self.name))
     }
 
     /// The mirror's topics that the call is about, ordered by name.
     pub(in crate::mirrors) fn selected(&self) -> Vec<Selected> {
-        let image = self.broker.mirrors.image();
+        let image = self.mirrors.image();
         let topics = image
             .topics_of_mirror(&self.name)
             .filter(|(topic, _)| self.topics.matches(topic.name.as_str()));
@@ -85,8 +82,8 @@ impl<'a> Asked<'a> {
 
     /// Changes the current version of the mirror, in the operator's name.
     pub(super) async fn change(&self, change: Change) -> Result<(), Refusal> {
-        let record = self.mirror()?.record(self.broker)?;
-        change_mirror(self.broker, &record, change, self.origin.clone())
+        let record = self.mirror()?.record(self.mirrors)?;
+        change_mirror(self.mirrors, &record, change, self.origin.clone())
             .await
             .map(drop)
     }
@@ -94,7 +91,7 @@ impl<'a> Asked<'a> {
     /// Sends a call about the same topics to all unfenced brokers. Returns their replies, and a finding for each
     /// broker without one.
     pub(in crate::mirrors) async fn ask_brokers(&self, call: Call) -> (Vec<MirrorReply>, Vec<MirrorFinding>) {
-        let image = self.broker.mirrors.image();
+        let image = self.mirrors.image();
         let wait = if matches!(call, Call::Status(_) | Call::Room(_)) {
             QUICK
         } else {
@@ -128,13 +125,13 @@ impl<'a> Asked<'a> {
     }
 
     async fn ask_broker(&self, peer: &BrokerRegistration, call: &MirrorCall) -> Result<MirrorReply, Refusal> {
-        let (broker, peers) = (self.broker, &self.broker.mirrors.peers);
-        if peer.id == broker.shared.local {
-            return answer_call(broker, None, call.clone()).await;
+        let (mirrors, peers) = (self.mirrors, &self.mirrors.peers);
+        if peer.id == mirrors.shared.local {
+            return answer_call(mirrors, None, call.clone()).await;
         }
         let unable = || Refusal::new(ErrorCode::UnsupportedVersion, "it has no listener for this call");
         let listener = peer
-            .listener(&broker.config.listeners.inter_broker)
+            .listener(&mirrors.config.listeners.inter_broker)
             .ok_or_else(unable)?;
         let address = PeerAddress::new(&listener.host, listener.port).to_string();
         let mut client = match peers.take_idle(&address) {
@@ -142,7 +139,7 @@ impl<'a> Asked<'a> {
             None => peers.open(&address).await?,
         };
         let call = MirrorCall {
-            receiver: receiver(broker, peer.id),
+            receiver: receiver(mirrors, peer.id),
             ..call.clone()
         };
         let response = client.call(&carrier(&call), SLOW).await?;
@@ -154,8 +151,8 @@ impl<'a> Asked<'a> {
 }
 
 /// How a call names the broker `id` of this cluster.
-pub(super) fn receiver(broker: &BrokerContext, id: BrokerId) -> String {
-    let image = broker.shared.image.load();
+pub(super) fn receiver(mirrors: &Mirrors, id: BrokerId) -> String {
+    let image = mirrors.shared.image.load();
     format!("{id}@{}", image.cluster_id().map_or("", |cluster| &cluster.0))
 }
 

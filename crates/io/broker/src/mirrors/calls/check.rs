@@ -39,16 +39,16 @@ pub(super) struct Comparison {
 }
 
 pub(super) async fn check(asked: &Asked<'_>, call: &CheckMirror) -> Result<MirrorReply, Refusal> {
-    let setup = asked.mirror()?.setup(asked.broker).await?;
+    let setup = asked.mirror()?.setup(asked.mirrors).await?;
     let mut findings = if call.groups.is_empty() {
         let mut findings = compare(asked, &setup, Demand::Complete).await?.findings;
         findings.extend(not_mirrored(asked, &setup.source).await?);
-        findings.extend(compare_group_defaults(asked.broker, &setup.source).await);
-        findings.extend(compare_access(asked.broker, &setup.source).await?);
+        findings.extend(compare_group_defaults(asked.mirrors, &setup.source).await);
+        findings.extend(compare_access(asked.mirrors, &setup.source).await?);
         findings
     } else {
-        let mut findings = check_move(asked.broker, &setup, &call.groups).await?;
-        findings.extend(find_leftovers(asked.broker, &setup, &asked.topics).await?);
+        let mut findings = check_move(asked.mirrors, &setup, &call.groups).await?;
+        findings.extend(find_leftovers(asked.mirrors, &setup, &asked.topics).await?);
         findings
     };
     let topics = names(&asked.selected());
@@ -71,22 +71,22 @@ pub(super) async fn check(asked: &Asked<'_>, call: &CheckMirror) -> Result<Mirro
 /// For a stop, it leaves out the topics that are stopped already.
 pub(super) async fn compare(asked: &Asked<'_>, setup: &Setup, demand: Demand) -> Result<Comparison, Refusal> {
     let mut comparison = Comparison::default();
-    if setup.is_active(&asked.broker.mirrors.image()) {
+    if setup.is_active(&asked.mirrors.image()) {
         let all = setup.source.metadata(None).await?;
-        comparison.findings = copy_acls(asked.broker, setup).await?;
+        comparison.findings = copy_acls(asked.mirrors, setup).await?;
         comparison
             .findings
-            .extend(copy_topics(asked.broker, setup, &all, &asked.topics).await?);
+            .extend(copy_topics(asked.mirrors, setup, &all, &asked.topics).await?);
         comparison
             .findings
-            .extend(copy_group_settings(asked.broker, setup, &[]).await);
+            .extend(copy_group_settings(asked.mirrors, setup, &[]).await);
     }
     comparison
         .findings
-        .extend(find_fences(asked.broker, setup, &asked.topics));
+        .extend(find_fences(asked.mirrors, setup, &asked.topics));
     comparison
         .findings
-        .extend(find_leftovers(asked.broker, setup, &asked.topics).await?);
+        .extend(find_leftovers(asked.mirrors, setup, &asked.topics).await?);
     comparison.topics = asked.selected();
     comparison
         .topics
@@ -125,7 +125,7 @@ async fn not_mirrored(asked: &Asked<'_>, source: &Source) -> Result<Vec<MirrorFi
 
 /// The findings for stopped topics that the source has mirrored from this cluster since.
 async fn after_failback(asked: &Asked<'_>, source: &Source, topics: BTreeSet<String>) -> Vec<MirrorFinding> {
-    let image = asked.broker.mirrors.image();
+    let image = asked.mirrors.image();
     let Some(own) = image.cluster_id().filter(|_| !topics.is_empty()) else {
         return Vec::new();
     };

@@ -12,10 +12,10 @@ use crate::mirrors::running::change_mirror;
 use crate::mirrors::source::Source;
 
 pub(super) async fn create(asked: &Asked<'_>, call: &ConfigureMirror) -> Result<MirrorReply, Refusal> {
-    let (broker, image) = (asked.broker, asked.broker.mirrors.image());
+    let (mirrors, image) = (asked.mirrors, asked.mirrors.image());
     check_new_mirror(&image, &asked.name).map_err(|error| Refusal::new(error.code, error.message))?;
     let mut settings = altered_settings(&[], &call.settings, &[]);
-    let cluster_id = Source::new(broker, &settings, None)
+    let cluster_id = Source::new(mirrors, &settings, None)
         .await?
         .metadata(Some(&[]))
         .await?
@@ -28,14 +28,19 @@ pub(super) async fn create(asked: &Asked<'_>, call: &ConfigureMirror) -> Result<
         };
         settings = altered_settings(&[no_acls], &call.settings, &[]);
     }
-    let (_, reply) = foresee(asked, &*Source::new(broker, &settings, Some(&cluster_id)).await?, false).await?;
+    let (_, reply) = foresee(
+        asked,
+        &*Source::new(mirrors, &settings, Some(&cluster_id)).await?,
+        false,
+    )
+    .await?;
     if !call.validate_only {
         let new = Mirror {
             name: asked.name.clone(),
             ..Mirror::default()
         };
         change_mirror(
-            broker,
+            mirrors,
             &new,
             Change::Create(MirrorSource { cluster_id, settings }),
             asked.origin.clone(),
@@ -46,18 +51,18 @@ pub(super) async fn create(asked: &Asked<'_>, call: &ConfigureMirror) -> Result<
 }
 
 pub(super) async fn alter(asked: &Asked<'_>, call: &ConfigureMirror) -> Result<MirrorReply, Refusal> {
-    let record = asked.mirror()?.record(asked.broker)?;
+    let record = asked.mirror()?.record(asked.mirrors)?;
     let (cluster_id, settings) = (
         record.source_cluster_id.clone(),
         altered_settings(&record.settings, &call.settings, &call.removed),
     );
-    Source::new(asked.broker, &settings, Some(&cluster_id))
+    Source::new(asked.mirrors, &settings, Some(&cluster_id))
         .await?
         .metadata(Some(&[]))
         .await?;
     if !call.validate_only {
         change_mirror(
-            asked.broker,
+            asked.mirrors,
             &record,
             Change::Alter(MirrorSource { cluster_id, settings }),
             asked.origin.clone(),

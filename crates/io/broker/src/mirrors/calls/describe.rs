@@ -26,7 +26,7 @@ pub(super) fn list(asked: &Asked<'_>) -> Result<MirrorReply, Refusal> {
     if !asked.name.is_empty() {
         asked.mirror()?;
     }
-    let image = asked.broker.mirrors.image();
+    let image = asked.mirrors.image();
     let mirrors = image
         .mirrors()
         .filter(|mirror| asked.name.is_empty() || mirror.name == asked.name);
@@ -99,9 +99,9 @@ pub(super) async fn describe(asked: &Asked<'_>) -> Result<MirrorReply, Refusal> 
 pub(super) fn own_status(asked: &Asked<'_>) -> Result<MirrorReply, Refusal> {
     let mirror = asked.mirror()?;
     Ok(MirrorReply {
-        partitions: mirror.status(asked.broker, &asked.topics),
+        partitions: mirror.status(asked.mirrors, &asked.topics),
         findings: mirror.findings(),
-        bytes_per_second: mirror.fetching.bytes_per_second(asked.broker.mirrors.now()),
+        bytes_per_second: mirror.fetching.bytes_per_second(asked.mirrors.now()),
         ..done()
     })
 }

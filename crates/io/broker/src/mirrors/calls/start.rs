@@ -12,14 +12,14 @@ use mirror::{SourceMetadata, Standing};
 use types::ErrorCode;
 
 use super::asked::{Asked, done};
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::source::Source;
 use crate::mirrors::sync::{TopicPlan, compare_access, compare_group_defaults, copy_acls};
 
 pub(super) async fn start(asked: &Asked<'_>, call: StartMirror) -> Result<MirrorReply, Refusal> {
-    let (broker, mirror) = (asked.broker, asked.mirror()?);
-    let source = &mirror.setup(broker).await?.source;
+    let (mirrors, mirror) = (asked.mirrors, asked.mirror()?);
+    let source = &mirror.setup(mirrors).await?.source;
     if source.is_test_copy() && asked.pattern.is_empty() {
         let message = "the source is a test copy of this cluster: name the topics to bring back with --topics";
         return Err(Refusal::new(ErrorCode::InvalidRequest, message));
@@ -27,7 +27,7 @@ pub(super) async fn start(asked: &Asked<'_>, call: StartMirror) -> Result<Mirror
     let (mut plan, mut reply) = foresee(asked, source, call.truncate).await?;
     let mut obstacles = Vec::new();
     if call.truncate {
-        refuse_circle(broker, source, &plan).await?;
+        refuse_circle(mirrors, source, &plan).await?;
         (reply.cuts, obstacles) = gather(asked, Call::FindCuts(NoArguments {})).await;
         if !call.validate_only {
             obstacles.extend(unaccepted(&reply.cuts, &call.cuts));
@@ -41,11 +41,11 @@ pub(super) async fn start(asked: &Asked<'_>, call: StartMirror) -> Result<Mirror
         return Ok(reply);
     }
     asked.change(Change::Start(asked.pattern.clone())).await?;
-    let setup = mirror.setup(broker).await?;
+    let setup = mirror.setup(mirrors).await?;
     // The ACLs come first, so that a new topic is never without them.
-    reply.findings.extend(copy_acls(broker, &setup).await?);
+    reply.findings.extend(copy_acls(mirrors, &setup).await?);
     plan.await_cuts(&reply.cuts);
-    plan.apply(broker, &setup.record, asked.origin.clone()).await?;
+    plan.apply(mirrors, &setup.record, asked.origin.clone()).await?;
     reply.findings.append(&mut plan.findings);
     reply.topics = started(&plan);
     if !reply.cuts.is_empty() {
@@ -82,7 +82,7 @@ pub(super) async fn foresee(
     adopts: bool,
 ) -> Result<(TopicPlan, MirrorReply), Refusal> {
     let mut metadata = source.metadata_with_permissions().await?;
-    let origins = source.find_origins(&mut metadata, &asked.broker.mirrors.image()).await;
+    let origins = source.find_origins(&mut metadata, &asked.mirrors.image()).await;
     // Without an adoption, such a topic is refused whatever its origin is.
     if adopts {
         origins?;
@@ -92,7 +92,7 @@ pub(super) async fn foresee(
     let takes = |name: &str, standing: &Standing| {
         asked.topics.matches(name) && !(skips_related && *standing == Standing::Related)
     };
-    let mut plan = TopicPlan::of(asked.broker, &asked.name, (source, &metadata), &takes, adopts).await?;
+    let mut plan = TopicPlan::of(asked.mirrors, &asked.name, (source, &metadata), &takes, adopts).await?;
     let mut findings = std::mem::take(&mut plan.findings);
     if !metadata.topics.keys().any(|name| asked.topics.matches(name)) {
         findings.push(note(
@@ -101,8 +101,8 @@ pub(super) async fn foresee(
             "it hides the topics that the mirror's user may not describe",
         ));
     }
-    findings.extend(compare_access(asked.broker, source).await?);
-    findings.extend(compare_group_defaults(asked.broker, source).await);
+    findings.extend(compare_access(asked.mirrors, source).await?);
+    findings.extend(compare_group_defaults(asked.mirrors, source).await);
     let sizes = measure(asked, (source, &metadata), &plan, &mut findings).await;
     Ok((
         plan,
@@ -178,7 +178,7 @@ async fn measure(
             advice,
         ));
     }
-    let brokers = asked.broker.mirrors.image().brokers().count();
+    let brokers = asked.mirrors.image().brokers().count();
     if let Some(factor) = new
         .clone()
         .map(|topic| topic.replication_factor)
@@ -206,14 +206,14 @@ async fn measure(
             .unwrap_or(u32::MAX),
         bytes: sum(false).filter(|_| is_sized),
         needed_bytes: sum(true).filter(|_| is_sized),
-        closed_topics: closed(asked.broker, source, plan),
+        closed_topics: closed(asked.mirrors, source, plan),
         usable_bytes,
     }
 }
 
 /// The free space of this broker.
-pub(super) async fn own_room(broker: &BrokerContext) -> MirrorReply {
-    let volumes = broker.replicas.volumes().await;
+pub(super) async fn own_room(mirrors: &Mirrors) -> MirrorReply {
+    let volumes = mirrors.replicas.volumes().await;
     MirrorReply {
         usable_bytes: volumes
             .iter()
@@ -224,13 +224,8 @@ pub(super) async fn own_room(broker: &BrokerContext) -> MirrorReply {
 }
 
 /// If both clusters followed each other, neither would take writes, and the newest records would be dropped.
-async fn refuse_circle(broker: &BrokerContext, source: &Source, plan: &TopicPlan) -> Result<(), Refusal> {
-    let own = broker
-        .mirrors
-        .image()
-        .cluster_id()
-        .map(|id| id.0.clone())
-        .unwrap_or_default();
+async fn refuse_circle(mirrors: &Mirrors, source: &Source, plan: &TopicPlan) -> Result<(), Refusal> {
+    let own = mirrors.image().cluster_id().map(|id| id.0.clone()).unwrap_or_default();
     let mirrored = source.topics_mirrored_from(&own).await?;
     match plan.topics.iter().find(|(topic, _)| mirrored.contains(&topic.name)) {
         Some((topic, _)) => Err(Refusal::new(
@@ -257,8 +252,8 @@ async fn gather(asked: &Asked<'_>, call: Call) -> (Vec<MirrorCut>, Vec<MirrorFin
 
 /// The topics that the start takes from their producers. A source whose epochs have passed this cluster's has taken the
 /// topic over (MIR-4), as in each step of a failback.
-fn closed(broker: &BrokerContext, source: &Source, plan: &TopicPlan) -> Vec<String> {
-    let image = broker.mirrors.image();
+fn closed(mirrors: &Mirrors, source: &Source, plan: &TopicPlan) -> Vec<String> {
+    let image = mirrors.image();
     let closed = plan.topics.iter().filter(|(copied, _)| {
         image.topic(&copied.name).is_some_and(|own| {
             let mut epochs = own.partitions().zip(&copied.source_epochs);

@@ -74,8 +74,8 @@ pub(super) async fn attempt(asked: &Asked<'_>, call: StopMirror) -> Result<Mirro
 
 /// Once the stop has begun, an ACL that the source lacks may be a fence there. So a revoked one must be found before.
 async fn refuse_leftovers(asked: &Asked<'_>, mirror: &Running) -> Result<(), Refusal> {
-    let setup = mirror.setup(asked.broker).await?;
-    let findings = find_leftovers(asked.broker, &setup, &asked.topics).await?;
+    let setup = mirror.setup(asked.mirrors).await?;
+    let findings = find_leftovers(asked.mirrors, &setup, &asked.topics).await?;
     match findings
         .iter()
         .find(|finding| finding.severity() > MirrorSeverity::Note)
@@ -92,7 +92,7 @@ async fn refuse_leftovers(asked: &Asked<'_>, mirror: &Running) -> Result<(), Ref
 }
 
 async fn stop_if_complete(asked: &Asked<'_>, mirror: &Running, quiet_ms: u32) -> Result<Vec<MirrorFinding>, Refusal> {
-    let (setup, began) = (mirror.setup(asked.broker).await?, asked.broker.mirrors.now());
+    let (setup, began) = (mirror.setup(asked.mirrors).await?, asked.mirrors.now());
     let is_over = setup.record.rules.is_empty() && asked.selected().iter().all(|(_, topic)| topic.is_stopped());
     let Comparison {
         topics,
@@ -149,7 +149,7 @@ async fn stop_if_complete(asked: &Asked<'_>, mirror: &Running, quiet_ms: u32) ->
             "stop the consumers there",
         ));
     }
-    let seen = began..asked.broker.mirrors.now();
+    let seen = began..asked.mirrors.now();
     for (subject, fingerprint, text, hint) in fingerprints {
         let has_changed = mirror.quiet.lock().note(&subject, fingerprint, quiet_ms, &seen);
         findings.extend(has_changed.map(|has_changed| match has_changed {
@@ -167,7 +167,7 @@ async fn stop_if_complete(asked: &Asked<'_>, mirror: &Running, quiet_ms: u32) ->
             topics: stopped,
             force: false,
         });
-        change_mirror(asked.broker, &setup.record, change, asked.origin.clone()).await?;
+        change_mirror(asked.mirrors, &setup.record, change, asked.origin.clone()).await?;
         // The mirror may have taken a new topic between the check and the stop.
         if asked.selected().iter().any(|(_, topic)| !topic.is_stopped()) {
             let late = set_state(asked, MirrorState::Stopping).await?.topics;

@@ -9,7 +9,7 @@ use types::ErrorCode;
 
 use super::asked::{Asked, done, receiver};
 use super::{check, configure, describe, start, stop};
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::fetch::{find_cuts, truncate};
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::wait_for_metadata;
@@ -17,19 +17,19 @@ use crate::mirrors::sync::{copy_own_groups, lower_to_cuts};
 
 /// Answers a call whose permission is checked. The future is boxed, because a call may ask this broker again.
 pub(crate) fn answer_call(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     origin: Option<Origin>,
     call: MirrorCall,
 ) -> BoxFuture<'_, Result<MirrorReply, Refusal>> {
     Box::pin(async move {
-        let own = receiver(broker, broker.shared.local);
+        let own = receiver(mirrors, mirrors.shared.local);
         if !call.receiver.is_empty() && call.receiver != own {
             let message = format!("its address leads to broker {own}");
             return Err(Refusal::new(ErrorCode::NetworkException, message));
         }
-        wait_for_metadata(broker, call.metadata_offset).await?;
+        wait_for_metadata(mirrors, call.metadata_offset).await?;
         let asked = Asked {
-            broker,
+            mirrors,
             origin,
             name: call.name,
             topics: Pattern::parse("--topics", &call.topics)?,
@@ -45,7 +45,7 @@ pub(crate) fn answer_call(
 }
 
 async fn answer(asked: &Asked<'_>, call: Call) -> Result<MirrorReply, Refusal> {
-    let (broker, topics) = (asked.broker, &asked.topics);
+    let (mirrors, topics) = (asked.mirrors, &asked.topics);
     match call {
         Call::List(_) => describe::list(asked),
         Call::Describe(_) => describe::describe(asked).await,
@@ -62,13 +62,13 @@ async fn answer(asked: &Asked<'_>, call: Call) -> Result<MirrorReply, Refusal> {
         Call::Stop(call) if call.force => stop::force(asked).await,
         Call::Stop(call) => stop::attempt(asked, call).await,
         Call::Status(_) => describe::own_status(asked),
-        Call::FindCuts(_) => find_cuts(broker, &*asked.mirror()?, topics).await,
+        Call::FindCuts(_) => find_cuts(mirrors, &*asked.mirror()?, topics).await,
         Call::Truncate(call) => {
-            let mut findings = Vec::from_iter(lower_to_cuts(broker, &call.cuts).await);
-            findings.extend(truncate(broker, &asked.mirror()?, &call.cuts).await);
+            let mut findings = Vec::from_iter(lower_to_cuts(mirrors, &call.cuts).await);
+            findings.extend(truncate(mirrors, &asked.mirror()?, &call.cuts).await);
             Ok(MirrorReply { findings, ..done() })
         }
         Call::SyncGroups(call) => copy_own_groups(asked, Some(&call)).await,
-        Call::Room(_) => Ok(start::own_room(broker).await),
+        Call::Room(_) => Ok(start::own_room(mirrors).await),
     }
 }

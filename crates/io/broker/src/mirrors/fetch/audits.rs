@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use types::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
 use super::led::Led;
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::running::Running;
 use crate::mirrors::source::Source;
 
@@ -27,13 +27,13 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The attempts to read this cluster's log, and the pause between them. It waits for the bucket.
 const OWN_READS: (usize, Duration) = (500, Duration::from_millis(20));
 
-pub(super) async fn audit_gaps(broker: &BrokerContext, mirror: &Running) {
+pub(super) async fn audit_gaps(mirrors: &Mirrors, mirror: &Running) {
     let (mut audits, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
     loop {
-        for led in mirror.led(broker) {
+        for led in mirror.led(mirrors) {
             let (doubt, leader) = {
                 let state = led.state.lock();
-                let doubt = state.following.doubt(broker.mirrors.now());
+                let doubt = state.following.doubt(mirrors.now());
                 (doubt, doubt.and_then(|_| state.leader.clone()))
             };
             if let Some((doubt, leader)) = doubt.zip(leader)
@@ -44,7 +44,7 @@ pub(super) async fn audit_gaps(broker: &BrokerContext, mirror: &Running) {
             {
                 audits.push(
                     Auditor {
-                        broker,
+                        mirrors,
                         mirror,
                         led,
                         leader,
@@ -63,7 +63,7 @@ pub(super) async fn audit_gaps(broker: &BrokerContext, mirror: &Running) {
 }
 
 struct Auditor<'a> {
-    broker: &'a BrokerContext,
+    mirrors: &'a Mirrors,
     mirror: &'a Running,
     led: Arc<Led>,
     leader: SourceLeader,
@@ -72,10 +72,10 @@ struct Auditor<'a> {
 
 impl Auditor<'_> {
     async fn run(self, doubt: Doubt) -> TopicPartition {
-        let began = self.broker.mirrors.now();
+        let began = self.mirrors.now();
         let outcome = self.audit(doubt).await;
         if self.is_current() {
-            let during = began..self.broker.mirrors.now();
+            let during = began..self.mirrors.now();
             self.led
                 .update(self.mirror, |state| state.following.on_audit(outcome, &during));
         }
@@ -89,7 +89,7 @@ impl Auditor<'_> {
     }
 
     async fn audit(&self, doubt: Doubt) -> Result<Option<Proof>, Problem> {
-        let setup = self.mirror.setup(self.broker).await;
+        let setup = self.mirror.setup(self.mirrors).await;
         let setup = setup.map_err(|refusal| Problem::Unreachable(refusal.message))?;
         let (source, place, mut bare_end) = (&setup.source, (&self.led.name, &self.leader), None);
         if let Doubt::NoBatch(from) = doubt {
@@ -116,7 +116,7 @@ impl Auditor<'_> {
                     if records.is_empty() && from < offsets.end && !self.led.is_compacted() {
                         return Err(Problem::Refused(ErrorCode::OffsetNotAvailable));
                     }
-                    self.broker.replicas.throttle_mirror(records.len()).await;
+                    self.mirrors.replicas.throttle_mirror(records.len()).await;
                     (Some((from, offsets)), records)
                 }
             };
@@ -127,7 +127,7 @@ impl Auditor<'_> {
                 };
                 step.map(|step| (audit, step))
             };
-            let done = self.broker.replicas.pool().run(job).await;
+            let done = self.mirrors.replicas.pool().run(job).await;
             (audit, step) = done.ok_or_else(|| Problem::Local("the broker stops".to_owned()))??;
         }
         Ok(None)
@@ -156,7 +156,7 @@ impl Auditor<'_> {
             isolation: IsolationLevel::ReadUncommitted,
         };
         for _ in 0..OWN_READS.0 {
-            let read = self.broker.reader.read(&self.led.partition, &request).await;
+            let read = self.mirrors.reader.read(&self.led.partition, &request).await;
             let records = read
                 .map_err(|error| Problem::Local(error.to_string()))?
                 .records

@@ -15,7 +15,7 @@ use super::led::Led;
 use super::routes::route;
 use super::unserved::watch_unserved;
 use super::upkeep::{follow_log_starts, renew_epochs, watch_stopped};
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::running::Running;
 
 /// The rate is the average of this many whole seconds.
@@ -40,28 +40,28 @@ pub(in crate::mirrors) struct Fetching {
 }
 
 /// Runs until the mirror is deleted.
-pub(in crate::mirrors) async fn run(broker: Arc<BrokerContext>, mirror: Arc<Running>) {
+pub(in crate::mirrors) async fn run(mirrors: Arc<Mirrors>, mirror: Arc<Running>) {
     tokio::join!(
-        route(&broker, &mirror),
-        audit_gaps(&broker, &mirror),
-        renew_epochs(&broker, &mirror),
-        follow_log_starts(&broker, &mirror),
-        watch_unserved(&broker, &mirror),
-        watch_stopped(&broker, &mirror)
+        route(&mirrors, &mirror),
+        audit_gaps(&mirrors, &mirror),
+        renew_epochs(&mirrors, &mirror),
+        follow_log_starts(&mirrors, &mirror),
+        watch_unserved(&mirrors, &mirror),
+        watch_stopped(&mirrors, &mirror)
     );
 }
 
 impl Running {
     /// The partitions that this broker leads now. Each keeps its progress for as long as its leader epoch lasts.
-    pub(super) fn led(&self, broker: &BrokerContext) -> Vec<Arc<Led>> {
+    pub(super) fn led(&self, mirrors: &Mirrors) -> Vec<Arc<Led>> {
         let mut led = self.fetching.led.lock();
-        let (image, now, mut known) = (broker.mirrors.image(), broker.mirrors.now(), std::mem::take(&mut *led));
+        let (image, now, mut known) = (mirrors.image(), mirrors.now(), std::mem::take(&mut *led));
         for (topic, state) in image.topics_of_mirror(&self.name) {
             for (id, registration) in topic
                 .partitions_with_ids()
-                .filter(|(_, partition)| partition.leader == Some(broker.shared.local))
+                .filter(|(_, partition)| partition.leader == Some(mirrors.shared.local))
             {
-                let (Some(partition), epoch) = (broker.replicas.partition(id), registration.leader_epoch) else {
+                let (Some(partition), epoch) = (mirrors.replicas.partition(id), registration.leader_epoch) else {
                     continue;
                 };
                 // The metadata may arrive in parts, with a stop before its epochs.
@@ -80,16 +80,16 @@ impl Running {
 
     /// The progress of the partitions that this broker leads. It takes no partition's lock, and lacks the fields that
     /// need it.
-    pub(in crate::mirrors) fn progress(&self, broker: &BrokerContext) -> Vec<MirrorPartition> {
-        self.led(broker).iter().map(|led| led.progress(broker)).collect()
+    pub(in crate::mirrors) fn progress(&self, mirrors: &Mirrors) -> Vec<MirrorPartition> {
+        self.led(mirrors).iter().map(|led| led.progress(mirrors)).collect()
     }
 
     /// The full status of the partitions that this broker leads.
-    pub(in crate::mirrors) fn status(&self, broker: &BrokerContext, topics: &Pattern) -> Vec<MirrorPartition> {
-        let led = self.led(broker);
+    pub(in crate::mirrors) fn status(&self, mirrors: &Mirrors, topics: &Pattern) -> Vec<MirrorPartition> {
+        let led = self.led(mirrors);
         led.iter()
             .filter(|led| topics.matches(led.name.topic.as_str()))
-            .map(|led| led.status(broker))
+            .map(|led| led.status(mirrors))
             .collect()
     }
 }

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use replicas::{AppendError, MirrorCut, MirroredLog, Partition};
 use types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::running::Running;
 
 /// The leader fetches no more while it is this far ahead of the high watermark, so that its followers stay in sync.
@@ -116,7 +116,7 @@ impl Led {
     /// Handles the source's answer to a fetch of the time `asked_at`. Returns the bytes that were appended.
     pub(super) async fn take(
         &self,
-        broker: &BrokerContext,
+        mirrors: &Mirrors,
         mirror: &Running,
         (asked, asked_at): (Position, TimestampMs),
         answer: Answer,
@@ -125,11 +125,11 @@ impl Led {
             return 0;
         };
         let own = if asked.offset < log.end {
-            broker.reader.header_at(&self.partition, asked.offset).await
+            mirrors.reader.header_at(&self.partition, asked.offset).await
         } else {
             None
         };
-        let (is_compacted, now) = (self.is_compacted(), broker.mirrors.now());
+        let (is_compacted, now) = (self.is_compacted(), mirrors.now());
         let batches = self.update(mirror, |state| {
             let is_current = state
                 .leader
@@ -221,20 +221,20 @@ impl Led {
     }
 
     /// The end of the mirrored records, after the stop.
-    pub(super) fn stop_offset(&self, broker: &BrokerContext) -> Option<Offset> {
+    pub(super) fn stop_offset(&self, mirrors: &Mirrors) -> Option<Offset> {
         let planned = self
             .topic
             .stop_offsets
             .get(self.name.partition.0.unsigned_abs() as usize);
         planned.copied().map(Offset).or_else(|| {
             let epoch = self.partition.mirrored_status()?.before_stop?;
-            Some(broker.reader.end_of_epoch(&self.partition, epoch)?.end_offset)
+            Some(mirrors.reader.end_of_epoch(&self.partition, epoch)?.end_offset)
         })
     }
 
     /// The fields of the status that need no lock of the partition.
-    pub(super) fn progress(&self, broker: &BrokerContext) -> MirrorPartition {
-        let image = broker.mirrors.image();
+    pub(super) fn progress(&self, mirrors: &Mirrors) -> MirrorPartition {
+        let image = mirrors.image();
         let stored = image.mirror_topic(self.partition.id().topic_id);
         let (log, state) = (self.partition.gauges(), self.state.lock());
         let (start, end, following) = (log.log_start_offset, log.log_end_offset, &state.following);
@@ -247,7 +247,7 @@ impl Led {
         let status = MirrorPartition {
             topic: topic.to_owned(),
             partition,
-            leader: broker.shared.local.0,
+            leader: mirrors.shared.local.0,
             leader_epoch: self.epoch.0,
             log_start_offset: start.0,
             log_end_offset: end.0,
@@ -256,7 +256,7 @@ impl Led {
             lag_ms: if self.topic.is_stopped() {
                 0
             } else {
-                following.lag_ms(end, broker.mirrors.now())
+                following.lag_ms(end, mirrors.now())
             },
             size_bytes: log.size_bytes,
             bytes_left: left.try_into().unwrap_or(u64::MAX),
@@ -269,20 +269,20 @@ impl Led {
             skipped: stored.and_then(|topic| topic.skipped_in(self.name.partition)),
             ..MirrorPartition::default()
         };
-        state.unserved.added_to(status, broker.mirrors.now())
+        state.unserved.added_to(status, mirrors.now())
     }
 
-    pub(super) fn status(&self, broker: &BrokerContext) -> MirrorPartition {
+    pub(super) fn status(&self, mirrors: &Mirrors) -> MirrorPartition {
         let status = self.partition.mirrored_status().unwrap_or_default();
         MirrorPartition {
             replicated_offset: status.replicated.map(|offset| offset.0),
             open_transactions: status.open_transactions.len().try_into().unwrap_or(u32::MAX),
             stop_offset: status
                 .stop_offset
-                .and_then(|_| self.stop_offset(broker))
+                .and_then(|_| self.stop_offset(mirrors))
                 .map(|offset| offset.0),
-            aborted: broker.mirrors.aborts.of(self.partition.id()),
-            ..self.progress(broker)
+            aborted: mirrors.aborts.of(self.partition.id()),
+            ..self.progress(mirrors)
         }
     }
 }

@@ -19,7 +19,7 @@ use wire::messages::FetchResponse;
 
 use super::led::Led;
 use super::session::{Session, Target};
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::Running;
 use crate::mirrors::source::{
@@ -61,7 +61,7 @@ impl PartialEq for Member {
 }
 
 pub(super) struct Link {
-    broker: Arc<BrokerContext>,
+    mirrors: Arc<Mirrors>,
     mirror: Arc<Running>,
     source: Arc<Source>,
     address: String,
@@ -79,14 +79,14 @@ pub(super) struct Link {
 
 impl Link {
     pub(super) fn new(
-        broker: &Arc<BrokerContext>,
+        mirrors: &Arc<Mirrors>,
         mirror: &Arc<Running>,
         source: &Arc<Source>,
         address: &str,
         assignments: watch::Receiver<Assignment>,
     ) -> Self {
         Self {
-            broker: Arc::clone(broker),
+            mirrors: Arc::clone(mirrors),
             mirror: Arc::clone(mirror),
             source: Arc::clone(source),
             address: address.to_owned(),
@@ -119,7 +119,7 @@ impl Link {
     }
 
     fn now(&self) -> TimestampMs {
-        self.broker.mirrors.now()
+        self.mirrors.now()
     }
 
     async fn round(&mut self, client: &mut Option<Client>) -> Result<(), Refusal> {
@@ -258,7 +258,7 @@ impl Link {
                 fetched += records.len();
             }
             self.is_doubted |= matches!(answer, Answer::Error(code) if is_elsewhere(code));
-            let bytes = led.take(&self.broker, &self.mirror, (asked, asked_at), answer).await;
+            let bytes = led.take(&self.mirrors, &self.mirror, (asked, asked_at), answer).await;
             self.due.insert(at);
             appended += bytes;
             if bytes > 0 {
@@ -267,7 +267,7 @@ impl Link {
         }
         self.mirror.fetching.count(appended, self.now());
         let throttled_from = Instant::now();
-        self.broker.replicas.throttle_mirror(fetched).await;
+        self.mirrors.replicas.throttle_mirror(fetched).await;
         // Under a throttle, small responses keep the rate even.
         let max_bytes = if throttled_from.elapsed() > IDLE_WAIT {
             self.max_bytes / 2

@@ -10,12 +10,12 @@ use mirror::Problem;
 use types::Offset;
 
 use super::led::Led;
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::running::Running;
 use crate::mirrors::source::EARLIEST;
 
-pub(super) async fn check_epoch_jumps(broker: &BrokerContext, mirror: &Running) {
-    let (partitions, mut leaders) = (mirror.led(broker), BTreeMap::new());
+pub(super) async fn check_epoch_jumps(mirrors: &Mirrors, mirror: &Running) {
+    let (partitions, mut leaders) = (mirror.led(mirrors), BTreeMap::new());
     for led in &partitions {
         let state = led.state.lock();
         let jumped = state
@@ -24,16 +24,16 @@ pub(super) async fn check_epoch_jumps(broker: &BrokerContext, mirror: &Running) 
             .filter(|leader| has_epoch_jumped(led.epoch, leader.epoch));
         leaders.extend(jumped.map(|leader| (led.name.clone(), leader.clone())));
     }
-    let Ok(setup) = mirror.setup(broker).await else { return };
+    let Ok(setup) = mirror.setup(mirrors).await else { return };
     let mut starts = setup.source.list_offsets(&leaders, EARLIEST).await;
     for led in &partitions {
         let checked = match starts.remove(&led.name) {
-            Some(Ok(start)) => check_start(broker, led, start).await,
+            Some(Ok(start)) => check_start(mirrors, led, start).await,
             Some(Err(problem)) => Err(problem),
             None => continue,
         };
         if let Err(problem) = checked {
-            led.on_problem(mirror, problem, broker.mirrors.now());
+            led.on_problem(mirror, problem, mirrors.now());
         } else {
             led.state.lock().checked_jump = leaders.get(&led.name).map(|leader| leader.epoch);
             mirror.fetching.renewals.notify_one();
@@ -42,20 +42,20 @@ pub(super) async fn check_epoch_jumps(broker: &BrokerContext, mirror: &Running) 
 }
 
 /// Only `retention.ms` explains records that are missing below the source's `start`.
-async fn check_start(broker: &BrokerContext, led: &Led, start: Offset) -> Result<(), Problem> {
+async fn check_start(mirrors: &Mirrors, led: &Led, start: Offset) -> Result<(), Problem> {
     let unreadable = || Problem::Local("its log can't be read".to_owned());
     let log = led.log().ok_or_else(unreadable)?;
     let lost_below = start.min(log.end);
     if lost_below <= log.start {
         return Ok(());
     }
-    let newest = broker.reader.header_at(&led.partition, lost_below.plus(-1)).await;
-    let age_ms = broker
+    let newest = mirrors.reader.header_at(&led.partition, lost_below.plus(-1)).await;
+    let age_ms = mirrors
         .shared
         .clock
         .now()
         .since(newest.ok_or_else(unreadable)?.max_timestamp);
-    let image = broker.mirrors.image();
+    let image = mirrors.image();
     let configs = image.topic_config(&led.name.topic);
     let deletes = configs
         .get("cleanup.policy")

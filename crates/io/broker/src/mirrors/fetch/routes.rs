@@ -13,7 +13,7 @@ use types::TopicName;
 
 use super::led::Led;
 use super::link::{Assignment, Link, Member};
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::running::{Running, UNUSABLE_PAUSE};
 use crate::mirrors::source::Source;
 
@@ -30,13 +30,13 @@ type Links = BTreeMap<String, (watch::Sender<Assignment>, JoinSet<()>)>;
 type Known = Option<(Arc<Source>, Arc<SourceMetadata>)>;
 
 /// A source that hangs must not delay a new leader, a pause or a stop. So the links follow its last answer.
-pub(super) async fn route(broker: &Arc<BrokerContext>, mirror: &Arc<Running>) {
+pub(super) async fn route(mirrors: &Arc<Mirrors>, mirror: &Arc<Running>) {
     let (answers, known) = watch::channel(None);
-    tokio::join!(keep_links(broker, mirror, known), refresh(broker, mirror, answers));
+    tokio::join!(keep_links(mirrors, mirror, known), refresh(mirrors, mirror, answers));
 }
 
-async fn keep_links(broker: &Arc<BrokerContext>, mirror: &Arc<Running>, mut known: watch::Receiver<Known>) {
-    let (mut images, mut links, mut linked) = (broker.mirrors.images.subscribe(), Links::new(), None);
+async fn keep_links(mirrors: &Arc<Mirrors>, mirror: &Arc<Running>, mut known: watch::Receiver<Known>) {
+    let (mut images, mut links, mut linked) = (mirrors.images.subscribe(), Links::new(), None);
     loop {
         let answer = known.borrow_and_update().clone();
         if let Some((source, metadata)) = answer {
@@ -46,13 +46,13 @@ async fn keep_links(broker: &Arc<BrokerContext>, mirror: &Arc<Running>, mut know
             {
                 links.clear();
             }
-            assign(broker, mirror, (&source, &metadata), &mut links);
-            let has_new = running_topics(broker, mirror)
+            assign(mirrors, mirror, (&source, &metadata), &mut links);
+            let has_new = running_topics(mirrors, mirror)
                 .iter()
                 .any(|topic| !metadata.topics.contains_key(topic.as_str()));
             if has_new
                 || mirror
-                    .setup(broker)
+                    .setup(mirrors)
                     .await
                     .is_ok_and(|setup| !Arc::ptr_eq(&setup.source, &source))
             {
@@ -68,12 +68,12 @@ async fn keep_links(broker: &Arc<BrokerContext>, mirror: &Arc<Running>, mut know
 }
 
 /// Asks for all running topics, also those that other brokers lead. So a new leader knows its source at once.
-async fn refresh(broker: &BrokerContext, mirror: &Running, answers: watch::Sender<Known>) {
+async fn refresh(mirrors: &Mirrors, mirror: &Running, answers: watch::Sender<Known>) {
     let mut pause = PAUSES.0;
     loop {
-        let (topics, mut interval) = (running_topics(broker, mirror), UNUSABLE_PAUSE);
+        let (topics, mut interval) = (running_topics(mirrors, mirror), UNUSABLE_PAUSE);
         let asked = async {
-            let source = Arc::clone(&mirror.setup(broker).await?.source);
+            let source = Arc::clone(&mirror.setup(mirrors).await?.source);
             let metadata = if topics.is_empty() {
                 SourceMetadata::default()
             } else {
@@ -98,8 +98,8 @@ async fn refresh(broker: &BrokerContext, mirror: &Running, answers: watch::Sende
     }
 }
 
-fn running_topics(broker: &BrokerContext, mirror: &Running) -> Vec<TopicName> {
-    let image = broker.mirrors.image();
+fn running_topics(mirrors: &Mirrors, mirror: &Running) -> Vec<TopicName> {
+    let image = mirrors.image();
     let running = image
         .topics_of_mirror(&mirror.name)
         .filter(|(_, state)| state.is_running());
@@ -107,14 +107,14 @@ fn running_topics(broker: &BrokerContext, mirror: &Running) -> Vec<TopicName> {
 }
 
 fn assign(
-    broker: &Arc<BrokerContext>,
+    mirrors: &Arc<Mirrors>,
     mirror: &Arc<Running>,
     (source, metadata): (&Arc<Source>, &SourceMetadata),
     links: &mut Links,
 ) {
-    let (image, now) = (broker.mirrors.image(), broker.mirrors.now());
+    let (image, now) = (mirrors.image(), mirrors.now());
     let mut members: BTreeMap<String, Vec<Member>> = BTreeMap::new();
-    for led in mirror.led(broker) {
+    for led in mirror.led(mirrors) {
         let is_running = image
             .mirror_topic(led.partition.id().topic_id)
             .is_some_and(|topic| topic.is_running());
@@ -130,7 +130,7 @@ fn assign(
             }
             Some(Ok(_)) => mirror.fetching.renewals.notify_one(),
             Some(Err(Problem::Deleted | Problem::Recreated))
-                if broker.shared.clock.now().0.abs_diff(led.topic.started_ms) < NEW_TOPIC_MS =>
+                if mirrors.shared.clock.now().0.abs_diff(led.topic.started_ms) < NEW_TOPIC_MS =>
             {
                 led.on_problem(mirror, Problem::NoLeader, now);
             }
@@ -143,7 +143,7 @@ fn assign(
     for (address, members) in members {
         let (assignments, _) = links.entry(address).or_insert_with_key(|address| {
             let ((assignments, assigned), mut task) = (watch::channel(Assignment::default()), JoinSet::new());
-            task.spawn(Link::new(broker, mirror, source, address, assigned).run());
+            task.spawn(Link::new(mirrors, mirror, source, address, assigned).run());
             (assignments, task)
         });
         let assignment = Assignment {

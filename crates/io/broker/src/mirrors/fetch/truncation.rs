@@ -11,7 +11,7 @@ use replicas::{AppendError, MirrorCut, Partition};
 use types::{LeaderEpoch, Offset, TopicPartition};
 
 use super::upkeep::cut_logs;
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::Running;
 use crate::mirrors::source::EARLIEST;
@@ -19,19 +19,19 @@ use crate::mirrors::source::EARLIEST;
 /// Compares the leader epochs of this broker's replicas with the source's, as a follower would (KIP-279). A leader
 /// reports its cut. A follower reports only an obstacle, because each replica compacts by itself.
 pub(in crate::mirrors) async fn find_cuts(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     mirror: &Running,
     topics: &Pattern,
 ) -> Result<MirrorReply, Refusal> {
-    let (source, image) = (&mirror.setup(broker).await?.source, broker.mirrors.image());
+    let (source, image) = (&mirror.setup(mirrors).await?.source, mirrors.image());
     let (mut metadata, mut reply) = (source.metadata(None).await?, MirrorReply::default());
     source.find_origins(&mut metadata, &image).await?;
     let mut logs: BTreeMap<TopicPartition, (Arc<Partition>, Offset)> = BTreeMap::new();
     let mut leaders: BTreeMap<TopicPartition, SourceLeader> = BTreeMap::new();
     let mut epochs: BTreeMap<TopicPartition, LeaderEpoch> = BTreeMap::new();
     for partition in image
-        .partitions_of(broker.shared.local)
-        .filter_map(|id| broker.replicas.partition(id))
+        .partitions_of(mirrors.shared.local)
+        .filter_map(|id| mirrors.replicas.partition(id))
     {
         let name = TopicPartition {
             topic: partition.topic().clone(),
@@ -66,7 +66,7 @@ pub(in crate::mirrors) async fn find_cuts(
             let Some(((partition, _), asked)) = logs.get(&name).zip(asked.get(&name)) else {
                 continue;
             };
-            match answer.map(|end| (end, broker.reader.end_of_epoch(partition, end.epoch.min(*asked)))) {
+            match answer.map(|end| (end, mirrors.reader.end_of_epoch(partition, end.epoch.min(*asked)))) {
                 // Each round asks for a lower epoch.
                 Ok((end, Some(own))) if own.epoch < end.epoch.min(*asked) => _ = epochs.insert(name, own.epoch),
                 Ok((end, Some(own))) => _ = common_ends.insert(name, own.end_offset.min(end.end_offset)),
@@ -79,7 +79,7 @@ pub(in crate::mirrors) async fn find_cuts(
             }
         }
     }
-    let diverged = diverged(broker, mirror);
+    let diverged = diverged(mirrors, mirror);
     // The log starts are asked last, so that they cover every deletion that has moved the end of an epoch.
     for (name, start) in source.list_offsets(&leaders, EARLIEST).await {
         match (logs.get(&name), start) {
@@ -90,7 +90,7 @@ pub(in crate::mirrors) async fn find_cuts(
                 let common_end = common_ends.get(&name).unwrap_or(log_end);
                 let own = partition.gauges().log_start_offset..*log_end;
                 let offset = cut_offset(&own, *common_end, start, diverged.contains(&name));
-                note_cut(broker, &mut reply, partition, offset, *log_end).await;
+                note_cut(mirrors, &mut reply, partition, offset, *log_end).await;
             }
             (_, Err(problem)) => {
                 reply
@@ -103,8 +103,8 @@ pub(in crate::mirrors) async fn find_cuts(
     Ok(reply)
 }
 
-fn diverged(broker: &BrokerContext, mirror: &Running) -> BTreeSet<TopicPartition> {
-    let mut led = mirror.led(broker);
+fn diverged(mirrors: &Mirrors, mirror: &Running) -> BTreeSet<TopicPartition> {
+    let mut led = mirror.led(mirrors);
     led.retain(|led| led.state.lock().following.problem() == Some(&Problem::Diverged));
     led.iter().map(|led| led.name.clone()).collect()
 }
@@ -144,17 +144,11 @@ fn before_adoption(name: &TopicPartition, partition: &Partition, source_start: O
     })
 }
 
-async fn note_cut(
-    broker: &BrokerContext,
-    reply: &mut MirrorReply,
-    partition: &Partition,
-    offset: Offset,
-    log_end: Offset,
-) {
+async fn note_cut(mirrors: &Mirrors, reply: &mut MirrorReply, partition: &Partition, offset: Offset, log_end: Offset) {
     if offset >= log_end {
         return;
     }
-    match compacted_beyond(broker, partition, offset).await {
+    match compacted_beyond(mirrors, partition, offset).await {
         Some(finding) => reply.findings.push(finding),
         None if partition.leader_epoch().is_none() => {}
         None => reply.cuts.push(proto::MirrorCut {
@@ -166,9 +160,9 @@ async fn note_cut(
     }
 }
 
-async fn compacted_beyond(broker: &BrokerContext, partition: &Partition, offset: Offset) -> Option<MirrorFinding> {
+async fn compacted_beyond(mirrors: &Mirrors, partition: &Partition, offset: Offset) -> Option<MirrorFinding> {
     let (topic, index) = (partition.topic(), partition.id().partition);
-    let pool = broker.replicas.reads_of(partition.directory());
+    let pool = mirrors.replicas.reads_of(partition.directory());
     let mark = partition.tier_status().mark;
     let is_tiered = mark.is_some_and(|mark| mark.has_remote() && offset.0 < mark.tiered_end);
     (is_tiered || partition.is_compacted_beyond(offset, pool).await).then(|| {
@@ -187,7 +181,7 @@ async fn compacted_beyond(broker: &BrokerContext, partition: &Partition, offset:
 
 /// Truncates the partitions that this broker leads. A log that has grown since the operator saw its cut is left alone.
 pub(in crate::mirrors) async fn truncate(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     mirror: &Arc<Running>,
     cuts: &[proto::MirrorCut],
 ) -> Vec<MirrorFinding> {
@@ -197,7 +191,7 @@ pub(in crate::mirrors) async fn truncate(
         .map(|cut| ((cut.topic.as_str(), cut.partition), cut))
         .collect();
     let (mut own, mut findings) = (Vec::new(), Vec::new());
-    for led in mirror.led(broker) {
+    for led in mirror.led(mirrors) {
         let Some(cut) = cuts.get(&(led.name.topic.as_str(), led.name.partition.0)) else {
             continue;
         };
@@ -205,7 +199,7 @@ pub(in crate::mirrors) async fn truncate(
         if led.state.lock().following.is_following() {
             continue;
         }
-        match compacted_beyond(broker, &led.partition, Offset(cut.offset)).await {
+        match compacted_beyond(mirrors, &led.partition, Offset(cut.offset)).await {
             Some(finding) => findings.push(finding),
             None => own.push((
                 Arc::clone(&led),
@@ -214,7 +208,7 @@ pub(in crate::mirrors) async fn truncate(
             )),
         }
     }
-    for (led, error) in cut_logs(broker, mirror, own).await {
+    for (led, error) in cut_logs(mirrors, mirror, own).await {
         let reason = match error {
             AppendError::NotLeader => "its log or its leader has changed meanwhile".to_owned(),
             error => error.to_string(),

@@ -4,24 +4,24 @@ use std::collections::BTreeMap;
 
 use tokio::time::sleep;
 
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::running::{Running, UNUSABLE_PAUSE};
 use crate::mirrors::source::Source;
 
 /// Runs until the mirror is deleted.
-pub(super) async fn watch_unserved(broker: &BrokerContext, mirror: &Running) {
+pub(super) async fn watch_unserved(mirrors: &Mirrors, mirror: &Running) {
     loop {
         let mut interval = UNUSABLE_PAUSE;
-        if let Ok(setup) = mirror.setup(broker).await {
-            note_log_ends(broker, mirror, &setup.source).await;
+        if let Ok(setup) = mirror.setup(mirrors).await {
+            note_log_ends(mirrors, mirror, &setup.source).await;
             interval = setup.source.settings.refresh_interval;
         }
         sleep(interval).await;
     }
 }
 
-async fn note_log_ends(broker: &BrokerContext, mirror: &Running, source: &Source) {
-    let (partitions, mut leaders) = (mirror.led(broker), BTreeMap::new());
+async fn note_log_ends(mirrors: &Mirrors, mirror: &Running, source: &Source) {
+    let (partitions, mut leaders) = (mirror.led(mirrors), BTreeMap::new());
     for led in &partitions {
         let leader = led.state.lock().leader.clone();
         leaders.extend(leader.map(|leader| (led.name.clone(), leader)));
@@ -31,7 +31,7 @@ async fn note_log_ends(broker: &BrokerContext, mirror: &Running, source: &Source
         if let Some(Ok(end)) = ends.get(&led.name) {
             let mut state = led.state.lock();
             if let Some(served) = state.following.source() {
-                state.unserved.note(served.end..*end, broker.mirrors.now());
+                state.unserved.note(served.end..*end, mirrors.now());
             }
         }
     }

@@ -17,7 +17,7 @@ use types::{LeaderEpoch, Offset, TopicPartition};
 use super::led::Led;
 use super::restored::check_epoch_jumps;
 use super::routes::topics_of;
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::calls::{Asked, statuses};
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::{Running, UNUSABLE_PAUSE, ask_controller};
@@ -31,19 +31,19 @@ const DIVERGENCE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Asks the controller for new leader epochs: after a cut, when the source's epoch comes close (MIR-4), and when a
 /// divergence has ended. It also has new divergences stored (MIR-9).
-pub(super) async fn renew_epochs(broker: &BrokerContext, mirror: &Running) {
+pub(super) async fn renew_epochs(mirrors: &Mirrors, mirror: &Running) {
     loop {
         let mut request = RenewMirrorEpochsRequest {
-            broker_id: broker.shared.local.0,
-            broker_epoch: broker.shared.broker_epoch().0,
+            broker_id: mirrors.shared.local.0,
+            broker_epoch: mirrors.shared.broker_epoch().0,
             ..RenewMirrorEpochsRequest::default()
         };
-        add_due(&mut request, &mirror.led(broker), &broker.mirrors.image());
+        add_due(&mut request, &mirror.led(mirrors), &mirrors.image());
         if request.partitions.is_empty() && request.diverged.is_empty() && request.overtaken.is_empty() {
             let _ = timeout(DIVERGENCE_INTERVAL, mirror.fetching.renewals.notified()).await;
             continue;
         }
-        if let Err(error) = ask_controller(broker, Request::RenewMirrorEpochs(request).into()).await {
+        if let Err(error) = ask_controller(mirrors, Request::RenewMirrorEpochs(request).into()).await {
             tracing::debug!(mirror = mirror.name, %error, "failed to renew leader epochs, retrying");
         }
         sleep(PAUSE).await;
@@ -99,26 +99,26 @@ fn add_due(request: &mut RenewMirrorEpochsRequest, partitions: &[Arc<Led>], imag
 }
 
 /// Deletes the records that the source has deleted.
-pub(super) async fn follow_log_starts(broker: &BrokerContext, mirror: &Arc<Running>) {
+pub(super) async fn follow_log_starts(mirrors: &Mirrors, mirror: &Arc<Running>) {
     loop {
         let _ = timeout(LOG_START_INTERVAL, mirror.fetching.deletions.notified()).await;
-        check_epoch_jumps(broker, mirror).await;
-        if let Err(error) = delete_records(broker, mirror).await {
+        check_epoch_jumps(mirrors, mirror).await;
+        if let Err(error) = delete_records(mirrors, mirror).await {
             tracing::debug!(mirror = mirror.name, %error, "failed to follow the source's log starts, retrying");
         }
-        relieve_full_followers(broker, mirror).await;
+        relieve_full_followers(mirrors, mirror).await;
         sleep(PAUSE).await;
     }
 }
 
 /// Gives the followers on a full disk their leaders' log start offsets.
-async fn relieve_full_followers(broker: &BrokerContext, mirror: &Running) {
-    if !broker.replicas.logs().healths().any(|health| health.is_full()) {
+async fn relieve_full_followers(mirrors: &Mirrors, mirror: &Running) {
+    if !mirrors.replicas.logs().healths().any(|health| health.is_full()) {
         return;
     }
-    let asked = Asked::about_all(broker, &mirror.name);
+    let asked = Asked::about_all(mirrors, &mirror.name);
     // The replicas are taken first, so that no offset of a deleted topic reaches a new one with its name.
-    let partitions = broker.replicas.partitions();
+    let partitions = mirrors.replicas.partitions();
     let leaders = statuses(&asked).await.partitions;
     for partition in partitions {
         let name = TopicPartition {
@@ -130,7 +130,7 @@ async fn relieve_full_followers(broker: &BrokerContext, mirror: &Running) {
             .filter(|leader| leader.log_start_offset > partition.gauges().log_start_offset.0)
         {
             let (epoch, start) = (LeaderEpoch(leader.leader_epoch), Offset(leader.log_start_offset));
-            let pool = broker.replicas.pool_of(partition.directory());
+            let pool = mirrors.replicas.pool_of(partition.directory());
             pool.run(move || partition.take_leaders_log_start(epoch, start)).await;
         }
     }
@@ -138,9 +138,9 @@ async fn relieve_full_followers(broker: &BrokerContext, mirror: &Running) {
 
 /// The offsets are noted first. Then the source must still have the same topics, and this cluster must still mirror them
 /// (CONFIRM-2). So a broker that has missed a stop or a pause deletes nothing.
-async fn delete_records(broker: &BrokerContext, mirror: &Arc<Running>) -> Result<(), Refusal> {
+async fn delete_records(mirrors: &Mirrors, mirror: &Arc<Running>) -> Result<(), Refusal> {
     let mut due: Vec<(Arc<Led>, Offset, Offset)> = Vec::new();
-    for led in mirror.led(broker) {
+    for led in mirror.led(mirrors) {
         let (log, state) = (led.partition.gauges(), led.state.lock());
         let committed = state
             .following
@@ -159,11 +159,11 @@ async fn delete_records(broker: &BrokerContext, mirror: &Arc<Running>) -> Result
         return Ok(());
     }
     let topics = topics_of(due.iter().map(|(led, ..)| led));
-    let metadata = mirror.setup(broker).await?.source.metadata(Some(&topics)).await?;
-    if !broker.replicas.confirm_metadata().await {
+    let metadata = mirror.setup(mirrors).await?.source.metadata(Some(&topics)).await?;
+    if !mirrors.replicas.confirm_metadata().await {
         return Ok(());
     }
-    let (image, mut restarts) = (broker.mirrors.image(), Vec::new());
+    let (image, mut restarts) = (mirrors.image(), Vec::new());
     for (led, log_end, start) in due {
         let is_running = image
             .mirror_topic(led.partition.id().topic_id)
@@ -175,23 +175,23 @@ async fn delete_records(broker: &BrokerContext, mirror: &Arc<Running>) -> Result
             restarts.push((led, log_end, MirrorCut::Restart(start)));
         } else {
             // A failed disk is reported by the partition, and a lost leadership needs nothing.
-            let pool = broker.replicas.pool_of(led.partition.directory());
+            let pool = mirrors.replicas.pool_of(led.partition.directory());
             pool.run(move || drop(led.partition.follow_log_start(led.epoch, start)))
                 .await;
         }
     }
-    cut_logs(broker, mirror, restarts).await;
+    cut_logs(mirrors, mirror, restarts).await;
     Ok(())
 }
 
 /// Cuts logs that still have the given end offsets, and has their epochs renewed. Returns those that weren't cut. It is
 /// one blocking job, so that a cancelled caller leaves no partition without a leader.
 pub(super) async fn cut_logs(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     mirror: &Arc<Running>,
     mut cuts: Vec<(Arc<Led>, Offset, MirrorCut)>,
 ) -> Vec<(Arc<Led>, AppendError)> {
-    let (replicas, mirror) = (Arc::clone(&broker.replicas), Arc::clone(mirror));
+    let (replicas, mirror) = (Arc::clone(&mirrors.replicas), Arc::clone(mirror));
     let job = move || {
         let mut failed = Vec::new();
         cuts.retain(|(led, log_end, cut)| {
@@ -209,16 +209,16 @@ pub(super) async fn cut_logs(
         }
         failed
     };
-    broker.replicas.pool().run(job).await.unwrap_or_default()
+    mirrors.replicas.pool().run(job).await.unwrap_or_default()
 }
 
 /// Reports producers that still write to the source after the stop (MIR-7).
-pub(super) async fn watch_stopped(broker: &BrokerContext, mirror: &Running) {
+pub(super) async fn watch_stopped(mirrors: &Mirrors, mirror: &Running) {
     loop {
-        let mut stopped = mirror.led(broker);
+        let mut stopped = mirror.led(mirrors);
         stopped.retain(|led| led.topic.is_stopped());
         // After the stop, a source that is gone is no problem.
-        let interval = count_late_records(broker, mirror, &stopped)
+        let interval = count_late_records(mirrors, mirror, &stopped)
             .await
             .unwrap_or_else(|refusal| {
                 for led in &stopped {
@@ -235,12 +235,8 @@ pub(super) async fn watch_stopped(broker: &BrokerContext, mirror: &Running) {
 }
 
 /// Returns the time until the next count.
-async fn count_late_records(
-    broker: &BrokerContext,
-    mirror: &Running,
-    stopped: &[Arc<Led>],
-) -> Result<Duration, Refusal> {
-    let source = &mirror.setup(broker).await?.source;
+async fn count_late_records(mirrors: &Mirrors, mirror: &Running, stopped: &[Arc<Led>]) -> Result<Duration, Refusal> {
+    let source = &mirror.setup(mirrors).await?.source;
     if !stopped.is_empty() {
         let metadata = source.metadata(Some(&topics_of(stopped))).await?;
         let side = |led: &Led| AfterStop::of(&metadata, &led.name, &led.topic.source_topic_id, led.epoch);
@@ -253,7 +249,7 @@ async fn count_late_records(
         let mut ends = source.log_ends(&leaders).await;
         let mut beyond = BTreeMap::new();
         for led in stopped.iter().filter(|led| led.topic.is_forced()) {
-            if let (Some(stop), Some(Ok(end))) = (led.stop_offset(broker), ends.get(&led.name)) {
+            if let (Some(stop), Some(Ok(end))) = (led.stop_offset(mirrors), ends.get(&led.name)) {
                 beyond.insert(led.name.clone(), stop..*end);
             }
         }
@@ -268,7 +264,7 @@ async fn count_late_records(
                 (Err(problem), _) | (_, Err(problem)) => Err(problem.to_string()),
                 (Ok(AfterStop::Anew(_)), Ok(end)) => Ok(end.0),
                 (Ok(AfterStop::Same(_)), Ok(_)) if aborted.contains(&led.name) => Ok(0),
-                (Ok(AfterStop::Same(_)), Ok(end)) => match led.stop_offset(broker) {
+                (Ok(AfterStop::Same(_)), Ok(end)) => match led.stop_offset(mirrors) {
                     Some(stop) if stop <= end => Ok(end.0 - stop.0),
                     Some(_) => Err("it ends before the stop".to_owned()),
                     None => Err("the stop offset isn't known".to_owned()),

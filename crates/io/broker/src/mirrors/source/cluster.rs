@@ -17,7 +17,7 @@ use wire::protocol::{Request, StrBytes};
 use wire::{Client, Connector};
 
 use super::topics::{MIRRORS_BYTES_MAX, metadata_request};
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::connections::{Connections, carried, carrier};
 use crate::mirrors::refusal::Refusal;
 
@@ -48,16 +48,16 @@ pub(in crate::mirrors) struct Source {
 
 impl Source {
     pub(in crate::mirrors) async fn new(
-        broker: &BrokerContext,
+        mirrors: &Mirrors,
         settings: &[MirrorSetting],
         cluster_id: Option<&str>,
     ) -> Result<Arc<Self>, Refusal> {
         let settings = MirrorSettings::parse(settings)?;
         let security = settings.security.clone();
-        let connector = broker.replicas.pool().run(move || Connector::new(&security)).await;
+        let connector = mirrors.replicas.pool().run(move || Connector::new(&security)).await;
         let connector = connector.ok_or_else(|| Refusal::new(ErrorCode::RequestTimedOut, "the broker stops"))?;
         let connector = connector.map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error))?;
-        let image = broker.mirrors.image();
+        let image = mirrors.image();
         Ok(Arc::new(Self {
             own: (
                 image.cluster_id().map(|id| id.0.clone()).unwrap_or_default(),
@@ -67,8 +67,8 @@ impl Source {
                     .unwrap_or_default(),
             ),
             cluster_id: cluster_id.map(str::to_owned),
-            connections: broker.mirrors.peers.with_login(connector, &settings.client_id),
-            response_bytes_max: broker.config.network.socket_request_max_bytes as usize,
+            connections: mirrors.peers.with_login(connector, &settings.client_id),
+            response_bytes_max: mirrors.config.network.socket_request_max_bytes as usize,
             brokers: Mutex::default(),
             turn: Mutex::default(),
             settings,

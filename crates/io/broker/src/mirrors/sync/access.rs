@@ -9,7 +9,7 @@ use mirror::finding::{blocking, note, unchecked};
 use mirror::{AclChanges, LocalAcls, Pattern, differing_quotas, missing_users};
 use types::ErrorCode;
 
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::{Setup, change_mirror};
 use crate::mirrors::source::{PROBE, Source};
@@ -19,27 +19,24 @@ const ACLS_AT_ONCE: usize = 200;
 const WITHOUT_ACLS: &str = "or go without its ACLs: `klamm mirror alter NAME --set 'acls.exclude=.*'`";
 
 /// Makes the mirror's ACLs equal to the source's.
-pub(in crate::mirrors) async fn copy_acls(
-    broker: &BrokerContext,
-    setup: &Setup,
-) -> Result<Vec<MirrorFinding>, Refusal> {
+pub(in crate::mirrors) async fn copy_acls(mirrors: &Mirrors, setup: &Setup) -> Result<Vec<MirrorFinding>, Refusal> {
     let mut findings = Vec::new();
-    let Some(mut acls) = acls_to_copy(broker, &setup.source, &mut findings).await? else {
+    let Some(mut acls) = acls_to_copy(mirrors, &setup.source, &mut findings).await? else {
         return Ok(findings);
     };
-    let mut changes: AclChanges = with_local(broker, setup, |local| local.changes(&acls));
+    let mut changes: AclChanges = with_local(mirrors, setup, |local| local.changes(&acls));
     if !changes.removed.is_empty() {
         // A broker of the source may be behind, so the next one must agree.
-        let Some(second) = acls_to_copy(broker, &setup.source, &mut findings).await? else {
+        let Some(second) = acls_to_copy(mirrors, &setup.source, &mut findings).await? else {
             return Ok(findings);
         };
         acls.extend(second);
-        changes = with_local(broker, setup, |local| local.changes(&acls));
+        changes = with_local(mirrors, setup, |local| local.changes(&acls));
     }
     if !changes.removed.is_empty() {
         // The topics are asked last, so that they show every loss that the ACLs have shown.
         let topics = setup.source.metadata(None).await?;
-        if topics.has_lost_topics(&broker.mirrors.image(), &setup.record.name) {
+        if topics.has_lost_topics(&mirrors.image(), &setup.record.name) {
             changes.keep_after_loss();
         }
     }
@@ -59,7 +56,7 @@ pub(in crate::mirrors) async fn copy_acls(
     );
     for (created, removed) in requests {
         change_mirror(
-            broker,
+            mirrors,
             &setup.record,
             Change::CopyAcls(CopyAcls { created, removed }),
             None,
@@ -71,36 +68,36 @@ pub(in crate::mirrors) async fn copy_acls(
 
 /// Names this cluster's own ACLs that the source lacks, if `topics` took writes here before they followed it.
 pub(in crate::mirrors) async fn find_leftovers(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     setup: &Setup,
     topics: &Pattern,
 ) -> Result<Vec<MirrorFinding>, Refusal> {
     let mut findings = Vec::new();
-    if with_local(broker, setup, |local| local.has_adopted(topics))
-        && let Some(acls) = acls_to_copy(broker, &setup.source, &mut findings).await?
+    if with_local(mirrors, setup, |local| local.has_adopted(topics))
+        && let Some(acls) = acls_to_copy(mirrors, &setup.source, &mut findings).await?
         && !setup
             .source
             .metadata(None)
             .await?
-            .has_lost_topics(&broker.mirrors.image(), &setup.record.name)
+            .has_lost_topics(&mirrors.image(), &setup.record.name)
     {
-        findings = with_local(broker, setup, |local| local.leftovers(&acls, topics));
+        findings = with_local(mirrors, setup, |local| local.leftovers(&acls, topics));
     }
     Ok(findings)
 }
 
 /// Names the ACLs that would refuse the clients of `topics` after their stop.
-pub(in crate::mirrors) fn find_fences(broker: &BrokerContext, setup: &Setup, topics: &Pattern) -> Vec<MirrorFinding> {
-    with_local(broker, setup, |local| local.fences(topics))
+pub(in crate::mirrors) fn find_fences(mirrors: &Mirrors, setup: &Setup, topics: &Pattern) -> Vec<MirrorFinding> {
+    with_local(mirrors, setup, |local| local.fences(topics))
 }
 
 /// Lists missing permissions on the source, users to create, and quotas that differ. It changes nothing.
 pub(in crate::mirrors) async fn compare_access(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     source: &Source,
 ) -> Result<Vec<MirrorFinding>, Refusal> {
-    let (mut findings, image) = (Vec::new(), broker.mirrors.image());
-    acls_to_copy(broker, source, &mut findings).await?;
+    let (mut findings, image) = (Vec::new(), mirrors.image());
+    acls_to_copy(mirrors, source, &mut findings).await?;
     if !source.settings.groups.excludes_all() && !source.shows_any_group().await? {
         let text = "the mirror's user may not describe all of them, and hidden groups aren't copied";
         findings.push(if source.settings.groups.takes(PROBE) {
@@ -136,7 +133,7 @@ fn not_compared(what: &str, code: ErrorCode, operation: &str) -> Option<MirrorFi
 
 /// The source's ACLs. `None` if the ACLs here must stay as they are: an error is no deletion.
 async fn acls_to_copy(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     source: &Source,
     findings: &mut Vec<MirrorFinding>,
 ) -> Result<Option<BTreeSet<Acl>>, Refusal> {
@@ -145,7 +142,7 @@ async fn acls_to_copy(
         return Ok(None);
     }
     match source.acls().await? {
-        Ok(acls) if broker.authorizer.is_some() => return Ok(Some(acls)),
+        Ok(acls) if mirrors.config.security.authorizer.is_some() => return Ok(Some(acls)),
         Ok(acls) if acls.iter().any(|acl| principals.takes(&acl.principal)) => findings.push(blocking(
             subject,
             "this cluster has no authorizer, so topics that are protected there are open to every client here",
@@ -167,8 +164,8 @@ async fn acls_to_copy(
 }
 
 /// Asks the rules about the current metadata. Without an authorizer, there is nothing to ask.
-fn with_local<T: Default>(broker: &BrokerContext, setup: &Setup, ask: impl FnOnce(&LocalAcls<'_>) -> T) -> T {
-    let (Some(authorizer), image) = (&broker.config.security.authorizer, broker.mirrors.image()) else {
+fn with_local<T: Default>(mirrors: &Mirrors, setup: &Setup, ask: impl FnOnce(&LocalAcls<'_>) -> T) -> T {
+    let (Some(authorizer), image) = (&mirrors.config.security.authorizer, mirrors.image()) else {
         return T::default();
     };
     ask(&LocalAcls::of(

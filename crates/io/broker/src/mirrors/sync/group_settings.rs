@@ -8,7 +8,7 @@ use metadata::proto::{ConfigResourceType, CopyGroups, MirrorFinding};
 use mirror::differing_defaults;
 use mirror::finding::{note, unchecked};
 
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::{Setup, change_mirror};
 use crate::mirrors::source::Source;
@@ -18,7 +18,7 @@ const GROUPS_AT_ONCE: usize = 500;
 
 /// Copies the settings of the groups `only`, or of all. Returns those that still differ.
 pub(in crate::mirrors) async fn copy_group_settings(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     setup: &Setup,
     only: &[String],
 ) -> Vec<MirrorFinding> {
@@ -26,17 +26,17 @@ pub(in crate::mirrors) async fn copy_group_settings(
     if setup.source.settings.groups.excludes_all() || setup.source.is_test_copy() {
         return Vec::new();
     }
-    let findings = copy(broker, setup, only).await;
+    let findings = copy(mirrors, setup, only).await;
     findings.unwrap_or_else(|refusal| vec![unchecked("settings of groups", refusal, "")])
 }
 
-async fn copy(broker: &BrokerContext, setup: &Setup, only: &[String]) -> Result<Vec<MirrorFinding>, Refusal> {
+async fn copy(mirrors: &Mirrors, setup: &Setup, only: &[String]) -> Result<Vec<MirrorFinding>, Refusal> {
     let (source, name) = (&setup.source, &setup.record.name);
     let takes =
         |id: &str| source.settings.groups.takes(id) && (only.is_empty() || only.iter().any(|named| named == id));
     let mut settings = source.group_settings(&takes).await?;
     // A copy doesn't change the mirror's version, so `setup` may lack the last one.
-    let image = broker.mirrors.image();
+    let image = mirrors.image();
     let record = image.mirror(name).unwrap_or(&setup.record);
     let mut known = only.to_vec();
     known.extend(record.groups.iter().map(|group| group.name.clone()));
@@ -66,19 +66,19 @@ async fn copy(broker: &BrokerContext, setup: &Setup, only: &[String]) -> Result<
         let change = Change::CopyGroups(CopyGroups {
             groups: groups.to_vec(),
         });
-        let answer = change_mirror(broker, &setup.record, change, None).await?;
+        let answer = change_mirror(mirrors, &setup.record, change, None).await?;
         refused.extend(answer.into_iter().map(|group| (group.name, group.reason)));
     }
-    Ok(settings.findings(&broker.mirrors.image(), &refused))
+    Ok(settings.findings(&mirrors.image(), &refused))
 }
 
 /// Names the brokers' settings for groups that don't come along.
-pub(in crate::mirrors) async fn compare_group_defaults(broker: &BrokerContext, source: &Source) -> Vec<MirrorFinding> {
+pub(in crate::mirrors) async fn compare_group_defaults(mirrors: &Mirrors, source: &Source) -> Vec<MirrorFinding> {
     if source.settings.groups.excludes_all() {
         return Vec::new();
     }
     match source.group_defaults().await {
-        Ok(configs) => differing_defaults(&broker.replicas.configs(&broker.mirrors.image()), &configs),
+        Ok(configs) => differing_defaults(&mirrors.replicas.configs(&mirrors.image()), &configs),
         Err(refusal) => vec![note(
             "brokers of the source",
             format!("offsets.retention.minutes isn't compared: {refusal}"),

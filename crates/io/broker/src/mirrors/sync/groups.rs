@@ -4,7 +4,7 @@
 //! the offsets, or to notice that the source has other records by now.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use coordinator::{
@@ -21,7 +21,6 @@ use types::{ErrorCode, Offset, PartitionIndex, TimestampMs, TopicName, TopicPart
 
 use super::shards::Shard;
 use super::share_groups::copy_share_groups;
-use crate::apis::ensure_offsets_topic;
 use crate::mirrors::calls::{Asked, Selected, statuses};
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::source::{GroupList, LATEST, Source, SourceGroups};
@@ -53,7 +52,7 @@ pub(in crate::mirrors) async fn compare_groups(
         findings.extend(reply.findings);
     }
     let count = asked
-        .broker
+        .mirrors
         .shared
         .image
         .load()
@@ -78,7 +77,7 @@ pub(in crate::mirrors) async fn copy_own_groups(
 ) -> Result<MirrorReply, Refusal> {
     let mirror = asked.mirror()?;
     let _turn = mirror.group_round.lock().await;
-    let setup = mirror.setup(asked.broker).await?;
+    let setup = mirror.setup(asked.mirrors).await?;
     let is_move = check.is_some_and(|check| !check.groups.is_empty());
     let topics = asked
         .selected()
@@ -122,17 +121,17 @@ struct Round<'a> {
 
 impl Round<'_> {
     async fn run(&mut self) -> Result<SyncedGroups, Refusal> {
-        let broker = self.asked.broker;
+        let mirrors = self.asked.mirrors;
         if self.topics.is_empty() || !self.has_offsets_topic().await? {
             return Ok(SyncedGroups::default());
         }
-        let shards = Shard::all_of(broker);
+        let shards = Shard::all_of(mirrors);
         if shards.is_empty() {
             return Ok(SyncedGroups::default());
         }
         let led: BTreeSet<PartitionIndex> = shards.iter().map(|shard| shard.index).collect();
         let mut list = self
-            .list(&|id| broker.groups.partition_of(id).is_ok_and(|index| led.contains(&index)))
+            .list(&|id| mirrors.groups.partition_of(id).is_ok_and(|index| led.contains(&index)))
             .await?;
         let names = self.topics.keys().cloned().collect();
         let mut groups = self.source.read_groups(&mut list, &names, self.is_check).await;
@@ -149,7 +148,7 @@ impl Round<'_> {
         let starts: Vec<_> = self.by_shard(shared, &wanted, &logs).into_values().flatten().collect();
         let (outdated, offsets) = (self.outdated(&logs), self.by_shard(groups, &wanted, &logs));
         let shards = self.store(&shards, &offsets, &outdated).await;
-        self.gaps.extend(copy_share_groups(broker, &starts).await);
+        self.gaps.extend(copy_share_groups(mirrors, &starts).await);
         for (_, gap) in &mut self.gaps {
             if let GroupGap::Lagging(name) = gap
                 && is_stopped(&self.topics, name)
@@ -162,8 +161,8 @@ impl Round<'_> {
 
     /// Creates `__consumer_offsets` here, once the source has a group.
     async fn has_offsets_topic(&mut self) -> Result<bool, Refusal> {
-        let broker = self.asked.broker;
-        if broker.mirrors.image().topic(OFFSETS_TOPIC).is_some() {
+        let mirrors = self.asked.mirrors;
+        if mirrors.image().topic(OFFSETS_TOPIC).is_some() {
             return Ok(true);
         }
         let list = self.list(&|_| true).await?;
@@ -171,9 +170,10 @@ impl Round<'_> {
             self.findings = list.findings;
             return Ok(false);
         }
-        ensure_offsets_topic(broker)
-            .await
-            .map_err(|reason| Refusal::new(ErrorCode::RequestTimedOut, reason))?;
+        let topic = mirrors.offsets_topic.get().and_then(Weak::upgrade);
+        let topic = topic.ok_or_else(|| Refusal::new(ErrorCode::RequestTimedOut, "the broker stops"))?;
+        let created = topic.ensure().await;
+        created.map_err(|reason| Refusal::new(ErrorCode::RequestTimedOut, reason))?;
         Ok(true)
     }
 
@@ -262,7 +262,7 @@ impl Round<'_> {
                 topics: None,
                 member: None,
             });
-            let own = match self.asked.broker.groups.ask(id, request).await {
+            let own = match self.asked.mirrors.groups.ask(id, request).await {
                 Ok(GroupResponse::OffsetFetch(own))
                     if matches!(own.error, ErrorCode::None | ErrorCode::GroupIdNotFound) =>
                 {
@@ -337,7 +337,7 @@ impl Round<'_> {
     ) -> BTreeMap<PartitionIndex, Vec<OffsetToCopy>> {
         let mut shards: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (id, group) in groups {
-            let Ok(index) = self.asked.broker.groups.partition_of(&id) else {
+            let Ok(index) = self.asked.mirrors.groups.partition_of(&id) else {
                 continue;
             };
             let group_id: Arc<str> = id.into();

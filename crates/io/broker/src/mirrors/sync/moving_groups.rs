@@ -8,7 +8,7 @@ use mirror::{Demand, group_findings};
 use types::{ErrorCode, TopicName};
 
 use super::{compare_groups, copy_group_settings};
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::calls::Asked;
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::Setup;
@@ -16,15 +16,15 @@ use crate::mirrors::source::{PROBE, Source};
 
 /// What speaks against a move of these groups. A group moves with all its topics, so `--topics` doesn't count.
 pub(in crate::mirrors) async fn check_move(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     setup: &Setup,
     groups: &[String],
 ) -> Result<Vec<MirrorFinding>, Refusal> {
-    let asked = Asked::about_all(broker, &setup.record.name);
+    let asked = Asked::about_all(mirrors, &setup.record.name);
     // The other topics come first. One that starts meanwhile is then seen twice, and not missed.
     let mut findings = other_topics(&asked, &setup.source, groups).await?;
     findings.extend(hidden_topics(&setup.source).await?);
-    findings.extend(copy_group_settings(broker, setup, groups).await);
+    findings.extend(copy_group_settings(mirrors, setup, groups).await);
     findings.extend(compare_groups(&asked, groups, Demand::Final).await.0);
     Ok(findings)
 }

@@ -13,7 +13,7 @@ use replicas::OFFSETS_TOPIC;
 use tokio::time::{Instant, sleep};
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName, TopicPartition};
 
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 
 /// The offsets in one decision. The shard answers no client meanwhile.
 const OFFSETS_AT_ONCE: usize = 1_000;
@@ -25,22 +25,22 @@ const LOAD_POLL: Duration = Duration::from_millis(50);
 /// another broker may have copied newer offsets in between.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Shard<'a> {
-    broker: &'a BrokerContext,
+    mirrors: &'a Mirrors,
     pub(super) index: PartitionIndex,
     epoch: LeaderEpoch,
 }
 
 impl<'a> Shard<'a> {
     /// The shards that this broker leads now.
-    pub(super) fn all_of(broker: &'a BrokerContext) -> Vec<Self> {
-        let image = broker.shared.image.load();
+    pub(super) fn all_of(mirrors: &'a Mirrors) -> Vec<Self> {
+        let image = mirrors.shared.image.load();
         let partitions = image
             .topic(OFFSETS_TOPIC)
             .into_iter()
             .flat_map(|topic| topic.partitions());
-        let led = partitions.filter(|(_, partition)| partition.leader == Some(broker.shared.local));
+        let led = partitions.filter(|(_, partition)| partition.leader == Some(mirrors.shared.local));
         led.map(|(index, partition)| Self {
-            broker,
+            mirrors,
             index,
             epoch: partition.leader_epoch,
         })
@@ -85,7 +85,7 @@ impl<'a> Shard<'a> {
         let deadline = Instant::now() + LOAD_WAIT;
         loop {
             match self
-                .broker
+                .mirrors
                 .groups
                 .ask_in_epoch(self.index, self.epoch, request.clone())
                 .await
@@ -97,7 +97,7 @@ impl<'a> Shard<'a> {
     }
 
     fn is_led(self) -> bool {
-        Self::all_of(self.broker)
+        Self::all_of(self.mirrors)
             .iter()
             .any(|shard| (shard.index, shard.epoch) == (self.index, self.epoch))
     }
@@ -118,7 +118,7 @@ pub(super) fn gap_of(outcome: CopyOutcome, partition: TopicPartition) -> Option<
 
 /// Lowers the offsets of this broker's groups to the cuts of `start --truncate`. Once the logs have grown again, nothing
 /// shows that such an offset was for other records.
-pub(in crate::mirrors) async fn lower_to_cuts(broker: &BrokerContext, cuts: &[MirrorCut]) -> Option<MirrorFinding> {
+pub(in crate::mirrors) async fn lower_to_cuts(mirrors: &Mirrors, cuts: &[MirrorCut]) -> Option<MirrorFinding> {
     let ends = cuts
         .iter()
         .map(|cut| {
@@ -135,12 +135,11 @@ pub(in crate::mirrors) async fn lower_to_cuts(broker: &BrokerContext, cuts: &[Mi
         ends: Arc::new(ends),
         only_outdated: false,
     };
-    let is_offline = broker
-        .mirrors
+    let is_offline = mirrors
         .image()
         .topic(OFFSETS_TOPIC)
         .is_some_and(|topic| topic.partitions().any(|(_, partition)| partition.leader.is_none()));
-    let calls: Vec<_> = Shard::all_of(broker)
+    let calls: Vec<_> = Shard::all_of(mirrors)
         .into_iter()
         .map(|shard| shard.lower(&request))
         .collect();

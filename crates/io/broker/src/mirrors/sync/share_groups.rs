@@ -10,14 +10,14 @@ use mirror::GroupGap;
 use types::{ErrorCode, TimestampMs, TopicId, TopicIdPartition};
 
 use super::shards::gap_of;
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 
 /// The groups that are copied together, and the states that each of them reads together.
 const GROUPS_AT_ONCE: usize = 32;
 const STATES_AT_ONCE: usize = 128;
 
 /// Copies `offsets`, in which those of one group follow each other. Returns the first gap of each kind that a group has.
-pub(super) async fn copy_share_groups(broker: &BrokerContext, offsets: &[OffsetToCopy]) -> Vec<(String, GroupGap)> {
+pub(super) async fn copy_share_groups(mirrors: &Mirrors, offsets: &[OffsetToCopy]) -> Vec<(String, GroupGap)> {
     #[cfg(feature = "bugs")]
     if bugs::is_planted(bugs::Bug::ShareOffsetsStayBehind) {
         return Vec::new();
@@ -29,7 +29,7 @@ pub(super) async fn copy_share_groups(broker: &BrokerContext, offsets: &[OffsetT
     for groups in groups.chunks(GROUPS_AT_ONCE) {
         let calls: Vec<_> = groups
             .iter()
-            .map(|offsets| copy_group(broker, &offsets[0].group_id, offsets))
+            .map(|offsets| copy_group(mirrors, &offsets[0].group_id, offsets))
             .collect();
         let results = join_all(calls).await;
         for (offsets, result) in groups.iter().zip(results) {
@@ -43,12 +43,12 @@ pub(super) async fn copy_share_groups(broker: &BrokerContext, offsets: &[OffsetT
     all
 }
 
-async fn copy_group(broker: &BrokerContext, id: &str, offsets: &[OffsetToCopy]) -> Result<Vec<GroupGap>, ErrorCode> {
-    if !broker.share_state.has_marks() {
+async fn copy_group(mirrors: &Mirrors, id: &str, offsets: &[OffsetToCopy]) -> Result<Vec<GroupGap>, ErrorCode> {
+    if !mirrors.share_state.has_marks() {
         return Err(ErrorCode::UnsupportedVersion);
     }
-    let image = broker.mirrors.image();
-    let (has_members, initialized) = describe(broker, id).await?;
+    let image = mirrors.image();
+    let (has_members, initialized) = describe(mirrors, id).await?;
     let (mut keys, mut states) = (Vec::new(), Vec::new());
     for source in offsets {
         let topic = image
@@ -63,12 +63,12 @@ async fn copy_group(broker: &BrokerContext, id: &str, offsets: &[OffsetToCopy]) 
         ));
     }
     for keys in keys.chunks(STATES_AT_ONCE) {
-        let calls: Vec<_> = keys.iter().map(|key| broker.share_leaders.summary(key)).collect();
+        let calls: Vec<_> = keys.iter().map(|key| mirrors.share_leaders.summary(key)).collect();
         states.extend(join_all(calls).await);
     }
     let (mut starts, mut gaps) = (BTreeMap::new(), BTreeMap::new());
     for ((source, key), held) in offsets.iter().zip(&keys).zip(states) {
-        let (held, topic) = (held?, mirrored(broker, key.partition.topic_id));
+        let (held, topic) = (held?, mirrored(mirrors, key.partition.topic_id));
         // A copy that a crash has interrupted leaves a state that the group doesn't list. It is made again.
         let listed = initialized.get(&key.partition.topic_id);
         let is_listed = listed.is_some_and(|listed| listed.contains(&key.partition.partition));
@@ -89,7 +89,7 @@ async fn copy_group(broker: &BrokerContext, id: &str, offsets: &[OffsetToCopy]) 
         }
     }
     if !starts.is_empty() {
-        let altered = broker
+        let altered = mirrors
             .share_groups
             .alter(id, starts, true)
             .await
@@ -100,9 +100,9 @@ async fn copy_group(broker: &BrokerContext, id: &str, offsets: &[OffsetToCopy]) 
 }
 
 /// Whether the group has members, and the partitions whose states it lists.
-async fn describe(broker: &BrokerContext, id: &str) -> Result<(bool, Assignment), ErrorCode> {
+async fn describe(mirrors: &Mirrors, id: &str) -> Result<(bool, Assignment), ErrorCode> {
     let request = GroupRequest::ShareGroupDescribe(id.to_owned());
-    let GroupResponse::ShareGroupDescribe(response) = broker.groups.ask(id, request).await? else {
+    let GroupResponse::ShareGroupDescribe(response) = mirrors.groups.ask(id, request).await? else {
         return Err(ErrorCode::UnknownServerError);
     };
     match response.0 {
@@ -112,8 +112,8 @@ async fn describe(broker: &BrokerContext, id: &str) -> Result<(bool, Assignment)
     }
 }
 
-fn mirrored(broker: &BrokerContext, id: TopicId) -> Option<MirroredTopic> {
-    let image = broker.shared.image.load();
+fn mirrored(mirrors: &Mirrors, id: TopicId) -> Option<MirroredTopic> {
+    let image = mirrors.shared.image.load();
     let state = image.mirror_topic(id).filter(|state| !state.is_stopped())?;
     Some(MirroredTopic {
         id,

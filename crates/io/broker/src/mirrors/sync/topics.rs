@@ -9,7 +9,7 @@ use mirror::finding::{blocking, note, unchecked};
 use mirror::{Pattern, SourceMetadata, SourceTopic, Standing, config_changes};
 use types::{ErrorCode, TopicName};
 
-use crate::context::BrokerContext;
+use crate::mirrors::Mirrors;
 use crate::mirrors::refusal::Refusal;
 use crate::mirrors::running::{Setup, change_mirror};
 use crate::mirrors::source::Source;
@@ -30,7 +30,7 @@ pub(in crate::mirrors) struct TopicPlan {
 
 /// Copies the running topics that match `topics`, and the new ones that the mirror's rules take.
 pub(in crate::mirrors) async fn copy_topics(
-    broker: &BrokerContext,
+    mirrors: &Mirrors,
     setup: &Setup,
     metadata: &SourceMetadata,
     topics: &Pattern,
@@ -40,21 +40,21 @@ pub(in crate::mirrors) async fn copy_topics(
             && *standing != Standing::Stopped
             && (*standing == Standing::Running || setup.rules.takes(name))
     };
-    let mut plan = TopicPlan::of(broker, &setup.record.name, (&setup.source, metadata), &takes, false).await?;
-    plan.apply(broker, &setup.record, None).await?;
+    let mut plan = TopicPlan::of(mirrors, &setup.record.name, (&setup.source, metadata), &takes, false).await?;
+    plan.apply(mirrors, &setup.record, None).await?;
     Ok(plan.findings)
 }
 
 impl TopicPlan {
     /// Plans for the topics that `takes` selects. With `adopts`, related topics that take writes become mirrored.
     pub(in crate::mirrors) async fn of(
-        broker: &BrokerContext,
+        mirrors: &Mirrors,
         mirror: &str,
         (source, metadata): (&Source, &SourceMetadata),
         takes: &(dyn Fn(&str, &Standing) -> bool + Sync),
         adopts: bool,
     ) -> Result<Self, Refusal> {
-        let (image, settings) = (broker.mirrors.image(), &source.settings);
+        let (image, settings) = (mirrors.image(), &source.settings);
         let (mut plan, mut chosen) = (
             Self {
                 adopts,
@@ -77,7 +77,7 @@ impl TopicPlan {
                 Err(code) => plan.findings.push(refused(name, *code)),
             }
         }
-        let (defaults, names) = (broker.replicas.configs(&image), Vec::from_iter(chosen.keys().copied()));
+        let (defaults, names) = (mirrors.replicas.configs(&image), Vec::from_iter(chosen.keys().copied()));
         let mut left_out: BTreeMap<String, Vec<String>> = BTreeMap::new();
         let described = source.configs(&names, |name, configs| {
             let Some((topic, standing)) = chosen.remove(name) else {
@@ -113,7 +113,7 @@ impl TopicPlan {
             if standing != Standing::Running || has_grown || !changes.set.is_empty() || !changes.removed.is_empty() {
                 let factor = settings
                     .replication_factor
-                    .map_or_else(|| replication_factor(broker, &image, topic), i64::from);
+                    .map_or_else(|| replication_factor(mirrors, &image, topic), i64::from);
                 let copied = CopiedTopic {
                     name: name.to_owned(),
                     source_topic_id: topic.id.clone(),
@@ -154,7 +154,7 @@ impl TopicPlan {
     /// Has the controller make the changes. A topic that it refuses leaves the plan, and becomes a finding.
     pub(in crate::mirrors) async fn apply(
         &mut self,
-        broker: &BrokerContext,
+        mirrors: &Mirrors,
         mirror: &Mirror,
         origin: Option<Origin>,
     ) -> Result<(), Refusal> {
@@ -171,7 +171,7 @@ impl TopicPlan {
                 topics,
                 adopts: self.adopts,
             });
-            let answers = change_mirror(broker, mirror, change, origin.clone()).await?;
+            let answers = change_mirror(mirrors, mirror, change, origin.clone()).await?;
             refused.extend(answers.into_iter().map(|topic| (topic.name, topic.reason)));
         }
         self.topics.retain(|(topic, _)| !refused.contains_key(&topic.name));
@@ -222,8 +222,8 @@ fn refused(name: &str, code: ErrorCode) -> MirrorFinding {
 }
 
 /// This cluster's default. A topic gets no fewer replicas than on the source, if there are brokers for them.
-fn replication_factor(broker: &BrokerContext, image: &MetadataImage, topic: &SourceTopic) -> i64 {
-    let default = broker
+fn replication_factor(mirrors: &Mirrors, image: &MetadataImage, topic: &SourceTopic) -> i64 {
+    let default = mirrors
         .replicas
         .defaults()
         .number("default.replication.factor")
