@@ -226,10 +226,6 @@ impl Broker {
             Arc::clone(&departures) as _,
         ];
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
-        let tier = Tier::new(&environment, &publisher, &controllers, &metrics.bucket);
-        if let Some(tier) = &tier {
-            reader.attach(crate::tier::remote_records(tier));
-        }
         replicas.start_tasks(config, faults.clone(), queues.disk);
         tokio::spawn(Arc::clone(&controllers).compare_images());
         transaction_calls.start();
@@ -253,6 +249,17 @@ impl Broker {
             Arc::clone(&publisher),
             shutdown_rx,
         );
+        let bucket = environment.bucket.clone().zip(config.bucket.clone());
+        let tier = bucket.map(|(bucket, config)| {
+            let gates = [
+                transaction_calls.coordinator.gate().clone(),
+                groups.gate().clone(),
+                share_state.coordinator.gate().clone(),
+            ];
+            let listener = environment.inter_broker_listener.clone();
+            let points = Points::new(Arc::clone(network), identity.clone(), listener, gates, session.state());
+            Tier::new(bucket, config, &publisher, &controllers, &reader, new_uuid, points)
+        });
         let replication = Arc::new(ReplicationServer::new(Arc::clone(&replicas), identity.clone()));
         let push_bytes = config.network.telemetry_max_bytes as usize;
         let telemetry = ClientTelemetry::new(push_bytes, Arc::clone(&shared.steady), replicas.pool().clone());
@@ -308,7 +315,9 @@ impl Broker {
 
     /// Starts the work with the bucket, if there is one.
     pub fn start_tier(&self) {
-        Tier::start(&self.context);
+        if let Some(tier) = &self.context.tier {
+            tier.start(self.context.authorizer.is_some(), self.context.faults.clone());
+        }
     }
 
     /// The state that the API handlers use.
@@ -344,7 +353,7 @@ impl Broker {
     /// The gRPC service for the calls about restore points, if the broker has a bucket.
     #[must_use]
     pub fn points(&self) -> Option<Arc<dyn PointService>> {
-        Points::service(&self.context)
+        Some(self.context.tier.clone()? as Arc<dyn PointService>)
     }
 
     /// A receiver for fatal faults. Its value becomes `Some` when the process must exit.
@@ -372,7 +381,10 @@ impl Broker {
     /// Runs `handover`, the controlled shutdown. With `klamm.bucket.copy`, it waits a few seconds for a restore point
     /// before and after it.
     pub fn with_last_points<'a>(&'a self, handover: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
-        Box::pin(Points::around_handover(&self.context, handover))
+        match &self.context.tier {
+            Some(tier) => tier.around_handover(handover),
+            None => handover,
+        }
     }
 
     /// Starts a controlled shutdown. [`crate::SessionState::may_stop`] turns true when the controller has moved this

@@ -12,7 +12,6 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use replicas::ReplicaMetrics;
 
-use super::BucketMetrics;
 use super::request_times::RequestTimes;
 use crate::dead_letters::LetterMetrics;
 
@@ -43,8 +42,6 @@ pub struct BrokerMetrics {
     pub fetched_bytes: Counter,
     /// Operations that the authorizer denied. Checks that only filter a list aren't counted.
     pub authorization_refusals: Counter,
-    /// The traffic with the bucket.
-    pub bucket: Arc<BucketMetrics>,
     pub(crate) coordinators: CoordinatorMetrics,
     pub(crate) letters: LetterMetrics,
 }

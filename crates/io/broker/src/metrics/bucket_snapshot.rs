@@ -7,7 +7,7 @@ use metadata::proto::{BucketProgress, FindingKind};
 use types::{TimestampMs, TopicName};
 
 use super::BucketTraffic;
-use crate::context::BrokerContext;
+use crate::tier::Tier;
 
 /// This broker's part in the bucket.
 #[derive(Debug)]
@@ -41,15 +41,15 @@ pub struct BucketTopic {
     pub upload_lag_bytes: u64,
 }
 
-/// `None` without a bucket. It takes no partition's lock (SCRAPE-1).
-pub(super) fn bucket_snapshot(broker: &BrokerContext) -> Option<BucketSnapshot> {
-    let config = broker.config.bucket.as_ref()?;
-    let counts = broker.metrics.bucket.counts(&broker.shared.image.load());
+/// The values for a scrape. It takes no partition's lock (SCRAPE-1).
+pub(super) fn bucket_snapshot(tier: &Tier) -> BucketSnapshot {
+    let config = &tier.config;
+    let counts = tier.metrics.counts(&tier.image());
     let mut topics: BTreeMap<TopicName, BucketTopic> = BTreeMap::new();
     for (name, traffic) in counts.topics {
         topics.entry(name).or_default().traffic = traffic;
     }
-    for partition in broker.replicas.partitions() {
+    for partition in tier.replicas.partitions() {
         let gauges = partition.gauges();
         if gauges.is_leader && (gauges.remote_bytes > 0 || gauges.upload_lag_bytes > 0) {
             let topic = topics.entry(partition.topic().clone()).or_default();
@@ -57,9 +57,9 @@ pub(super) fn bucket_snapshot(broker: &BrokerContext) -> Option<BucketSnapshot> 
             topic.upload_lag_bytes += gauges.upload_lag_bytes;
         }
     }
-    let findings = &broker.shared.findings;
-    let age = |time| Duration::from_millis(broker.shared.clock.now().since(time).max(0).unsigned_abs());
-    Some(BucketSnapshot {
+    let findings = &tier.replicas.shared().findings;
+    let age = |time| Duration::from_millis(tier.now().since(time).max(0).unsigned_abs());
+    BucketSnapshot {
         topics,
         point_interval: config.copy.then_some(config.point_interval),
         last_point: counts.last_point,
@@ -68,14 +68,14 @@ pub(super) fn bucket_snapshot(broker: &BrokerContext) -> Option<BucketSnapshot> 
         deleted_objects: counts.deleted_objects,
         is_failing: findings.count(FindingKind::BucketFails) > 0,
         lost_objects: findings.count(FindingKind::BucketObjectLost),
-    })
+    }
 }
 
-/// The sums for `klamm cluster describe`. `None` without a bucket.
-pub(crate) fn bucket_progress(broker: &BrokerContext) -> Option<BucketProgress> {
-    let (snapshot, now) = (bucket_snapshot(broker)?, broker.shared.clock.now());
+/// The sums for `klamm cluster describe`.
+pub(crate) fn bucket_progress(tier: &Tier) -> BucketProgress {
+    let (snapshot, now) = (bucket_snapshot(tier), tier.now());
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    Some(BucketProgress {
+    BucketProgress {
         remote_bytes: snapshot.topics.values().map(|topic| topic.remote_bytes).sum(),
         upload_lag_bytes: snapshot.topics.values().map(|topic| topic.upload_lag_bytes).sum(),
         point_interval_ms: snapshot.point_interval.map(millis),
@@ -83,6 +83,6 @@ pub(crate) fn bucket_progress(broker: &BrokerContext) -> Option<BucketProgress> 
             .last_point
             .map(|(time, _)| now.since(time).max(0).unsigned_abs()),
         read_point_age_ms: snapshot.read_point_age.map(millis),
-        uptime_ms: millis(broker.metrics.bucket.started.elapsed()),
-    })
+        uptime_ms: millis(tier.metrics.started.elapsed()),
+    }
 }

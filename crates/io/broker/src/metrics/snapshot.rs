@@ -143,7 +143,7 @@ impl BrokerScraper {
             share_records_in_flight: records_in_flight(broker, &image),
             shares: broker.share_partitions.counts(),
             mirrors: mirror_snapshots(&broker.mirrors, &image),
-            bucket: bucket_snapshot(broker),
+            bucket: broker.tier.as_deref().map(bucket_snapshot),
             volumes: self.volumes(broker).await,
             image,
             metrics,

@@ -3,6 +3,7 @@
 //!
 //! The broker in charge creates the folder, if no other broker sees one and no record is in a bucket alone.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use metadata::levels::Level;
 use tokio::time::{Instant, sleep};
 
 use super::Tier;
-use super::point::{Failure, Peer, Worker};
+use super::point::{Failure, Peer};
 
 const SUBJECT: &str = "the cluster's folder";
 /// The first and the longest pause between two looks at the bucket.
@@ -76,35 +77,34 @@ impl Tier {
 }
 
 /// Runs until this broker sees the folder.
-pub(super) async fn run(worker: Worker) {
-    let mut changes = worker.tier.publisher.subscribe();
+pub(super) async fn run(tier: Arc<Tier>) {
+    let mut changes = tier.publisher.subscribe();
     // The publisher owns the sender, so this can't fail.
-    let _ = changes.wait_for(|_| worker.image().bucket().is_some()).await;
+    let _ = changes.wait_for(|_| tier.image().bucket().is_some()).await;
     let mut pause = PAUSES.0;
-    while let Err(failure) = find_or_found(&worker).await {
+    while let Err(failure) = find_or_found(&tier).await {
         // In a new cluster, the broker in charge needs a moment.
         if pause == PAUSES.1 {
-            if worker.tier.warnings.is_due(SUBJECT, Instant::now()) {
+            if tier.warnings.is_due(SUBJECT, Instant::now()) {
                 tracing::warn!(reason = %failure, "this broker uploads nothing to the bucket, retrying");
             }
-            worker.report(SUBJECT, Some(format!("it uploads nothing: {failure}")));
+            tier.report_failure(SUBJECT, Some(format!("it uploads nothing: {failure}")));
         }
         sleep(pause).await;
         pause = PAUSES.1.min(pause * 2);
     }
-    worker.report(SUBJECT, None);
+    tier.report_failure(SUBJECT, None);
 }
 
-async fn find_or_found(worker: &Worker) -> Result<(), Failure> {
-    let tier = &worker.tier;
+async fn find_or_found(tier: &Arc<Tier>) -> Result<(), Failure> {
     if tier.is_home().await? {
         return Ok(());
     }
-    let image = worker.image();
+    let image = tier.image();
     if image.tier_marks().any(|mark| mark.has_remote()) {
         return Err(Failure::TierElsewhere(tier.not_home()));
     }
-    if !worker.is_in_charge() {
+    if !tier.is_in_charge() {
         return Err(tier.not_home().into());
     }
     let mut asked = Vec::new();
@@ -114,7 +114,7 @@ async fn find_or_found(worker: &Worker) -> Result<(), Failure> {
         }
     }
     for id in asked {
-        let mut peer = Peer::open(worker, id).await?;
+        let mut peer = Peer::open(tier, id).await?;
         if peer.call(Step::FindHome(NextStep {})).await?.sees_home {
             return Ok(tier.check_home().await?);
         }

@@ -31,5 +31,4 @@ mod upload;
 mod upload_plan;
 
 pub(crate) use point::Points;
-pub(crate) use read::remote_records;
 pub(crate) use tasks::Tier;

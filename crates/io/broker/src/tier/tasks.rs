@@ -9,12 +9,10 @@ use config::BucketConfig;
 use logging::RepeatedWarnings;
 use metadata::proto::{Finding, FindingKind};
 use parking_lot::Mutex;
-use replicas::{ControllerClient, MetadataPublisher, ReplicaManager};
+use replicas::{ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager};
 use types::{NewUuid, TopicIdPartition};
 
-use super::{Points, local_retention, manifests, recover, restore, retention, upload};
-use crate::broker::BrokerEnvironment;
-use crate::context::BrokerContext;
+use super::{Points, local_retention, manifests, read, recover, restore, retention, upload};
 use crate::metrics::BucketMetrics;
 
 /// What the tasks share.
@@ -22,10 +20,10 @@ use crate::metrics::BucketMetrics;
 pub(crate) struct Tier {
     pub(crate) bucket: Arc<dyn Bucket>,
     pub(crate) config: BucketConfig,
-    pub(super) replicas: Arc<ReplicaManager>,
+    pub(crate) replicas: Arc<ReplicaManager>,
     pub(super) publisher: Arc<MetadataPublisher>,
     pub(super) controllers: Arc<ControllerClient>,
-    pub(super) metrics: Arc<BucketMetrics>,
+    pub(crate) metrics: BucketMetrics,
     pub(super) new_uuid: Arc<dyn NewUuid>,
     pub(super) manifests: manifests::Manifests,
     /// The partitions whose objects the next upload checks.
@@ -41,21 +39,24 @@ pub(crate) struct Tier {
 }
 
 impl Tier {
-    /// `None` if the broker has no bucket.
+    /// Also lets `reader` read the records in the bucket.
     pub(crate) fn new(
-        environment: &BrokerEnvironment,
+        bucket: Arc<dyn Bucket>,
+        config: BucketConfig,
         publisher: &Arc<MetadataPublisher>,
         controllers: &Arc<ControllerClient>,
-        metrics: &Arc<BucketMetrics>,
-    ) -> Option<Arc<Self>> {
-        Some(Arc::new(Self {
-            bucket: environment.bucket.clone()?,
-            config: environment.config.bucket.clone()?,
+        reader: &LogReader,
+        new_uuid: &Arc<dyn NewUuid>,
+        points: Points,
+    ) -> Arc<Self> {
+        let tier = Arc::new(Self {
+            bucket,
+            config,
             replicas: Arc::clone(publisher.replicas()),
             publisher: Arc::clone(publisher),
             controllers: Arc::clone(controllers),
-            metrics: Arc::clone(metrics),
-            new_uuid: Arc::clone(&environment.new_uuid),
+            metrics: BucketMetrics::default(),
+            new_uuid: Arc::clone(new_uuid),
             manifests: manifests::Manifests::default(),
             suspects: Mutex::default(),
             damaged: Mutex::default(),
@@ -63,20 +64,21 @@ impl Tier {
             warnings: RepeatedWarnings::default(),
             lost_manifests: Mutex::default(),
             has_seen_home: AtomicBool::new(false),
-            points: Points::new(environment),
-        }))
+            points,
+        });
+        reader.attach(read::remote_records(&tier));
+        tier
     }
 
     /// Starts the tasks. They run until the async runtime shuts down.
-    pub(crate) fn start(context: &Arc<BrokerContext>) {
-        let Some(tier) = &context.tier else { return };
-        Points::start(context);
-        tokio::spawn(upload::run(Arc::clone(tier)));
-        tokio::spawn(local_retention::run(Arc::clone(tier)));
-        tokio::spawn(retention::run(Arc::clone(tier)));
-        tokio::spawn(restore::run(Arc::clone(context), Arc::clone(tier)));
-        tokio::spawn(restore::report_missed(Arc::clone(tier)));
-        tokio::spawn(recover::run(Arc::clone(tier)));
+    pub(crate) fn start(self: &Arc<Self>, has_authorizer: bool, faults: FaultSink) {
+        Points::start(self);
+        tokio::spawn(upload::run(Arc::clone(self)));
+        tokio::spawn(local_retention::run(Arc::clone(self)));
+        tokio::spawn(retention::run(Arc::clone(self)));
+        tokio::spawn(restore::run(Arc::clone(self), has_authorizer, faults));
+        tokio::spawn(restore::report_missed(Arc::clone(self)));
+        tokio::spawn(recover::run(Arc::clone(self)));
     }
 
     /// A new object name in the folder `kind`. `None` until the cluster has a generation.

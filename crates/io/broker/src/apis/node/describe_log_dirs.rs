@@ -31,7 +31,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     if body.unknown_tagged_fields.contains_key(&FINDINGS_TAG) {
         let mut findings = [broker.replicas.shared().findings.all(), broker.security.findings()].concat();
         findings.extend(broker.shared.clock_findings());
-        let bucket = bucket_progress(&broker);
+        let bucket = broker.tier.as_deref().map(bucket_progress);
         let encoded = Findings { findings, bucket }.encode_to_vec();
         response.unknown_tagged_fields.insert(FINDINGS_TAG, encoded.into());
         let failed = broker.security.failed_logins.lines(Instant::now());

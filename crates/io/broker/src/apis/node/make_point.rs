@@ -13,7 +13,7 @@ use crate::tier::Points;
 
 pub(super) async fn handle(broker: &Arc<BrokerContext>, call: Bytes) -> AlterReplicaLogDirsResponse {
     match MakePointRequest::decode(call) {
-        Ok(request) => response(&Points::make(broker, request).await),
+        Ok(request) => response(&Points::make(broker.tier.as_ref(), request).await),
         Err(_) => refuse(ErrorCode::InvalidRequest),
     }
 }

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use types::{BrokerEpoch, BrokerId};
 
 use super::failure::Failure;
-use super::worker::Worker;
+use crate::tier::Tier;
 
 /// Either end gives up after this time without a message.
 pub(super) const SILENCE: Duration = Duration::from_secs(4);
@@ -29,15 +29,15 @@ pub(in crate::tier) struct Peer {
 }
 
 impl Peer {
-    pub(in crate::tier) async fn open(worker: &Worker, id: BrokerId) -> Result<Self, Failure> {
-        let points = &worker.tier.points;
+    pub(in crate::tier) async fn open(tier: &Arc<Tier>, id: BrokerId) -> Result<Self, Failure> {
+        let points = &tier.points;
         let mut unproven = None;
-        let link = if id == worker.context.shared.local {
-            let ((near, far), worker) = (Link::pair(), worker.clone());
-            tokio::spawn(async move { worker.calls(far).await });
+        let link = if id == tier.replicas.shared().local {
+            let ((near, far), tier) = (Link::pair(), Arc::clone(tier));
+            tokio::spawn(async move { tier.calls(far).await });
             near
         } else {
-            let image = worker.image();
+            let image = tier.image();
             let listener = image
                 .broker(id)
                 .and_then(|broker| broker.listener(&points.inter_broker_listener));

@@ -6,13 +6,11 @@ use std::sync::Arc;
 use ::tier::points::{JOURNALS, JournalBuilder, LeaderLog};
 use ::tier::proto::{Committed, LastBatch, LedPartition, PointPartition, RoundReply};
 use bucket::Upload;
-use replicas::{BlockingPool, Partition, ReplicaManager, TierStatus};
+use replicas::{BlockingPool, Partition, ReplicaManager, TierStatus, is_internal};
 use types::{LeaderEpoch, Offset};
 
 use super::failure::Failure;
 use super::loss::lacks;
-use super::worker::Worker;
-use crate::apis::is_internal;
 use crate::tier::Tier;
 
 /// The size of one read of a log.
@@ -140,14 +138,14 @@ impl Led {
 }
 
 /// Uploads the records up to the cut. All brokers must have made their cuts.
-pub(super) async fn write_journal(worker: &Worker, round: u64, led: Vec<Led>) -> Result<RoundReply, Failure> {
-    if !worker.tier.is_home().await? {
+pub(super) async fn write_journal(tier: &Tier, round: u64, led: Vec<Led>) -> Result<RoundReply, Failure> {
+    if !tier.is_home().await? {
         // The other brokers' records still get an incomplete point.
         return Ok(RoundReply::default());
     }
-    let name = worker.new_name(JOURNALS)?;
+    let name = tier.try_new_name(JOURNALS)?;
     let mut writer = Writer {
-        upload: worker.tier.bucket.begin(&name).await?,
+        upload: tier.bucket.begin(&name).await?,
         builder: JournalBuilder::new(name, round),
     };
     let mut reply = RoundReply::default();
@@ -156,15 +154,15 @@ pub(super) async fn write_journal(worker: &Worker, round: u64, led: Vec<Led>) ->
         tokio::task::coop::consume_budget().await;
         // A shard's records that still aren't committed have had no effect on any cut.
         led.cut.end = led.cut.end.min(led.partition.gauges().high_watermark);
-        let pool = worker.context.replicas.reads_of(led.partition.directory());
+        let pool = tier.replicas.reads_of(led.partition.directory());
         // The copy checks afterwards that this was still the leader's log.
-        let (committed, is_lost) = led.committed(&worker.tier).await?;
+        let (committed, is_lost) = led.committed(tier).await?;
         let Some(mut entry) = writer.copy(&led, pool).await? else {
             writer.builder.withdraw(led.partition.id());
             continue;
         };
         let mark = led.before.mark.as_deref().filter(|_| entry.has_manifest);
-        entry.is_stale = mark.is_some_and(|mark| worker.tier.misses_manifest(led.partition.id(), mark));
+        entry.is_stale = mark.is_some_and(|mark| tier.misses_manifest(led.partition.id(), mark));
         entry.committed = Some(committed);
         if is_lost {
             reply.lost.push(format!("{}-{}", led.partition.topic(), entry.index));

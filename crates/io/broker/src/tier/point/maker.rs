@@ -1,5 +1,6 @@
 //! The task that makes a point in each interval, while this broker is in charge.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ::tier::points::{POINTS, PointName, are_all_eligible_asked, forget_lost, generation_of, leaders_checksum};
@@ -15,7 +16,7 @@ use super::pace::Pace;
 use super::proof::{Proof, check_whole};
 use super::requests::Waiting;
 use super::round::Round;
-use super::worker::Worker;
+use crate::tier::Tier;
 
 /// The subject of the task's finding.
 const TASK: &str = "restore points";
@@ -34,16 +35,16 @@ const COMPRESSED_BYTES: usize = 4 << 10;
 /// A finding names this many partitions of a loss.
 const NAMED_MAX: usize = 5;
 
-pub(super) async fn run(worker: Worker) {
+pub(super) async fn run(tier: Arc<Tier>) {
     loop {
-        if worker.is_in_charge() {
-            Maker::default().run(&worker).await;
-            worker.report(TASK, None);
-            show_loss(&worker, None);
+        if tier.is_in_charge() {
+            Maker::default().run(&tier).await;
+            tier.report_failure(TASK, None);
+            show_loss(&tier, None);
         }
         // Their callers ask the next maker.
-        drop(worker.tier.points.requests.take());
-        worker.tier.points.requests.rest_until(Instant::now() + RETRY).await;
+        drop(tier.points.requests.take());
+        tier.points.requests.rest_until(Instant::now() + RETRY).await;
     }
 }
 
@@ -91,25 +92,25 @@ impl Latest {
 }
 
 impl Maker {
-    async fn run(mut self, worker: &Worker) {
-        let (interval, requests) = (worker.tier.config.point_interval, &worker.tier.points.requests);
-        while worker.is_in_charge() {
-            let (began, time, mut waiting) = (Instant::now(), worker.now(), requests.take());
+    async fn run(mut self, tier: &Arc<Tier>) {
+        let (interval, requests) = (tier.config.point_interval, &tier.points.requests);
+        while tier.is_in_charge() {
+            let (began, time, mut waiting) = (Instant::now(), tier.now(), requests.take());
             let accepted_loss = waiting.iter().map(|it| it.accepted_loss).max();
-            let mut made = self.make_point(worker, accepted_loss).await;
+            let mut made = self.make_point(tier, accepted_loss).await;
             if made.is_ok() && waiting.iter().any(|it| it.needs_check) {
-                made = check_whole(worker, &self.last.point).await;
+                made = check_whole(tier, &self.last.point).await;
             }
             if made.is_ok() && self.last.is_last {
                 // Nothing was acknowledged since the point began, so it also serves the later requests.
                 waiting.extend(requests.take());
             }
-            show_loss(worker, self.loss());
-            self.answer(worker, waiting, made.as_ref().err(), time);
+            show_loss(tier, self.loss());
+            self.answer(tier, waiting, made.as_ref().err(), time);
             let wait = match made {
                 Err(Failure::Loss) => {
                     (self.failures, self.overruns) = (0, 0);
-                    worker.report(TASK, None);
+                    tier.report_failure(TASK, None);
                     interval
                 }
                 Ok(()) => {
@@ -117,12 +118,12 @@ impl Maker {
                         tracing::info!("restore points are complete again");
                     }
                     (self.failures, self.overruns) = (0, 0);
-                    worker.report(TASK, None);
+                    tier.report_failure(TASK, None);
                     let took = began.elapsed();
                     requests.rest_until(began + interval / 2).await;
-                    self.pace.period(interval, took, worker.received_bytes())
+                    self.pace.period(interval, took, tier.received_bytes())
                 }
-                Err(failure) => self.on_failure(worker, &failure).min(interval),
+                Err(failure) => self.on_failure(tier, &failure).min(interval),
             };
             requests.rest_until(began + wait).await;
         }
@@ -134,28 +135,28 @@ impl Maker {
     }
 
     /// `began` is the time at which the attempt began.
-    fn answer(&self, worker: &Worker, waiting: Vec<Waiting>, failure: Option<&Failure>, began: TimestampMs) {
+    fn answer(&self, tier: &Tier, waiting: Vec<Waiting>, failure: Option<&Failure>, began: TimestampMs) {
         let has_point = failure.is_none() || self.latest.time_ms >= began.0;
         for Waiting { sender, .. } in waiting {
             let _ = sender.send(MakePointResponse {
                 error_code: 0,
                 failure: failure.map(Failure::to_string).unwrap_or_default(),
                 time_ms: if has_point { self.latest.time_ms } else { 0 },
-                generation: worker.tier.generation(),
+                generation: tier.generation(),
                 loss: self.loss().cloned(),
             });
         }
     }
 
     /// Returns the wait for the next attempt.
-    fn on_failure(&mut self, worker: &Worker, failure: &Failure) -> Duration {
+    fn on_failure(&mut self, tier: &Tier, failure: &Failure) -> Duration {
         if self.failures % WARN_EVERY == PATIENCE {
             tracing::warn!(reason = %failure, "no complete restore point, retrying");
         } else {
             tracing::debug!(reason = %failure, "no complete restore point, retrying");
         }
         if self.failures >= PATIENCE {
-            worker.report(TASK, Some(format!("no complete restore point: {failure}")));
+            tier.report_failure(TASK, Some(format!("no complete restore point: {failure}")));
         }
         let wait = RETRY.saturating_mul(2_u32.saturating_pow(self.failures));
         self.failures = self.failures.saturating_add(1);
@@ -164,13 +165,13 @@ impl Maker {
     }
 
     /// `accepted_loss` is `None` unless the point was requested.
-    async fn make_point(&mut self, worker: &Worker, accepted_loss: Option<u64>) -> Result<(), Failure> {
-        worker.tier.check_home().await?;
-        let (keep, leaders) = (worker.tier.config.keep, leaders_checksum(&worker.image()));
-        let is_old = !self.is_published_within(worker, keep / 4);
+    async fn make_point(&mut self, tier: &Arc<Tier>, accepted_loss: Option<u64>) -> Result<(), Failure> {
+        tier.check_home().await?;
+        let (keep, leaders) = (tier.config.keep, leaders_checksum(&tier.image()));
+        let is_old = !self.is_published_within(tier, keep / 4);
         // While this broker was frozen, another one may have made points. Their records are lost only by an election.
         if is_old || leaders != self.leaders {
-            self.load_latest(worker, is_old).await?;
+            self.load_latest(tier, is_old).await?;
             self.leaders = leaders;
         }
         if accepted_loss.is_some_and(|sequence| self.last.point.accept_loss(sequence)) {
@@ -179,7 +180,7 @@ impl Maker {
                 "the operator has accepted the loss of records"
             );
         }
-        let lost = std::mem::take(&mut *worker.tier.points.lost.lock());
+        let lost = std::mem::take(&mut *tier.points.lost.lock());
         forget_lost(&mut self.last.point, &lost);
         if lost.contains(&self.last.point.snapshot) {
             self.last.snapshot_offset = None;
@@ -189,50 +190,48 @@ impl Maker {
         } else {
             LONG_PAUSE_MS
         };
-        self.last = self.last.next(worker, pause_ms).await?;
+        self.last = self.last.next(tier, pause_ms).await?;
         self.last
             .point
             .note_loss(std::mem::take(&mut self.last.lost), self.complete_ms);
         let manifests = std::mem::take(&mut self.last.manifests);
-        self.proof.check(worker, &mut self.last.point, manifests).await?;
+        self.proof.check(tier, &mut self.last.point, manifests).await?;
         if self.last.backlog_bytes > 0 {
             return Err(Failure::Backlog(self.last.backlog_bytes));
         }
-        if !self.is_published_within(worker, keep / 2) {
+        if !self.is_published_within(tier, keep / 2) {
             return Err(Failure::TooSlow);
         }
         if self.last.is_unconfirmed {
-            return self.end_unconfirmed(worker).await;
+            return self.end_unconfirmed(tier).await;
         }
         let is_wanted = accepted_loss.is_some() && !self.latest.ends_like(&self.last.point);
         if self.last.point.is_complete || self.failures >= PATIENCE || is_wanted || self.loss().is_some() {
-            self.publish(worker).await?;
+            self.publish(tier).await?;
         }
-        check_complete(worker, &self.last.point)?;
+        check_complete(tier, &self.last.point)?;
         let time = TimestampMs(self.last.point.time_ms);
-        worker.context.metrics.bucket.on_point(time, self.last.pause);
+        tier.metrics.on_point(time, self.last.pause);
         Ok(())
     }
 
-    fn is_published_within(&self, worker: &Worker, limit: Duration) -> bool {
-        self.published_at.is_some_and(|at| worker.elapsed(at) < limit)
+    fn is_published_within(&self, tier: &Tier, limit: Duration) -> bool {
+        self.published_at.is_some_and(|at| tier.elapsed(at) < limit)
     }
 
     /// The last broker stops after the controllers. If another broker has made points meanwhile, this one was only cut
     /// off. Otherwise its new records get a point, which is incomplete if another broker could have been elected.
-    async fn end_unconfirmed(&mut self, worker: &Worker) -> Result<(), Failure> {
-        let listed = catalogue::points(&*worker.tier.bucket, &worker.tier.generation())
-            .await?
-            .pop();
+    async fn end_unconfirmed(&mut self, tier: &Tier) -> Result<(), Failure> {
+        let listed = catalogue::points(&*tier.bucket, &tier.generation()).await?.pop();
         if listed.as_ref().is_some_and(|listed| listed.name != self.latest.name) {
             return Err(Failure::Unconfirmed);
         }
-        if self.last.point.is_complete && are_all_eligible_asked(&worker.image()) {
-            return self.publish(worker).await;
+        if self.last.point.is_complete && are_all_eligible_asked(&tier.image()) {
+            return self.publish(tier).await;
         }
         let is_whole = std::mem::take(&mut self.last.point.is_complete);
         if !self.latest.ends_like(&self.last.point) {
-            self.publish(worker).await?;
+            self.publish(tier).await?;
         } else if is_whole && listed.is_some_and(|listed| listed.is_complete) {
             return Ok(());
         }
@@ -241,9 +240,9 @@ impl Maker {
 
     /// Continues the journals of the generation's latest point, if that is news or `self.last` is too old. Without it, all
     /// records above the marks go up again.
-    async fn load_latest(&mut self, worker: &Worker, is_old: bool) -> Result<(), Failure> {
-        let (bucket, now) = (&*worker.tier.bucket, worker.now());
-        let names = catalogue::points(bucket, &worker.tier.generation()).await?;
+    async fn load_latest(&mut self, tier: &Tier, is_old: bool) -> Result<(), Failure> {
+        let (bucket, now) = (&*tier.bucket, tier.now());
+        let names = catalogue::points(bucket, &tier.generation()).await?;
         let (name, sequence) = names
             .last()
             .map(|latest| (latest.name.clone(), latest.sequence))
@@ -252,7 +251,7 @@ impl Maker {
             return Ok(());
         }
         let mut point = if names.is_empty() {
-            origin(worker).await?
+            origin(tier).await?
         } else {
             Point::default()
         };
@@ -291,12 +290,10 @@ impl Maker {
         Ok(())
     }
 
-    async fn publish(&mut self, worker: &Worker) -> Result<(), Failure> {
-        let (point, now) = (&self.last.point, worker.now());
-        let name = PointName::format(point, &worker.new_name(POINTS)?);
-        worker
-            .tier
-            .bucket
+    async fn publish(&mut self, tier: &Tier) -> Result<(), Failure> {
+        let (point, now) = (&self.last.point, tier.now());
+        let name = PointName::format(point, &tier.try_new_name(POINTS)?);
+        tier.bucket
             .put(&name, ::tier::encode_compressed(point, COMPRESSED_BYTES))
             .await?;
         let (journals, pause_us) = (point.journals.len(), self.last.pause.as_micros());
@@ -310,8 +307,8 @@ impl Maker {
 }
 
 /// What a generation's first point follows. A restored cluster may lose disks before it has made one.
-async fn origin(worker: &Worker) -> Result<Point, BucketError> {
-    let image = worker.image();
+async fn origin(tier: &Tier) -> Result<Point, BucketError> {
+    let image = tier.image();
     let parent = image
         .bucket()
         .and_then(|state| state.ancestors.last())
@@ -319,19 +316,19 @@ async fn origin(worker: &Worker) -> Result<Point, BucketError> {
     let Some(restore) = image.restore().filter(|it| Some(generation_of(&it.point)) == parent) else {
         return Ok(Point::default());
     };
-    match bucket::load::<Point>(&*worker.tier.bucket, &restore.point).await {
+    match bucket::load::<Point>(&*tier.bucket, &restore.point).await {
         Err(error) if error.is_loss() => Ok(Point::default()),
         loaded => Ok(loaded?.restored()),
     }
 }
 
-fn check_complete(worker: &Worker, point: &Point) -> Result<(), Failure> {
+fn check_complete(tier: &Tier, point: &Point) -> Result<(), Failure> {
     if point.loss.is_some() {
         return Err(Failure::Loss);
     }
     let mut stale = point.partitions.iter().filter(|partition| partition.is_stale);
     let Some(first) = stale.next() else { return Ok(()) };
-    let image = worker.image();
+    let image = tier.image();
     let topic = image.topic_by_id(first.id().topic_id).ok_or(Failure::Changed)?;
     Err(Failure::Stale {
         count: 1 + stale.count(),
@@ -340,7 +337,7 @@ fn check_complete(worker: &Worker, point: &Point) -> Result<(), Failure> {
 }
 
 /// Shows a loss in `klamm cluster describe` and in the log, or withdraws that finding.
-fn show_loss(worker: &Worker, loss: Option<&CopyLoss>) {
+fn show_loss(tier: &Tier, loss: Option<&CopyLoss>) {
     let finding = loss.map(|loss| {
         let named: Vec<_> = loss.partitions.iter().take(NAMED_MAX).cloned().collect();
         let kept = match loss.complete_ms {
@@ -352,7 +349,7 @@ fn show_loss(worker: &Worker, loss: Option<&CopyLoss>) {
         };
         let (count, named) = (loss.partitions.len(), named.join(", "));
         let reason = format!("{count} partition(s) have lost records, among them {named}; {kept}");
-        if worker.tier.warnings.is_due(&reason, Instant::now()) {
+        if tier.warnings.is_due(&reason, Instant::now()) {
             tracing::error!(
                 reason,
                 effect = "new points are incomplete, and no object is deleted",
@@ -365,9 +362,8 @@ fn show_loss(worker: &Worker, loss: Option<&CopyLoss>) {
             ..Finding::default()
         }
     });
-    worker
-        .context
-        .shared
+    tier.replicas
+        .shared()
         .findings
         .set(FindingKind::CopyKeepsLoss, TASK, Vec::from_iter(finding));
 }

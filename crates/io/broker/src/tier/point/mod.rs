@@ -29,4 +29,3 @@ pub(super) use failure::Failure;
 #[cfg(test)]
 pub(super) use loss::lacks;
 pub(crate) use worker::Points;
-pub(super) use worker::Worker;

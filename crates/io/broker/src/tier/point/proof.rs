@@ -2,6 +2,7 @@
 //! have written them elsewhere, and a manifest may have been lost while no broker made points.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use ::tier::points::forget_lost;
 use ::tier::proto::{MarkedManifest, Point};
@@ -11,7 +12,7 @@ use futures::TryStreamExt;
 use futures::future::try_join_all;
 
 use super::failure::Failure;
-use super::worker::Worker;
+use crate::tier::Tier;
 use crate::tier::sweep::replace_lost;
 
 /// For more new objects, a listing needs fewer requests than a read of each.
@@ -26,7 +27,7 @@ impl Proof {
     /// A missing manifest makes its partition stale. A missing journal fails the attempt, and the next one replaces it.
     pub(super) async fn check(
         &mut self,
-        worker: &Worker,
+        tier: &Arc<Tier>,
         point: &mut Point,
         mut manifests: Vec<MarkedManifest>,
     ) -> Result<(), Failure> {
@@ -37,7 +38,7 @@ impl Proof {
         manifests.retain(|marked| point.partition(marked.id()).is_some_and(|entry| entry.has_manifest));
         let mut needed: BTreeSet<String> = manifests.iter().map(|marked| marked.name.clone()).collect();
         needed.extend(point.journals.iter().map(|journal| journal.name.clone()));
-        let missing = find_missing(&*worker.tier.bucket, &needed - &self.0).await?;
+        let missing = find_missing(&*tier.bucket, &needed - &self.0).await?;
         needed.retain(|name| !missing.contains(name));
         self.0 = needed;
         manifests.retain(|marked| missing.contains(&marked.name));
@@ -54,7 +55,7 @@ impl Proof {
                 )
             })
             .collect();
-        replace_lost(worker, &lost).await;
+        replace_lost(tier, &lost).await;
         let Some(journal) = point.journals.iter().rfind(|journal| missing.contains(&journal.name)) else {
             return Ok(());
         };
@@ -65,9 +66,9 @@ impl Proof {
 }
 
 /// Looks for every object of a point that the operator has asked for. The next attempts replace the lost ones.
-pub(super) async fn check_whole(worker: &Worker, point: &Point) -> Result<(), Failure> {
-    let found = check_point(&*worker.tier.bucket, point).await;
-    replace_lost(worker, &found.lost).await;
+pub(super) async fn check_whole(tier: &Arc<Tier>, point: &Point) -> Result<(), Failure> {
+    let found = check_point(&*tier.bucket, point).await;
+    replace_lost(tier, &found.lost).await;
     let lost = found.lost.into_iter().next().map(|(_, error)| error);
     lost.or(found.failure).map_or(Ok(()), |error| Err(error.into()))
 }

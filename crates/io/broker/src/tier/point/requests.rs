@@ -6,6 +6,7 @@ use std::time::Duration;
 use ::tier::points::point_maker;
 use ::tier::proto::RoundReply;
 use ::tier::proto::round_call::Step;
+use futures::future::{BoxFuture, ready};
 use metadata::levels::Level;
 use metadata::proto::{MakePointRequest, MakePointResponse};
 use parking_lot::Mutex;
@@ -14,8 +15,8 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::calls::Peer;
 use super::failure::Failure;
-use super::worker::{Points, Worker};
-use crate::context::BrokerContext;
+use super::worker::Points;
+use crate::tier::Tier;
 
 /// The first and the longest pause between two attempts.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
@@ -71,17 +72,17 @@ impl Requests {
 
 impl Points {
     /// Answers an operator's request.
-    pub(crate) async fn make(context: &Arc<BrokerContext>, request: MakePointRequest) -> MakePointResponse {
-        match Worker::of(context).filter(|worker| worker.tier.config.copy) {
-            Some(worker) => make(&worker, Step::Make, request, usize::MAX).await,
-            None => failed(&Failure::CopyOff),
+    pub(crate) fn make(tier: Option<&Arc<Tier>>, request: MakePointRequest) -> BoxFuture<'_, MakePointResponse> {
+        match tier.filter(|tier| tier.config.copy) {
+            Some(tier) => Box::pin(make(tier, Step::Make, request, usize::MAX)),
+            None => Box::pin(ready(failed(&Failure::CopyOff))),
         }
     }
 }
 
 /// Asks the maker until a point is complete, a loss prevents that, or the time or the attempts are used up.
 pub(super) async fn make(
-    worker: &Worker,
+    tier: &Arc<Tier>,
     step: fn(MakePointRequest) -> Step,
     request: MakePointRequest,
     attempts: usize,
@@ -89,7 +90,7 @@ pub(super) async fn make(
     let (mut last, mut pause) = (failed(&Failure::TimedOut), PAUSES.0);
     let asking = async {
         for left in (0..attempts).rev() {
-            let made = ask_maker(worker, step(request)).await;
+            let made = ask_maker(tier, step(request)).await;
             let is_refused = matches!(made, Err(Failure::OldLevel(_)));
             let written_ms = last.time_ms;
             last = made.unwrap_or_else(|failure| failed(&failure));
@@ -112,13 +113,13 @@ pub(super) async fn make(
     last
 }
 
-async fn ask_maker(worker: &Worker, step: Step) -> Result<MakePointResponse, Failure> {
-    let image = worker.image();
+async fn ask_maker(tier: &Arc<Tier>, step: Step) -> Result<MakePointResponse, Failure> {
+    let image = tier.image();
     let maker = point_maker(&image).ok_or(Failure::NoMaker)?;
-    if image.level() < Level::HOSTS && maker != worker.context.shared.local {
+    if image.level() < Level::HOSTS && maker != tier.replicas.shared().local {
         return Err(Failure::OldLevel(maker));
     }
-    let reply = Peer::open(worker, maker).await?.call(step).await?;
+    let reply = Peer::open(tier, maker).await?.call(step).await?;
     reply.made.ok_or(Failure::Silent)
 }
 

@@ -15,7 +15,7 @@ use types::{BrokerId, MetadataOffset};
 
 use super::calls::Peer;
 use super::failure::Failure;
-use super::worker::Worker;
+use crate::tier::Tier;
 
 /// A round whose journals and snapshot are in the bucket.
 #[derive(Debug, Default)]
@@ -39,9 +39,9 @@ pub(super) struct Round {
 
 impl Round {
     /// Runs the round after this one.
-    pub(super) async fn next(&self, worker: &Worker, pause_ms: u32) -> Result<Self, Failure> {
-        let (time, image) = (worker.now(), worker.image());
-        let (mut peers, is_last) = self.prepare(worker, &image).await?;
+    pub(super) async fn next(&self, tier: &Arc<Tier>, pause_ms: u32) -> Result<Self, Failure> {
+        let (time, image) = (tier.now(), tier.image());
+        let (mut peers, is_last) = self.prepare(tier, &image).await?;
         let began = Instant::now();
         for step in [
             Step::PauseMs(pause_ms),
@@ -52,12 +52,8 @@ impl Round {
         }
         let pause = began.elapsed();
         let journals = call_all(&mut peers, |_| Step::Write(NextStep {}));
-        let (replies, snapshot, is_confirmed) = try_join3(
-            journals,
-            self.snapshot(worker, &image),
-            confirm(worker, &image, is_last),
-        )
-        .await?;
+        let (replies, snapshot, is_confirmed) =
+            try_join3(journals, self.snapshot(tier, &image), confirm(tier, &image, is_last)).await?;
         Ok(Self {
             backlog_bytes: replies.iter().map(|reply| reply.backlog_bytes).sum(),
             manifests: marked_manifests(&image),
@@ -76,8 +72,8 @@ impl Round {
     }
 
     /// A broker that is dead or behind fails here, before any shard is paused. Also returns whether all brokers stop.
-    async fn prepare(&self, worker: &Worker, image: &MetadataImage) -> Result<(Vec<Peer>, bool), Failure> {
-        let opening: Vec<_> = asked_brokers(image).map(|id| open(worker, image, id)).collect();
+    async fn prepare(&self, tier: &Arc<Tier>, image: &MetadataImage) -> Result<(Vec<Peer>, bool), Failure> {
+        let opening: Vec<_> = asked_brokers(image).map(|id| open(tier, image, id)).collect();
         let mut peers: Vec<Peer> = try_join_all(opening).await?.into_iter().flatten().collect();
         let leaders = leaders_checksum(image);
         let prepare = |broker| {
@@ -96,30 +92,30 @@ impl Round {
         Ok((peers, is_last))
     }
 
-    async fn snapshot(&self, worker: &Worker, image: &Arc<MetadataImage>) -> Result<String, Failure> {
+    async fn snapshot(&self, tier: &Tier, image: &Arc<MetadataImage>) -> Result<String, Failure> {
         if self.snapshot_offset == Some(image.offset()) {
             return Ok(self.point.snapshot.clone());
         }
-        worker.write_snapshot(Arc::clone(image)).await
+        tier.write_snapshot(Arc::clone(image)).await
     }
 }
 
 /// A broker that has stopped together with the quorum is never fenced. The last point does without its partitions.
-async fn open(worker: &Worker, image: &MetadataImage, id: BrokerId) -> Result<Option<Peer>, Failure> {
-    match Peer::open(worker, id).await {
-        Err(_) if worker.tier.points.stop.has_begun() && !image.is_active(id) => Ok(None),
+async fn open(tier: &Arc<Tier>, image: &MetadataImage, id: BrokerId) -> Result<Option<Peer>, Failure> {
+    match Peer::open(tier, id).await {
+        Err(_) if tier.points.stop.has_begun() && !image.is_active(id) => Ok(None),
         opened => opened.map(Some),
     }
 }
 
 /// The controllers may have stopped before the last point. It needs none if every registered broker takes part.
-async fn confirm(worker: &Worker, image: &MetadataImage, is_last: bool) -> Result<bool, Failure> {
+async fn confirm(tier: &Tier, image: &MetadataImage, is_last: bool) -> Result<bool, Failure> {
     let are_all_asked = asked_brokers(image).count() == image.brokers().count();
-    let has_controller = worker.context.session.borrow().open;
+    let has_controller = tier.points.session.borrow().open;
     if is_last && (are_all_asked || !has_controller) {
         return Ok(are_all_asked);
     }
-    match worker.confirmed_image().await {
+    match tier.confirmed_image().await {
         Ok(confirmed) if were_all_leaders_asked(image, &confirmed) => Ok(true),
         Ok(_) => Err(Failure::Changed),
         Err(_) if is_last => Ok(false),

@@ -15,15 +15,15 @@ use super::calls::SILENCE;
 use super::failure::Failure;
 use super::journal::{Led, write_journal};
 use super::maker::LONG_PAUSE_MS;
-use super::worker::Worker;
+use crate::tier::Tier;
 
 /// During an upload, a broker reports this often that it still works.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a broker waits for the metadata that the caller has.
 const METADATA_WAIT: Duration = Duration::from_secs(1);
 
-pub(super) async fn serve(worker: &Worker, link: Link<PointReply, PointCall>) {
-    let mut stream = Served { worker, link };
+pub(super) async fn serve(tier: &Tier, link: Link<PointReply, PointCall>) {
+    let mut stream = Served { tier, link };
     let last = stream.answer().await.unwrap_or_else(|failure| RoundReply {
         is_overrun: matches!(failure, Failure::Overrun),
         failure: failure.to_string(),
@@ -36,32 +36,29 @@ pub(super) async fn serve(worker: &Worker, link: Link<PointReply, PointCall>) {
 }
 
 struct Served<'a> {
-    worker: &'a Worker,
+    tier: &'a Tier,
     link: Link<PointReply, PointCall>,
 }
 
 impl Served<'_> {
     async fn answer(&mut self) -> Result<RoundReply, Failure> {
-        let worker = self.worker;
-        let requests = &worker.tier.points.requests;
+        let requests = &self.tier.points.requests;
         match self.receive().await? {
-            Step::Prepare(_) | Step::Make(_) | Step::MakeAtStop(_) if !self.worker.tier.config.copy => {
-                Err(Failure::CopyOff)
-            }
+            Step::Prepare(_) | Step::Make(_) | Step::MakeAtStop(_) if !self.tier.config.copy => Err(Failure::CopyOff),
             Step::Prepare(prepare) => self.take_part(prepare).await,
             Step::Suspects(suspects) => {
                 for (manifest, name) in suspects.manifests.iter().zip(&suspects.objects) {
-                    self.worker.tier.note_damaged(manifest.id(), name);
+                    self.tier.note_damaged(manifest.id(), name);
                 }
                 for manifest in &suspects.manifests {
-                    self.worker.tier.suspect(manifest.id());
+                    self.tier.suspect(manifest.id());
                 }
                 Ok(RoundReply::default())
             }
             Step::Make(request) => self.await_reply(requests.ask(request, true)).await,
             Step::MakeAtStop(request) => self.await_reply(requests.ask(request, false)).await,
             Step::FindHome(_) => Ok(RoundReply {
-                sees_home: self.worker.tier.sees_home().await?,
+                sees_home: self.tier.sees_home().await?,
                 ..RoundReply::default()
             }),
             _ => Err(Failure::Silent),
@@ -69,8 +66,8 @@ impl Served<'_> {
     }
 
     async fn take_part(&mut self, prepare: PrepareRound) -> Result<RoundReply, Failure> {
-        let (context, offset) = (&self.worker.context, MetadataOffset(prepare.metadata_offset));
-        let mut applied = context.publisher.subscribe();
+        let (tier, offset) = (self.tier, MetadataOffset(prepare.metadata_offset));
+        let mut applied = tier.publisher.subscribe();
         if timeout(METADATA_WAIT, applied.wait_for(|applied| *applied >= offset))
             .await
             .is_err()
@@ -79,12 +76,12 @@ impl Served<'_> {
         }
         let mut led = Vec::with_capacity(prepare.partitions.len());
         for asked in prepare.partitions {
-            led.extend(Led::find(&context.replicas, asked));
+            led.extend(Led::find(&tier.replicas, asked));
             tokio::task::coop::consume_budget().await;
         }
         let mut step = self.next_step().await?;
         if matches!(step, Step::Close(_)) {
-            self.worker.tier.points.stop.close();
+            self.tier.points.stop.close();
             step = self.next_step().await?;
         }
         let Step::PauseMs(limit) = step else {
@@ -95,22 +92,22 @@ impl Served<'_> {
             .await
             .map_err(|_| Failure::Overrun)??;
         // A partition that this broker has begun to lead meanwhile would be missing from the cut.
-        let image = self.worker.image();
+        let image = self.tier.image();
         if image.offset() != offset && leaders_checksum(&image) != prepare.leaders {
             return Err(Failure::Changed);
         }
         self.await_step(Step::Write(NextStep {})).await?;
-        let writing = write_journal(self.worker, prepare.round, led);
+        let writing = write_journal(self.tier, prepare.round, led);
         self.await_reply(writing).await
     }
 
     /// The shards are paused until this future ends or is dropped.
     async fn cut_paused(&mut self, led: &mut Vec<Led>) -> Result<(), Failure> {
-        let context = &self.worker.context;
+        let [transactions, groups, share_state] = &self.tier.points.gates;
         let _closed = [
-            context.transaction_calls.coordinator.gate().close().await,
-            context.groups.gate().close().await,
-            context.share_state.coordinator.gate().close().await,
+            transactions.close().await,
+            groups.close().await,
+            share_state.close().await,
         ];
         #[cfg(feature = "bugs")]
         let _closed = (!bugs::is_planted(bugs::Bug::PointWithoutPause)).then_some(_closed);
@@ -147,7 +144,7 @@ impl Served<'_> {
     /// Confirms the last call, and waits for the next.
     async fn next_step(&mut self) -> Result<Step, Failure> {
         let reply = RoundReply {
-            is_stopping: self.worker.tier.points.stop.has_begun(),
+            is_stopping: self.tier.points.stop.has_begun(),
             ..RoundReply::default()
         };
         self.send(&reply).await?;
@@ -166,7 +163,7 @@ impl Served<'_> {
             .ok()
             .flatten()
             .ok_or(Failure::Silent)?;
-        if let Err(refusal) = self.worker.tier.points.identity.check(call.header.as_ref()) {
+        if let Err(refusal) = self.tier.points.identity.check(call.header.as_ref()) {
             return Err(Failure::Refused(refusal));
         }
         let call = ::tier::decode::<RoundCall>(call.payload).ok();

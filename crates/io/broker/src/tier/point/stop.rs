@@ -17,8 +17,6 @@ use tokio::time::{Instant, sleep};
 use types::TimestampMs;
 
 use super::requests;
-use super::worker::{Points, Worker};
-use crate::context::BrokerContext;
 use crate::tier::Tier;
 
 /// The waits for both points stay below the 10 s after which Docker kills a container by default.
@@ -51,17 +49,19 @@ impl Tier {
     pub(crate) fn is_closed(&self) -> bool {
         self.points.stop.is_closed.load(Ordering::SeqCst)
     }
-}
 
-impl Points {
     /// Runs `handover`, which moves this broker's leaderships, between the points of a clean stop.
-    pub(crate) async fn around_handover(context: &Arc<BrokerContext>, handover: BoxFuture<'_, ()>) {
-        let image = context.shared.image.load_full();
-        let takes_part = image.bucket().is_some() && image.is_active(context.shared.local) && !is_restoring(&image);
-        let Some(worker) = Worker::of(context).filter(|worker| worker.tier.config.copy && takes_part) else {
+    pub(crate) fn around_handover<'a>(self: &'a Arc<Self>, handover: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
+        Box::pin(self.stop_with_points(handover))
+    }
+
+    async fn stop_with_points(self: &Arc<Self>, handover: BoxFuture<'_, ()>) {
+        let (image, local) = (self.image(), self.replicas.shared().local);
+        let takes_part = image.bucket().is_some() && image.is_active(local) && !is_restoring(&image);
+        if !(self.config.copy && takes_part) {
             return handover.await;
-        };
-        worker.tier.points.stop.has_begun.store(true, Ordering::SeqCst);
+        }
+        self.points.stop.has_begun.store(true, Ordering::SeqCst);
         if image.brokers().count() > 1 {
             sleep(TOGETHER).await;
         }
@@ -70,17 +70,17 @@ impl Points {
             accepted_loss: 0,
         };
         let deadline = Instant::now() + Duration::from_millis(FIRST_MS.into());
-        let mut made = requests::make(&worker, Step::MakeAtStop, within(FIRST_MS), ATTEMPTS).await;
+        let mut made = requests::make(self, Step::MakeAtStop, within(FIRST_MS), ATTEMPTS).await;
         // A bucket that was too slow would only delay the stop again.
-        let is_over = worker.tier.is_closed() || Instant::now() >= deadline;
+        let is_over = self.is_closed() || Instant::now() >= deadline;
         handover.await;
         if !is_over {
-            if worker.image().partitions_led_by(context.shared.local).next().is_some() {
+            if self.image().partitions_led_by(local).next().is_some() {
                 // No other broker will upload what this one still acknowledges.
-                worker.tier.points.stop.close();
+                self.points.stop.close();
             }
             // Only this point has the records that were acknowledged during the first one.
-            made = requests::make(&worker, Step::MakeAtStop, within(SECOND_MS), ATTEMPTS).await;
+            made = requests::make(self, Step::MakeAtStop, within(SECOND_MS), ATTEMPTS).await;
         }
         let time = (made.time_ms != 0).then(|| RestoreChoice::time_text(TimestampMs(made.time_ms)));
         if made.failure.is_empty() {

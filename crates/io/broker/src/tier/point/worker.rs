@@ -7,11 +7,14 @@ use std::time::Duration;
 use ::tier::points::{SNAPSHOTS, is_restoring, point_maker};
 use async_trait::async_trait;
 use bucket::catalogue::{SealError, encode_snapshot};
+use coordinators::ShardGate;
 use metadata::MetadataImage;
 use metadata::proto::{Finding, FindingKind};
 use parking_lot::Mutex;
+use replicas::SessionState;
 use rpc::proto::{PointCall, PointReply};
 use rpc::{Link, Network, PeerIdentity, PointService};
+use tokio::sync::watch;
 use tokio::time::Instant;
 use types::TimestampMs;
 
@@ -19,16 +22,16 @@ use super::failure::Failure;
 use super::requests::Requests;
 use super::stop::CleanStop;
 use super::{maker, service};
-use crate::broker::BrokerEnvironment;
-use crate::context::BrokerContext;
 use crate::tier::{Tier, home, sweep};
 
-/// The state for points and sweeps that exists before the broker's context does.
+/// The state for points and sweeps.
 #[derive(Debug)]
 pub(crate) struct Points {
     pub(super) network: Arc<dyn Network>,
     pub(super) identity: PeerIdentity,
     pub(super) inter_broker_listener: String,
+    pub(super) gates: [ShardGate; 3],
+    pub(super) session: watch::Receiver<SessionState>,
     /// The journals and snapshots that the sweeper has missed. Later points do without them.
     pub(in crate::tier) lost: Mutex<BTreeSet<String>>,
     pub(super) requests: Requests,
@@ -36,11 +39,20 @@ pub(crate) struct Points {
 }
 
 impl Points {
-    pub(crate) fn new(environment: &BrokerEnvironment) -> Self {
+    /// `gates` belong to the coordinators of transactions, groups and share state. They close in this order.
+    pub(crate) fn new(
+        network: Arc<dyn Network>,
+        identity: PeerIdentity,
+        inter_broker_listener: String,
+        gates: [ShardGate; 3],
+        session: watch::Receiver<SessionState>,
+    ) -> Self {
         Self {
-            network: Arc::clone(&environment.network),
-            identity: environment.identity.clone(),
-            inter_broker_listener: environment.inter_broker_listener.clone(),
+            network,
+            identity,
+            inter_broker_listener,
+            gates,
+            session,
             lost: Mutex::default(),
             requests: Requests::default(),
             stop: CleanStop::default(),
@@ -48,52 +60,32 @@ impl Points {
     }
 
     /// Starts the sweeper, and with `klamm.bucket.copy` the point maker and the drill. They work on one broker at a time.
-    pub(crate) fn start(context: &Arc<BrokerContext>) {
-        let Some(worker) = Worker::of(context) else { return };
-        tokio::spawn(home::run(worker.clone()));
-        if worker.tier.config.copy {
-            tokio::spawn(maker::run(worker.clone()));
+    pub(in crate::tier) fn start(tier: &Arc<Tier>) {
+        tokio::spawn(home::run(Arc::clone(tier)));
+        if tier.config.copy {
+            tokio::spawn(maker::run(Arc::clone(tier)));
         }
-        if let Some(budget) = worker.tier.config.drill.filter(|_| worker.tier.config.copy) {
-            tokio::spawn(sweep::drill(worker.clone(), budget));
+        if let Some(budget) = tier.config.drill.filter(|_| tier.config.copy) {
+            tokio::spawn(sweep::drill(Arc::clone(tier), budget));
         }
-        tokio::spawn(sweep::run(worker));
+        tokio::spawn(sweep::run(Arc::clone(tier)));
     }
-
-    /// The service for their calls, if the broker has a bucket.
-    pub(crate) fn service(context: &Arc<BrokerContext>) -> Option<Arc<dyn PointService>> {
-        Some(Arc::new(Worker::of(context)?))
-    }
-}
-
-/// A broker with a bucket.
-#[derive(Debug, Clone)]
-pub(in crate::tier) struct Worker {
-    pub(in crate::tier) context: Arc<BrokerContext>,
-    pub(in crate::tier) tier: Arc<Tier>,
 }
 
 #[async_trait]
-impl PointService for Worker {
+impl PointService for Tier {
     async fn calls(&self, link: Link<PointReply, PointCall>) {
         service::serve(self, link).await;
     }
 }
 
-impl Worker {
-    pub(super) fn of(context: &Arc<BrokerContext>) -> Option<Self> {
-        Some(Self {
-            tier: context.tier.clone()?,
-            context: Arc::clone(context),
-        })
+impl Tier {
+    pub(crate) fn image(&self) -> Arc<MetadataImage> {
+        self.replicas.shared().image.load_full()
     }
 
-    pub(in crate::tier) fn image(&self) -> Arc<MetadataImage> {
-        self.context.shared.image.load_full()
-    }
-
-    pub(in crate::tier) fn now(&self) -> TimestampMs {
-        self.context.shared.clock.now()
+    pub(crate) fn now(&self) -> TimestampMs {
+        self.replicas.shared().clock.now()
     }
 
     /// How far the wall clock has moved from `time`, in either direction. It also runs while the machine is suspended.
@@ -103,7 +95,7 @@ impl Worker {
 
     /// Whether this broker makes the points and sweeps now. No broker does until a restore has ended.
     pub(in crate::tier) fn is_in_charge(&self) -> bool {
-        let (image, shared) = (self.image(), &self.context.shared);
+        let (image, shared) = (self.image(), self.replicas.shared());
         let restore = image.bucket().map(|state| state.restore.as_ref());
         point_maker(&image) == Some(shared.local)
             && image
@@ -114,41 +106,38 @@ impl Worker {
 
     /// An image with every change that was committed before this call.
     pub(in crate::tier) async fn confirmed_image(&self) -> Result<Arc<MetadataImage>, Failure> {
-        let is_confirmed = self.context.shared.confirmation.wait_for(Instant::now()).await;
+        let is_confirmed = self.replicas.shared().confirmation.wait_for(Instant::now()).await;
         is_confirmed.then(|| self.image()).ok_or(Failure::Unconfirmed)
     }
 
     /// The bytes of records that this broker has got, as leader or follower.
     pub(super) fn received_bytes(&self) -> u64 {
-        let metrics = &self.context.shared.metrics;
+        let metrics = &self.replicas.shared().metrics;
         metrics.topics.bytes_in() + metrics.replicated_bytes.get()
     }
 
-    pub(super) fn new_name(&self, kind: &str) -> Result<String, Failure> {
-        self.tier.new_name(kind).ok_or(Failure::Unconfirmed)
+    pub(super) fn try_new_name(&self, kind: &str) -> Result<String, Failure> {
+        self.new_name(kind).ok_or(Failure::Unconfirmed)
     }
 
     /// Uploads a snapshot, and returns its name.
     pub(in crate::tier) async fn write_snapshot(&self, image: Arc<MetadataImage>) -> Result<String, Failure> {
-        self.tier.check_home().await?;
-        let name = self.new_name(SNAPSHOTS)?;
-        let (own_name, key) = (name.clone(), self.tier.config.seal_key.clone());
+        self.check_home().await?;
+        let name = self.try_new_name(SNAPSHOTS)?;
+        let (own_name, key) = (name.clone(), self.config.seal_key.clone());
         let encode = move || encode_snapshot(&own_name, &image, key.as_ref().map(sasl::Secret::expose));
-        let content = self.context.replicas.pool().run(encode).await;
-        self.tier
-            .bucket
-            .put(&name, content.ok_or(SealError::NotSealed)??)
-            .await?;
+        let content = self.replicas.pool().run(encode).await;
+        self.bucket.put(&name, content.ok_or(SealError::NotSealed)??).await?;
         Ok(name)
     }
 
     /// Shows why a task fails, or withdraws that finding.
-    pub(in crate::tier) fn report(&self, task: &str, reason: Option<String>) {
+    pub(in crate::tier) fn report_failure(&self, task: &str, reason: Option<String>) {
         let finding = reason.map(|reason| Finding {
             kind: FindingKind::BucketFails.into(),
             reason,
             ..Finding::default()
         });
-        self.tier.report(task, finding);
+        self.report(task, finding);
     }
 }

@@ -76,7 +76,7 @@ impl RestoredReplica {
     }
 
     pub(super) fn urgency(&self) -> Urgency {
-        if crate::apis::is_internal(self.partition.topic().as_str()) {
+        if replicas::is_internal(self.partition.topic().as_str()) {
             Urgency::Internal
         } else if self.mark.has_remote() || self.mark.size_bytes < LARGE_BYTES {
             Urgency::Ordinary

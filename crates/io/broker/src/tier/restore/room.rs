@@ -32,7 +32,7 @@ fn download(tier: &Tier, partition: &Partition) -> Option<Download<TopicIdPartit
     let (id, image) = (partition.id(), tier.replicas.shared().image.load_full());
     let mark = image.partition(id)?.tier.as_ref()?;
     let must_be_local = partition.settings().compacted
-        || crate::apis::is_internal(partition.topic().as_str())
+        || replicas::is_internal(partition.topic().as_str())
         || image.is_mirrored(id.topic_id);
     (!mark.has_remote() && !mark.manifest.is_empty()).then_some(Download {
         is_optional: mark.is_restoring && !must_be_local,

@@ -8,12 +8,11 @@ use ::tier::points::is_restoring;
 use ::tier::proto::Point;
 use futures::FutureExt;
 use metadata::proto::{Finding, FindingKind};
-use replicas::Partition;
+use replicas::{FaultSink, Partition};
 use tokio::time::timeout;
 
 use super::replica::{RestoredReplica, Urgency};
 use super::{room, wave};
-use crate::context::BrokerContext;
 use crate::tier::Tier;
 use crate::tier::marks::PAUSE;
 
@@ -23,23 +22,21 @@ pub(super) const SUBJECT: &str = "the restore";
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Ends when no partition of the cluster waits for its records.
-pub(in crate::tier) async fn run(context: Arc<BrokerContext>, tier: Arc<Tier>) {
+pub(in crate::tier) async fn run(tier: Arc<Tier>, has_authorizer: bool, faults: FaultSink) {
     let (mut changes, mut pause) = (tier.publisher.subscribe(), PAUSE);
     // The publisher owns the sender, so waiting can't fail.
-    let _ = changes
-        .wait_for(|_| context.shared.image.load().cluster_id().is_some())
-        .await;
+    let _ = changes.wait_for(|_| tier.image().cluster_id().is_some()).await;
     loop {
-        let image = context.shared.image.load_full();
+        let image = tier.image();
         let Some(restore) = image
             .restore()
             .filter(|restore| restore.is_unfinished || is_restoring(&image))
         else {
             return tier.report(SUBJECT, None);
         };
-        if !image.acls().is_empty() && context.authorizer.is_none() {
+        if !image.acls().is_empty() && !has_authorizer {
             let reason = "the restored cluster has ACLs, which this broker wouldn't enforce: set authorizer.class.name";
-            return context.faults.report(reason.to_owned());
+            return faults.report(reason.to_owned());
         }
         let waiting =
             tier.replicas_that(|partition| partition.awaited_recovery().is_some_and(|(_, mark)| mark.is_restoring));

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ::tier::proto::Point;
@@ -17,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use types::{TimestampMs, crc32c_append};
 
 use super::lost::{Lost, replace_lost, show_lost};
-use crate::tier::point::Worker;
+use crate::tier::Tier;
 
 /// The subjects of the task's findings. No partition has such a name.
 const LOST: &str = "lost objects of the drill";
@@ -34,13 +35,13 @@ const SLOW_DAYS: u64 = 7;
 /// Stores bill requests, so each one counts as at least this much of the budget.
 const REQUEST_BYTES: u64 = 32 << 10;
 
-pub(in crate::tier) async fn run(worker: Worker, budget: DrillBudget) {
+pub(in crate::tier) async fn run(tier: Arc<Tier>, budget: DrillBudget) {
     loop {
-        if worker.is_in_charge() {
-            let mut passes = pin!(Drill::new(&worker, budget).run());
-            while timeout(POLL, &mut passes).await.is_err() && worker.is_in_charge() {}
-            worker.report(TASK, None);
-            show_lost(&worker, LOST, &[]);
+        if tier.is_in_charge() {
+            let mut passes = pin!(Drill::new(&tier, budget).run());
+            while timeout(POLL, &mut passes).await.is_err() && tier.is_in_charge() {}
+            tier.report_failure(TASK, None);
+            show_lost(&tier, LOST, &[]);
         }
         sleep(POLL).await;
     }
@@ -57,7 +58,7 @@ enum Turn {
 }
 
 struct Drill<'a> {
-    worker: &'a Worker,
+    tier: &'a Arc<Tier>,
     budget: DrillBudget,
     /// The objects that this pass has found whole.
     whole: BTreeSet<String>,
@@ -66,9 +67,9 @@ struct Drill<'a> {
 }
 
 impl<'a> Drill<'a> {
-    fn new(worker: &'a Worker, budget: DrillBudget) -> Self {
+    fn new(tier: &'a Arc<Tier>, budget: DrillBudget) -> Self {
         Self {
-            worker,
+            tier,
             budget,
             whole: BTreeSet::new(),
             suspects: BTreeMap::new(),
@@ -86,14 +87,14 @@ impl<'a> Drill<'a> {
     }
 
     async fn pass(&mut self, began: Instant) {
-        let (worker, interval) = (self.worker, self.budget.interval);
+        let (tier, interval) = (self.tier, self.budget.interval);
         let mut retry = RETRY;
         loop {
             let wait = retry.min(interval);
             retry = RETRY_MAX.min(retry * 2);
             let turn = self.turn(wait).await;
             let failure = turn.as_ref().err();
-            worker.report(
+            tier.report_failure(
                 TASK,
                 failure.map(|error| format!("the drill can't read the restore point: {error}")),
             );
@@ -104,7 +105,7 @@ impl<'a> Drill<'a> {
                         objects = self.whole.len(),
                         "read a restore point whole"
                     );
-                    worker.context.metrics.bucket.on_point_read(time);
+                    tier.metrics.on_point_read(time);
                     return;
                 }
                 // An object that is gone for good must not keep the others from being read again.
@@ -123,7 +124,7 @@ impl<'a> Drill<'a> {
     /// With a loss, the turn ends after `retry`. The next one confirms the loss, or finds the object replaced.
     async fn turn(&mut self, retry: Duration) -> Result<Turn, BucketError> {
         let Some((time, found)) = self.check_latest().await? else {
-            show_lost(self.worker, LOST, &[]);
+            show_lost(self.tier, LOST, &[]);
             return Ok(Turn::NotWhole);
         };
         let (unread, mut lost) = (self.unread(&found, time), found.lost);
@@ -133,16 +134,16 @@ impl<'a> Drill<'a> {
         for object in suspects {
             lost.extend(self.read(object).await?);
         }
-        show_lost(self.worker, LOST, &lost);
-        replace_lost(self.worker, &lost).await;
+        show_lost(self.tier, LOST, &lost);
+        replace_lost(self.tier, &lost).await;
         self.warn_if_slow(&unread);
         let (began, mut has_losses) = (Instant::now(), !lost.is_empty());
         for object in unread {
-            if began.elapsed() > self.worker.tier.config.keep / 2 || (has_losses && began.elapsed() > retry) {
+            if began.elapsed() > self.tier.config.keep / 2 || (has_losses && began.elapsed() > retry) {
                 return Ok(Turn::Unfinished { has_losses });
             }
             has_losses |= self.read(object).await?.is_some();
-            self.worker.report(TASK, None);
+            self.tier.report_failure(TASK, None);
         }
         Ok(if has_losses { Turn::NotWhole } else { Turn::Whole(time) })
     }
@@ -161,9 +162,9 @@ impl<'a> Drill<'a> {
     }
 
     async fn check_latest(&self) -> Result<Option<(TimestampMs, PointCheck)>, BucketError> {
-        let generation = self.worker.image().bucket().map(|state| state.generation.clone());
+        let generation = self.tier.image().bucket().map(|state| state.generation.clone());
         let Some(generation) = generation else { return Ok(None) };
-        let bucket = &*self.worker.tier.bucket;
+        let bucket = &*self.tier.bucket;
         let points = catalogue::points(bucket, &generation).await?;
         let latest = points.into_iter().rfind(|point| point.is_complete);
         let Some(latest) = latest else { return Ok(None) };
@@ -204,7 +205,7 @@ impl<'a> Drill<'a> {
 
     /// Reads all blocks, beginning with `at`, which stays at one that fails. So known damage costs only one block.
     async fn read_from(&self, object: &NeededObject, at: &mut usize) -> Result<(), BucketError> {
-        let bucket = &*self.worker.tier.bucket;
+        let bucket = &*self.tier.bucket;
         let blocks = self.paced(0, object.blocks(bucket)).await?;
         let count = blocks.len();
         for (index, block) in blocks.into_iter().enumerate().cycle().skip(*at).take(count) {

@@ -1,6 +1,7 @@
 //! Reports the objects that a sweep or the drill has found lost, and has them replaced (promise HEAL).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use ::tier::proto::round_call::Step;
 use ::tier::proto::{MarkedManifest, Suspects};
@@ -11,7 +12,8 @@ use metadata::proto::{Finding, FindingKind};
 use metadata::record::uuid_bytes;
 use types::BrokerId;
 
-use crate::tier::point::{Peer, Worker};
+use crate::tier::Tier;
+use crate::tier::point::Peer;
 
 /// At most this many lost objects are shown.
 const FINDINGS_MAX: usize = 100;
@@ -22,8 +24,8 @@ const NAMED_MAX: usize = 50_000;
 pub(super) type Lost = (NeededObject, BucketError);
 
 /// Replaces the findings about `subject`.
-pub(super) fn show_lost(worker: &Worker, subject: &str, lost: &[Lost]) {
-    let image = worker.image();
+pub(super) fn show_lost(tier: &Tier, subject: &str, lost: &[Lost]) {
+    let image = tier.image();
     let findings: Vec<Finding> = lost
         .iter()
         .take(FINDINGS_MAX)
@@ -38,17 +40,17 @@ pub(super) fn show_lost(worker: &Worker, subject: &str, lost: &[Lost]) {
     {
         tracing::error!(topic, partition, reason, "the bucket has lost an object");
     }
-    let shown = &worker.context.shared.findings;
+    let shown = &tier.replicas.shared().findings;
     shown.set(FindingKind::BucketObjectLost, subject, findings);
 }
 
 /// Asks the point maker and the partitions' leaders to upload the records again. The next sweep or drill repeats a failed
 /// call.
-pub(in crate::tier) async fn replace_lost(worker: &Worker, lost: &[Lost]) {
-    let (image, mut by_leader) = (worker.image(), BTreeMap::<BrokerId, Suspects>::new());
+pub(in crate::tier) async fn replace_lost(tier: &Arc<Tier>, lost: &[Lost]) {
+    let (image, mut by_leader) = (tier.image(), BTreeMap::<BrokerId, Suspects>::new());
     for (object, _) in lost {
         let Some(id) = object.partition() else {
-            worker.tier.points.lost.lock().insert(object.name().to_owned());
+            tier.points.lost.lock().insert(object.name().to_owned());
             continue;
         };
         let leader = image.partition(id).and_then(|partition| partition.leader);
@@ -64,7 +66,7 @@ pub(in crate::tier) async fn replace_lost(worker: &Worker, lost: &[Lost]) {
         }
     }
     for (leader, suspects) in by_leader {
-        let called = async { Peer::open(worker, leader).await?.call(Step::Suspects(suspects)).await };
+        let called = async { Peer::open(tier, leader).await?.call(Step::Suspects(suspects)).await };
         if let Err(failure) = called.await {
             tracing::warn!(reason = %failure, "failed to report lost objects to a leader");
         }

@@ -13,7 +13,8 @@ use tokio::time::sleep;
 
 use super::lost::{replace_lost, show_lost};
 use super::walk::Walk;
-use crate::tier::point::{Failure, Worker};
+use crate::tier::Tier;
+use crate::tier::point::Failure;
 
 /// The subjects of the task's findings. No partition has such a name.
 const LOST: &str = "lost objects";
@@ -23,24 +24,24 @@ const POLL: Duration = Duration::from_secs(1);
 /// The first sweep comes after this part of the interval. So does the one after a problem, and then the wait doubles.
 const EARLY: u32 = 12;
 
-pub(in crate::tier) async fn run(worker: Worker) {
+pub(in crate::tier) async fn run(tier: Arc<Tier>) {
     loop {
-        if worker.is_in_charge() {
-            sweep_while_in_charge(&worker).await;
-            worker.report(TASK, None);
-            show_lost(&worker, LOST, &[]);
+        if tier.is_in_charge() {
+            sweep_while_in_charge(&tier).await;
+            tier.report_failure(TASK, None);
+            show_lost(&tier, LOST, &[]);
         }
         sleep(POLL).await;
     }
 }
 
-async fn sweep_while_in_charge(worker: &Worker) {
-    let interval = sweep_interval(worker.tier.config.keep);
-    let (mut needs, mut last) = (Needs::default(), worker.now());
+async fn sweep_while_in_charge(tier: &Arc<Tier>) {
+    let interval = sweep_interval(tier.config.keep);
+    let (mut needs, mut last) = (Needs::default(), tier.now());
     let (mut wait, mut retry) = (interval / EARLY, interval / EARLY);
-    while worker.is_in_charge() {
-        if worker.elapsed(last) >= wait {
-            let swept = sweep(worker, &mut needs).await;
+    while tier.is_in_charge() {
+        if tier.elapsed(last) >= wait {
+            let swept = sweep(tier, &mut needs).await;
             (wait, retry) = match swept {
                 Ok(0) => (interval, interval / EARLY),
                 Ok(_) | Err(_) => (retry, interval.min(retry * 2)),
@@ -51,18 +52,18 @@ async fn sweep_while_in_charge(worker: &Worker) {
             let reason = swept
                 .err()
                 .map(|failure| format!("old objects aren't deleted: {failure}"));
-            worker.report(TASK, reason);
-            last = worker.now();
+            tier.report_failure(TASK, reason);
+            last = tier.now();
         }
         sleep(POLL).await;
     }
 }
 
 /// Returns the number of lost objects.
-async fn sweep(worker: &Worker, needs: &mut Needs) -> Result<usize, Failure> {
-    let (bucket, listing) = (&*worker.tier.bucket, list(worker).await?);
+async fn sweep(tier: &Arc<Tier>, needs: &mut Needs) -> Result<usize, Failure> {
+    let (bucket, listing) = (&*tier.bucket, list(tier).await?);
     // An upload that is old in the listing has its mark in this image, or never gets one.
-    let image = worker.confirmed_image().await?;
+    let image = tier.confirmed_image().await?;
     let mut walk = Walk {
         bucket,
         listing: &listing,
@@ -71,12 +72,12 @@ async fn sweep(worker: &Worker, needs: &mut Needs) -> Result<usize, Failure> {
     };
     let (walked, lost) = (walk.run(marked_manifests(&image)).await, walk.lost);
     if walked.is_ok() || !lost.is_empty() || walked.as_ref().is_err_and(BucketError::is_loss) {
-        show_lost(worker, LOST, &lost);
-        replace_lost(worker, &lost).await;
+        show_lost(tier, LOST, &lost);
+        replace_lost(tier, &lost).await;
     }
     walked?;
     // With the copy, the point maker reports a loss.
-    if !worker.tier.config.copy
+    if !tier.config.copy
         && let Some(name) = listing.latest_points().first()
         && bucket::load::<Point>(bucket, name).await?.loss.is_some()
     {
@@ -86,7 +87,7 @@ async fn sweep(worker: &Worker, needs: &mut Needs) -> Result<usize, Failure> {
     for names in needs.finish_sweep(&listing) {
         let count = names.len() as u64;
         bucket.delete(names).await?;
-        worker.context.metrics.bucket.on_deleted(count);
+        tier.metrics.on_deleted(count);
         deleted += count;
     }
     tracing::info!(objects = listing.objects.len(), deleted, "swept the bucket");
@@ -94,10 +95,10 @@ async fn sweep(worker: &Worker, needs: &mut Needs) -> Result<usize, Failure> {
 }
 
 /// Writes a snapshot, which shows the bucket's time and that this cluster lives. Then lists the generations.
-async fn list(worker: &Worker) -> Result<Listing, Failure> {
-    let (bucket, image) = (&*worker.tier.bucket, worker.confirmed_image().await?);
+async fn list(tier: &Tier) -> Result<Listing, Failure> {
+    let (bucket, image) = (&*tier.bucket, tier.confirmed_image().await?);
     let state = image.bucket().ok_or(Failure::Unconfirmed)?;
-    let snapshot = worker.write_snapshot(Arc::clone(&image)).await?;
+    let snapshot = tier.write_snapshot(Arc::clone(&image)).await?;
     let mut objects = BTreeMap::new();
     for generation in state.ancestors.iter().chain([&state.generation]) {
         let mut listed = bucket.list(generation);
@@ -107,12 +108,12 @@ async fn list(worker: &Worker) -> Result<Listing, Failure> {
     }
     let (now, _) = *objects.get(&snapshot).ok_or(BucketError::Missing(snapshot))?;
     // The bucket's clock may be that of one node's machine, so an object must be old by the cluster's time, too.
-    let ahead_ms = now.since(worker.context.shared.clock.time().agreed);
+    let ahead_ms = now.since(tier.replicas.shared().clock.time().agreed);
     let mut listing = Listing {
         now,
         objects,
         swept: Vec::new(),
-        keep: worker.tier.config.keep + Duration::from_millis(ahead_ms.unsigned_abs()),
+        keep: tier.config.keep + Duration::from_millis(ahead_ms.unsigned_abs()),
     };
     if listing.is_adoption_valid(&state.generation) {
         let adoption: Adoption = bucket::load(bucket, &adoption_name(&state.generation)).await?;
