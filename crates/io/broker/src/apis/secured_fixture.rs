@@ -7,14 +7,12 @@ use std::time::Duration;
 use access::{Acl, Operation, PatternType, Permission, Resource, StandardAuthorizer};
 use async_trait::async_trait;
 use config::security::{Secret, TokenConfig};
-use metadata::control::{AnyConfig, ControlContext, ControlDefaults, Unmetered, decide_batch};
+use metadata::control::ControlDefaults;
 use metadata::proto::{AccessControlEntry, ClusterLevel, MetadataRecord};
-use replicas::testing::{FakeController, NoNetwork};
+use replicas::testing::{FakeController, NoNetwork, decide};
 use replicas::{ControllerClient, MetadataPublisher};
-use rpc::proto::control_reply::Outcome;
 use rpc::proto::{ControlCall, ControlReply};
 use rpc::{PeerAddress, PeerIdentity};
-use types::TimestampMs;
 
 use super::fixture::LoneBroker;
 use crate::ClientConnection;
@@ -26,7 +24,11 @@ struct LocalController(Arc<MetadataPublisher>);
 #[async_trait]
 impl FakeController for LocalController {
     async fn control(&self, call: ControlCall) -> ControlReply {
-        decide(&self.0, call).await
+        let defaults = ControlDefaults {
+            authorizer: Some(authorizer()),
+            ..ControlDefaults::default()
+        };
+        decide(&self.0, &defaults, call).await
     }
 }
 
@@ -93,29 +95,4 @@ impl LoneBroker {
 
 fn authorizer() -> StandardAuthorizer {
     StandardAuthorizer::new(vec!["root".to_owned()], false)
-}
-
-/// Handles a request as the controller would, with the clock at 0.
-pub(crate) async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlReply {
-    let image = publisher.shared().image.load_full();
-    let mut batch = decide_batch(
-        &image,
-        call.request.as_slice(),
-        &mut ControlContext {
-            now: TimestampMs(0),
-            disks: &std::collections::BTreeMap::new(),
-            defaults: &ControlDefaults {
-                authorizer: Some(authorizer()),
-                ..ControlDefaults::default()
-            },
-            random: &mut || image.offset().0.unsigned_abs(),
-            config_rules: &AnyConfig,
-            mutations: &mut Unmetered,
-            account: Default::default(),
-        },
-    );
-    publisher.publish(image.offset(), &batch.records).await.unwrap();
-    ControlReply {
-        outcome: batch.responses.pop().map(Outcome::Response),
-    }
 }

@@ -5,8 +5,13 @@
 use bytes::Bytes;
 use config::{Properties, ServerConfig};
 use metadata::MetadataImage;
+use metadata::control::{AnyConfig, ControlContext, ControlDefaults, Unmetered, decide_batch};
 use metadata::proto::{ClusterIdentity, Listener, MetadataRecord, Partition, RegisterBroker, Topic};
-use types::{TopicId, Uuid};
+use rpc::proto::control_reply::Outcome;
+use rpc::proto::{ControlCall, ControlReply};
+use types::{TimestampMs, TopicId, Uuid};
+
+use crate::MetadataPublisher;
 
 /// The configuration of broker 1, with `paths` as its data directories.
 #[must_use]
@@ -80,4 +85,26 @@ pub fn image(topics: &[&str]) -> MetadataImage {
     let mut image = MetadataImage::new();
     image.replay_all(&records).unwrap();
     image
+}
+
+/// Handles a request as the controller would, with the clock at 0.
+pub async fn decide(publisher: &MetadataPublisher, defaults: &ControlDefaults, call: ControlCall) -> ControlReply {
+    let image = publisher.shared().image.load_full();
+    let mut batch = decide_batch(
+        &image,
+        call.request.as_slice(),
+        &mut ControlContext {
+            now: TimestampMs(0),
+            disks: &std::collections::BTreeMap::new(),
+            defaults,
+            random: &mut || image.offset().0.unsigned_abs(),
+            config_rules: &AnyConfig,
+            mutations: &mut Unmetered,
+            account: Default::default(),
+        },
+    );
+    publisher.publish(image.offset(), &batch.records).await.unwrap();
+    ControlReply {
+        outcome: batch.responses.pop().map(Outcome::Response),
+    }
 }

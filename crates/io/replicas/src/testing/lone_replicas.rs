@@ -1,13 +1,14 @@
 //! The replicas of a single broker, with their logs and background tasks. There are no APIs, coordinators or
 //! controller. The test supplies the metadata.
 
+#![allow(clippy::unwrap_used, reason = "only tests call these functions")]
+
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use metadata::MetadataImage;
 use rpc::{Network, PeerIdentity};
-use storage::{FileSystem, RealFileSystem};
-use tempfile::TempDir;
+use storage::FileSystem;
 use types::{BootId, Clock, Uuid};
 
 use super::{NoNetwork, image, lone_config};
@@ -17,26 +18,39 @@ use crate::{
 };
 
 /// The replicas of the broker with node id 1.
-pub(crate) struct LoneReplicas {
-    pub(crate) shared: Arc<BrokerShared>,
-    pub(crate) replicas: Arc<ReplicaManager>,
-    _directory: Option<TempDir>,
+#[derive(Debug)]
+pub struct LoneReplicas {
+    /// What the replicas share.
+    pub shared: Arc<BrokerShared>,
+    /// The replicas.
+    pub replicas: Arc<ReplicaManager>,
+    /// Applies metadata to them.
+    pub publisher: Arc<MetadataPublisher>,
+    #[cfg(test)]
+    _directory: Option<tempfile::TempDir>,
 }
 
 impl LoneReplicas {
     /// Leads partition 0 of each of `topics`, with real logs in a temporary directory.
+    #[cfg(test)]
     pub(crate) async fn with_topics(topics: &[&str]) -> Self {
-        let directory = TempDir::new().unwrap();
+        let directory = tempfile::TempDir::new().unwrap();
         let path = directory.path().join("0").display().to_string();
-        let lone = Self::on_disk(topics, &[&path], Arc::new(RealFileSystem), BlockingPool::Inline).await;
+        let lone = Self::on_disk(
+            topics,
+            &[&path],
+            Arc::new(storage::RealFileSystem),
+            BlockingPool::Inline,
+        )
+        .await;
         Self {
             _directory: Some(directory),
             ..lone
         }
     }
 
-    /// As [`Self::with_topics`], with the caller's data directories.
-    pub(crate) async fn on_disk(
+    /// Leads partition 0 of each of `topics`, with the caller's data directories.
+    pub async fn on_disk(
         topics: &[&str],
         paths: &[&str],
         file_system: Arc<dyn FileSystem>,
@@ -115,6 +129,8 @@ impl LoneReplicas {
         Self {
             shared,
             replicas,
+            publisher: Arc::new(publisher),
+            #[cfg(test)]
             _directory: None,
         }
     }

@@ -36,7 +36,7 @@ async fn search(replica: &Replica, time: i64) -> Result<Option<i64>, ErrorCode> 
         since: Instant::now(),
         timeout: Some(HOUR),
     };
-    let (reader, target) = (&replica.lone.context().reader, ListOffsetsTarget::At(TimestampMs(time)));
+    let (reader, target) = (&replica.reader, ListOffsetsTarget::At(TimestampMs(time)));
     let found = reader.list_offset(&replica.partition, target, IsolationLevel::ReadCommitted, None, limit);
     Ok(found
         .await

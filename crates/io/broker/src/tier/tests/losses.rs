@@ -19,7 +19,7 @@ async fn tiered() -> Replica {
     let replica = Replica::new().await;
     replica.upload(2).await;
     let name = replica.tier.new_name(SNAPSHOTS).unwrap();
-    let snapshot = encode_snapshot(&name, &replica.lone.context().shared.image.load_full(), None).unwrap();
+    let snapshot = encode_snapshot(&name, &replica.tier.image(), None).unwrap();
     replica.tier.bucket.put(&name, snapshot).await.unwrap();
     replica.upload(2).await;
     assert_eq!(replica.drop_expired().await, 4);

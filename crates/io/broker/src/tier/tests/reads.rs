@@ -42,7 +42,7 @@ async fn the_end_of_an_old_epoch_is_exact_or_an_error() {
         }
         // The mark itself has the last tiered epoch.
         for (epoch, expected) in [(0, first_end), (1, Ok(2))] {
-            let reader = &replica.lone.context().reader;
+            let reader = &replica.reader;
             let found = reader
                 .epoch_end(&replica.partition, LeaderEpoch(epoch), None, Instant::now() + HOUR)
                 .await;

@@ -27,7 +27,7 @@ async fn sweep(replica: &Replica) -> Vec<String> {
         needs: &mut Needs::default(),
         lost: Vec::new(),
     };
-    let image = replica.lone.context().shared.image.load_full();
+    let image = replica.tier.image();
     walk.run(marked_manifests(&image)).await.unwrap();
     walk.lost.iter().map(|(object, _)| object.name().to_owned()).collect()
 }

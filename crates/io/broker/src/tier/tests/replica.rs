@@ -2,46 +2,66 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ::tier::proto::Manifest;
+use access::StandardAuthorizer;
 use async_trait::async_trait;
 use config::{BucketConfig, BucketUrl};
+use metadata::control::ControlDefaults;
 use metadata::proto::{
-    BrokerIds, ClusterLevel, Config, ConfigResourceType, Finding, FindingKind, PartitionChange, TierMark,
+    BrokerIds, ClusterLevel, Config, ConfigResourceType, Finding, FindingKind, MetadataRecord, PartitionChange,
+    TierMark,
 };
 use partition::{Acks, IsolationLevel};
 use records::{Batch, BatchBuilder, NewRecord};
-use replicas::testing::{FakeController, NoNetwork};
-use replicas::{BlockingPool, KafkaError, MetadataPublisher, Partition, ReadRequest, ReadWaiter, awaits_download};
-use rpc::PeerAddress;
+use replicas::testing::{FakeController, LoneReplicas, NoNetwork, decide};
+use replicas::{
+    BlockingPool, ControllerClient, KafkaError, LogReader, MetadataPublisher, Partition, ReadRequest, ReadWaiter,
+    SessionState, awaits_download,
+};
 use rpc::proto::{ControlCall, ControlReply};
+use rpc::{Network, PeerAddress, PeerIdentity};
 use storage::testing::MemoryFileSystem;
 use tempfile::TempDir;
+use tokio::sync::watch;
 use tokio::time::Instant;
-use types::{ErrorCode, Offset, PartitionIndex, TimestampMs};
+use types::{ErrorCode, NewUuid, Offset, PartitionIndex, TimestampMs, Uuid};
 
-use crate::apis::fixture::LoneBroker;
-use crate::apis::secured_fixture::decide;
 use crate::tier::marks::mark_of;
-use crate::tier::{Tier, local_retention, upload};
+use crate::tier::{Points, Tier, local_retention, upload};
 
 pub(super) const HOUR: Duration = Duration::from_secs(3_600);
 
-#[derive(Debug, Clone, Default)]
-struct Controller(Arc<OnceLock<Arc<MetadataPublisher>>>);
+#[derive(Debug)]
+struct Controller(Arc<MetadataPublisher>);
 
 #[async_trait]
 impl FakeController for Controller {
     async fn control(&self, call: ControlCall) -> ControlReply {
-        decide(self.0.get().unwrap(), call).await
+        let defaults = ControlDefaults {
+            authorizer: Some(StandardAuthorizer::new(Vec::new(), false)),
+            ..ControlDefaults::default()
+        };
+        decide(&self.0, &defaults, call).await
+    }
+}
+
+#[derive(Debug, Default)]
+struct Counter(AtomicU64);
+
+impl NewUuid for Counter {
+    fn new_uuid(&self) -> Uuid {
+        let next = self.0.fetch_add(1, Ordering::Relaxed) + 1;
+        Uuid::from_u64_pair(next << 32, next)
     }
 }
 
 /// Each record has its own segment and its own piece. Its timestamp is 1,000 plus its offset.
 pub(super) struct Replica {
-    pub(super) lone: LoneBroker,
+    pub(super) reader: Arc<LogReader>,
     pub(super) tier: Arc<Tier>,
     pub(super) partition: Arc<Partition>,
     folder: TempDir,
@@ -69,21 +89,39 @@ fn bucket_in(folder: &TempDir) -> BucketConfig {
     }
 }
 
+fn tier_of(lone: &LoneReplicas, reader: &LogReader, config: BucketConfig) -> Arc<Tier> {
+    let controller = Controller(Arc::clone(&lone.publisher));
+    let network: Arc<dyn Network> = Arc::new(NoNetwork(Some(Box::new(controller))));
+    let identity = PeerIdentity::new(lone.shared.local, None);
+    let controllers = Arc::new(ControllerClient::new(
+        Arc::clone(&network),
+        identity.clone(),
+        Arc::clone(&lone.shared),
+        vec![PeerAddress::new("controller", 1)],
+        "CONTROLLER".to_owned(),
+    ));
+    tokio::spawn(Arc::clone(&controllers).compare_images());
+    let (_, session) = watch::channel(SessionState::default());
+    let points = Points::new(network, identity, "PLAINTEXT".to_owned(), Default::default(), session);
+    let ids: Arc<dyn NewUuid> = Arc::new(Counter::default());
+    let bucket = bucket::open(&config, Vec::new()).unwrap();
+    Tier::new(bucket, config, &lone.publisher, &controllers, reader, &ids, points)
+}
+
+async fn replay(tier: &Tier, record: MetadataRecord) {
+    let publisher = &tier.publisher;
+    publisher.publish(publisher.applied(), &[record]).await.unwrap();
+}
+
 impl Replica {
     /// A leader without records.
     pub(super) async fn new() -> Self {
-        let (folder, controller) = (TempDir::new().unwrap(), Controller::default());
-        let mut environment =
-            LoneBroker::environment(&["/data"], Arc::new(MemoryFileSystem::new()), BlockingPool::Inline);
-        environment.bucket = Some(bucket::open(&bucket_in(&folder), Vec::new()).unwrap());
-        Arc::make_mut(&mut environment.config).bucket = Some(bucket_in(&folder));
-        environment.network = Arc::new(NoNetwork(Some(Box::new(controller.clone()))));
-        environment.controllers = vec![PeerAddress::new("controller", 1)];
-        let lone = LoneBroker::in_environment(&["a"], environment).await;
-        let context = Arc::clone(lone.context());
-        controller.0.set(Arc::clone(&context.publisher)).unwrap();
-        context.shared.lease.renew(Instant::now() + HOUR);
-        lone.replay(ClusterLevel { level: 3 }.into()).await;
+        let (folder, disk) = (TempDir::new().unwrap(), Arc::new(MemoryFileSystem::new()));
+        let lone = LoneReplicas::on_disk(&["a"], &["/data"], disk, BlockingPool::Inline).await;
+        let reader = LogReader::new(&lone.replicas);
+        let tier = tier_of(&lone, &reader, bucket_in(&folder));
+        lone.shared.lease.renew(Instant::now() + HOUR);
+        replay(&tier, ClusterLevel { level: 3 }.into()).await;
         for (key, value) in [
             ("remote.storage.enable", "true"),
             ("retention.ms", "-1"),
@@ -95,14 +133,13 @@ impl Replica {
                 key: key.to_owned(),
                 value: Some(value.to_owned()),
             };
-            lone.replay(config.into()).await;
+            replay(&tier, config.into()).await;
         }
-        let tier = context.tier.clone().unwrap();
         tier.propose(Vec::new()).await;
         tier.found_home().await.unwrap();
-        let partition = context.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+        let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
         Self {
-            lone,
+            reader,
             tier,
             partition,
             folder,
@@ -143,7 +180,7 @@ impl Replica {
 
     /// Begins a leader epoch. This replica is on broker 1, and stays in the ISR.
     pub(super) async fn elect(&self, leader: i32) {
-        let image = self.lone.context().shared.image.load_full();
+        let image = self.tier.image();
         let known = image.partition(self.partition.id()).unwrap();
         let brokers = Some(BrokerIds {
             ids: (1..=leader).collect(),
@@ -157,7 +194,7 @@ impl Replica {
             partition_epoch: known.partition_epoch.0 + 1,
             ..PartitionChange::default()
         };
-        self.lone.replay(change.into()).await;
+        replay(&self.tier, change.into()).await;
         self.tier.manifests.retain(|_| false);
     }
 
@@ -168,7 +205,7 @@ impl Replica {
     /// Commits a mark without the controller's checks.
     pub(super) async fn set_mark(&self, mark: TierMark) {
         let version = self.mark().version + 1;
-        self.lone.replay(TierMark { version, ..mark }.into()).await;
+        replay(&self.tier, TierMark { version, ..mark }.into()).await;
     }
 
     pub(super) async fn manifest(&self) -> Manifest {
@@ -216,7 +253,7 @@ impl Replica {
                 isolation: IsolationLevel::ReadCommitted,
             };
             self.partition.wake_on_change(&waiter);
-            match self.lone.context().reader.read(&self.partition, &request).await {
+            match self.reader.read(&self.partition, &request).await {
                 Err(error) => return (offsets, error.code()),
                 Ok(read) if awaits_download(&read) => waiter.woken().await,
                 Ok(read) if read.records.is_empty() => return (offsets, ErrorCode::None),
@@ -232,7 +269,7 @@ impl Replica {
     }
 
     pub(super) fn findings(&self, kind: FindingKind) -> Vec<Finding> {
-        let mut all = self.lone.context().shared.findings.all();
+        let mut all = self.tier.replicas.shared().findings.all();
         all.retain(|finding| finding.kind() == kind);
         all
     }
