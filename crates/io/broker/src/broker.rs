@@ -19,6 +19,7 @@ use replicas::{
 };
 use rpc::{Network, PeerAddress, PeerIdentity, PointService, ReplicationService, ShareService, TransactionService};
 use storage::FileSystem;
+use tiering::{Points, Tier};
 use tokio::sync::watch;
 use types::{BootId, BrokerEpoch, Clock, ClusterId, NewUuid, ProducerId};
 use wire::Dialer;
@@ -32,7 +33,6 @@ use crate::mirrors::Mirrors;
 use crate::share::SharePartitions;
 use crate::share_groups::ShareGroups;
 use crate::share_state::{ShareLeaders, ShareStateClient};
-use crate::tier::{Points, Tier};
 
 /// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead
 /// process expires after one timeout. If the refusals last longer, another running process must be using this broker

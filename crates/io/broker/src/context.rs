@@ -13,6 +13,7 @@ use login::{Images, NodeSecurity};
 use metadata::proto::Origin;
 use parking_lot::Mutex;
 use replicas::{BrokerShared, ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager, SessionState};
+use tiering::Tier;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use types::NewUuid;
@@ -25,7 +26,6 @@ use crate::mirrors::Mirrors;
 use crate::share::SharePartitions;
 use crate::share_groups::ShareGroups;
 use crate::share_state::{ShareLeaders, ShareStateClient};
-use crate::tier::Tier;
 
 /// The parts of a running broker that API handlers use.
 #[derive(Debug)]

@@ -14,7 +14,6 @@ mod server;
 mod share;
 mod share_groups;
 mod share_state;
-mod tier;
 mod view;
 
 pub use apis::ApiState;
@@ -22,8 +21,8 @@ pub use broker::{Broker, BrokerEnvironment};
 pub use clients::ClientTelemetry;
 pub use context::{ApiRequest, BrokerContext, ClientConnection, ClientSoftware};
 pub use metrics::{
-    ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, BucketMetrics, BucketSnapshot, BucketTopic, BucketTraffic,
-    GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes, SharePartitionValue, TimeCounts, Transfers, VolumeSnapshot,
+    ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes,
+    SharePartitionValue, TimeCounts, VolumeSnapshot,
 };
 pub use mirrors::{MirrorSnapshot, MirrorTopicSnapshot};
 pub use network::{ClientStreams, connection_limits};
@@ -33,6 +32,7 @@ pub use replicas::{
     whenever_closed,
 };
 pub use server::BrokerServer;
+pub use tiering::{BucketSnapshot, BucketTopic};
 pub use wire::{Dialer, TcpDialer};
 
 pub use crate::share::ShareCounts;

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use coordinators::{GroupCoordinator};
 use coordinator::record::Assignment;
 use coordinator::share_state::SharePartitionKey;
 use coordinator::{
     AlterShareOffsetsRequest, GroupRequest, GroupResponse, ShareRefusal, ShareStateDone, ShareStateWork,
 };
+use coordinators::GroupCoordinator;
 use futures::future::{join, join_all};
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::sleep;

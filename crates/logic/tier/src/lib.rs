@@ -1,7 +1,7 @@
 //! The rules of the bucket: the formats of its objects, and what is uploaded, kept and deleted.
 //!
 //! A *piece* holds a range of one partition's batches. A *manifest* lists the pieces. The partition's *mark* in the
-//! metadata names the manifest. `broker/tier` does the work, and `bucket` talks to the store.
+//! metadata names the manifest. `tiering` does the work, and `bucket` talks to the store.
 
 pub mod lookup;
 mod manifest;

@@ -2,8 +2,6 @@
 //! counters are in `replicas/metrics`.
 
 mod broker_metrics;
-mod bucket_metrics;
-mod bucket_snapshot;
 mod group_lag;
 mod request_times;
 mod share_lag;
@@ -12,9 +10,6 @@ mod snapshot;
 mod snapshot_tests;
 
 pub use broker_metrics::{ApiLabels, BrokerMetrics};
-pub use bucket_metrics::{BucketMetrics, BucketTraffic, Transfers};
-pub(crate) use bucket_snapshot::bucket_progress;
-pub use bucket_snapshot::{BucketSnapshot, BucketTopic};
 pub use group_lag::{GroupLag, PartitionLag};
 pub use request_times::{RequestTimes, TimeCounts};
 pub use share_lag::SharePartitionValue;

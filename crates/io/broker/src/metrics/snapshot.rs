@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use metadata::{MetadataImage, PartitionRegistration};
 use replicas::{ReplicaGauges, SHARE_STATE_TOPIC, TopicTraffic};
+use tiering::{BucketSnapshot, bucket_snapshot};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, timeout_at};
 use types::{BrokerId, Offset, PartitionIndex, TopicName};
 
-use super::bucket_snapshot::{BucketSnapshot, bucket_snapshot};
 use super::group_lag::group_lags;
 use super::share_lag::records_in_flight;
 use super::{ApiLabels, BrokerMetrics, GroupLag, SharePartitionValue, TimeCounts};

@@ -1,5 +1,5 @@
 //! An elected replica that can't lead with its log: after a restore, or because it lacks tiered records (TIER-2). It
-//! serves nothing until `broker/tier` has given it another log.
+//! serves nothing until `tiering` has given it another log.
 
 use std::sync::Arc;
 

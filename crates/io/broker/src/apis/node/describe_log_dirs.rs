@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use metadata::proto::{Findings, Message};
 use rpc::Certificates as _;
+use tiering::bucket_progress;
 use tokio::time::Instant;
 use types::{ErrorCode, TopicName};
 use wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -17,7 +18,6 @@ use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG, mark_cordoned};
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::metrics::bucket_progress;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use metadata::proto::{MakePointRequest, MakePointResponse, Message};
+use tiering::Points;
 use types::ErrorCode;
 use wire::POINT_TAG;
 use wire::messages::AlterReplicaLogDirsResponse;
 
 use crate::context::BrokerContext;
-use crate::tier::Points;
 
 pub(super) async fn handle(broker: &Arc<BrokerContext>, call: Bytes) -> AlterReplicaLogDirsResponse {
     match MakePointRequest::decode(call) {

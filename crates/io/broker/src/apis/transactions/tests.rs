@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinators::{TransactionCalls};
 use coordinator::transaction::{EndTransaction, InitProducerId, ProducerOperation};
+use coordinators::TransactionCalls;
 use metadata::levels::Level;
 use metadata::proto::{self, ClusterLevel, MetadataRecord, PartitionChange};
 use metadata::record::uuid_bytes;
@@ -222,7 +222,11 @@ async fn calls_about_another_topic_of_the_same_name_are_refused() {
         };
         broker.calls.answer(call).await.err()
     };
-    let ours = NamedPartition { topic: "a".to_owned(), index: 0, topic_id: uuid_bytes(topic_id_of("a").0) };
+    let ours = NamedPartition {
+        topic: "a".to_owned(),
+        index: 0,
+        topic_id: uuid_bytes(topic_id_of("a").0),
+    };
     let namesake = NamedPartition {
         topic_id: uuid_bytes(topic_id_of("b").0),
         ..ours.clone()
