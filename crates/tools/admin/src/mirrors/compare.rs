@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use anyhow::Result;
+use mirror::LastValues;
 use serde::Serialize;
 use types::ErrorCode;
 
-use super::last_values::LastValues;
 use super::log_reader::{BatchReader, RecordReader};
 use super::side::{Sides, subject};
 use super::{Finding, MirrorStatus, Severity, State, bytes_text};

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
-use records::{Batch, BatchHeader, Batches, Record, Records, Tail, batches};
+use records::{Batch, BatchHeader, Batches, Committed, Records, Tail, batches};
 use types::ErrorCode;
 use wire::messages::FetchRequest;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -149,15 +149,6 @@ impl<'a> BatchReader<'a> {
         }
         Ok(!header.is_transactional() || !self.aborting.contains(&header.producer_id.0))
     }
-}
-
-/// A committed record.
-#[derive(Debug, Clone)]
-pub(super) struct Committed {
-    pub(super) record: Record,
-    pub(super) header: BatchHeader,
-    /// Whether compaction has removed an offset since the previous committed record.
-    pub(super) follows_gap: bool,
 }
 
 /// The records of a range of offsets that a `read_committed` consumer gets.

@@ -8,7 +8,6 @@ mod copy_back;
 mod deletion;
 mod description;
 mod findings;
-mod last_values;
 mod log_reader;
 mod login;
 mod old_producers;

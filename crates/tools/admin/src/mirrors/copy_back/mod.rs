@@ -1,12 +1,9 @@
 //! The way back to a source that can't follow: produces the committed records since the stop, then sets the offsets.
 //!
 //! The source's log is the only record of progress. `writer` marks its batches with a producer id that every run
-//! computes alike, and `alignment` finds the records that earlier runs have copied.
+//! computes alike, and `mirror::copy_back` finds the records that earlier runs have copied.
 
-mod alignment;
-mod deletions;
 mod groups;
-mod limits;
 mod partition;
 mod returning_groups;
 mod run;

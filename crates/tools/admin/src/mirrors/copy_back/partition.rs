@@ -5,12 +5,9 @@ use std::ops::Range;
 
 use anyhow::{Result, ensure};
 use mirror::OnlyAborts;
-use records::Record;
+use mirror::copy_back::{Alignment, DeletedKeys, Limits, Step, deletion, is_deletion, size};
 use types::{ProducerId, TimestampMs};
 
-use super::alignment::{Alignment, Step};
-use super::deletions::{DeletedKeys, deletion, is_deletion};
-use super::limits::Limits;
 use super::writer::{Writer, producer_id};
 use crate::groups::TopicPartition;
 use crate::mirrors::log_reader::{BatchReader, RecordReader};
@@ -20,8 +17,6 @@ use crate::transactions::now_ms;
 
 /// The records of one batch, before compression. Kafka's default limit is 1 MiB.
 const BATCH_BYTES: usize = 900_000;
-/// The most bytes that a record needs beside its key, value and headers, and that a header needs.
-const OVERHEAD_BYTES: usize = 32;
 /// The memory for the keys of one pass in the search for deleted ones.
 const KEYS_BYTES: usize = 256 << 20;
 
@@ -316,13 +311,4 @@ impl WayBack {
         self.has_gap = originals.has_met_gap();
         Ok(alignment.is_certain(source.end))
     }
-}
-
-pub(super) fn size(record: &Record) -> usize {
-    let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
-    let headers = record
-        .headers
-        .iter()
-        .map(|header| OVERHEAD_BYTES + header.key.len() + length(header.value.as_deref()));
-    OVERHEAD_BYTES + length(record.key.as_deref()) + length(record.value.as_deref()) + headers.sum::<usize>()
 }

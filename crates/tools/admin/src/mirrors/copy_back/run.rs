@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use mirror::Pattern;
+use mirror::copy_back::Limits;
 use serde::Serialize;
 use types::Check;
 
 use super::groups::{Commits, own_commits};
-use super::limits::Limits;
 use super::partition::WayBack;
 use super::returning_groups::ReturningGroups;
 use crate::groups::TopicPartition;

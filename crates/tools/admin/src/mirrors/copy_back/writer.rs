@@ -5,7 +5,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
-use records::{BatchBuilder, Record};
+use records::{BatchBuilder, Committed, Record};
 use types::{ErrorCode, Offset, ProducerEpoch, ProducerId, crc32c};
 use wire::messages::ProduceRequest;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -13,7 +13,6 @@ use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use crate::error_advice::{accepted, is_refused_with};
 use crate::groups::TopicPartition;
 use crate::message_fields::topic_name;
-use crate::mirrors::log_reader::Committed;
 use crate::mirrors::side::{Side, subject};
 
 /// The newest version of Produce that names topics.

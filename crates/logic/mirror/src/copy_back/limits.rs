@@ -2,11 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::Result;
-use records::{BATCH_HEADER_BYTES, BatchBuilder, NO_TIMESTAMP};
-
-use super::partition::size;
-use crate::mirrors::log_reader::Committed;
+use records::{BATCH_HEADER_BYTES, BatchBuilder, BatchError, Committed, NO_TIMESTAMP, Record};
 
 const BEFORE: &str = "message.timestamp.before.max.ms";
 const AFTER: &str = "message.timestamp.after.max.ms";
@@ -14,9 +10,12 @@ const AFTER: &str = "message.timestamp.after.max.ms";
 const DIFFERENCE: &str = "message.timestamp.difference.max.ms";
 const MAX_BYTES: &str = "max.message.bytes";
 const POLICY: &str = "cleanup.policy";
+/// The most bytes that a record needs beside its key, value and headers, and that a header needs.
+const OVERHEAD_BYTES: usize = 32;
 
+/// What one topic accepts.
 #[derive(Debug)]
-pub(super) struct Limits {
+pub struct Limits {
     /// The lowest and the highest timestamp, each with its key.
     earliest: Option<(&'static str, i64)>,
     latest: Option<(&'static str, i64)>,
@@ -25,7 +24,8 @@ pub(super) struct Limits {
 }
 
 impl Limits {
-    pub(super) fn of(configs: &BTreeMap<String, String>, now_ms: i64) -> Self {
+    /// Reads the topic's configs.
+    pub fn of(configs: &BTreeMap<String, String>, now_ms: i64) -> Self {
         let text = |key: &str| configs.get(key).map_or("", String::as_str);
         let limit = |key: &'static str| {
             let ms = text(key).parse::<i64>().ok()?;
@@ -44,7 +44,7 @@ impl Limits {
     }
 
     /// The key of the config that refuses the record.
-    pub(super) fn refusing(&self, Committed { record, header, .. }: &Committed) -> Result<Option<&'static str>> {
+    pub fn refusing(&self, Committed { record, header, .. }: &Committed) -> Result<Option<&'static str>, BatchError> {
         if let Some(max) = self.max_bytes.filter(|max| size(record) + BATCH_HEADER_BYTES > *max) {
             let mut alone = BatchBuilder::new()
                 .base_offset(record.offset)
@@ -63,6 +63,16 @@ impl Limits {
             .map(|(key, _)| key)
             .or((self.needs_keys && record.key.is_none()).then_some(POLICY)))
     }
+}
+
+/// The most bytes that the record takes in a batch, before compression.
+pub fn size(record: &Record) -> usize {
+    let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
+    let headers = record
+        .headers
+        .iter()
+        .map(|header| OVERHEAD_BYTES + header.key.len() + length(header.value.as_deref()));
+    OVERHEAD_BYTES + length(record.key.as_deref()) + length(record.value.as_deref()) + headers.sum::<usize>()
 }
 
 #[cfg(test)]

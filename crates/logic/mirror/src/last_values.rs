@@ -8,7 +8,7 @@ use records::Record;
 
 /// One pass over both logs.
 #[derive(Debug)]
-pub(super) struct LastValues {
+pub struct LastValues {
     hashes: RangeInclusive<u64>,
     keys_max: usize,
     /// By the key's hash, for each log: the offset and the hash of the last record, unless that is a tombstone.
@@ -16,7 +16,8 @@ pub(super) struct LastValues {
 }
 
 impl LastValues {
-    pub(super) fn first_pass(keys_max: usize) -> Self {
+    /// A pass that holds at most `keys_max` keys.
+    pub fn first_pass(keys_max: usize) -> Self {
         Self {
             hashes: 0..=u64::MAX,
             keys_max,
@@ -25,7 +26,7 @@ impl LastValues {
     }
 
     /// The pass for the next hashes, if any are left.
-    pub(super) fn next_pass(self) -> Option<Self> {
+    pub fn next_pass(self) -> Option<Self> {
         let (start, width) = (
             self.hashes.end().checked_add(1)?,
             self.hashes.end() - self.hashes.start(),
@@ -37,7 +38,7 @@ impl LastValues {
     }
 
     /// Notes the next record of log 0 or 1. Compaction drops records without a key, so they don't count.
-    pub(super) fn note(&mut self, log: usize, record: &Record) {
+    pub fn note(&mut self, log: usize, record: &Record) {
         let key = hash(&record.key);
         if record.key.is_none() || !self.hashes.contains(&key) {
             return;
@@ -58,12 +59,12 @@ impl LastValues {
     }
 
     /// Leaves out the key of a record beyond the compared range. Compaction may have removed its earlier values.
-    pub(super) fn excuse(&mut self, record: &Record) {
+    pub fn excuse(&mut self, record: &Record) {
         self.last.remove(&hash(&record.key));
     }
 
     /// The offset of a last value that only one log has.
-    pub(super) fn difference(&self) -> Option<i64> {
+    pub fn difference(&self) -> Option<i64> {
         let differing = self.last.values().filter(|[one, other]| one != other);
         differing.filter_map(|[one, other]| Some((*one).max(*other)?.0)).min()
     }

@@ -8,13 +8,11 @@
 //! Since the copy, compaction may have removed records on either side. A record without a copy counts as copied only
 //! if a later record has one.
 
-use records::TimestampType;
-
-use crate::mirrors::log_reader::Committed;
+use records::{Committed, TimestampType};
 
 /// What the next records of both logs are to each other.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub enum Step {
     /// They are a record and its copy.
     Pair,
     /// The source has removed the copy of the record.
@@ -25,8 +23,9 @@ pub(super) enum Step {
     Differ,
 }
 
+/// A walk through both logs.
 #[derive(Debug)]
-pub(super) struct Alignment {
+pub struct Alignment {
     /// The source's offsets below it are accounted for.
     explained: i64,
     /// Whether this log has a gap since the last pair.
@@ -36,7 +35,8 @@ pub(super) struct Alignment {
 }
 
 impl Alignment {
-    pub(super) fn new(first_copy: i64) -> Self {
+    /// Starts at this offset of the source.
+    pub fn new(first_copy: i64) -> Self {
         Self {
             explained: first_copy,
             has_gap: false,
@@ -44,7 +44,8 @@ impl Alignment {
         }
     }
 
-    pub(super) fn step(&mut self, own: &Committed, copy: &Committed) -> Step {
+    /// Compares the next records of both logs.
+    pub fn step(&mut self, own: &Committed, copy: &Committed) -> Step {
         self.has_gap |= own.follows_gap;
         let is_same = is_copy(own, copy);
         // With gaps in both logs, the older record is probably the one without a partner.
@@ -64,12 +65,12 @@ impl Alignment {
     }
 
     /// Passes a tombstone on the source that is no copy.
-    pub(super) fn pass_deletion(&mut self) {
+    pub fn pass_deletion(&mut self) {
         self.explained += 1;
     }
 
     /// After the source's last record: whether exactly the records so far were copied.
-    pub(super) fn is_certain(&self, source_end: i64) -> bool {
+    pub fn is_certain(&self, source_end: i64) -> bool {
         !self.is_unproven && self.explained == source_end
     }
 }

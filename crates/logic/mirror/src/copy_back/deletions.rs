@@ -4,12 +4,9 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use anyhow::{Context as _, Result};
 use bytes::Bytes;
-use records::{Batch, BatchBuilder, NewRecord, Record, RecordHeader};
+use records::{Batch, BatchBuilder, BatchError, Committed, NewRecord, Record, RecordHeader};
 use types::{TimestampMs, crc32c};
-
-use crate::mirrors::log_reader::Committed;
 
 /// This header tells a later run that a tombstone on the source has no original.
 const HEADER: &str = "klamm.copy-back";
@@ -18,16 +15,17 @@ const OVERHEAD_BYTES: usize = 80;
 
 /// One pass over both logs: first the source's, and then this cluster's.
 #[derive(Debug)]
-pub(super) struct DeletedKeys {
+pub struct DeletedKeys {
     hashes: RangeInclusive<u32>,
     bytes_max: usize,
     bytes: usize,
     /// The offset of each key's last value on the source.
-    pub(super) keys: BTreeMap<Bytes, i64>,
+    pub keys: BTreeMap<Bytes, i64>,
 }
 
 impl DeletedKeys {
-    pub(super) fn first_pass(bytes_max: usize) -> Self {
+    /// A pass whose keys take at most `bytes_max`.
+    pub fn first_pass(bytes_max: usize) -> Self {
         Self {
             hashes: 0..=u32::MAX,
             bytes_max,
@@ -36,7 +34,8 @@ impl DeletedKeys {
         }
     }
 
-    pub(super) fn next_pass(&self) -> Option<Self> {
+    /// The pass for the next hashes, if any are left.
+    pub fn next_pass(&self) -> Option<Self> {
         let start = self.hashes.end().checked_add(1)?;
         Some(Self {
             hashes: start..=start.saturating_add(self.hashes.end() - self.hashes.start()),
@@ -45,7 +44,7 @@ impl DeletedKeys {
     }
 
     /// Notes a key's next record, with its offset if it is a value on the source.
-    pub(super) fn note(&mut self, key: &[u8], source_offset: Option<i64>) {
+    pub fn note(&mut self, key: &[u8], source_offset: Option<i64>) {
         if self.keys.remove(key).is_some() {
             self.bytes -= key.len() + OVERHEAD_BYTES;
         }
@@ -62,7 +61,7 @@ impl DeletedKeys {
 }
 
 /// The tombstone that stands in for a removed one.
-pub(super) fn deletion(key: Bytes, timestamp: TimestampMs) -> Result<Committed> {
+pub fn deletion(key: Bytes, timestamp: TimestampMs) -> Result<Committed, BatchError> {
     let header = RecordHeader {
         key: HEADER.into(),
         value: Some("deleted".into()),
@@ -74,14 +73,16 @@ pub(super) fn deletion(key: Bytes, timestamp: TimestampMs) -> Result<Committed> 
         headers: vec![header],
     };
     let batch = Batch::parse(&BatchBuilder::new().with(record).finish()?)?;
+    let empty = || BatchError::Unbuildable("a batch needs a record".to_owned());
     Ok(Committed {
-        record: batch.records()?.next().context("a batch needs a record")??,
+        record: batch.records()?.next().ok_or_else(empty)??,
         header: batch.header,
         follows_gap: false,
     })
 }
 
-pub(super) fn is_deletion(record: &Record) -> bool {
+/// Whether [`deletion`] has made the record.
+pub fn is_deletion(record: &Record) -> bool {
     record.value.is_none() && record.headers.iter().any(|header| header.key == HEADER)
 }
 

@@ -1,0 +1,9 @@
+//! The rules of `klamm mirror copy-back`, which gives the source the records since a stop, each exactly once.
+
+mod alignment;
+mod deletions;
+mod limits;
+
+pub use alignment::{Alignment, Step};
+pub use deletions::{DeletedKeys, deletion, is_deletion};
+pub use limits::{Limits, size};
