@@ -8,6 +8,7 @@
 //! This crate does no I/O. The caller passes in the time, random numbers and configuration defaults.
 
 mod advertised;
+mod aside_log;
 pub mod balance;
 pub mod cluster_time;
 pub mod control;
@@ -20,9 +21,11 @@ pub mod levels;
 mod log_fate;
 pub mod proto;
 pub mod record;
+pub mod rescue_plan;
 mod safe_to_stop;
 
 pub use advertised::{AdvertisedAddress, SharedAddress, addresses_to_try, shared_addresses};
+pub use aside_log::{AsideLog, LEADER_LACKED, MOVE_UNCHECKED, TOPIC_REPLACED};
 pub use delta::ImageDelta;
 pub use image::{
     BalancerMove, BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, EntityName, IP,
@@ -30,7 +33,7 @@ pub use image::{
     USER, security_protocol_code,
 };
 pub use inter_broker::inter_broker_feature;
-pub use log_fate::{LEADER_LACKED, LogFate, MOVE_UNCHECKED, StoredLog, TOPIC_REPLACED, fate_of, was_copied};
+pub use log_fate::{LogFate, StoredLog, fate_of, was_copied};
 pub use proto::DelegationToken;
 pub use record::ReplayError;
 pub use safe_to_stop::{PartitionRisk, QuorumRisk, StopPartition, StopRisks, StopVoter, risks_of_stopping};

@@ -9,17 +9,6 @@ use types::{BrokerId, LeaderEpoch, TopicIdPartition, TopicName};
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::levels::Level;
 
-/// The reason for setting aside the logs of a topic that a running broker has served. A rescue recognises them by it.
-pub const TOPIC_REPLACED: &str = "its topic was replaced in a rescue, or left the metadata without a known deletion";
-
-/// How the reason begins for setting aside records that a follower had and its leader lacked. Such a log may be only the
-/// end of a replica, so a rescue prefers the others.
-pub const LEADER_LACKED: &str = "the leader lacked committed records";
-
-/// The reason for setting aside a log that the broker deletes by itself, once the remaining replicas have read theirs.
-pub const MOVE_UNCHECKED: &str =
-    "its replica has moved, and it is deleted once the other replicas have checked their copies";
-
 /// A log on a broker's disk.
 #[derive(Debug, Clone, Copy)]
 pub struct StoredLog<'a> {

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
-use metadata::MOVE_UNCHECKED;
-use metadata::proto::{Finding, FindingKind, Findings, Message};
-use serde::Serialize;
+use metadata::AsideLog;
+use metadata::proto::{Finding, Findings, Message};
 use wire::messages::DescribeLogDirsResponse;
 use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG};
 
@@ -46,51 +45,6 @@ pub(super) fn failed_logins_in(response: &DescribeLogDirsResponse) -> Vec<String
     let bytes = response.unknown_tagged_fields.get(&FAILED_LOGINS_TAG);
     let text = bytes.map(|bytes| String::from_utf8_lossy(bytes)).unwrap_or_default();
     text.lines().map(str::to_owned).collect()
-}
-
-/// A log that a broker has set aside.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct AsideLog {
-    /// The topic's name.
-    pub topic: String,
-    /// `None` if the log's `partition.metadata` was missing or invalid.
-    pub topic_id: Option<String>,
-    /// The partition's number.
-    pub partition: i32,
-    /// The broker that holds the log.
-    pub broker: i32,
-    /// The log's directory.
-    pub path: String,
-    /// The log's size.
-    pub size_bytes: u64,
-    /// Why the broker has set the log aside.
-    pub reason: String,
-}
-
-impl AsideLog {
-    /// `None` for a finding of another kind.
-    pub fn of(broker: i32, finding: &Finding) -> Option<Self> {
-        (finding.kind() == FindingKind::LogSetAside).then(|| Self {
-            topic: finding.topic.clone(),
-            topic_id: Some(finding.topic_id.clone()).filter(|id| !id.is_empty()),
-            partition: finding.partition,
-            broker,
-            path: finding.path.clone(),
-            size_bytes: finding.size_bytes,
-            reason: finding.reason.clone(),
-        })
-    }
-
-    /// Whether the log only waits for the remaining replicas to check their copies.
-    pub fn is_pending(&self) -> bool {
-        self.reason.starts_with(MOVE_UNCHECKED)
-    }
-
-    /// The topic id as `--id` takes it.
-    pub fn id_text(&self) -> &str {
-        self.topic_id.as_deref().unwrap_or("unknown")
-    }
 }
 
 /// The distinct values of one field of the logs, in order.

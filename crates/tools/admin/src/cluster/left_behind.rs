@@ -3,7 +3,7 @@
 use anyhow::Result;
 
 use super::description::{LogDirState, NodeDescription};
-use super::findings::{AsideLog, ask_findings};
+use super::{AsideLog, ask_findings};
 use crate::connection::{Cluster, Connection};
 use crate::printable::printable;
 

@@ -26,8 +26,9 @@ pub use description::{
     ClusterDescription, LogDirHealth, LogDirState, NodeDescription, PartitionHealth, QuorumPlace, QuorumState,
     describe_brokers, inspection_request, is_leaderless,
 };
-pub use findings::{AsideLog, ask_findings, distinct, findings_in};
+pub use findings::{ask_findings, distinct, findings_in};
 pub use left_behind::LeftBehind;
+pub use metadata::AsideLog;
 pub use safe_to_stop::{AtRisk, Majority, StopCheck, Verdict};
 pub use survey::{Survey, reach_quorum};
 pub use unsampled::unsampled_care;

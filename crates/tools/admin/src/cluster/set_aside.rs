@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::care::{Care, CareKind};
 use super::description::ClusterDescription;
-use super::findings::{AsideLog, distinct};
+use super::{AsideLog, distinct};
 use crate::output::join_ids;
 
 /// With more topics than this, one problem stands for all of them.

@@ -4,7 +4,6 @@ mod discard;
 mod list;
 mod log_command;
 mod rescue;
-mod rescue_plan;
 mod set_aside;
 mod skip;
 

@@ -15,11 +15,11 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use metadata::proto::set_aside_call::Call;
 use metadata::proto::{ConfigEntry, RescueTopicRequest, SetAsidePaths, SetTopicAsideRequest};
+use metadata::rescue_plan::{Candidate, is_ambiguous, plan};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 use wire::messages::MetadataResponse;
 
-use super::rescue_plan::{Candidate, is_ambiguous, plan};
 use super::set_aside::{aside_logs, call, call_about};
 
 /// The topic with the groups' offsets. Its coordinator deletes the offsets of topics that don't exist.

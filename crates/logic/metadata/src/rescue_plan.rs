@@ -6,26 +6,29 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use admin::cluster::AsideLog;
-use metadata::proto::{LogSummary, RescuedPartition};
-use metadata::{LEADER_LACKED, TOPIC_REPLACED};
+use crate::proto::{LogSummary, RescuedPartition};
+use crate::{AsideLog, LEADER_LACKED, TOPIC_REPLACED};
 
 /// A set-aside log with its content.
 #[derive(Debug, Clone)]
-pub(super) struct Candidate {
-    pub(super) log: AsideLog,
-    pub(super) summary: LogSummary,
+pub struct Candidate {
+    /// Where the log is, and why.
+    pub log: AsideLog,
+    /// Its offsets and leader epochs.
+    pub summary: LogSummary,
 }
 
 /// The partitions of a rescued topic, and the logs that they get.
 #[derive(Debug, Default)]
-pub(super) struct Plan<'a> {
-    pub(super) partitions: Vec<RescuedPartition>,
+pub struct Plan<'a> {
+    /// The replicas of each partition.
+    pub partitions: Vec<RescuedPartition>,
     /// The log end offset of each partition.
-    pub(super) ends: Vec<i64>,
-    pub(super) taken: Vec<&'a Candidate>,
+    pub ends: Vec<i64>,
+    /// The logs that become replicas.
+    pub taken: Vec<&'a Candidate>,
     /// The partitions of which no broker has a log. They start empty.
-    pub(super) missing: Vec<i32>,
+    pub missing: Vec<i32>,
 }
 
 impl Candidate {
@@ -68,7 +71,7 @@ impl Candidate {
 }
 
 /// Whether a partition has records under several topic ids. These may be different topics with one name.
-pub(super) fn is_ambiguous(candidates: &[Candidate]) -> bool {
+pub fn is_ambiguous(candidates: &[Candidate]) -> bool {
     let mut ids = BTreeMap::new();
     let mut with_records = candidates
         .iter()
@@ -77,7 +80,7 @@ pub(super) fn is_ambiguous(candidates: &[Candidate]) -> bool {
 }
 
 /// Plans the rescue of one topic (RESCUE-3).
-pub(super) fn plan(candidates: &[Candidate]) -> Plan<'_> {
+pub fn plan(candidates: &[Candidate]) -> Plan<'_> {
     let mut by_partition: BTreeMap<i32, Vec<&Candidate>> = BTreeMap::new();
     for candidate in candidates {
         by_partition.entry(candidate.log.partition).or_default().push(candidate);
@@ -139,9 +142,8 @@ fn choose<'a>(copies: &[&'a Candidate], index: i32) -> Vec<&'a Candidate> {
 
 #[cfg(test)]
 mod tests {
-    use metadata::proto::EpochStart;
-
     use super::*;
+    use crate::proto::EpochStart;
 
     fn copy(partition: i32, broker: i32, epochs: &[(i32, i64)], log_end_offset: i64) -> Candidate {
         let start = |&(epoch, start_offset): &(i32, i64)| EpochStart { epoch, start_offset };
