@@ -43,7 +43,7 @@ impl Tier {
     /// Whether the bucket now has the cluster's generation, or one of its ancestors.
     pub(super) async fn sees_home(&self) -> Result<bool, BucketError> {
         let folders = self.bucket.folders().await?;
-        let image = self.replicas.shared().image.load_full();
+        let image = self.image();
         let is_seen = image.bucket().is_some_and(|state| {
             folders
                 .iter()
@@ -63,7 +63,7 @@ impl Tier {
 
     /// The name of the cluster's folder. It is empty until the controller has chosen one.
     pub(super) fn generation(&self) -> String {
-        let image = self.replicas.shared().image.load_full();
+        let image = self.image();
         image.bucket().map(|state| state.generation.clone()).unwrap_or_default()
     }
 
@@ -88,12 +88,12 @@ pub(super) async fn run(tier: Arc<Tier>) {
             if tier.warnings.is_due(SUBJECT, Instant::now()) {
                 logging::warn!(reason = %failure, "this broker uploads nothing to the bucket, retrying");
             }
-            tier.report_failure(SUBJECT, Some(format!("it uploads nothing: {failure}")));
+            tier.report(SUBJECT, Some(format!("it uploads nothing: {failure}")));
         }
         sleep(pause).await;
         pause = PAUSES.1.min(pause * 2);
     }
-    tier.report_failure(SUBJECT, None);
+    tier.report(SUBJECT, None);
 }
 
 async fn find_or_found(tier: &Arc<Tier>) -> Result<(), Failure> {

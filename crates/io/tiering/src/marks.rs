@@ -5,7 +5,7 @@ use std::time::Duration;
 use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
-use metadata::proto::{ChangeBucketRequest, Finding, FindingKind, MarkProposal, TierMark};
+use metadata::proto::{ChangeBucketRequest, MarkProposal, TierMark};
 use replicas::{Partition, TierStatus};
 use tokio::time::{sleep, timeout};
 use types::LeaderEpoch;
@@ -50,17 +50,13 @@ impl Tier {
         self.publisher.unfenced().await;
         let mut changes = self.publisher.subscribe();
         loop {
-            let image = self.replicas.shared().image.load_full();
+            let image = self.image();
             if image.bucket().is_some() {
                 return self.report("level", None);
             }
             if image.level() < Level::BUCKET {
-                let finding = Finding {
-                    kind: FindingKind::BucketFails.into(),
-                    reason: "the bucket isn't used before klamm cluster upgrade finish".to_owned(),
-                    ..Finding::default()
-                };
-                self.report("level", Some(finding));
+                let reason = "the bucket isn't used before klamm cluster upgrade finish".to_owned();
+                self.report("level", Some(reason));
                 // The publisher owns the sender, so this can't fail.
                 let _ = changes.changed().await;
             } else {

@@ -28,7 +28,7 @@ pub(super) async fn upload_piece(
     // Compaction and retention forget aborted transactions, so they are taken before the batches.
     let (aborted, producers) = partition.piece_facts(epoch, from..offsets.end).ok_or(Stop::Overtaken)?;
     let mut upload = tier.bucket.begin(&name).await?;
-    let mut writer = PieceWriter::new(name, offsets.start, tier.replicas.shared().clock.now());
+    let mut writer = PieceWriter::new(name, offsets.start, tier.now());
     while from < offsets.end {
         let pool = tier.replicas.reads_of(partition.directory());
         let read = partition.read_local(epoch, from..offsets.end, BLOCK_BYTES, pool).await;

@@ -24,7 +24,7 @@ pub(super) async fn run(tier: Arc<Tier>) {
     let any_recovery = &tier.replicas.shared().any_recovery;
     let _ = changes.wait_for(|_| any_recovery.load(Ordering::Acquire)).await;
     loop {
-        let image = tier.replicas.shared().image.load_full();
+        let image = tier.image();
         let waiting = tier.replicas_that(|partition| {
             let known = image.partition(partition.id());
             !partition.gauges().is_leader

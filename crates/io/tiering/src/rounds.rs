@@ -42,7 +42,7 @@ impl Tier {
 
     /// The replicas of tiered partitions. It takes no partition's lock, which a hanging disk may hold.
     pub(super) fn tiered_replicas(&self) -> Vec<Arc<Partition>> {
-        let image = self.replicas.shared().image.load_full();
+        let image = self.image();
         self.replicas_that(|partition| {
             let mark = image.partition(partition.id()).and_then(|known| known.tier.as_ref());
             partition.settings().tier.enabled || mark.is_some_and(|mark| mark.has_remote())

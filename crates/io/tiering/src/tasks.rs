@@ -102,9 +102,14 @@ impl Tier {
         self.damaged.lock().entry(id).or_default().insert(name.to_owned());
     }
 
-    /// Sets or withdraws the finding about `subject`.
-    pub(super) fn report(&self, subject: &str, finding: Option<Finding>) {
-        self.report_all(subject, finding.as_slice());
+    /// Shows why a task fails, or withdraws that finding.
+    pub(super) fn report(&self, task: &str, reason: Option<String>) {
+        let finding = reason.map(|reason| Finding {
+            kind: FindingKind::BucketFails.into(),
+            reason,
+            ..Finding::default()
+        });
+        self.report_all(task, finding.as_slice());
     }
 
     /// Replaces the findings about `subject`.

@@ -155,7 +155,7 @@ impl<'a> Job<'a> {
             epoch: status.leader_epoch.ok_or(Stop::Overtaken)?,
             mark: mark_of(partition, &status),
             status,
-            began: (Instant::now(), tier.replicas.shared().clock.now()),
+            began: (Instant::now(), tier.now()),
         })
     }
 
@@ -242,7 +242,7 @@ impl<'a> Job<'a> {
 
     /// The sweeper spares only the objects of marks, and those that are younger than `klamm.bucket.keep.ms` (TIER-4).
     fn may_replace(&self, old: &TierMark) -> bool {
-        let by_wall_clock = self.tier.replicas.shared().clock.now().since(self.began.1);
+        let by_wall_clock = self.tier.now().since(self.began.1);
         let age = self
             .began
             .0

@@ -39,7 +39,7 @@ pub(super) async fn run(tier: Arc<Tier>) {
     loop {
         if tier.is_in_charge() {
             Maker::default().run(&tier).await;
-            tier.report_failure(TASK, None);
+            tier.report(TASK, None);
             show_loss(&tier, None);
         }
         // Their callers ask the next maker.
@@ -110,7 +110,7 @@ impl Maker {
             let wait = match made {
                 Err(Failure::Loss) => {
                     (self.failures, self.overruns) = (0, 0);
-                    tier.report_failure(TASK, None);
+                    tier.report(TASK, None);
                     interval
                 }
                 Ok(()) => {
@@ -118,7 +118,7 @@ impl Maker {
                         logging::info!("restore points are complete again");
                     }
                     (self.failures, self.overruns) = (0, 0);
-                    tier.report_failure(TASK, None);
+                    tier.report(TASK, None);
                     let took = began.elapsed();
                     requests.rest_until(began + interval / 2).await;
                     self.pace.period(interval, took, tier.received_bytes())
@@ -156,7 +156,7 @@ impl Maker {
             logging::debug!(reason = %failure, "no complete restore point, retrying");
         }
         if self.failures >= PATIENCE {
-            tier.report_failure(TASK, Some(format!("no complete restore point: {failure}")));
+            tier.report(TASK, Some(format!("no complete restore point: {failure}")));
         }
         let wait = RETRY.saturating_mul(2_u32.saturating_pow(self.failures));
         self.failures = self.failures.saturating_add(1);

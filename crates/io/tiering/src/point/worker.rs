@@ -9,7 +9,6 @@ use async_trait::async_trait;
 use bucket::catalogue::{SealError, encode_snapshot};
 use coordinators::ShardGate;
 use metadata::MetadataImage;
-use metadata::proto::{Finding, FindingKind};
 use parking_lot::Mutex;
 use replicas::SessionState;
 use rpc::proto::{PointCall, PointReply};
@@ -129,15 +128,5 @@ impl Tier {
         let content = self.replicas.pool().run(encode).await;
         self.bucket.put(&name, content.ok_or(SealError::NotSealed)??).await?;
         Ok(name)
-    }
-
-    /// Shows why a task fails, or withdraws that finding.
-    pub(crate) fn report_failure(&self, task: &str, reason: Option<String>) {
-        let finding = reason.map(|reason| Finding {
-            kind: FindingKind::BucketFails.into(),
-            reason,
-            ..Finding::default()
-        });
-        self.report(task, finding);
     }
 }

@@ -81,7 +81,7 @@ impl Host for BrokerHost {
         };
         logging::warn!(topic = %source.topic, partition = source.id.partition.0, offset = %offsets.start, %error,
             "failed to read records from the bucket");
-        tier.report(&subject, Some(finding));
+        tier.report_all(&subject, &[finding]);
         let (host, downloads, id, is_lost) = (self.clone(), Arc::clone(downloads), source.id, lost.is_some());
         if let BucketError::Damaged { name, .. } = error {
             tier.note_damaged(id, name);

@@ -7,7 +7,6 @@ use ::tier::restore::began;
 use bucket::BucketError;
 use bucket::catalogue::points;
 use config::RestoreChoice;
-use metadata::proto::{Finding, FindingKind};
 use tokio::time::sleep;
 
 use crate::Tier;
@@ -22,9 +21,7 @@ pub(crate) async fn report_missed(tier: Arc<Tier>) {
     }
     let mut changes = tier.publisher.subscribe();
     // The publisher owns the sender, so waiting can't fail.
-    let _ = changes
-        .wait_for(|_| tier.replicas.shared().image.load().bucket().is_some())
-        .await;
+    let _ = changes.wait_for(|_| tier.image().bucket().is_some()).await;
     loop {
         // The other tasks report a bucket that fails.
         if let Ok(found) = missed_generation(&tier).await {
@@ -38,19 +35,14 @@ pub(crate) async fn report_missed(tier: Arc<Tier>) {
                 tier.config.url
             );
             logging::warn!(reason, "the cluster wasn't restored from its bucket");
-            let finding = Finding {
-                kind: FindingKind::BucketFails.into(),
-                reason,
-                ..Finding::default()
-            };
-            tier.report(SUBJECT, Some(finding));
+            tier.report(SUBJECT, Some(reason));
         }
         sleep(PAUSE).await;
     }
 }
 
 async fn missed_generation(tier: &Tier) -> Result<Option<String>, BucketError> {
-    let image = tier.replicas.shared().image.load_full();
+    let image = tier.image();
     let Some(own) = image.bucket().filter(|own| own.restore.is_none()) else {
         return Ok(None);
     };

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bucket::BucketError;
-use metadata::proto::{Finding, FindingKind};
 use tokio::time::{Instant, sleep};
 
 use crate::Tier;
@@ -26,12 +25,7 @@ impl Tier {
             if self.warnings.is_due(SUBJECT, Instant::now()) {
                 logging::warn!(%error, "the restore has failed to read from the bucket, retrying");
             }
-            let finding = Finding {
-                kind: FindingKind::BucketFails.into(),
-                reason: format!("{SUBJECT} waits, because {error}"),
-                ..Finding::default()
-            };
-            self.report(SUBJECT, Some(finding));
+            self.report(SUBJECT, Some(format!("{SUBJECT} waits, because {error}")));
             reported.get_or_insert_with(|| Reported(self));
             sleep(PAUSE).await;
         }

@@ -29,7 +29,7 @@ pub(super) async fn too_large(tier: &Tier) -> BTreeSet<TopicIdPartition> {
 }
 
 fn download(tier: &Tier, partition: &Partition) -> Option<Download<TopicIdPartition>> {
-    let (id, image) = (partition.id(), tier.replicas.shared().image.load_full());
+    let (id, image) = (partition.id(), tier.image());
     let mark = image.partition(id)?.tier.as_ref()?;
     let must_be_local = partition.settings().compacted
         || replicas::is_internal(partition.topic().as_str())

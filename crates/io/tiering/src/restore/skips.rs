@@ -61,7 +61,7 @@ impl Tier {
             (is_named || request.topic.is_empty()) && self.skips.stopped.lock().contains_key(&partition.id())
         });
         let mut response = SkipDamageResponse::default();
-        let image = self.replicas.shared().image.load_full();
+        let image = self.image();
         let mirrored = meant
             .iter()
             .find(|it| self.is_unrestored(it) && image.is_mirrored(it.id().topic_id));

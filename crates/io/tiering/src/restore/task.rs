@@ -7,7 +7,6 @@ use std::time::Duration;
 use ::tier::points::is_restoring;
 use ::tier::proto::Point;
 use futures::FutureExt;
-use metadata::proto::{Finding, FindingKind};
 use replicas::{FaultSink, Partition};
 use tokio::time::timeout;
 
@@ -57,13 +56,8 @@ async fn attempt(tier: &Tier, name: &str, waiting: Vec<Arc<Partition>>) {
     let point: Point = match tier.until_answered(|| bucket::load(&*tier.bucket, name)).await {
         Ok(point) => point,
         Err(error) => {
-            let finding = Finding {
-                kind: FindingKind::BucketFails.into(),
-                reason: format!("{SUBJECT} waits, because {error}"),
-                ..Finding::default()
-            };
             logging::warn!(%error, hint = "put the object back, or restore an earlier point", "the restore point is lost");
-            return tier.report(SUBJECT, Some(finding));
+            return tier.report(SUBJECT, Some(format!("{SUBJECT} waits, because {error}")));
         }
     };
     let too_large = room::too_large(tier).await;

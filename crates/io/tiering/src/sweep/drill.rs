@@ -40,7 +40,7 @@ pub(crate) async fn run(tier: Arc<Tier>, budget: DrillBudget) {
         if tier.is_in_charge() {
             let mut passes = pin!(Drill::new(&tier, budget).run());
             while timeout(POLL, &mut passes).await.is_err() && tier.is_in_charge() {}
-            tier.report_failure(TASK, None);
+            tier.report(TASK, None);
             show_lost(&tier, LOST, &[]);
         }
         sleep(POLL).await;
@@ -94,7 +94,7 @@ impl<'a> Drill<'a> {
             retry = RETRY_MAX.min(retry * 2);
             let turn = self.turn(wait).await;
             let failure = turn.as_ref().err();
-            tier.report_failure(
+            tier.report(
                 TASK,
                 failure.map(|error| format!("the drill can't read the restore point: {error}")),
             );
@@ -143,7 +143,7 @@ impl<'a> Drill<'a> {
                 return Ok(Turn::Unfinished { has_losses });
             }
             has_losses |= self.read(object).await?.is_some();
-            self.tier.report_failure(TASK, None);
+            self.tier.report(TASK, None);
         }
         Ok(if has_losses { Turn::NotWhole } else { Turn::Whole(time) })
     }

@@ -28,7 +28,7 @@ pub(crate) async fn run(tier: Arc<Tier>) {
     loop {
         if tier.is_in_charge() {
             sweep_while_in_charge(&tier).await;
-            tier.report_failure(TASK, None);
+            tier.report(TASK, None);
             show_lost(&tier, LOST, &[]);
         }
         sleep(POLL).await;
@@ -52,7 +52,7 @@ async fn sweep_while_in_charge(tier: &Arc<Tier>) {
             let reason = swept
                 .err()
                 .map(|failure| format!("old objects aren't deleted: {failure}"));
-            tier.report_failure(TASK, reason);
+            tier.report(TASK, reason);
             last = tier.now();
         }
         sleep(POLL).await;
