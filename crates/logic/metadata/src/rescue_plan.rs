@@ -6,8 +6,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::aside_log::{AsideCause, AsideLog};
 use crate::proto::{LogSummary, RescuedPartition};
-use crate::{AsideLog, LEADER_LACKED, TOPIC_REPLACED};
 
 /// A set-aside log with its content.
 #[derive(Debug, Clone)]
@@ -47,11 +47,11 @@ impl Candidate {
 
     /// Whether the log belonged to the topic that `--replace` has set aside.
     fn was_served(&self) -> bool {
-        self.log.reason == TOPIC_REPLACED
+        AsideCause::parse(&self.log.reason) == AsideCause::TopicReplaced
     }
 
     fn is_end_copy(&self) -> bool {
-        self.log.reason.starts_with(LEADER_LACKED)
+        AsideCause::parse(&self.log.reason) == AsideCause::LeaderLacked
     }
 
     /// Whether this log lacks the first records of `other`. A follower sets such an end of its log aside if its leader
@@ -144,6 +144,7 @@ fn choose<'a>(copies: &[&'a Candidate], index: i32) -> Vec<&'a Candidate> {
 mod tests {
     use super::*;
     use crate::proto::EpochStart;
+    use crate::{LEADER_LACKED, TOPIC_REPLACED};
 
     fn copy(partition: i32, broker: i32, epochs: &[(i32, i64)], log_end_offset: i64) -> Candidate {
         let start = |&(epoch, start_offset): &(i32, i64)| EpochStart { epoch, start_offset };
