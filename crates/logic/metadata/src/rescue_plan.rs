@@ -9,6 +9,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::aside_log::{AsideCause, AsideLog};
 use crate::proto::{LogSummary, RescuedPartition};
 
+/// The topic with the groups' offsets. Its coordinator deletes the offsets of topics that don't exist.
+const OFFSETS_TOPIC: &str = "__consumer_offsets";
+/// The configuration under which a topic loses no record.
+pub const KEEPING: [(&str, &str); 3] = [
+    ("cleanup.policy", "delete"),
+    ("retention.bytes", "-1"),
+    ("retention.ms", "-1"),
+];
+
 /// A set-aside log with its content.
 #[derive(Debug, Clone)]
 pub struct Candidate {
@@ -27,11 +36,26 @@ pub struct Plan<'a> {
     pub ends: Vec<i64>,
     /// The logs that become replicas.
     pub taken: Vec<&'a Candidate>,
+    /// All other logs.
+    pub left: Vec<&'a Candidate>,
     /// The partitions of which no broker has a log. They start empty.
     pub missing: Vec<i32>,
 }
 
+impl Plan<'_> {
+    /// The highest producer id in the logs that become replicas.
+    pub fn highest_producer_id(&self) -> Option<i64> {
+        let summaries = self.taken.iter().map(|taken| &taken.summary);
+        summaries.filter_map(|summary| summary.highest_producer_id).max()
+    }
+}
+
 impl Candidate {
+    /// Whether the log's directory may be discarded without asking.
+    pub fn is_empty(&self) -> bool {
+        self.end() == 0 && !self.summary.has_damaged_bytes
+    }
+
     fn end(&self) -> i64 {
         self.summary.log_end_offset
     }
@@ -70,6 +94,21 @@ impl Candidate {
     }
 }
 
+/// The coordinators' topics come last, because their records refer to the others.
+pub fn in_rescue_order(topics: BTreeSet<&str>) -> Vec<&str> {
+    let mut names = Vec::from_iter(topics);
+    names.sort_by_key(|name| (*name == "__transaction_state", *name == OFFSETS_TOPIC));
+    names
+}
+
+/// A topic whose groups would lose their offsets if `name` were rescued before the `waiting` logs.
+pub fn topic_losing_offsets<'a>(name: &str, waiting: impl IntoIterator<Item = &'a AsideLog>) -> Option<&'a str> {
+    let mut topics = waiting.into_iter().map(|log| log.topic.as_str());
+    topics
+        .next()
+        .filter(|topic| name == OFFSETS_TOPIC && !topic.starts_with("__"))
+}
+
 /// Whether a partition has records under several topic ids. These may be different topics with one name.
 pub fn is_ambiguous(candidates: &[Candidate]) -> bool {
     let mut ids = BTreeMap::new();
@@ -106,6 +145,9 @@ pub fn plan(candidates: &[Candidate]) -> Plan<'_> {
         plan.ends.push(taken.first().map_or(0, |leader| leader.end()));
         plan.taken.extend(taken);
     }
+    let place = |copy: &Candidate| (copy.log.broker, copy.log.path.clone());
+    let taken: BTreeSet<_> = plan.taken.iter().copied().map(place).collect();
+    plan.left = candidates.iter().filter(|copy| !taken.contains(&place(copy))).collect();
     plan
 }
 
@@ -170,6 +212,7 @@ mod tests {
             copy(0, 3, &[(0, 0)], 70),
         ];
         let plan = plan(&copies);
+        assert!(plan.left.iter().map(|left| left.log.broker).eq([3]));
         let expected = RescuedPartition {
             holders: vec![2, 1],
             others: vec![3],

@@ -15,21 +15,13 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use metadata::proto::set_aside_call::Call;
 use metadata::proto::{ConfigEntry, RescueTopicRequest, SetAsidePaths, SetTopicAsideRequest};
-use metadata::rescue_plan::{Candidate, is_ambiguous, plan};
+use metadata::rescue_plan::{Candidate, KEEPING, in_rescue_order, is_ambiguous, plan, topic_losing_offsets};
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 use wire::messages::MetadataResponse;
 
 use super::set_aside::{aside_logs, call, call_about};
 
-/// The topic with the groups' offsets. Its coordinator deletes the offsets of topics that don't exist.
-const OFFSETS_TOPIC: &str = "__consumer_offsets";
-/// The configuration under which a topic loses no record.
-const KEEPING: [(&str, &str); 3] = [
-    ("cleanup.policy", "delete"),
-    ("retention.bytes", "-1"),
-    ("retention.ms", "-1"),
-];
 /// A higher partition number comes from a damaged directory name. The rescue would create all partitions below it.
 const PARTITIONS_MAX: i32 = 100_000;
 /// The pause between two checks for the leaders of the rescued topics.
@@ -133,7 +125,7 @@ impl RescueArgs {
         Ok(())
     }
 
-    /// The names to rescue. The coordinators' topics come last, because their records refer to the others.
+    /// The names to rescue.
     fn sources<'a>(&'a self, logs: &'a [AsideLog]) -> Result<Vec<&'a str>> {
         let names: BTreeSet<&str> = logs.iter().map(|log| log.topic.as_str()).collect();
         if let Some(topic) = self.topic.as_deref() {
@@ -143,9 +135,7 @@ impl RescueArgs {
             );
             return Ok(vec![topic]);
         }
-        let mut names = Vec::from_iter(names);
-        names.sort_by_key(|name| (*name == "__transaction_state", *name == OFFSETS_TOPIC));
-        Ok(names)
+        Ok(in_rescue_order(names))
     }
 
     /// Inspects a topic's logs, and lets the controller check the request. Returns `None` if an earlier run has rescued
@@ -167,7 +157,7 @@ impl RescueArgs {
         );
         let has_records = candidates.iter().any(|found| found.summary.log_end_offset > 0);
         if existing.contains(source) && !has_records && self.new_name.is_none() {
-            let (empty, damaged): (Vec<_>, Vec<_>) = candidates.iter().partition(|found| is_empty(found));
+            let (empty, damaged): (Vec<_>, Vec<_>) = candidates.iter().partition(|found| found.is_empty());
             call_about(brokers, empty.iter().map(|empty| &empty.log), Call::Discard).await?;
             if !damaged.is_empty() {
                 note(&format!(
@@ -184,12 +174,8 @@ impl RescueArgs {
             !is_ambiguous(&candidates),
             "the logs have several topic ids: choose one from `klamm log list` with --id"
         );
-        let waiting = logs
-            .iter()
-            .find(|log| log.topic != source && !existing.contains(&log.topic));
-        if let Some(AsideLog { topic, .. }) =
-            waiting.filter(|log| name == OFFSETS_TOPIC && !log.topic.starts_with("__"))
-        {
+        let is_waiting = |log: &&AsideLog| log.topic != source && !existing.contains(&log.topic);
+        if let Some(topic) = topic_losing_offsets(name, logs.iter().filter(is_waiting)) {
             bail!("the offsets of {topic} would be deleted: first rescue or discard that topic, or give --all");
         }
         let keeping = KEEPING.map(|(key, value)| (key.to_owned(), value.to_owned()));
@@ -263,11 +249,6 @@ fn any_of(brokers: &Brokers) -> Result<i32> {
     brokers.ids().first().copied().context("no broker is running")
 }
 
-/// Whether the log's directory may be discarded without asking.
-fn is_empty(candidate: &Candidate) -> bool {
-    candidate.summary.log_end_offset == 0 && !candidate.summary.has_damaged_bytes
-}
-
 async fn inspect<'a>(brokers: &mut Brokers, logs: impl IntoIterator<Item = &'a AsideLog>) -> Result<Vec<Candidate>> {
     let replies = call_about(brokers, logs, Call::Inspect).await?;
     let pairs = replies
@@ -321,23 +302,11 @@ async fn carry_out(brokers: &mut Brokers, rescue: Rescue) -> Result<Rescued> {
         })
     };
     call_about(brokers, plan.taken.iter().map(|taken| &taken.log), claim).await?;
+    request.highest_producer_id = plan.highest_producer_id();
     request.partitions = plan.partitions;
-    request.highest_producer_id = plan
-        .taken
-        .iter()
-        .filter_map(|taken| taken.summary.highest_producer_id)
-        .max();
     let (topic, broker) = (request.name.clone(), any_of(brokers)?);
     call(brokers, broker, Call::RescueTopic(request), 0).await?;
-    let taken: BTreeSet<_> = plan
-        .taken
-        .iter()
-        .map(|taken| (taken.log.broker, &taken.log.path))
-        .collect();
-    let left = candidates
-        .iter()
-        .filter(|left| !taken.contains(&(left.log.broker, &left.log.path)));
-    let (empty, with_records): (Vec<_>, Vec<_>) = left.partition(|left| is_empty(left));
+    let (empty, with_records): (Vec<_>, Vec<_>) = plan.left.into_iter().partition(|left| left.is_empty());
     call_about(brokers, empty.iter().map(|empty| &empty.log), Call::Discard).await?;
     Ok(Rescued {
         topic,
