@@ -104,9 +104,7 @@ pub fn in_rescue_order(topics: BTreeSet<&str>) -> Vec<&str> {
 /// A topic whose groups would lose their offsets if `name` were rescued before the `waiting` logs.
 pub fn topic_losing_offsets<'a>(name: &str, waiting: impl IntoIterator<Item = &'a AsideLog>) -> Option<&'a str> {
     let mut topics = waiting.into_iter().map(|log| log.topic.as_str());
-    topics
-        .next()
-        .filter(|topic| name == OFFSETS_TOPIC && !topic.starts_with("__"))
+    topics.find(|topic| name == OFFSETS_TOPIC && !topic.starts_with("__"))
 }
 
 /// Whether a partition has records under several topic ids. These may be different topics with one name.
@@ -253,5 +251,16 @@ mod tests {
         copies[1].log.topic_id = Some("other".to_owned());
         assert!(is_ambiguous(&copies));
         assert_eq!(plan(&copies).partitions[0].holders, [2]);
+    }
+
+    #[test]
+    fn the_offsets_wait_for_a_topic_that_is_listed_after_an_internal_one() {
+        let logs = ["__transaction_state", "orders"].map(|topic| AsideLog {
+            topic: topic.to_owned(),
+            ..AsideLog::default()
+        });
+        assert_eq!(topic_losing_offsets(OFFSETS_TOPIC, &logs), Some("orders"));
+        assert_eq!(topic_losing_offsets(OFFSETS_TOPIC, &logs[..1]), None);
+        assert_eq!(topic_losing_offsets("payments", &logs), None);
     }
 }
