@@ -12,6 +12,7 @@ mod aside_log;
 pub mod balance;
 pub mod cluster_time;
 pub mod control;
+mod damaged_copies;
 mod delta;
 pub mod features;
 mod image;
@@ -26,6 +27,7 @@ mod safe_to_stop;
 
 pub use advertised::{AdvertisedAddress, SharedAddress, addresses_to_try, shared_addresses};
 pub use aside_log::{AsideLog, LEADER_LACKED, MOVE_UNCHECKED, TOPIC_REPLACED};
+pub use damaged_copies::{DamagedCopies, PartitionDamage};
 pub use delta::ImageDelta;
 pub use image::{
     BalancerMove, BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, EntityName, IP,

@@ -2,10 +2,9 @@
 //! (STOP-1). The node must also be able to connect again, so no certificate between nodes may have expired.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use metadata::proto::FindingKind;
-use metadata::{StopPartition, StopRisks, StopVoter, risks_of_stopping};
+use metadata::{DamagedCopies, StopPartition, StopRisks, StopVoter, risks_of_stopping};
 use serde::Serialize;
 use types::{BrokerId, Check};
 
@@ -76,17 +75,9 @@ pub struct StopCheck<'a> {
     view: View,
     /// Unfenced brokers that don't answer. They may have died just now.
     silent: Vec<i32>,
-    /// The damaged offsets, by topic.
-    damaged: BTreeMap<String, Vec<Damage>>,
+    damaged: DamagedCopies,
     refused_certificates: Vec<String>,
     warnings: Vec<String>,
-}
-
-#[derive(Debug)]
-struct Damage {
-    partition: i32,
-    broker: BrokerId,
-    offsets: Range<i64>,
 }
 
 impl<'a> StopCheck<'a> {
@@ -110,7 +101,7 @@ impl<'a> StopCheck<'a> {
             voters: voters.map(QuorumReplica::as_voter).collect(),
             view,
             silent: Vec::new(),
-            damaged: BTreeMap::new(),
+            damaged: DamagedCopies::default(),
             refused_certificates: Vec::new(),
             warnings: Vec::new(),
         }
@@ -121,18 +112,7 @@ impl<'a> StopCheck<'a> {
     pub fn with_findings(mut self, nodes: &[NodeDescription]) -> Self {
         for node in nodes {
             self.silent.extend(node.unreachable.as_ref().map(|_| node.id));
-            for damage in node
-                .findings
-                .iter()
-                .filter(|it| it.kind() == FindingKind::RecordsDamaged)
-            {
-                let replicas = self.damaged.entry(damage.topic.clone()).or_default();
-                replicas.push(Damage {
-                    partition: damage.partition,
-                    broker: BrokerId(node.id),
-                    offsets: damage.start_offset..damage.end_offset,
-                });
-            }
+            self.damaged.add(BrokerId(node.id), &node.findings);
             self.refused_certificates
                 .extend(certificate_lines(node, FindingKind::CertificateRefused));
             self.warnings
@@ -179,24 +159,8 @@ impl<'a> StopCheck<'a> {
 
     fn last_good_copies(&self, node: BrokerId) -> Vec<String> {
         let last = self.isrs.iter().filter(|(topic, partition, isr, _)| {
-            self.damaged.get(*topic).is_some_and(|damaged| {
-                let here = || {
-                    damaged
-                        .iter()
-                        .filter(|it| it.partition == *partition && isr.contains(&it.broker))
-                };
-                let lacks =
-                    |id: BrokerId, offset: i64| here().any(|it| it.broker == id && it.offsets.contains(&offset));
-                // The set of good copies changes only where a range begins or ends.
-                let mut edges = here().flat_map(|it| [it.offsets.start, it.offsets.end]);
-                edges.any(|offset| {
-                    let known = isr
-                        .iter()
-                        .copied()
-                        .filter(|id| *id == node || !self.silent.contains(&id.0));
-                    isr.iter().any(|id| lacks(*id, offset)) && known.filter(|id| !lacks(*id, offset)).eq([node])
-                })
-            })
+            let damage = self.damaged.of(topic, *partition);
+            damage.is_some_and(|damage| damage.needs(node, isr, &self.silent))
         });
         last.map(|(topic, partition, ..)| format!("{topic}-{partition}"))
             .collect()

@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Error, anyhow};
-use metadata::proto::{Finding, FindingKind};
+use metadata::DamagedCopies;
+use types::BrokerId;
 
-use super::partition_metadata::replicas_of;
+use super::replicas_of;
 use crate::brokers::metadata_request;
-use crate::cluster::{NodeDescription, ask_findings};
+use crate::cluster::ask_findings;
 use crate::connection::Connection;
 use crate::groups::TopicPartition;
 use crate::output::join_ids;
@@ -36,9 +37,14 @@ pub(super) async fn refusals(
     let nodes = ask_findings(connection, &mut cluster, |id| remaining.contains(&id))
         .await
         .ok()?;
+    let mut damaged = DamagedCopies::default();
+    for node in nodes {
+        damaged.add(BrokerId(node.id), &node.findings);
+    }
     let refused = removed.into_iter().filter_map(|(place, mut others)| {
         let (target, (topic, partition)) = (targets.get(&place)?, &place);
-        let offset = damaged_on_all(&place, target, &nodes)?;
+        let brokers: Vec<_> = target.iter().copied().map(BrokerId).collect();
+let offset = damaged.of(topic, *partition)?.on_all(&brokers)?;
         others.retain(|id| !target.contains(id));
         let error = anyhow!(
             "offset {offset} of {topic}-{partition} is damaged on broker {}, and broker {} may have the last good copy: \
@@ -49,22 +55,4 @@ pub(super) async fn refusals(
         Some((place, error))
     });
     Some(refused.collect())
-}
-
-fn damaged_on_all(place: &TopicPartition, brokers: &[i32], nodes: &[NodeDescription]) -> Option<i64> {
-    let is_damage =
-        |it: &&Finding| it.kind() == FindingKind::RecordsDamaged && it.topic == place.0 && it.partition == place.1;
-    let damage_on = |id: i32| {
-        let findings = nodes
-            .iter()
-            .filter(move |node| node.id == id)
-            .flat_map(|node| &node.findings);
-        findings.filter(is_damage).map(|it| it.start_offset..it.end_offset)
-    };
-    let mut starts = brokers.iter().flat_map(|id| damage_on(*id)).map(|range| range.start);
-    starts.find(|offset| {
-        brokers
-            .iter()
-            .all(|id| damage_on(*id).any(|range| range.contains(offset)))
-    })
 }

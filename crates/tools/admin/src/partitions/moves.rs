@@ -12,8 +12,8 @@ use anyhow::{Error, Result, anyhow};
 use wire::messages::AlterPartitionReassignmentsRequest;
 
 use super::last_copies;
-use super::partition_metadata::replicas_of;
 use super::reassignments::{alter_reassignments, list_reassignments};
+use super::replicas_of;
 use crate::brokers::{Brokers, metadata_request};
 use crate::connection::Connection;
 use crate::groups::TopicPartition;
