@@ -21,15 +21,28 @@ impl TlsError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct HandshakeError {
-    is_refusal: bool,
+    kind: Kind,
     text: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Interrupted,
+    Refused,
+    ServerExpired,
 }
 
 impl HandshakeError {
     /// Whether one side refused the other's certificate or settings, so that a retry won't help.
     #[must_use]
     pub fn is_refusal(&self) -> bool {
-        self.is_refusal
+        self.kind != Kind::Interrupted
+    }
+
+    /// Whether this client refused the server because a certificate of its chain has expired.
+    #[must_use]
+    pub fn is_server_expired(&self) -> bool {
+        self.kind == Kind::ServerExpired
     }
 
     /// Extracts the peer's TLS alert from an I/O error of a [`crate::Stream`]. With TLS 1.3, a client learns only after
@@ -48,14 +61,14 @@ impl HandshakeError {
     /// The error for a peer that closes the connection before its ClientHello, as a health check does.
     pub(crate) fn probe() -> Self {
         Self {
-            is_refusal: false,
+            kind: Kind::Interrupted,
             text: "the connection closed before the TLS handshake".to_owned(),
         }
     }
 
     pub(crate) fn interrupted(cause: impl Display) -> Self {
         Self {
-            is_refusal: false,
+            kind: Kind::Interrupted,
             text: format!("the TLS handshake was interrupted: {cause}"),
         }
     }
@@ -66,8 +79,15 @@ impl HandshakeError {
         const MAX_CHARS: usize = 2000;
         let printable = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };
         Self {
-            is_refusal: true,
+            kind: Kind::Refused,
             text: text.to_string().chars().take(MAX_CHARS).map(printable).collect(),
+        }
+    }
+
+    pub(crate) fn server_expired(text: impl Display) -> Self {
+        Self {
+            kind: Kind::ServerExpired,
+            ..Self::refusal(text)
         }
     }
 
@@ -90,7 +110,7 @@ impl HandshakeError {
             }
             _ => {
                 return Self {
-                    is_refusal: false,
+                    kind: Kind::Interrupted,
                     text: format!("the peer sent the TLS alert {alert:?}"),
                 };
             }

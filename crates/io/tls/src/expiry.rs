@@ -28,7 +28,7 @@ impl Setup {
         let is_refused = self.keystore.chains().all(|chain| {
             [Purpose::Server, Purpose::Client].into_iter().any(|purpose| {
                 let verdict = self.truststore().verify(chain, purpose, now);
-                verdict.is_err_and(|distrust| distrust.alert == CertificateError::Expired)
+                verdict.is_err_and(|it| matches!(it.alert, CertificateError::Expired | CertificateError::NotValidYet))
             })
         });
         Some(Expiry {

@@ -179,7 +179,10 @@ impl ServerCertVerifier for ServerVerifier {
             Ok(ServerCertVerified::assertion())
         };
         verify().map_err(|Distrust { alert, reason }| {
-            self.refusal.get_or_init(|| HandshakeError::refusal(reason));
+            self.refusal.get_or_init(|| match alert {
+                CertificateError::Expired => HandshakeError::server_expired(reason),
+                _ => HandshakeError::refusal(reason),
+            });
             alert.into()
         })
     }

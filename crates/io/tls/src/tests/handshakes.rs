@@ -68,6 +68,19 @@ async fn both_sides_learn_why_a_client_is_refused() {
 }
 
 #[tokio::test]
+async fn a_client_tells_an_expired_server_from_other_refusals() {
+    for (name, text) in [
+        ("expired", "expired on"),
+        ("future", "not valid before"),
+        ("foreign-v3", "isn't trusted"),
+    ] {
+        let error = fails(meet(&peer(name), &peer("root-v3")).await.1, text);
+        assert!(error.is_refusal());
+        assert_eq!(error.is_server_expired(), name == "expired");
+    }
+}
+
+#[tokio::test]
 async fn a_write_after_a_late_refusal_reports_the_certificate() {
     let (server, client) = (
         Server::new(&peer("root-v3")).unwrap(),

@@ -33,7 +33,11 @@ impl<'a> Search<'a> {
         signatures: &mut usize,
     ) -> Result<(), Distrust> {
         top.check_dates(self.now).map_err(|reason| Distrust {
-            alert: CertificateError::Expired,
+            alert: if top.expires_at() < self.now.as_secs().cast_signed() {
+                CertificateError::Expired
+            } else {
+                CertificateError::NotValidYet
+            },
             reason,
         })?;
         usage::check_extensions(top)?;

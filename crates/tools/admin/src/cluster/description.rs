@@ -11,7 +11,7 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 use types::{Check, ErrorCode};
 use wire::messages::{DescribeClusterRequest, DescribeLogDirsRequest, DescribeLogDirsResponse};
-use wire::{Client, ClientError, FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
+use wire::{Client, ClientError, ConnectError, FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
 
 use super::bucket::BucketHealth;
 use super::care::{Care, needs_care};
@@ -97,6 +97,9 @@ pub struct NodeDescription {
     pub fenced: Option<bool>,
     /// Why this command couldn't connect to the broker's address.
     pub unreachable: Option<String>,
+    /// Whether [`Self::inspect`] met an expired certificate at that address.
+    #[serde(skip)]
+    pub is_listener_expired: bool,
     /// Whether the active controller has marked the broker, because its paths to other nodes are broken or slow.
     pub unreachable_for_brokers: bool,
     /// Whether the broker answers this command, but reaches no active controller.
@@ -346,6 +349,8 @@ impl NodeDescription {
             Ok(response) => response,
             Err(error @ (ClientError::Unsupported { .. } | ClientError::Decode { .. })) => return Err(error.into()),
             Err(error) => {
+                self.is_listener_expired =
+                    matches!(&error, ClientError::Security(ConnectError::Tls(tls)) if tls.is_server_expired());
                 self.unreachable = Some(match error {
                     ClientError::Connect { source, .. } => source.to_string(),
                     other => other.to_string(),

@@ -118,7 +118,7 @@ impl<'a> StopCheck<'a> {
             self.warnings
                 .extend(certificate_lines(node, FindingKind::CertificateExpires));
             // A broker can't be asked through a listener whose certificate has expired.
-            if let Some(reason) = node.unreachable.as_ref().filter(|it| it.contains(" expired on ")) {
+            if let Some(reason) = node.unreachable.as_ref().filter(|_| node.is_listener_expired) {
                 self.refused_certificates
                     .push(format!("node {}: {}", node.id, printable(reason)));
             }
@@ -246,6 +246,17 @@ mod tests {
         }];
         assert_eq!(answers(View::default(), 2, &silent), [Unchecked, Unchecked, Yes]);
         assert_eq!(answers(View::default(), 1, &silent), [Yes; 3]);
+    }
+
+    #[test]
+    fn an_expired_listener_makes_each_stop_unsafe() {
+        let expired = [NodeDescription {
+            id: 3,
+            unreachable: Some("any words".to_owned()),
+            is_listener_expired: true,
+            ..NodeDescription::default()
+        }];
+        assert_eq!(answers(View::default(), 1, &expired), [No; 3]);
     }
 
     #[test]
