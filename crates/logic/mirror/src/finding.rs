@@ -12,6 +12,32 @@ const FINDINGS_MAX: usize = 1_000;
 /// The note about a partition that `start --truncate` empties without a cut. The command asks first, as for a cut.
 pub const PASSED_BY_SOURCE: &str =
     "all its records are deleted, because the source starts after them. The source may never have had them";
+/// The hint of the findings that hold up a move, but are normal before it.
+pub(crate) const STOP_CONSUMERS: &str = "before the group moves, stop its consumers on the source";
+
+/// The findings that rules tell apart. Released nodes and commands know them only by the two sentences above, so those
+/// are a format, and must not be reworded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Meaning {
+    /// A start deletes all records of the partition.
+    PassedBySource,
+    /// The group is still in use on the source.
+    ActiveOnSource,
+    /// The words are only for the operator.
+    Other,
+}
+
+impl Meaning {
+    /// Reads a finding's text and hint.
+    #[must_use]
+    pub fn parse(text: &str, hint: &str) -> Self {
+        match (text, hint) {
+            (PASSED_BY_SOURCE, _) => Self::PassedBySource,
+            (_, STOP_CONSUMERS) => Self::ActiveOnSource,
+            _ => Self::Other,
+        }
+    }
+}
 
 /// Something that holds nothing up. `hint` is the next step, or empty.
 pub fn note(subject: impl Display, text: impl Display, hint: impl Display) -> MirrorFinding {
@@ -65,5 +91,20 @@ fn new(severity: MirrorSeverity, texts: [&dyn Display; 3]) -> MirrorFinding {
         hint,
         is_unchecked: false,
         rewound_group: String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sentences_of_release_0_3_keep_their_meaning() {
+        let text =
+            "all its records are deleted, because the source starts after them. The source may never have had them";
+        assert_eq!(Meaning::parse(text, ""), Meaning::PassedBySource);
+        let hint = "before the group moves, stop its consumers on the source";
+        assert_eq!(Meaning::parse("", hint), Meaning::ActiveOnSource);
+        assert_eq!(Meaning::parse("a transaction is open here", ""), Meaning::Other);
     }
 }

@@ -7,10 +7,8 @@ use metadata::proto::{MirrorFinding, MirrorPartition, MirrorSeverity};
 use types::{ErrorCode, Offset, TopicName, TopicPartition};
 
 use crate::Demand;
-use crate::finding::{blocking, note, unchecked, waiting};
+use crate::finding::{Meaning, STOP_CONSUMERS, blocking, note, unchecked, waiting};
 
-/// The hint of the findings that hold up a move, but are normal before it.
-const STOP_CONSUMERS: &str = "before the group moves, stop its consumers on the source";
 /// A broker reports this many groups that are active on the source, so that they can't crowd out other findings.
 const ACTIVE_MAX: usize = 200;
 
@@ -281,7 +279,7 @@ impl GroupGap {
 #[must_use]
 pub fn group_findings(mirror: &str, gaps: &[(String, GroupGap)], is_moving: bool) -> Vec<MirrorFinding> {
     let all = gaps.iter().map(|(group, gap)| gap.finding(mirror, group, is_moving));
-    let (mut findings, others): (Vec<_>, Vec<_>) = all.partition(|finding| finding.hint == STOP_CONSUMERS);
+    let (mut findings, others): (Vec<_>, Vec<_>) = all.partition(is_active);
     if findings.len() > ACTIVE_MAX {
         let more = findings.split_off(ACTIVE_MAX).len();
         findings.push(waiting(
@@ -294,10 +292,14 @@ pub fn group_findings(mirror: &str, gaps: &[(String, GroupGap)], is_moving: bool
     findings
 }
 
+fn is_active(finding: &MirrorFinding) -> bool {
+    Meaning::parse(&finding.text, &finding.hint) == Meaning::ActiveOnSource
+}
+
 /// Turns the findings of [`group_findings`] that don't count for `demand` into notes.
 pub fn relax_group_findings(findings: &mut [MirrorFinding], demand: Demand) {
     for finding in findings {
-        if demand == Demand::Complete && (finding.hint == STOP_CONSUMERS || !finding.rewound_group.is_empty()) {
+        if demand == Demand::Complete && (is_active(finding) || !finding.rewound_group.is_empty()) {
             finding.set_severity(MirrorSeverity::Note);
         }
     }

@@ -27,7 +27,7 @@ pub use metadata::proto::mirror_call::Call;
 pub use metadata::proto::{
     CheckMirror, ConfigureMirror, MirrorReply, MirrorSetting, NoArguments, StartMirror, StopMirror,
 };
-pub use mirror::finding::PASSED_BY_SOURCE;
+pub use mirror::finding::Meaning;
 pub use old_producers::shared_producer_ids;
 pub use settings::GivenSettings;
 pub use side::Sides;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use admin::mirrors::{Call, MirrorClient, PASSED_BY_SOURCE, Severity, StartMirror, State, TopicStatus, counted};
+use admin::mirrors::{Call, Meaning, MirrorClient, Severity, StartMirror, State, TopicStatus, counted};
 use admin::output::{note, table, write_line};
 use anyhow::{Result, bail, ensure};
 use clap::Args;
@@ -109,7 +109,8 @@ impl StartArgs {
         if !warning.is_empty() {
             note(&format!("{warning}\n"));
         }
-        let is_passed = plan.findings.iter().any(|finding| finding.text == PASSED_BY_SOURCE);
+        let mut meanings = plan.findings.iter().map(|it| Meaning::parse(&it.text, &it.hint));
+        let is_passed = meanings.any(|meaning| meaning == Meaning::PassedBySource);
         if self.yes || (warning.is_empty() && !is_passed) {
             Ok(())
         } else if plan.cuts.is_empty() && !is_passed {
