@@ -3,7 +3,11 @@
 mod alignment;
 mod deletions;
 mod limits;
+mod marks;
+mod translation;
 
 pub use alignment::{Alignment, Step};
 pub use deletions::{DeletedKeys, deletion, is_deletion};
 pub use limits::{Limits, size};
+pub use marks::{CopySearch, producer_id, sequence_at};
+pub use translation::Translation;

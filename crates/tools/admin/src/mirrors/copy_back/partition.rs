@@ -1,14 +1,15 @@
 //! The way back of one stopped partition: what is still to copy, and where each group's offset lies on the source.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use anyhow::{Result, ensure};
-use mirror::OnlyAborts;
-use mirror::copy_back::{Alignment, DeletedKeys, Limits, Step, deletion, is_deletion, size};
+use mirror::copy_back::{
+    Alignment, CopySearch, DeletedKeys, Limits, Step, Translation, deletion, is_deletion, producer_id, size,
+};
 use types::{ProducerId, TimestampMs};
 
-use super::writer::{Writer, producer_id};
+use super::writer::Writer;
 use crate::groups::TopicPartition;
 use crate::mirrors::log_reader::{BatchReader, RecordReader};
 use crate::mirrors::side::{Bounds, Side, Sides, subject};
@@ -30,10 +31,7 @@ pub(super) struct WayBack {
     pub(super) left: Range<i64>,
     /// The offset on the source of the next copy.
     source_end: i64,
-    /// The groups' offsets whose next record hasn't been seen yet.
-    unplaced: BTreeSet<i64>,
-    /// The groups' offsets, each with the offset of its next record on the source.
-    placed: BTreeMap<i64, i64>,
+    commits: Translation,
     /// Whether compaction has removed a record from after the stop, so perhaps a tombstone.
     has_gap: bool,
     /// The keys that only the source has, without a proof that they were deleted here.
@@ -62,8 +60,7 @@ impl WayBack {
             first_copy: stop_offset,
             left: own.start.max(stop_offset)..own.stable.max(stop_offset),
             source_end: source.end,
-            unplaced: commits,
-            placed: BTreeMap::new(),
+            commits: Translation::new(stop_offset, commits),
             has_gap: false,
             unproven_keys: 0,
             is_shifted: false,
@@ -120,11 +117,7 @@ impl WayBack {
 
     /// After the copy: the offset on the source from which a group gets the same records as from `offset` here.
     pub(super) fn translate(&self, offset: i64) -> i64 {
-        if offset <= self.stop_offset {
-            offset
-        } else {
-            self.placed.get(&offset).copied().unwrap_or(self.source_end)
-        }
+        self.commits.translate(offset).unwrap_or(self.source_end)
     }
 
     /// Copies the rest, or only counts it. `on_batch` gets the number of offsets that each batch has covered.
@@ -235,44 +228,25 @@ impl WayBack {
 
     /// Notes that the next record here, at `offset`, is at `source_offset` on the source.
     fn pass(&mut self, offset: i64, source_offset: i64) {
-        while self.unplaced.first().is_some_and(|commit| *commit <= offset) {
-            self.placed
-                .extend(self.unplaced.pop_first().map(|commit| (commit, source_offset)));
-        }
+        self.commits.pass(offset, source_offset);
         self.is_shifted |= offset != source_offset;
         self.left.start = offset + 1;
     }
 
     /// Finds where the copies begin. Returns the offset of the source's first batch that is in their way.
     async fn other_write(&mut self, sides: &mut Sides, source: Bounds) -> Result<Option<i64>> {
-        let producer = producer_id(&sides.own.id, self.stop_offset);
+        let mut search = CopySearch::new(&sides.own.id, self.stop_offset);
         let mut batches = BatchReader::new(
             &mut sides.source,
             &self.place,
             self.stop_offset.max(source.start)..source.end,
         );
-        let (mut aborts, mut first_other, mut first_copy) = (OnlyAborts::default(), None, None);
         while let Some(batch) = batches.next().await? {
-            let offset = batch.header.base_offset.0;
-            if batch.header.producer_id == producer {
-                // The sequence counts the earlier copies, also removed ones. It wraps at 2^31.
-                let others = offset - self.stop_offset - i64::from(batch.header.base_sequence);
-                first_copy.get_or_insert(self.stop_offset + others.rem_euclid(1 << 31));
-            } else if first_copy.is_some() {
+            if let Some(offset) = search.note(&batch) {
                 return Ok(Some(offset));
-            } else {
-                first_other.get_or_insert(offset);
-                if !aborts.note(&batch) {
-                    return Ok(first_other);
-                }
             }
         }
-        // Retention may have removed copies.
-        self.first_copy = first_copy.unwrap_or(if source.start > self.stop_offset {
-            self.stop_offset
-        } else {
-            source.end
-        });
+        self.first_copy = search.first_copy(source.start..source.end);
         Ok(None)
     }
 

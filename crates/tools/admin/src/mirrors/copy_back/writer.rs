@@ -1,12 +1,10 @@
 //! Appends records to a partition of the source, each exactly once.
-//!
-//! The producer id follows from this cluster's id and the stop offset, and the sequence from the offset. So the source
-//! also recognises a batch that a killed run has sent, and that wasn't committed yet when the next run began.
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
+use mirror::copy_back::sequence_at;
 use records::{BatchBuilder, Committed, Record};
-use types::{ErrorCode, Offset, ProducerEpoch, ProducerId, crc32c};
+use types::{ErrorCode, Offset, ProducerEpoch, ProducerId};
 use wire::messages::ProduceRequest;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 
@@ -17,13 +15,6 @@ use crate::mirrors::side::{Side, subject};
 
 /// The newest version of Produce that names topics.
 const VERSION_WITH_NAMES: i16 = 12;
-/// No cluster allocates ids from here on: Kafka counts from 0, and Klamm starts below 2^52.
-const FIRST_PRODUCER_ID: i64 = 3 << 51;
-
-/// The producer id of all copies from the cluster `own_id` after this stop.
-pub(super) fn producer_id(own_id: &str, stop_offset: i64) -> ProducerId {
-    ProducerId(FIRST_PRODUCER_ID + i64::from(crc32c(format!("{own_id} {stop_offset}").as_bytes())))
-}
 
 #[derive(Debug)]
 pub(super) struct Writer<'a> {
@@ -100,8 +91,7 @@ impl Writer<'_> {
     }
 
     fn batch(&self, records: &[Committed]) -> Result<Bytes> {
-        // Sequences wrap from 2^31 - 1 to 0.
-        let sequence = i32::try_from((self.end - self.first_copy) % (1 << 31))?;
+        let sequence = sequence_at(self.end, self.first_copy);
         let codec = records
             .first()
             .context("a batch needs a record")?
