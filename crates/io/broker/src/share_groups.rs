@@ -14,7 +14,7 @@ use coordinator::{
     AlterShareOffsetsRequest, GroupRequest, GroupResponse, ShareRefusal, ShareStateDone, ShareStateWork,
 };
 use coordinators::GroupCoordinator;
-use futures::future::{join, join_all};
+use futures::future::{BoxFuture, join, join_all};
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::sleep;
 use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicIdPartition};
@@ -61,14 +61,16 @@ impl ShareGroups {
     ///
     /// # Errors
     /// The first error of a coordinator or a leader. The work for the other topics is done and stored.
-    pub(crate) async fn settle(self: &Arc<Self>, group_id: &str) -> Result<(), ErrorCode> {
-        let turn = self.turn(group_id).await;
-        let (this, group_id) = (Arc::clone(self), Arc::from(group_id));
-        let work = tokio::spawn(async move {
-            let _turn = turn;
-            this.work(&group_id).await
-        });
-        work.await.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
+    pub(crate) fn settle<'a>(self: &'a Arc<Self>, group_id: &'a str) -> BoxFuture<'a, Result<(), ErrorCode>> {
+        Box::pin(async move {
+            let turn = self.turn(group_id).await;
+            let (this, group_id) = (Arc::clone(self), Arc::from(group_id));
+            let work = tokio::spawn(async move {
+                let _turn = turn;
+                this.work(&group_id).await
+            });
+            work.await.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
+        })
     }
 
     /// Sets the start offsets of a group without members, and discards its records in flight. A partition's result is
@@ -76,20 +78,22 @@ impl ShareGroups {
     ///
     /// # Errors
     /// The group's shard has refused, or has failed to store the partitions.
-    pub(crate) async fn alter(
-        self: &Arc<Self>,
-        group_id: &str,
+    pub(crate) fn alter<'a>(
+        self: &'a Arc<Self>,
+        group_id: &'a str,
         offsets: BTreeMap<TopicIdPartition, Offset>,
         is_copy: bool,
-    ) -> Result<AlteredOffsets, ShareRefusal> {
-        let turn = self.turn(group_id).await;
-        let (this, group_id) = (Arc::clone(self), Arc::from(group_id));
-        // A client that disconnects must not stop this between the reset and the call to the leader.
-        let work = tokio::spawn(async move {
-            let _turn = turn;
-            this.reset(&group_id, &offsets, is_copy).await
-        });
-        work.await.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable.into()))
+    ) -> BoxFuture<'a, Result<AlteredOffsets, ShareRefusal>> {
+        Box::pin(async move {
+            let turn = self.turn(group_id).await;
+            let (this, group_id) = (Arc::clone(self), Arc::from(group_id));
+            // A client that disconnects must not stop this between the reset and the call to the leader.
+            let work = tokio::spawn(async move {
+                let _turn = turn;
+                this.reset(&group_id, &offsets, is_copy).await
+            });
+            work.await.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable.into()))
+        })
     }
 
     async fn turn(&self, group_id: &str) -> OwnedMutexGuard<()> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use replicas::Partition;
 use share::{AcquireMode, AcquireRequest, AcquiredRange};
 use tokio::time::{Instant, timeout_at};
@@ -52,12 +53,14 @@ struct Target {
     led: Option<Arc<LedPartition>>,
 }
 
+type MayRead<'a> = &'a (dyn Fn(TopicIdPartition) -> Result<(), ErrorCode> + Sync);
+
 /// A fetch in progress.
-struct Fetch<'a, A> {
+struct Fetch<'a> {
     partitions: &'a SharePartitions,
     session: &'a Session,
     limits: FetchLimits,
-    may_read: A,
+    may_read: MayRead<'a>,
     /// Set once the fetch queues up at its partitions.
     waiter: Option<Waiter>,
 }
@@ -90,51 +93,53 @@ struct Round {
 impl SharePartitions {
     /// Acquires records for the session's member, and waits for some if there are none. `may_read` checks that a
     /// partition exists, and that the client may read it.
-    pub(crate) async fn fetch(
-        &self,
-        turn: &SessionTurn,
+    pub(crate) fn fetch<'a>(
+        &'a self,
+        turn: &'a SessionTurn,
         limits: FetchLimits,
-        may_read: impl Fn(TopicIdPartition) -> Result<(), ErrorCode>,
-    ) -> Vec<PartitionRecords> {
-        let session = &*turn.session;
-        let all = turn.partitions.iter().map(|id| Target { id: *id, led: None });
-        let mut targets = Targets {
-            all: all.collect(),
-            queued: None,
-        };
-        let Some(first) = (session.rotation.fetch_add(1, Ordering::Relaxed)).checked_rem(targets.all.len()) else {
-            return Vec::new();
-        };
-        targets.all.rotate_left(first);
-        let mut fetch = Fetch {
-            partitions: self,
-            session,
-            limits,
-            may_read,
-            waiter: None,
-        };
-        while !session.is_over() {
-            let is_last = Instant::now() >= limits.deadline;
-            let round = fetch.round(&mut targets.all, is_last).await;
-            if is_last || fetch.is_enough(&round, targets.all.len()) {
-                return round.answers;
+        may_read: MayRead<'a>,
+    ) -> BoxFuture<'a, Vec<PartitionRecords>> {
+        Box::pin(async move {
+            let session = &*turn.session;
+            let all = turn.partitions.iter().map(|id| Target { id: *id, led: None });
+            let mut targets = Targets {
+                all: all.collect(),
+                queued: None,
+            };
+            let Some(first) = (session.rotation.fetch_add(1, Ordering::Relaxed)).checked_rem(targets.all.len()) else {
+                return Vec::new();
+            };
+            targets.all.rotate_left(first);
+            let mut fetch = Fetch {
+                partitions: self,
+                session,
+                limits,
+                may_read,
+                waiter: None,
+            };
+            while !session.is_over() {
+                let is_last = Instant::now() >= limits.deadline;
+                let round = fetch.round(&mut targets.all, is_last).await;
+                if is_last || fetch.is_enough(&round, targets.all.len()) {
+                    return round.answers;
+                }
+                if fetch.waiter.is_some() {
+                    let _ = timeout_at(limits.deadline, session.wake.notified()).await;
+                } else {
+                    // The next round queues up before it looks, so it can't miss a change.
+                    fetch.waiter = Some(Waiter {
+                        wake: Arc::clone(&session.wake),
+                        takes_any: limits.min_bytes <= 1,
+                    });
+                    targets.queued.clone_from(&fetch.waiter);
+                }
             }
-            if fetch.waiter.is_some() {
-                let _ = timeout_at(limits.deadline, session.wake.notified()).await;
-            } else {
-                // The next round queues up before it looks, so it can't miss a change.
-                fetch.waiter = Some(Waiter {
-                    wake: Arc::clone(&session.wake),
-                    takes_any: limits.min_bytes <= 1,
-                });
-                targets.queued.clone_from(&fetch.waiter);
-            }
-        }
-        Vec::new()
+            Vec::new()
+        })
     }
 }
 
-impl<A: Fn(TopicIdPartition) -> Result<(), ErrorCode>> Fetch<'_, A> {
+impl Fetch<'_> {
     /// Whether to respond now. A moved leader is reported at once. Other errors may last, so they wait with the healthy
     /// partitions, or the client would spin.
     fn is_enough(&self, round: &Round, partitions: usize) -> bool {

@@ -8,6 +8,7 @@ use coordinator::share_state::{
     StateWrite,
 };
 use coordinators::{CoordinatorMetrics, LeaderCalls, ShareCoordinator};
+use futures::future::BoxFuture;
 use logging::RepeatedWarnings;
 use metadata::levels::Level;
 use metadata::proto::CreateTopicItem;
@@ -148,31 +149,33 @@ impl ShareStateClient {
     }
 
     /// Creates `__share_group_state` if it is missing, and waits until this broker's metadata has it.
-    pub(crate) async fn ensure_topic(&self) -> Result<(), ErrorCode> {
-        self.check_level()?;
-        if self.has_topic() {
-            return Ok(());
-        }
-        let created = timeout(self.config.write_timeout, async {
-            let _turn = self.coordinator.creation().lock().await;
-            if !self.has_topic() {
-                create_topic(&self.controllers, state_topic(&self.config)).await?;
+    pub(crate) fn ensure_topic(&self) -> BoxFuture<'_, Result<(), ErrorCode>> {
+        Box::pin(async move {
+            self.check_level()?;
+            if self.has_topic() {
+                return Ok(());
             }
-            let _ = self.calls.image_changes().wait_for(|()| self.has_topic()).await;
-            Ok::<(), String>(())
-        });
-        let Err(reason) = created.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)? else {
-            return Ok(());
-        };
-        if self.warnings.is_due(&reason, Instant::now()) {
-            tracing::warn!(
-                topic = SHARE_STATE_TOPIC,
-                reason,
-                share.coordinator.state.topic.replication.factor = self.config.topic_replication_factor,
-                "failed to create a topic that share groups are waiting for"
-            );
-        }
-        Err(ErrorCode::CoordinatorNotAvailable)
+            let created = timeout(self.config.write_timeout, async {
+                let _turn = self.coordinator.creation().lock().await;
+                if !self.has_topic() {
+                    create_topic(&self.controllers, state_topic(&self.config)).await?;
+                }
+                let _ = self.calls.image_changes().wait_for(|()| self.has_topic()).await;
+                Ok::<(), String>(())
+            });
+            let Err(reason) = created.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)? else {
+                return Ok(());
+            };
+            if self.warnings.is_due(&reason, Instant::now()) {
+                tracing::warn!(
+                    topic = SHARE_STATE_TOPIC,
+                    reason,
+                    share.coordinator.state.topic.replication.factor = self.config.topic_replication_factor,
+                    "failed to create a topic that share groups are waiting for"
+                );
+            }
+            Err(ErrorCode::CoordinatorNotAvailable)
+        })
     }
 
     /// Passes another broker's request to this broker's coordinator.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::share_state::{NO_START_OFFSET, SharePartitionKey, ShareState};
+use futures::future::BoxFuture;
 use replicas::ReplicaManager;
 use rpc::proto::NoArguments;
 use rpc::proto::share_call::Call;
@@ -70,46 +71,56 @@ impl ShareLeaders {
     ///
     /// # Errors
     /// As [`ShareStateClient::summary`].
-    pub(crate) async fn progress(&self, key: &SharePartitionKey) -> Result<ShareProgress, ErrorCode> {
-        let mut progress = ShareProgress {
-            start_offset: NO_START_OFFSET,
-            leader_epoch: LeaderEpoch(0),
-            is_read: false,
-            lag: -1,
-            window: None,
-        };
-        if let Some(state) = self.summary(key).await? {
-            progress.start_offset = state.start_offset;
-            progress.leader_epoch = state.leader_epoch.max(LeaderEpoch(0));
-            progress.is_read = state.leader_epoch != LeaderEpoch::NONE;
-            if state.start_offset != NO_START_OFFSET {
-                progress.window = self.describe(key).await.ok();
-                let end_offset = progress.window.as_ref().map(|window| window.end_offset);
-                progress.lag = end_offset.and_then(|end| lag_of(&state, end)).unwrap_or(-1);
+    pub(crate) fn progress<'a>(
+        &'a self,
+        key: &'a SharePartitionKey,
+    ) -> BoxFuture<'a, Result<ShareProgress, ErrorCode>> {
+        Box::pin(async move {
+            let mut progress = ShareProgress {
+                start_offset: NO_START_OFFSET,
+                leader_epoch: LeaderEpoch(0),
+                is_read: false,
+                lag: -1,
+                window: None,
+            };
+            if let Some(state) = self.summary(key).await? {
+                progress.start_offset = state.start_offset;
+                progress.leader_epoch = state.leader_epoch.max(LeaderEpoch(0));
+                progress.is_read = state.leader_epoch != LeaderEpoch::NONE;
+                if state.start_offset != NO_START_OFFSET {
+                    progress.window = self.describe(key).await.ok();
+                    let end_offset = progress.window.as_ref().map(|window| window.end_offset);
+                    progress.lag = end_offset.and_then(|end| lag_of(&state, end)).unwrap_or(-1);
+                }
             }
-        }
-        Ok(progress)
+            Ok(progress)
+        })
     }
 
     /// As [`ShareStateClient::summary`], after the cut that the partition's leader will make when it loads the state.
-    pub(crate) async fn summary(&self, key: &SharePartitionKey) -> Result<Option<ShareState>, ErrorCode> {
-        let Some(mut state) = self.state.summary(key).await? else {
-            return Ok(None);
-        };
-        let current = self
-            .state
-            .shared
-            .image
-            .load()
-            .partition(key.partition)
-            .map(|partition| partition.leader_epoch);
-        if let Some(epoch) = state.marks.log_epoch
-            && current > Some(epoch.max(state.leader_epoch))
-            && let Ok(end) = self.end_of_epoch(key, epoch).await
-        {
-            state.cut_to(end.end_offset);
-        }
-        Ok(Some(state))
+    pub(crate) fn summary<'a>(
+        &'a self,
+        key: &'a SharePartitionKey,
+    ) -> BoxFuture<'a, Result<Option<ShareState>, ErrorCode>> {
+        Box::pin(async move {
+            let Some(mut state) = self.state.summary(key).await? else {
+                return Ok(None);
+            };
+            let current = self
+                .state
+                .shared
+                .image
+                .load()
+                .partition(key.partition)
+                .map(|partition| partition.leader_epoch);
+            if let Some(epoch) = state.marks.log_epoch
+                && current > Some(epoch.max(state.leader_epoch))
+                && let Ok(end) = self.end_of_epoch(key, epoch).await
+            {
+                state.cut_to(end.end_offset);
+            }
+            Ok(Some(state))
+        })
     }
 
     /// The `log_epoch` of a state that is reset to `offset`. `None` if no leader has the records below it.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use config::TransactionConfig;
+use futures::future::BoxFuture;
 use metadata::record::uuid_bytes;
 use metadata::{ImageDelta, MetadataImage};
 use replicas::{ControllerClient, ImageListener, ReplicaManager, TRANSACTIONS_TOPIC};
@@ -15,9 +16,9 @@ use types::{
 };
 
 use super::lost_markers::UncleanPartitions;
-use crate::shards::{GroupCoordinator, TransactionCoordinator};
 use crate::metrics::{CoordinatorMetrics, TransactionMetrics};
 use crate::peer_calls::{LeaderCalls, Leadership};
+use crate::shards::{GroupCoordinator, TransactionCoordinator};
 
 /// The partitions that failed verification because they aren't in the transaction, or the error of the whole call.
 pub(super) type CallResult = Result<Vec<TopicPartition>, ErrorCode>;
@@ -69,28 +70,30 @@ impl TransactionCalls {
     ///
     /// # Errors
     /// The coordinator's error code, or NETWORK_EXCEPTION if it didn't respond.
-    pub async fn enlist(
-        &self,
-        transactional_id: &str,
+    pub fn enlist<'a>(
+        &'a self,
+        transactional_id: &'a str,
         producer: ProducerIdAndEpoch,
         version: TransactionVersion,
         partitions: Vec<TopicPartition>,
-    ) -> CallResult {
-        let shard = self.coordinator.partition_of(transactional_id)?;
-        self.check_level()?;
-        if version == TransactionVersion::V1 && !self.verifies.load(Ordering::Relaxed) {
-            return Ok(Vec::new());
-        }
-        let coordinator = self
-            .leaders
-            .leadership(TRANSACTIONS_TOPIC, shard)
-            .ok_or(ErrorCode::NotCoordinator)?;
-        let enlist = EnlistPartitions {
-            transactional_id: transactional_id.to_owned(),
-            partitions: partitions.iter().map(|partition| self.to_message(partition)).collect(),
-        };
-        let reply = self.call(coordinator, producer, version, Call::Enlist(enlist)).await?;
-        Ok(reply.missing.iter().map(from_message).collect())
+    ) -> BoxFuture<'a, CallResult> {
+        Box::pin(async move {
+            let shard = self.coordinator.partition_of(transactional_id)?;
+            self.check_level()?;
+            if version == TransactionVersion::V1 && !self.verifies.load(Ordering::Relaxed) {
+                return Ok(Vec::new());
+            }
+            let coordinator = self
+                .leaders
+                .leadership(TRANSACTIONS_TOPIC, shard)
+                .ok_or(ErrorCode::NotCoordinator)?;
+            let enlist = EnlistPartitions {
+                transactional_id: transactional_id.to_owned(),
+                partitions: partitions.iter().map(|partition| self.to_message(partition)).collect(),
+            };
+            let reply = self.call(coordinator, producer, version, Call::Enlist(enlist)).await?;
+            Ok(reply.missing.iter().map(from_message).collect())
+        })
     }
 
     /// Sends a call to a partition's leader, which may be this broker.
