@@ -27,7 +27,6 @@ use wire::Dialer;
 use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, Departures};
 use crate::context::BrokerContext;
-use crate::dead_letters::DeadLetters;
 use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
 use crate::share::SharePartitions;
@@ -185,27 +184,9 @@ impl Broker {
             &metrics.coordinators,
         );
         let reader = LogReader::new(&replicas);
-        let dead_letters = DeadLetters::new(
-            config,
-            &replicas,
-            &reader,
-            &controllers,
-            &share_state.calls,
-            &metrics.letters,
-        );
-        let share_partitions = SharePartitions::new(
-            Arc::clone(&replicas),
-            Arc::clone(&reader),
-            Arc::clone(config),
-            Arc::clone(&share_state),
-            dead_letters,
-        );
+        let share_partitions = SharePartitions::new(config, &replicas, &reader, &share_state, &metrics.letters);
         let share_leaders = ShareLeaders::start(&share_state, &replicas, &share_partitions);
-        let share_groups = ShareGroups::start(
-            Arc::clone(&groups),
-            Arc::clone(&share_state),
-            Arc::clone(&share_leaders),
-        );
+        let share_groups = ShareGroups::start(&groups, &share_state, &share_leaders);
         let mirrors = Mirrors::new(
             config,
             &replicas,

@@ -42,15 +42,15 @@ pub(crate) struct ShareGroups {
 impl ShareGroups {
     /// Starts the background task, which ends when the result and `groups` are dropped.
     pub(crate) fn start(
-        groups: Arc<GroupCoordinator>,
-        state: Arc<ShareStateClient>,
-        leaders: Arc<ShareLeaders>,
+        groups: &Arc<GroupCoordinator>,
+        state: &Arc<ShareStateClient>,
+        leaders: &Arc<ShareLeaders>,
     ) -> Arc<Self> {
         let deletions = groups.share_deletions().subscribe();
         let this = Arc::new(Self {
-            groups,
-            state,
-            leaders,
+            groups: Arc::clone(groups),
+            state: Arc::clone(state),
+            leaders: Arc::clone(leaders),
             turns: parking_lot::Mutex::default(),
         });
         tokio::spawn(finish_deletions(Arc::downgrade(&this), deletions));

@@ -5,18 +5,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use coordinator::share_state::SharePartitionKey;
+use coordinators::LeaderCalls;
 use metadata::levels::Level;
 use metadata::proto::{self, ConfigResourceType, MetadataRecord};
 use partition::{Acks, IsolationLevel};
 use records::{Batch, BatchBuilder, Compression, NewRecord, Record, RecordHeader, Tail, batches};
-use replicas::{Partition, ReadRequest};
+use replicas::testing::{LoneReplicas, NoNetwork, lone_config, topic_id_of};
+use replicas::{BlockingPool, ControllerClient, LogReader, Partition, ReadRequest};
+use rpc::{Network, PeerIdentity};
+use tempfile::TempDir;
 use tokio::time::timeout;
 use types::{Offset, PartitionIndex, TimestampMs};
 use wire::dead_letter as header;
 
-use super::LetterMetrics;
-use super::{DeadLetterCause, DeadLetters, DeadRecords};
-use crate::apis::fixture::{LoneBroker, topic_id_of};
+use super::{DeadLetterCause, DeadLetters, DeadRecords, LetterMetrics};
 
 const SOURCE: &str = "jobs";
 const LETTERS: &str = "dlq.jobs";
@@ -25,25 +27,37 @@ const COPY: &str = "errors.deadletterqueue.copy.record.enable";
 const ACCEPTS: &str = "errors.deadletterqueue.group.enable";
 
 struct Queue {
-    lone: LoneBroker,
-    writer: Arc<DeadLetters>,
+    lone: LoneReplicas,
+    writer: DeadLetters,
     metrics: LetterMetrics,
+    _directory: TempDir,
 }
 
 impl Queue {
     async fn new() -> Self {
-        let lone = LoneBroker::with_topics(&[SOURCE, LETTERS]).await;
-        let (broker, metrics) = (lone.context(), LetterMetrics::default());
-        let calls = &broker.share_state.calls;
+        let directory = TempDir::new().unwrap();
+        let paths = [directory.path().to_str().unwrap()];
+        let disk = Arc::new(storage::RealFileSystem);
+        let lone = LoneReplicas::on_disk(&[SOURCE, LETTERS], &paths, disk, BlockingPool::Inline).await;
+        let network: Arc<dyn Network> = Arc::new(NoNetwork::default());
+        let identity = PeerIdentity::new(lone.shared.local, None);
+        let calls = LeaderCalls::new(&lone.shared, &network, &identity, "PLAINTEXT");
+        let controllers = ControllerClient::new(network, identity, Arc::clone(&lone.shared), Vec::new(), String::new());
+        let metrics = LetterMetrics::default();
         let writer = DeadLetters::new(
-            &broker.config,
-            &broker.replicas,
-            &broker.reader,
-            &broker.controllers,
-            calls,
+            &Arc::new(lone_config(&paths)),
+            &lone.replicas,
+            &LogReader::new(&lone.replicas),
+            &Arc::new(controllers),
+            &Arc::new(calls),
             &metrics,
         );
-        let queue = Self { lone, writer, metrics };
+        let queue = Self {
+            lone,
+            writer,
+            metrics,
+            _directory: directory,
+        };
         queue.set_group(TOPIC_NAME, LETTERS).await;
         queue.set_topic(ACCEPTS, "true").await;
         let level = Level::KEEP_AND_HEAL.0;
@@ -52,7 +66,7 @@ impl Queue {
     }
 
     async fn publish(&self, record: MetadataRecord) {
-        let publisher = &self.lone.context().publisher;
+        let publisher = &self.lone.publisher;
         publisher.publish(publisher.applied(), &[record]).await.unwrap();
     }
 
@@ -75,7 +89,7 @@ impl Queue {
     }
 
     fn partition(&self, topic: &str) -> Arc<Partition> {
-        let replicas = &self.lone.context().replicas;
+        let replicas = &self.lone.replicas;
         replicas.partition_by_name(topic, PartitionIndex(0)).unwrap()
     }
 
@@ -123,7 +137,7 @@ impl Queue {
             isolation: IsolationLevel::ReadUncommitted,
         };
         let partition = self.partition(LETTERS);
-        let reads = self.lone.context().replicas.reads_of(partition.directory());
+        let reads = self.lone.replicas.reads_of(partition.directory());
         let read = partition.read(&request, reads).await.unwrap();
         let found = read
             .records

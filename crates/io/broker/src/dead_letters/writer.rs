@@ -20,9 +20,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 use types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition, TopicName};
 
-use super::LetterMetrics;
-use super::append_letters;
 use super::letter::{LETTER_BYTES_MAX, LetterForm, Letters};
+use super::{LetterMetrics, append_letters};
 use crate::own_topics::{create_topic, setting};
 use crate::share_state::call_about;
 
@@ -131,8 +130,8 @@ impl DeadLetters {
         controllers: &Arc<ControllerClient>,
         calls: &Arc<LeaderCalls<ShareCall>>,
         metrics: &LetterMetrics,
-    ) -> Arc<Self> {
-        Arc::new(Self {
+    ) -> Self {
+        Self {
             config: Arc::clone(config),
             replicas: Arc::clone(replicas),
             reader: Arc::clone(reader),
@@ -142,7 +141,7 @@ impl DeadLetters {
             batches: Semaphore::new(BATCHES_MAX),
             creation: tokio::sync::Mutex::new(()),
             warnings: RepeatedWarnings::default(),
-        })
+        }
     }
 
     /// Returns when the records may be archived: their letters are committed, or the group has no usable topic

@@ -21,7 +21,7 @@ pub(super) struct Services {
     pub(super) reader: Arc<LogReader>,
     pub(super) config: Arc<ServerConfig>,
     pub(super) state: Arc<ShareStateClient>,
-    pub(super) dead_letters: Arc<DeadLetters>,
+    pub(super) dead_letters: DeadLetters,
     /// The zero of [`Self::now`].
     pub(super) began: Instant,
     /// The size of all batches that share-partitions have read ahead.

@@ -21,7 +21,7 @@ use super::led_partition::{AckFailure, LedPartition, PendingAck, nothing_held};
 use super::services::Services;
 use super::sessions::{Session, SessionRequest, SessionTurn, Sessions};
 use super::task;
-use crate::dead_letters::DeadLetters;
+use crate::dead_letters::{DeadLetters, LetterMetrics};
 use crate::share_state::ShareStateClient;
 
 /// The state of one loaded share-partition, for metrics.
@@ -84,18 +84,18 @@ pub(crate) struct SharePartitions {
 impl SharePartitions {
     /// Creates the state of a broker that serves no queue yet.
     pub(crate) fn new(
-        replicas: Arc<ReplicaManager>,
-        reader: Arc<LogReader>,
-        config: Arc<ServerConfig>,
-        state: Arc<ShareStateClient>,
-        dead_letters: Arc<DeadLetters>,
+        config: &Arc<ServerConfig>,
+        replicas: &Arc<ReplicaManager>,
+        reader: &Arc<LogReader>,
+        state: &Arc<ShareStateClient>,
+        metrics: &LetterMetrics,
     ) -> Arc<Self> {
         let services = Services {
-            replicas,
-            reader,
-            config,
-            state,
-            dead_letters,
+            replicas: Arc::clone(replicas),
+            reader: Arc::clone(reader),
+            config: Arc::clone(config),
+            state: Arc::clone(state),
+            dead_letters: DeadLetters::new(config, replicas, reader, &state.controllers, &state.calls, metrics),
             began: Instant::now(),
             read_ahead_bytes: Arc::default(),
             failed_writes: 0.into(),

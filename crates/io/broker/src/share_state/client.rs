@@ -33,7 +33,7 @@ pub(crate) struct ShareStateClient {
     /// The streams for all calls about share groups.
     pub(crate) calls: Arc<LeaderCalls<ShareCall>>,
     pub(super) shared: Arc<BrokerShared>,
-    controllers: Arc<ControllerClient>,
+    pub(crate) controllers: Arc<ControllerClient>,
     config: ShareStateConfig,
     warnings: RepeatedWarnings,
 }
