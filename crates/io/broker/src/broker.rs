@@ -12,6 +12,7 @@ use coordinators::{GroupCoordinator, LeaderCalls, TransactionCalls};
 use futures::future::BoxFuture;
 use login::NodeSecurity;
 use metadata::proto::{Listener, MetadataPosition, RegisterBrokerRequest};
+use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
 use replicas::{
     BlockingPool, BrokerIdentity, BrokerSession, BrokerShared, ControllerClient, Fault, FaultSink, FoundLogs,
     ImageListener, LogManager, LogManagerError, LogReader, MetadataPublisher, ReplicaFetchers, ReplicaManager,
@@ -29,9 +30,6 @@ use crate::clients::{ClientQuotas, ClientTelemetry, Departures};
 use crate::context::BrokerContext;
 use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
-use crate::share::SharePartitions;
-use crate::share_groups::ShareGroups;
-use crate::share_state::{ShareLeaders, ShareStateClient};
 
 /// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead
 /// process expires after one timeout. If the refusals last longer, another running process must be using this broker

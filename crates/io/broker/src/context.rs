@@ -12,6 +12,7 @@ use coordinators::{GroupCoordinator, TransactionCalls};
 use login::{Images, NodeSecurity};
 use metadata::proto::Origin;
 use parking_lot::Mutex;
+use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
 use replicas::{BrokerShared, ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager, SessionState};
 use tiering::Tier;
 use tokio::sync::watch;
@@ -23,9 +24,6 @@ use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, Departures, KnownDepartures, QuotaClient};
 use crate::metrics::BrokerMetrics;
 use crate::mirrors::Mirrors;
-use crate::share::SharePartitions;
-use crate::share_groups::ShareGroups;
-use crate::share_state::{ShareLeaders, ShareStateClient};
 
 /// The parts of a running broker that API handlers use.
 #[derive(Debug)]

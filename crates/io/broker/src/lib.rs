@@ -4,16 +4,11 @@ mod apis;
 mod broker;
 mod clients;
 mod context;
-mod dead_letters;
 mod load_reports;
 mod metrics;
 mod mirrors;
 mod network;
-mod own_topics;
 mod server;
-mod share;
-mod share_groups;
-mod share_state;
 mod view;
 
 pub use apis::ApiState;
@@ -26,6 +21,7 @@ pub use metrics::{
 };
 pub use mirrors::{MirrorSnapshot, MirrorTopicSnapshot};
 pub use network::{ClientStreams, connection_limits};
+pub use queues::ShareCounts;
 // The crates that start a broker need these, and don't depend on `replicas` themselves.
 pub use replicas::{
     BlockingPool, LogManagerError, REACTOR_WRITES, ReplicaGauges, SessionState, SystemClock, TopicTraffic,
@@ -34,5 +30,3 @@ pub use replicas::{
 pub use server::BrokerServer;
 pub use tiering::{BucketSnapshot, BucketTopic};
 pub use wire::{Dialer, TcpDialer};
-
-pub use crate::share::ShareCounts;

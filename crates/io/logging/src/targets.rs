@@ -10,6 +10,9 @@ const RELEASED: &[(&str, &str)] = &[
     ("replicas", "broker"),
     ("coordinators::shards", "broker::coordinator"),
     ("coordinators", "broker"),
+    ("queues::partitions", "broker::share"),
+    ("queues::share_groups", "broker::coordinator::group::share_groups"),
+    ("queues", "broker"),
     ("tiering", "broker::tier"),
     ("mirroring", "broker::mirrors"),
     #[cfg(test)]
@@ -125,6 +128,9 @@ mod tests {
             ),
             ("replicas::manager::cleaner", "broker::replicas::cleaner"),
             ("replicas::managers", "broker::managers"),
+            ("coordinators::shards::loader", "broker::coordinator::loader"),
+            ("queues::partitions::task", "broker::share::task"),
+            ("queues::share_state::client", "broker::share_state::client"),
             ("tiering::point", "broker::tier::point"),
             ("broker::apis", "broker::apis"),
         ] {

@@ -10,10 +10,10 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use queues::LetterMetrics;
 use replicas::ReplicaMetrics;
 
 use super::request_times::RequestTimes;
-use crate::dead_letters::LetterMetrics;
 
 /// Labels of per-API metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]

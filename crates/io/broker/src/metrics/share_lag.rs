@@ -9,13 +9,13 @@ use coordinator::GroupProgress;
 use coordinator::share_state::{SharePartitionKey, ShareState};
 use futures::{StreamExt, stream};
 use metadata::MetadataImage;
+use queues::lag_of;
 use tokio::time::sleep;
 use types::{PartitionIndex, TopicIdPartition, TopicName};
 
 use super::group_lag::HighWatermarks;
 use super::snapshot::SOURCE_WAIT;
 use crate::context::BrokerContext;
-use crate::share_state::lag_of;
 
 /// Maximum number of states that a scrape asks for at a time.
 const REQUESTS_MAX: usize = 1_024;

@@ -8,6 +8,7 @@ use coordinators::GroupCoordinator;
 use futures::future::BoxFuture;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::Mutex;
+use queues::{ShareGroups, ShareLeaders, ShareStateClient};
 use replicas::{BrokerShared, ControllerClient, ImageListener, LogReader, ReplicaManager};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -19,8 +20,6 @@ use super::aborts::{Aborts, abort_open_transactions};
 use super::connections::Connections;
 use super::running::Running;
 use super::{fetch, sync};
-use crate::share_groups::ShareGroups;
-use crate::share_state::{ShareLeaders, ShareStateClient};
 
 /// The broker's way to `__consumer_offsets`, which FindCoordinator takes too.
 pub(crate) trait OffsetsTopic: Send + Sync {

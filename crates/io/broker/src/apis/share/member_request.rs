@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use access::{Operation, Resource};
 use metadata::features::serves_share_groups;
+use queues::{AckFailure, CLOSING_EPOCH, PendingAck, SessionRequest, SessionTurn};
 use share::{AckBatch, check_batches};
 use types::{ErrorCode, PartitionIndex, TopicId, TopicIdPartition, Uuid};
 use wire::messages::GroupId;
@@ -13,7 +14,6 @@ use crate::apis::access::RequestAccess;
 use crate::apis::exchange::text;
 use crate::apis::records::current_leader::NamedLeaders;
 use crate::context::{ApiRequest, BrokerContext, ClientConnection};
-use crate::share::{AckFailure, CLOSING_EPOCH, PendingAck, SessionRequest, SessionTurn};
 
 /// The longest member id, in characters. It is the length of a UUID.
 const MEMBER_ID_MAX: usize = 36;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use queues::OPENING_EPOCH;
 use share::AckBatch;
 use types::{ErrorCode, Offset};
 use wire::messages::share_acknowledge_response::{
@@ -13,7 +14,6 @@ use super::member_request::{AckAnswer, Acknowledgements, MemberRequest, by_topic
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::records::current_leader::NamedLeaders;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::share::OPENING_EPOCH;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let body: ShareAcknowledgeRequest = decode(&request.header, request.body.clone())?;

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use queues::{FetchLimits, OPENING_EPOCH, PartitionRecords, SessionTurn};
 use share::{AckBatch, AcquireMode};
 use tokio::time::{Instant, sleep_until};
 use types::{ErrorCode, Offset, TopicIdPartition};
@@ -23,7 +24,6 @@ use crate::apis::records::current_leader::NamedLeaders;
 use crate::apis::records::fetch::WAIT_MAX;
 use crate::clients::QuotaKind;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::share::{FetchLimits, OPENING_EPOCH, PartitionRecords, SessionTurn};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = &request.header;

@@ -8,12 +8,12 @@ use coordinator::streams::InternalTopic;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{ControlRequest, CreateTopicItem, CreateTopicsRequest};
+use queues::setting;
 use types::ErrorCode;
 
 use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::{account_of, ask, error_code, error_of, forwarded};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::own_topics::setting;
 
 /// How long a heartbeat waits for the controller. It is well below the shortest usual session timeout.
 const CREATION_WAIT: Duration = Duration::from_secs(2);

@@ -9,6 +9,7 @@ use std::time::Duration;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{ControlRequest, CreateTopicItem, CreateTopicsRequest, MutationClient, Origin};
+use queues::{setting, state_topic};
 use replicas::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use tokio::time::Instant;
 use types::{ErrorCode, TopicName};
@@ -16,8 +17,6 @@ use types::{ErrorCode, TopicName};
 use crate::apis::controller_call::{ApiError, ask, error_code, mismatched};
 use crate::apis::is_internal;
 use crate::context::BrokerContext;
-use crate::own_topics::setting;
-use crate::share_state::state_topic;
 
 /// How long a request waits for the topics that it creates.
 const CREATION_WAIT: Duration = Duration::from_secs(5);

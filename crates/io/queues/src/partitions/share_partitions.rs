@@ -26,13 +26,13 @@ use crate::share_state::ShareStateClient;
 
 /// The state of one loaded share-partition, for metrics.
 #[derive(Debug, Clone)]
-pub(crate) struct ShareGauges {
+pub struct ShareGauges {
     /// The group's id.
-    pub(crate) group: Arc<str>,
+    pub group: Arc<str>,
     /// The partition.
-    pub(crate) partition: TopicIdPartition,
+    pub partition: TopicIdPartition,
     /// The number of records that members hold.
-    pub(crate) acquired: i64,
+    pub acquired: i64,
 }
 
 /// A broker's numbers about queues, for metrics. All but the first two count from the broker's start.
@@ -75,7 +75,7 @@ struct Loaded {
 
 /// The queues that this broker serves.
 #[derive(Debug)]
-pub(crate) struct SharePartitions {
+pub struct SharePartitions {
     pub(super) services: Arc<Services>,
     loaded: Arc<Loaded>,
     sessions: Mutex<Sessions>,
@@ -83,7 +83,7 @@ pub(crate) struct SharePartitions {
 
 impl SharePartitions {
     /// Creates the state of a broker that serves no queue yet.
-    pub(crate) fn new(
+    pub fn new(
         config: &Arc<ServerConfig>,
         replicas: &Arc<ReplicaManager>,
         reader: &Arc<LogReader>,
@@ -109,24 +109,24 @@ impl SharePartitions {
 
     /// Opens, continues or closes a request's session. After the acknowledgements of a closing request, the caller must
     /// call [`Self::end_session`].
-    pub(crate) fn begin(&self, request: &SessionRequest<'_>) -> Result<SessionTurn, ErrorCode> {
+    pub fn begin(&self, request: &SessionRequest<'_>) -> Result<SessionTurn, ErrorCode> {
         let most = self.services.config.share.max_sessions as usize;
         self.sessions.lock().begin(request, most)
     }
 
     /// Releases all that the member of a closed session still holds on this broker.
-    pub(crate) fn end_session(&self, turn: &SessionTurn) {
+    pub fn end_session(&self, turn: &SessionTurn) {
         self.release(&turn.session);
     }
 
     /// Ends the sessions that a connection has opened.
-    pub(crate) fn on_connection_end(&self, connection: u64) {
+    pub fn on_connection_end(&self, connection: u64) {
         let ended = self.sessions.lock().on_connection_end(connection);
         ended.iter().for_each(|session| self.release(session));
     }
 
     /// Applies a member's acknowledgements for one partition. [`share::check_batches`] must have passed them.
-    pub(crate) fn acknowledge(
+    pub fn acknowledge(
         &self,
         turn: &SessionTurn,
         id: TopicIdPartition,
@@ -142,7 +142,7 @@ impl SharePartitions {
     }
 
     /// How long the group's members hold a record, in milliseconds.
-    pub(crate) fn lock_timeout_ms(&self, group: &str) -> i32 {
+    pub fn lock_timeout_ms(&self, group: &str) -> i32 {
         i32::try_from(self.services.settings(group).rules.lock_ms).unwrap_or(i32::MAX)
     }
 
@@ -174,14 +174,14 @@ impl SharePartitions {
     }
 
     /// Forgets a share-partition whose stored state was altered or deleted, also if it is being loaded.
-    pub(crate) fn unload(&self, group: &str, id: TopicIdPartition) {
+    pub fn unload(&self, group: &str, id: TopicIdPartition) {
         if let Some(led) = self.loaded.get(group, id) {
             led.unload();
         }
     }
 
     /// The state of each loaded share-partition, by group and partition.
-    pub(crate) fn gauges(&self) -> Vec<ShareGauges> {
+    pub fn gauges(&self) -> Vec<ShareGauges> {
         let gauges = |led: Arc<LedPartition>| {
             Some(ShareGauges {
                 group: Arc::clone(&led.key.group_id),
@@ -193,7 +193,7 @@ impl SharePartitions {
     }
 
     /// The broker's numbers about queues.
-    pub(crate) fn counts(&self) -> ShareCounts {
+    pub fn counts(&self) -> ShareCounts {
         let all = self.loaded.all();
         all.iter().for_each(|led| self.loaded.collect_totals(led));
         let totals = *self.loaded.totals.lock();

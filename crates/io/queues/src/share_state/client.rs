@@ -28,18 +28,20 @@ use crate::own_topics::{create_topic, setting};
 /// `share.coordinator.write.timeout.ms` it fails with COORDINATOR_NOT_AVAILABLE, and may still take effect. Until the
 /// cluster's upgrade is finished, each call fails with UNSUPPORTED_VERSION.
 #[derive(Debug)]
-pub(crate) struct ShareStateClient {
-    pub(crate) coordinator: ShareCoordinator,
+pub struct ShareStateClient {
+    /// This broker's share coordinator.
+    pub coordinator: ShareCoordinator,
     /// The streams for all calls about share groups.
     pub(crate) calls: Arc<LeaderCalls<ShareCall>>,
-    pub(super) shared: Arc<BrokerShared>,
+    pub(crate) shared: Arc<BrokerShared>,
     pub(crate) controllers: Arc<ControllerClient>,
     config: ShareStateConfig,
     warnings: RepeatedWarnings,
 }
 
 impl ShareStateClient {
-    pub(crate) fn new(
+    /// Creates the coordinator, too.
+    pub fn new(
         config: ShareStateConfig,
         replicas: &Arc<ReplicaManager>,
         controllers: &Arc<ControllerClient>,
@@ -68,7 +70,7 @@ impl ShareStateClient {
     ///
     /// # Errors
     /// FENCED_LEADER_EPOCH, or FENCED_STATE_EPOCH if the state was reset or deleted since that read.
-    pub(crate) async fn write(&self, key: &SharePartitionKey, write: StateWrite) -> Result<(), ErrorCode> {
+    pub async fn write(&self, key: &SharePartitionKey, write: StateWrite) -> Result<(), ErrorCode> {
         self.ask(key, StateOperation::Write(write)).await.map(drop)
     }
 
@@ -78,7 +80,7 @@ impl ShareStateClient {
     }
 
     /// Whether states have marks. A leader of an older release would change a state, and leave its marks behind.
-    pub(crate) fn has_marks(&self) -> bool {
+    pub fn has_marks(&self) -> bool {
         self.shared.image.load().level() >= Level::HOSTS
     }
 
@@ -102,7 +104,7 @@ impl ShareStateClient {
     ///
     /// # Errors
     /// UNKNOWN_TOPIC_OR_PARTITION.
-    pub(crate) async fn create(
+    pub async fn create(
         &self,
         key: &SharePartitionKey,
         state_epoch: i32,
@@ -122,7 +124,7 @@ impl ShareStateClient {
     ///
     /// # Errors
     /// FENCED_STATE_EPOCH if the stored epoch is higher, or UNKNOWN_TOPIC_OR_PARTITION.
-    pub(crate) async fn reset(
+    pub async fn reset(
         &self,
         key: &SharePartitionKey,
         state_epoch: i32,
@@ -144,12 +146,12 @@ impl ShareStateClient {
     }
 
     /// The state without its batches. `None`: there is no state.
-    pub(crate) async fn summary(&self, key: &SharePartitionKey) -> Result<Option<ShareState>, ErrorCode> {
+    pub async fn summary(&self, key: &SharePartitionKey) -> Result<Option<ShareState>, ErrorCode> {
         self.ask(key, StateOperation::Summarize).await
     }
 
     /// Creates `__share_group_state` if it is missing, and waits until this broker's metadata has it.
-    pub(crate) fn ensure_topic(&self) -> BoxFuture<'_, Result<(), ErrorCode>> {
+    pub fn ensure_topic(&self) -> BoxFuture<'_, Result<(), ErrorCode>> {
         Box::pin(async move {
             self.check_level()?;
             if self.has_topic() {
@@ -167,7 +169,7 @@ impl ShareStateClient {
                 return Ok(());
             };
             if self.warnings.is_due(&reason, Instant::now()) {
-                tracing::warn!(
+                logging::warn!(
                     topic = SHARE_STATE_TOPIC,
                     reason,
                     share.coordinator.state.topic.replication.factor = self.config.topic_replication_factor,
@@ -179,14 +181,14 @@ impl ShareStateClient {
     }
 
     /// Passes another broker's request to this broker's coordinator.
-    pub(super) async fn ask_here(&self, key: SharePartitionKey, operation: StateOperation) -> ShareStateResponse {
+    pub(crate) async fn ask_here(&self, key: SharePartitionKey, operation: StateOperation) -> ShareStateResponse {
         let shard = self.coordinator.partition_of(&key)?;
         self.coordinator.ask(shard, ShareStateRequest { key, operation }).await
     }
 
     /// Refuses until the cluster's upgrade is finished. Until then a node may be rolled back to a release without share
     /// groups.
-    pub(super) fn check_level(&self) -> Result<(), ErrorCode> {
+    pub(crate) fn check_level(&self) -> Result<(), ErrorCode> {
         let is_served = self.shared.image.load().level() >= Level::KEEP_AND_HEAL;
         is_served.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
     }
@@ -249,7 +251,7 @@ impl ImageListener for ShareStateClient {
 }
 
 /// The request that creates `__share_group_state`, with the settings of KIP-932.
-pub(crate) fn state_topic(config: &ShareStateConfig) -> CreateTopicItem {
+pub fn state_topic(config: &ShareStateConfig) -> CreateTopicItem {
     CreateTopicItem {
         name: SHARE_STATE_TOPIC.to_owned(),
         partitions: config.topic_num_partitions,

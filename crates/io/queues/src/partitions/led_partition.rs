@@ -22,7 +22,7 @@ use super::waiters::{Waiter, Waiters};
 
 /// Why a partition's acknowledgements have failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum AckFailure {
+pub enum AckFailure {
     /// The rules refuse them.
     Refused(AckRefusal),
     /// The partition isn't served here, or the write has failed.
@@ -30,7 +30,8 @@ pub(crate) enum AckFailure {
 }
 
 impl AckFailure {
-    pub(crate) fn code(self) -> ErrorCode {
+    /// The error code for the member.
+    pub fn code(self) -> ErrorCode {
         match self {
             Self::Refused(refusal) => refusal.code(),
             Self::Code(code) => code,
@@ -45,11 +46,11 @@ pub(super) fn nothing_held(batches: &[AckBatch<'_>]) -> AckRefusal {
 
 /// Acknowledgements that are applied, and may still wait for their write.
 #[derive(Debug, Default)]
-pub(crate) struct PendingAck(Option<oneshot::Receiver<Result<(), ErrorCode>>>);
+pub struct PendingAck(Option<oneshot::Receiver<Result<(), ErrorCode>>>);
 
 impl PendingAck {
     /// Waits until the acknowledgements are stored (LED-1).
-    pub(crate) async fn stored(self) -> Result<(), AckFailure> {
+    pub async fn stored(self) -> Result<(), AckFailure> {
         let Some(written) = self.0 else { return Ok(()) };
         let written = written.await.unwrap_or(Err(ErrorCode::NotLeaderOrFollower));
         written.map_err(AckFailure::Code)

@@ -19,7 +19,8 @@ use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::sleep;
 use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicIdPartition};
 
-use crate::share_state::{ShareLeaders, ShareStateClient};
+use crate::share_leaders::ShareLeaders;
+use crate::share_state::ShareStateClient;
 
 /// The most calls for the partitions of one topic that are in flight together.
 const CALLS_AT_ONCE: usize = 256;
@@ -31,7 +32,7 @@ pub(crate) type AlteredOffsets = BTreeMap<TopicIdPartition, Result<(), ErrorCode
 
 /// Keeps the states in `__share_group_state` in line with the share groups that this broker coordinates.
 #[derive(Debug)]
-pub(crate) struct ShareGroups {
+pub struct ShareGroups {
     groups: Arc<GroupCoordinator>,
     state: Arc<ShareStateClient>,
     leaders: Arc<ShareLeaders>,
@@ -41,7 +42,7 @@ pub(crate) struct ShareGroups {
 
 impl ShareGroups {
     /// Starts the background task, which ends when the result and `groups` are dropped.
-    pub(crate) fn start(
+    pub fn start(
         groups: &Arc<GroupCoordinator>,
         state: &Arc<ShareStateClient>,
         leaders: &Arc<ShareLeaders>,
@@ -61,7 +62,7 @@ impl ShareGroups {
     ///
     /// # Errors
     /// The first error of a coordinator or a leader. The work for the other topics is done and stored.
-    pub(crate) fn settle<'a>(self: &'a Arc<Self>, group_id: &'a str) -> BoxFuture<'a, Result<(), ErrorCode>> {
+    pub fn settle<'a>(self: &'a Arc<Self>, group_id: &'a str) -> BoxFuture<'a, Result<(), ErrorCode>> {
         Box::pin(async move {
             let turn = self.turn(group_id).await;
             let (this, group_id) = (Arc::clone(self), Arc::from(group_id));
@@ -78,7 +79,7 @@ impl ShareGroups {
     ///
     /// # Errors
     /// The group's shard has refused, or has failed to store the partitions.
-    pub(crate) fn alter<'a>(
+    pub fn alter<'a>(
         self: &'a Arc<Self>,
         group_id: &'a str,
         offsets: BTreeMap<TopicIdPartition, Offset>,
@@ -159,7 +160,7 @@ impl ShareGroups {
         }
         let (done, outcome) = self.carry_out(group_id, &work).await;
         if let Err(error) = outcome {
-            tracing::debug!(target: "broker::coordinator::group::share_groups", group = &**group_id, %error, "failed to create or delete the state of a share group");
+            logging::debug!(group = &**group_id, %error, "failed to create or delete the state of a share group");
         }
         match self.groups.ask(group_id, GroupRequest::ShareStateDone(done)).await? {
             GroupResponse::ShareStateDone(response) => response.0.map_err(|refusal| refusal.error).and(outcome),

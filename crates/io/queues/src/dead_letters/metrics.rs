@@ -6,7 +6,7 @@ use prometheus_client::registry::Registry;
 
 /// The counts of this broker's dead letters.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct LetterMetrics {
+pub struct LetterMetrics {
     pub(crate) letters_waiting: Gauge,
     pub(crate) letters_written: Counter,
     pub(crate) letters_incomplete: Counter,
@@ -15,7 +15,7 @@ pub(crate) struct LetterMetrics {
 
 impl LetterMetrics {
     /// Adds the metrics to `registry`.
-    pub(crate) fn register(&self, registry: &mut Registry) {
+    pub fn register(&self, registry: &mut Registry) {
         let this = self.clone();
         let letters = registry.sub_registry_with_prefix("klamm_share_dead_letters");
         letters.register(

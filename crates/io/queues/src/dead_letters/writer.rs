@@ -23,7 +23,7 @@ use types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition, TopicName};
 use super::letter::{LETTER_BYTES_MAX, LetterForm, Letters};
 use super::{LetterMetrics, append_letters};
 use crate::own_topics::{create_topic, setting};
-use crate::share_state::call_about;
+use crate::share_state::messages::call_about;
 
 /// Maximum number of batches that are being read, built or appended. It bounds the memory for letters.
 const BATCHES_MAX: usize = 16;
@@ -299,7 +299,7 @@ impl DeadLetters {
         if self.warnings.is_due(reason, Instant::now()) {
             let image = self.replicas.shared().image.load();
             let topic = image.topic_by_id(dead.key.partition.topic_id);
-            tracing::warn!(
+            logging::warn!(
                 group = &*dead.key.group_id,
                 topic = topic.map(|topic| topic.name.as_str()),
                 partition = dead.key.partition.partition.0,

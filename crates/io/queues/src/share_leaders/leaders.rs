@@ -13,39 +13,38 @@ use tokio::time::timeout;
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicName};
 use wire::{InFlightRange, InFlightState, ShareWindow};
 
-use super::ShareStateClient;
-use super::messages::call_about;
-use super::retries::retry;
 use super::waiting_letters::remind_leaders;
-use crate::share::SharePartitions;
+use crate::partitions::SharePartitions;
+use crate::share_state::messages::call_about;
+use crate::share_state::{ShareStateClient, retry};
 
 /// How long a call follows the moves of the partition's leader.
 const LEADER_WAIT: Duration = Duration::from_secs(2);
 
 /// How far a share group has come in one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ShareProgress {
+pub struct ShareProgress {
     /// The stored start offset, or -1.
-    pub(crate) start_offset: Offset,
+    pub start_offset: Offset,
     /// The epoch of the last leader that has read the state. As in Kafka, it is 0 if none has.
-    pub(crate) leader_epoch: LeaderEpoch,
+    pub leader_epoch: LeaderEpoch,
     /// Whether a leader has read the state since it was created or reset.
-    pub(crate) is_read: bool,
+    pub is_read: bool,
     /// The number of records that aren't finished, or -1 if it is unknown.
-    pub(crate) lag: i64,
+    pub lag: i64,
     /// The records in flight, if the leader has answered.
-    pub(crate) window: Option<ShareWindow>,
+    pub window: Option<ShareWindow>,
 }
 
 /// The number of records below `end_offset` that the group hasn't finished. `None` before the first start offset.
-pub(crate) fn lag_of(state: &ShareState, end_offset: Offset) -> Option<i64> {
+pub fn lag_of(state: &ShareState, end_offset: Offset) -> Option<i64> {
     let (start, finished) = (state.start_offset.0, i64::from(state.delivery_complete_count));
     (start >= 0 && finished >= 0).then(|| end_offset.0.saturating_sub(start).saturating_sub(finished).max(0))
 }
 
 /// The way to the share-partitions in the memory of their leaders.
 #[derive(Debug)]
-pub(crate) struct ShareLeaders {
+pub struct ShareLeaders {
     pub(super) state: Arc<ShareStateClient>,
     pub(super) replicas: Arc<ReplicaManager>,
     pub(super) partitions: Arc<SharePartitions>,
@@ -53,7 +52,7 @@ pub(crate) struct ShareLeaders {
 
 impl ShareLeaders {
     /// Starts the task that reminds leaders of waiting dead letters. It ends when the result is dropped.
-    pub(crate) fn start(
+    pub fn start(
         state: &Arc<ShareStateClient>,
         replicas: &Arc<ReplicaManager>,
         partitions: &Arc<SharePartitions>,
@@ -71,10 +70,7 @@ impl ShareLeaders {
     ///
     /// # Errors
     /// As [`ShareStateClient::summary`].
-    pub(crate) fn progress<'a>(
-        &'a self,
-        key: &'a SharePartitionKey,
-    ) -> BoxFuture<'a, Result<ShareProgress, ErrorCode>> {
+    pub fn progress<'a>(&'a self, key: &'a SharePartitionKey) -> BoxFuture<'a, Result<ShareProgress, ErrorCode>> {
         Box::pin(async move {
             let mut progress = ShareProgress {
                 start_offset: NO_START_OFFSET,
@@ -98,10 +94,7 @@ impl ShareLeaders {
     }
 
     /// As [`ShareStateClient::summary`], after the cut that the partition's leader will make when it loads the state.
-    pub(crate) fn summary<'a>(
-        &'a self,
-        key: &'a SharePartitionKey,
-    ) -> BoxFuture<'a, Result<Option<ShareState>, ErrorCode>> {
+    pub fn summary<'a>(&'a self, key: &'a SharePartitionKey) -> BoxFuture<'a, Result<Option<ShareState>, ErrorCode>> {
         Box::pin(async move {
             let Some(mut state) = self.state.summary(key).await? else {
                 return Ok(None);

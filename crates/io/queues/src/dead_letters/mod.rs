@@ -16,5 +16,5 @@ mod tests;
 mod writer;
 
 pub(crate) use append::append_letters;
-pub(crate) use metrics::LetterMetrics;
+pub use metrics::LetterMetrics;
 pub(crate) use writer::{DeadLetterCause, DeadLetters, DeadRecords};

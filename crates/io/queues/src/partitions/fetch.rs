@@ -20,29 +20,37 @@ use super::waiters::Waiter;
 
 /// What a member asks of one fetch.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct FetchLimits {
-    pub(crate) mode: AcquireMode,
-    pub(crate) max_records: i64,
-    pub(crate) batch_size: i64,
-    pub(crate) min_bytes: usize,
-    pub(crate) max_bytes: usize,
+pub struct FetchLimits {
+    /// Whether whole batches may exceed `max_records`.
+    pub mode: AcquireMode,
+    /// The most records, over all partitions.
+    pub max_records: i64,
+    /// The preferred number of records in an acquired range.
+    pub batch_size: i64,
+    /// The fetch waits for this many bytes.
+    pub min_bytes: usize,
+    /// The most bytes, over all partitions.
+    pub max_bytes: usize,
     /// The end of the wait.
-    pub(crate) deadline: Instant,
+    pub deadline: Instant,
 }
 
 /// The answer for a partition that has records or an error.
 #[derive(Debug)]
-pub(crate) struct PartitionRecords {
-    pub(crate) id: TopicIdPartition,
-    pub(crate) error: ErrorCode,
-    pub(crate) acquired: Vec<AcquiredRange>,
+pub struct PartitionRecords {
+    /// The partition.
+    pub id: TopicIdPartition,
+    /// Why it has no records.
+    pub error: ErrorCode,
+    /// The records that the member holds now.
+    pub acquired: Vec<AcquiredRange>,
     /// The whole batches that have the acquired records.
-    pub(crate) batches: Vec<Bytes>,
+    pub batches: Vec<Bytes>,
 }
 
 impl PartitionRecords {
     /// The size of the batches.
-    pub(crate) fn size_bytes(&self) -> usize {
+    pub fn size_bytes(&self) -> usize {
         self.batches.iter().map(Bytes::len).sum()
     }
 }
@@ -93,7 +101,7 @@ struct Round {
 impl SharePartitions {
     /// Acquires records for the session's member, and waits for some if there are none. `may_read` checks that a
     /// partition exists, and that the client may read it.
-    pub(crate) fn fetch<'a>(
+    pub fn fetch<'a>(
         &'a self,
         turn: &'a SessionTurn,
         limits: FetchLimits,

@@ -101,7 +101,7 @@ impl LedPartition {
                 };
                 let offsets = share.on_log_start(view.log_start_offset);
                 if offsets > 0 {
-                    tracing::warn!(group = &*self.key.group_id, topic = %replica.topic(), partition = %replica.id().partition, offsets,
+                    logging::warn!(group = &*self.key.group_id, topic = %replica.topic(), partition = %replica.id().partition, offsets,
                         log_start_offset = %view.log_start_offset,
                         "records were deleted before the share group had finished them");
                 }

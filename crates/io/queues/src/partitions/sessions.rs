@@ -12,24 +12,27 @@ use tokio::sync::Notify;
 use types::{ErrorCode, TopicIdPartition};
 
 /// The epoch of the request that opens a session.
-pub(crate) const OPENING_EPOCH: i32 = 0;
+pub const OPENING_EPOCH: i32 = 0;
 /// The epoch of the request that closes a session.
-pub(crate) const CLOSING_EPOCH: i32 = -1;
+pub const CLOSING_EPOCH: i32 = -1;
 /// All sessions together remember at most this many partitions, which take about 40 MB. Clients may name any partition.
 const PARTITIONS_MAX: usize = 1_000_000;
 
 /// What a request says about its session.
 #[derive(Debug)]
-pub(crate) struct SessionRequest<'a> {
-    pub(crate) group: &'a str,
-    pub(crate) member: &'a str,
-    pub(crate) epoch: i32,
+pub struct SessionRequest<'a> {
+    /// The group's id.
+    pub group: &'a str,
+    /// The member's id.
+    pub member: &'a str,
+    /// The session's epoch.
+    pub epoch: i32,
     /// The id of the request's connection.
-    pub(crate) connection: u64,
+    pub connection: u64,
     /// The partitions to add.
-    pub(crate) named: Vec<TopicIdPartition>,
+    pub named: Vec<TopicIdPartition>,
     /// The partitions to remove after that.
-    pub(crate) forgotten: Vec<TopicIdPartition>,
+    pub forgotten: Vec<TopicIdPartition>,
 }
 
 /// The identity of a session, which its requests share.
@@ -54,12 +57,12 @@ impl Session {
 
 /// A request's view of its session.
 #[derive(Debug)]
-pub(crate) struct SessionTurn {
+pub struct SessionTurn {
     pub(super) session: Arc<Session>,
     /// The partitions to fetch.
     pub(super) partitions: Arc<BTreeSet<TopicIdPartition>>,
     /// Those of them that this request has added. The response lists them even without records.
-    pub(crate) added: Vec<TopicIdPartition>,
+    pub added: Vec<TopicIdPartition>,
 }
 
 #[derive(Debug)]

@@ -8,8 +8,8 @@ use rpc::{Link, ShareService};
 use types::{ErrorCode, LeaderEpoch};
 
 use super::ShareLeaders;
-use super::messages::{fresh_from_message, key_of, state_from_message, state_to_message};
 use crate::dead_letters::append_letters;
+use crate::share_state::messages::{fresh_from_message, key_of, state_from_message, state_to_message};
 
 #[async_trait]
 impl ShareService for ShareLeaders {

@@ -111,7 +111,7 @@ impl LedPartition {
                 ..*stored
             };
             self.services.state.cut(&self.key, cut).await?;
-            tracing::warn!(
+            logging::warn!(
                 share_partition = ?self.key.to_string(),
                 %old_start_offset,
                 from_offset = %end,

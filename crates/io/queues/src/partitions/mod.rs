@@ -15,8 +15,7 @@ mod share_partitions;
 mod task;
 mod waiters;
 
-pub(crate) use fetch::{FetchLimits, PartitionRecords};
-pub(crate) use led_partition::{AckFailure, PendingAck};
-pub(crate) use sessions::{CLOSING_EPOCH, OPENING_EPOCH, SessionRequest, SessionTurn};
-pub use share_partitions::ShareCounts;
-pub(crate) use share_partitions::SharePartitions;
+pub use fetch::{FetchLimits, PartitionRecords};
+pub use led_partition::{AckFailure, PendingAck};
+pub use sessions::{CLOSING_EPOCH, OPENING_EPOCH, SessionRequest, SessionTurn};
+pub use share_partitions::{ShareCounts, ShareGauges, SharePartitions};

@@ -16,7 +16,7 @@ pub(crate) fn call_about(key: &SharePartitionKey, call: Call) -> ShareCall {
 }
 
 /// The share-partition that a call is about.
-pub(super) fn key_of(call: &ShareCall) -> Result<SharePartitionKey, ErrorCode> {
+pub(crate) fn key_of(call: &ShareCall) -> Result<SharePartitionKey, ErrorCode> {
     let partition = call.partition.as_ref();
     let partition = partition.and_then(|partition| TopicIdPartition::try_from(partition).ok());
     let partition = partition.ok_or(ErrorCode::InvalidRequest)?;
@@ -40,7 +40,7 @@ pub(super) fn operation_to_call(operation: &StateOperation) -> Call {
     }
 }
 
-pub(super) fn fresh_from_message(fresh: FreshShareState) -> FreshState {
+pub(crate) fn fresh_from_message(fresh: FreshShareState) -> FreshState {
     FreshState {
         state_epoch: fresh.state_epoch,
         start_offset: Offset(fresh.start_offset),
@@ -48,7 +48,7 @@ pub(super) fn fresh_from_message(fresh: FreshShareState) -> FreshState {
     }
 }
 
-pub(super) fn state_to_message(state: &ShareState) -> StoredShareState {
+pub(crate) fn state_to_message(state: &ShareState) -> StoredShareState {
     let batch = |batch: &StateBatch| StoredShareBatch {
         first_offset: batch.first_offset.0,
         last_offset: batch.last_offset.0,
@@ -66,7 +66,7 @@ pub(super) fn state_to_message(state: &ShareState) -> StoredShareState {
 }
 
 /// A number that is out of range becomes -1, which the coordinator refuses.
-pub(super) fn state_from_message(state: &StoredShareState) -> ShareState {
+pub(crate) fn state_from_message(state: &StoredShareState) -> ShareState {
     let batch = |batch: &StoredShareBatch| StateBatch {
         first_offset: Offset(batch.first_offset),
         last_offset: Offset(batch.last_offset),

@@ -58,7 +58,7 @@ pub(super) async fn run(led: &LedPartition) {
             task.serve().await;
         }
         Err(error) => {
-            tracing::debug!(share_partition = %led.key, ?error, "a share-partition could not be loaded");
+            logging::debug!(share_partition = %led.key, ?error, "a share-partition could not be loaded");
             led.end(&mut led.lock(), Ending::Failed(error));
         }
     }
@@ -151,7 +151,7 @@ impl<'a> Task<'a> {
             let _ = waiter.send(answer);
         }
         if let Err(error) = written {
-            tracing::debug!(share_partition = %self.led.key, ?error, "a write of a share-partition's state failed");
+            logging::debug!(share_partition = %self.led.key, ?error, "a write of a share-partition's state failed");
             self.led.services.failed_writes.fetch_add(1, Ordering::Relaxed);
         }
         let end_write = match answer {

@@ -12,7 +12,7 @@ use types::ErrorCode;
 const CREATION_WAIT: Duration = Duration::from_secs(5);
 
 /// One setting of a new topic.
-pub(crate) fn setting(key: &str, value: impl ToString) -> ConfigEntry {
+pub fn setting(key: &str, value: impl ToString) -> ConfigEntry {
     ConfigEntry {
         key: key.to_owned(),
         value: Some(value.to_string()),

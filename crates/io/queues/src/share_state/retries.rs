@@ -15,7 +15,7 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(2), Duration::from_m
 ///
 /// # Errors
 /// The attempt's error, or COORDINATOR_NOT_AVAILABLE after `limit`.
-pub(super) async fn retry<T, Attempt>(
+pub(crate) async fn retry<T, Attempt>(
     calls: &LeaderCalls<ShareCall>,
     limit: Duration,
     attempt: impl Fn() -> Attempt,
