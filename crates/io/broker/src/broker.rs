@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use access::StandardAuthorizer;
 use bucket::Bucket;
+use client::Dialer;
 use config::ServerConfig;
 use coordinators::{GroupCoordinator, LeaderCalls, TransactionCalls};
 use futures::future::BoxFuture;
@@ -23,7 +24,6 @@ use storage::FileSystem;
 use tiering::{Points, Tier};
 use tokio::sync::watch;
 use types::{BootId, BrokerEpoch, Clock, ClusterId, NewUuid, ProducerId};
-use wire::Dialer;
 
 use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, Departures};

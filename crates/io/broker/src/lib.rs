@@ -23,10 +23,10 @@ pub use mirrors::{MirrorSnapshot, MirrorTopicSnapshot};
 pub use network::{ClientStreams, connection_limits};
 pub use queues::ShareCounts;
 // The crates that start a broker need these, and don't depend on `replicas` themselves.
+pub use client::{Dialer, TcpDialer};
 pub use replicas::{
     BlockingPool, LogManagerError, REACTOR_WRITES, ReplicaGauges, SessionState, SystemClock, TopicTraffic,
     whenever_closed,
 };
 pub use server::BrokerServer;
 pub use tiering::{BucketSnapshot, BucketTopic};
-pub use wire::{Dialer, TcpDialer};

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use client::{ConnectError, Connector, prove_password, scram_nonce};
 use config::security::ClusterSecret;
 use logging::Reminder;
 use parking_lot::Mutex;
@@ -29,7 +30,7 @@ use tls::panics::contain;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
-use wire::{ConnectError, Connector, FrameReader, prove_password, scram_nonce, write_bare_frame};
+use wire::{FrameReader, write_bare_frame};
 
 use crate::failed_logins::FailedLogins;
 use crate::failure::Failure;

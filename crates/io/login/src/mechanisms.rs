@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use client::scram_nonce;
 use config::security::{EnabledMechanism, Secret, Verifier};
 use oauth::{OAuthError, Validator};
 use sasl::scram::{ClientFirst, ScramMechanism};
 use sasl::{Mechanism, SaslError, oauthbearer, plain};
-use wire::scram_nonce;
 
 use crate::credentials::Images;
 use crate::exchange::Exchange;

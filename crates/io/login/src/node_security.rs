@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use access::StandardAuthorizer;
+use client::Connector;
 use config::security::{ClusterSecret, ListenerSecurity, SaslLogin};
 use config::{ConfigErrors, ServerConfig};
 use parking_lot::Mutex;
 use rpc::{GrpcNetwork, NodeLogin};
 use thiserror::Error;
 use types::Clock;
-use wire::Connector;
 
 use crate::credentials::{ScramCredentials, derive};
 use crate::failed_logins::FailedLogins;
@@ -57,7 +57,7 @@ pub enum SecurityError {
     OAuth(#[from] oauth::OAuthError),
     /// The settings with which this node logs in to other nodes can't be used.
     #[error(transparent)]
-    Login(#[from] wire::ConnectError),
+    Login(#[from] client::ConnectError),
 }
 
 impl NodeSecurity {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::{ConnectError, Connector, Opened};
 use config::security::{ClientSecurity, SaslLogin, Secret};
 use config::{Properties, ServerConfig};
 use futures::FutureExt as _;
@@ -14,7 +15,7 @@ use sasl::scram::ScramMechanism::Sha256;
 use sasl::scram::token_password;
 use tokio::net::{TcpListener, TcpStream};
 use types::{Clock, TimestampMs};
-use wire::{ConnectError, Connector, FrameReader, Opened};
+use wire::FrameReader;
 
 use crate::credentials::derive;
 use crate::greeting::Greeter;
@@ -150,7 +151,7 @@ impl Node {
         let greeter = Greeter {
             connector: user(name),
             secret: config(settings).security.cluster_secret,
-            warned_at: Mutex::default(),
+            refusals: logging::Reminder::default(),
             failed: crate::FailedLogins::default(),
         };
         let ((near, far), to) = (socket_pair().await, PeerAddress::new("localhost", 2));

@@ -79,7 +79,7 @@ fn name_of(id: Uuid) -> String {
 }
 
 /// The version that the codec (`kafka-protocol`) uses for this API version. It is lower if the codec lacks the version.
-pub(crate) fn codec_version(api_key: i16, version: i16) -> i16 {
+pub fn codec_version(api_key: i16, version: i16) -> i16 {
     match (ApiKey::try_from(api_key), version) {
         (Ok(ApiKey::ListOffsets), 11) => 10,
         (Ok(ApiKey::ApiVersions), 5) => 4,

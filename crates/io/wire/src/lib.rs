@@ -1,5 +1,4 @@
-//! Kafka's protocol for servers and clients: frames, the decode guard, typed requests and responses, and a small
-//! client.
+//! Kafka's protocol for servers and clients: frames, the decode guard, and typed requests and responses.
 //!
 //! The path of a request: [`FrameReader`] (limited by `socket.request.max.bytes`) → [`decode_header`] →
 //! [`decode_body`], where the decode guard checks the body before the codec decodes it → the broker's `apis/` →
@@ -10,20 +9,15 @@
 //! - WIRE-3: records are never copied, neither out of a Produce request nor into a Fetch or ShareFetch response.
 //! - WIRE-4: the header version of a response depends on the API key and the version. For `ApiVersions` it is always 0.
 //!
-//! Only `broker/apis` and the operator's commands use the types of `kafka-protocol` outside this crate. They import
+//! Only `broker/apis`, `client` and its users need the types of `kafka-protocol` outside this crate. They import
 //! them from [`messages`] and [`protocol`].
 
-mod any_address;
 mod api_versions;
 mod apis;
 mod beyond_codec;
 mod chain;
-mod client;
-mod client_error;
-mod connector;
 pub mod dead_letter;
 mod decode_guard;
-mod dialer;
 mod fetch_response;
 mod frame;
 pub mod messages;
@@ -31,7 +25,6 @@ mod metadata_response;
 mod own_tags;
 mod request;
 mod response;
-mod sasl_client;
 mod share_window;
 mod varint;
 mod write;
@@ -40,12 +33,10 @@ pub use api_versions::api_versions_fallback;
 pub use apis::{
     ApiKey, ServedApi, advertised_min_version, request_header_version, response_header_version, served_api, served_apis,
 };
-pub use beyond_codec::{TopicReference, expected_node, mark_cordoned, marker_transaction_version, topic_reference};
-pub use client::{ApiRange, Client, SOFTWARE_NAME};
-pub use client_error::ClientError;
-pub use connector::{ConnectError, Connector, Opened};
-pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body};
-pub use dialer::{Dialer, Dialing, Pipe, TcpDialer};
+pub use beyond_codec::{
+    TopicReference, codec_version, expected_node, mark_cordoned, marker_transaction_version, topic_reference,
+};
+pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body, check_response};
 pub use fetch_response::{
     FetchAbortedTransaction, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchTopic,
 };
@@ -58,7 +49,6 @@ pub use own_tags::{
 };
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};
 pub use response::{EncodeError, ResponseFrame, encode_response};
-pub use sasl_client::{prove_password, scram_nonce};
 pub use share_window::{InFlightRange, InFlightState, ShareWindow};
-pub use tls::Stream;
+pub use varint::skip_tagged_fields;
 pub use write::{write_bare_frame, write_frame};

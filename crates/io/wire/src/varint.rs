@@ -23,3 +23,16 @@ pub(crate) fn put(bytes: &mut BytesMut, mut value: u32) {
     }
     bytes.put_u8(value.to_le_bytes()[0]);
 }
+
+/// Skips the tagged fields of a response header. Kafka doesn't define any yet.
+pub fn skip_tagged_fields(body: &mut Bytes) -> Option<()> {
+    for _ in 0..get(body)? {
+        get(body)?;
+        let length = usize::try_from(get(body)?).ok()?;
+        if length > body.len() {
+            return None;
+        }
+        body.advance(length);
+    }
+    Some(())
+}

@@ -8,11 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use client::{Client, ClientError, Connector, Dialer, Dialing};
 use parking_lot::Mutex;
 use rpc::Link;
 use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
 use tokio::runtime::Handle;
-use wire::{Client, ClientError, Connector, Dialer, Dialing, FrameReader, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
+use wire::{FrameReader, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 
 use crate::clock::SimClock;
 use crate::fabric::{Fabric, NodeId, host_name};

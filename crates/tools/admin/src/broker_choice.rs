@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
+use client::{Client, Connector};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
-use wire::{Client, Connector};
 
 use crate::bootstrap_servers::addresses;
 use crate::brokers::describe_cluster;

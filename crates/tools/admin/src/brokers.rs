@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+use client::{ApiRange, Client, ClientError, Connector};
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataRequest, MetadataResponse};
 use wire::protocol::Request;
-use wire::{ApiRange, Client, ClientError, Connector};
 
 use super::broker_choice::connect_to_any;
 use super::connection::{CLIENT_ID, Cluster, Connection, host_port};

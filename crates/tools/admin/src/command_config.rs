@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
+use client::Connector;
 use config::Properties;
 use config::security::ClientSecurity;
-use wire::Connector;
 
 use crate::client_properties::{Machine, read_client_properties};
 use crate::explain::explain;

@@ -5,12 +5,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
+use client::{Client, ClientError, Connector};
 use config::Properties;
 use config::security::ClientSecurity;
 use rdkafka::{ClientConfig, ClientContext};
 use tokio::task::JoinSet;
 use wire::protocol::Request;
-use wire::{Client, ClientError, Connector};
 
 use super::bootstrap_servers::addresses;
 use super::broker_choice::leave_if_cut_off;

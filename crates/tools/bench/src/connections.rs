@@ -16,12 +16,12 @@ use admin::program::runtime;
 use admin::progress::thousands;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
+use client::Client;
 use parking_lot::Mutex;
 use records::{BatchBuilder, NewRecord};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use types::{ErrorCode, TimestampMs};
-use wire::Client;
 use wire::messages::ProduceRequest;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 

@@ -11,11 +11,12 @@ use admin::stop_signal::StopSignal;
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::Args;
+use client::ConnectError;
 use config::Endpoint;
 use config::security::{Mechanism, Secret, Setting, Store, TlsConfig};
 use futures::future::select_ok;
 use tokio::time::timeout;
-use wire::{ConnectError, FrameError, NotKafka};
+use wire::{FrameError, NotKafka};
 
 use crate::server::{Access, Console, ConsoleSettings, DEFAULT_PORT};
 

@@ -1,9 +1,9 @@
 //! Why a part of a page has no content. The rest of the page is shown anyway.
 
 use admin::error_advice::Refusal;
+use client::ClientError;
 use maud::{Markup, Render, html};
 use types::ErrorCode;
-use wire::ClientError;
 
 use crate::ui::{self, Icon};
 

@@ -63,7 +63,7 @@ impl LoneBroker {
     ) -> BrokerEnvironment {
         BrokerEnvironment {
             bucket: None,
-            dialer: Arc::new(wire::TcpDialer),
+            dialer: Arc::new(client::TcpDialer),
             config: Arc::new(lone_config(paths)),
             file_system,
             network: Arc::new(NoNetwork::default()),

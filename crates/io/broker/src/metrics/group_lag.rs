@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use client::{Client, ClientError};
 use coordinator::GroupProgress;
 use futures::future::join_all;
 use metadata::MetadataImage;
@@ -14,7 +15,6 @@ use types::{BrokerId, ErrorCode, Offset, PartitionIndex, TopicName};
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::{self, ListOffsetsRequest};
 use wire::protocol::StrBytes;
-use wire::{Client, ClientError};
 
 use super::share_lag::{SharePartitionValue, share_lags, share_states};
 use super::snapshot::SOURCE_WAIT;

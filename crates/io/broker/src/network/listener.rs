@@ -24,13 +24,13 @@ use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use rpc::{ConnectionLimits, ConnectionSlot, GrpcServer, Limits, SocketBudget, SocketPlace};
 use socket2::SockRef;
+use tls::Stream;
 use tokio::io::Interest;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use wire::Stream;
 
 use super::connection::{Connection, ConnectionSettings, remember_software, stopped};
 use super::connection_limits::{CreationRates, connection_limits};

@@ -156,7 +156,7 @@ pub fn check_body(api_key: i16, version: i16, body: &[u8]) -> Result<usize, Guar
 }
 
 /// Checks that the body of a response has the bytes for every count that it declares.
-pub(crate) fn check_response(api_key: i16, version: i16, body: &[u8]) -> Result<(), GuardError> {
+pub fn check_response(api_key: i16, version: i16, body: &[u8]) -> Result<(), GuardError> {
     match response_schemas::of(api_key) {
         Some(schema) => walk::walk(schema, Direction::Response, version, body).map(drop),
         None => Ok(()),

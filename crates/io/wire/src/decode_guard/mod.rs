@@ -24,6 +24,6 @@ mod schemas;
 mod tests;
 mod walk;
 
-pub use check::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body};
+pub(crate) use check::check_header;
+pub use check::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body, check_response};
 use check::{RESPONSE_ELEMENTS_MAX, UNKNOWN_TAGGED_FIELDS_MAX};
-pub(crate) use check::{check_header, check_response};

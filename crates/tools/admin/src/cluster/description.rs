@@ -6,12 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
+use client::{Client, ClientError, ConnectError};
 use metadata::proto::{BucketProgress, Finding};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use types::{Check, ErrorCode};
 use wire::messages::{DescribeClusterRequest, DescribeLogDirsRequest, DescribeLogDirsResponse};
-use wire::{Client, ClientError, ConnectError, FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
+use wire::{FINDINGS_TAG, UNREACHABLE_BROKER_TAG};
 
 use super::bucket::BucketHealth;
 use super::care::{Care, needs_care};

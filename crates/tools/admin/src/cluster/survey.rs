@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Error, Result};
+use client::ClientError;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
-use wire::ClientError;
 
 use super::cut_off::cut_off_broker;
 use super::description::{NodeDescription, describe_brokers, is_leaderless};

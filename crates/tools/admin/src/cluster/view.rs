@@ -1,8 +1,9 @@
 //! What the answering broker's metadata can't prove. Every check that reads it merges one of these results.
 
+use client::ClientError;
 use types::Check;
 use wire::messages::DescribeQuorumResponse;
-use wire::{ClientError, HIDDEN_TOPICS_TAG, STALE_VIEW_TAG};
+use wire::{HIDDEN_TOPICS_TAG, STALE_VIEW_TAG};
 
 use super::description::is_leaderless;
 use crate::connection::Cluster;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Error, Result};
+use client::ClientError;
 use tokio::time::{Instant, sleep};
 use types::ErrorCode;
-use wire::ClientError;
 
 use crate::brokers::Brokers;
 use crate::error_advice::{Refusal, refusal};

@@ -171,7 +171,7 @@ mod tests {
                 "security.protocol=SSL\nssl.keystore.location={folder}/keytool.{ending}\nssl.keystore.password=store-secret\n\
                  ssl.truststore.location={folder}/trust.{ending}\nssl.truststore.password=store-secret\n{more}"
             ));
-            wire::Connector::new(&brokers).unwrap();
+            client::Connector::new(&brokers).unwrap();
             let [own, brokers] = [own, brokers].map(|side| PemStores::read(&side.tls.unwrap()).unwrap());
             assert_eq!(own.key_and_chain.unwrap(), brokers.key_and_chain.unwrap());
             assert_eq!(own.trusted.unwrap(), brokers.trusted.unwrap());

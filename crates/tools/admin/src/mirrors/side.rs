@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result, ensure};
+use client::ClientError;
 use tokio::time::{Instant, sleep};
 use types::ErrorCode;
-use wire::ClientError;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 

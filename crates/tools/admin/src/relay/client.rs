@@ -2,11 +2,11 @@
 //! adds TLS and SASL.
 
 use anyhow::{Context as _, Result, bail};
+use client::Connector;
 use rdkafka::client::{Client, ClientContext};
 use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
 use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext, StreamConsumer};
 use rdkafka::producer::{BaseProducer, Producer as _, ProducerContext, ThreadedProducer};
-use wire::Connector;
 
 use super::callback::create_relayed;
 use super::route::{OnRefusal, Route};

@@ -6,12 +6,12 @@ use std::sync::{LazyLock, Once};
 use std::time::Duration;
 
 use anyhow::{Error, Result, ensure};
+use client::{ConnectError, Connector};
 use parking_lot::{Condvar, Mutex};
 use socket2::SockRef;
 use tokio::net::UnixStream;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
-use wire::{ConnectError, Connector};
 
 use super::forward::{BUFFER_BYTES, Requests, forward_bytes};
 use crate::output::{note, report_error};

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result};
+use client::{Client, ClientError, Connector};
 use tokio::sync::watch;
 use types::ErrorCode;
 use wire::protocol::Request;
-use wire::{Client, ClientError, Connector};
 
 use super::routes::Routes;
 use crate::connection::Connection;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use client::{Client, ClientError};
 use types::{ErrorCode, Uuid};
 use wire::messages::share_fetch_response::AcquiredRecords;
 use wire::messages::{
@@ -11,7 +12,6 @@ use wire::messages::{
     share_acknowledge_request as acknowledge, share_fetch_request as fetch,
 };
 use wire::protocol::StrBytes;
-use wire::{Client, ClientError};
 
 use super::acks::AckRange;
 use super::options::{AcquireMode, ShareOptions};

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Error, Result, anyhow};
+use client::{Client, ClientError};
 use records::BatchError;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::{AbortHandle, JoinError, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use types::{ErrorCode, TopicId, Uuid};
-use wire::{Client, ClientError};
 
 use super::acks::{Ack, AckOutcome};
 use super::acquired::ShareRecord;

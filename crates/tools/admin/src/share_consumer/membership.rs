@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use client::Client;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use types::ErrorCode;
-use wire::Client;
 use wire::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 
 use super::any_broker::{AnyBroker, Dialer, is_final};

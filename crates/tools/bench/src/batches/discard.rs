@@ -11,9 +11,9 @@ use admin::message_fields::topic_name;
 use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
+use client::Client;
 use records::{Tail, batches};
 use tokio::runtime::Runtime;
-use wire::Client;
 use wire::messages::FetchRequest;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 

@@ -1,6 +1,6 @@
 //! A connection with several Produce requests in flight, each with one batch.
 //!
-//! `wire::Client` has one request in flight, and copies its records. Here the batch goes to the socket from the buffer
+//! `client::Client` has one request in flight, and copies its records. Here the batch goes to the socket from the buffer
 //! in which it was prepared.
 
 use std::collections::VecDeque;
@@ -10,9 +10,10 @@ use admin::connection::CLIENT_ID;
 use admin::error_advice::accepted;
 use anyhow::{Context as _, Result};
 use bytes::{Buf, BufMut as _};
+use client::{Connector, Opened};
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::timeout;
-use wire::{ApiKey, Connector, FrameReader, Opened};
+use wire::{ApiKey, FrameReader};
 
 use super::lanes::GIVE_UP_AFTER;
 use crate::latencies::Latencies;

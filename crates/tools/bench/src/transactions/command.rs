@@ -12,10 +12,10 @@ use admin::progress::thousands;
 use admin::size::parse_record_size;
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
+use client::Client;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Serialize;
 use types::TransactionVersion;
-use wire::Client;
 use wire::messages::ApiVersionsRequest;
 use wire::protocol::StrBytes;
 

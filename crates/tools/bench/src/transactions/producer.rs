@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use admin::connection::{CLIENT_ID, host_port};
 use anyhow::{Context as _, Result};
+use client::{Client, Connector};
 use futures::future::try_join_all;
 use types::{ProducerIdAndEpoch, TimestampMs, TransactionVersion};
 use wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -15,7 +16,6 @@ use wire::messages::{
     InitProducerIdRequest, ProduceRequest, TopicName, TransactionalId, TxnOffsetCommitRequest,
 };
 use wire::protocol::StrBytes;
-use wire::{Client, Connector};
 
 use super::batches::Template;
 use super::retry::{GIVE_UP_AFTER, call, first_error};

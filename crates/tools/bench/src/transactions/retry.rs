@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use admin::error_advice::refusal;
 use anyhow::Result;
+use client::Client;
 use types::ErrorCode;
-use wire::Client;
 use wire::messages::ApiKey;
 use wire::protocol::Request;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use admin::cluster::{NodeDescription, inspection_request};
 use admin::groups::TopicPartition;
 use admin::partitions::Reassignment;
+use client::ClientError;
 use tokio::time::Instant;
-use wire::ClientError;
 use wire::messages::DescribeLogDirsResponse;
 
 use super::fleet::Fleet;

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use admin::connection::{CLIENT_ID, Connection};
+use client::{Client, ClientError};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use wire::protocol::Request;
-use wire::{Client, ClientError};
 
 use super::link::{ANSWER_WAIT, CONNECT_WAIT};
 use super::topology::Broker;

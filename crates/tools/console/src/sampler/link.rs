@@ -5,10 +5,10 @@ use std::time::Duration;
 use admin::broker_choice::leave_if_cut_off;
 use admin::connection::{CLIENT_ID, Cluster, Connection};
 use anyhow::{Error, Result, anyhow};
+use client::{Client, ClientError, ConnectError};
 use futures::future::BoxFuture;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-use wire::{Client, ClientError, ConnectError};
 
 use super::topology::Broker;
 

@@ -7,7 +7,7 @@ use admin::brokers::Brokers;
 use admin::output::write_line;
 use admin::printable::printable;
 use anyhow::Result;
-use wire::ApiRange;
+use client::ApiRange;
 
 use super::api_names::CLIENT_APIS;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};

@@ -9,12 +9,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use client::SOFTWARE_NAME;
 use metadata::MetadataImage;
 use metadata::features::KAFKA_FEATURES;
 use types::ErrorCode;
 use wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use wire::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
-use wire::{CUT_OFF_TAG, SOFTWARE_NAME, advertised_min_version, expected_node};
+use wire::{CUT_OFF_TAG, advertised_min_version, expected_node};
 
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::table;

@@ -10,10 +10,10 @@ use tls::{HandshakeError, Stream, TlsError};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
+use wire::{FrameError, NotKafka};
 
 use crate::any_address::connect_to_any;
 use crate::sasl_client::{SaslClient, offered_mechanisms};
-use crate::{FrameError, NotKafka};
 
 /// Opens connections with one set of credentials. The default is PLAINTEXT.
 #[derive(Debug, Clone, Default)]

@@ -1,12 +1,12 @@
 use std::sync::{Arc, Mutex};
 
-use kafka_protocol::messages::api_versions_response::ApiVersion;
-use kafka_protocol::messages::{DescribeQuorumRequest, MetadataRequest, MetadataResponse, UnregisterBrokerRequest};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
+use wire::messages::api_versions_response::ApiVersion;
+use wire::messages::{DescribeQuorumRequest, MetadataRequest, MetadataResponse, UnregisterBrokerRequest};
+use wire::{ResponseFrame, api_versions_fallback, decode_header, encode_response, write_frame};
 
 use super::*;
-use crate::{ResponseFrame, api_versions_fallback, decode_header, encode_response, write_frame};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

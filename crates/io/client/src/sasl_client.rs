@@ -19,9 +19,9 @@ use sasl::{Mechanism, SaslError, oauthbearer, plain};
 use tls::Stream;
 use tokio::time::Instant;
 use types::ErrorCode;
+use wire::{ApiKey, FrameReader, write_bare_frame};
 
-use crate::messages::ApiKey;
-use crate::{ConnectError, FrameReader, write_bare_frame};
+use crate::ConnectError;
 
 const VERSION: i16 = 1;
 /// The largest response that the client accepts during a login. SASL messages are only a few hundred bytes long.

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use thiserror::Error;
 use types::ErrorCode;
+use wire::{FrameError, NotKafka};
 
-use crate::{ConnectError, FrameError, NotKafka};
+use crate::ConnectError;
 
 /// Why a call failed, and what to do about it. The caller has to check the error codes inside a response.
 #[derive(Debug, Error)]

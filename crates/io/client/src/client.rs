@@ -10,18 +10,15 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
-use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, RequestHeader};
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, Request, StrBytes};
 use tls::HandshakeError;
 use tokio::io::{AsyncWriteExt, ReadBuf};
 use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
+use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, RequestHeader};
+use wire::protocol::{Decodable, Encodable, HeaderVersion, Message, Request, StrBytes};
+use wire::{ApiKey, CUT_OFF_TAG, FrameError, FrameReader, NotKafka, check_response, codec_version, skip_tagged_fields};
 
-use crate::beyond_codec::codec_version;
-use crate::decode_guard::check_response;
-use crate::{
-    ApiKey, CUT_OFF_TAG, ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened, Pipe, varint,
-};
+use crate::{ClientError, ConnectError, Connector, Opened, Pipe};
 
 /// The largest accepted response. Kafka's own clients have no limit. A Metadata response for a hundred thousand
 /// partitions takes 10 MB.
@@ -451,19 +448,6 @@ fn is_unsupported_version(body: &Bytes) -> bool {
     start
         .try_get_i16()
         .is_ok_and(|code| code == ErrorCode::UnsupportedVersion.code())
-}
-
-/// Skips the tagged fields of a response header. Kafka doesn't define any yet.
-fn skip_tagged_fields(body: &mut Bytes) -> Option<()> {
-    for _ in 0..varint::get(body)? {
-        varint::get(body)?;
-        let length = usize::try_from(varint::get(body)?).ok()?;
-        if length > body.len() {
-            return None;
-        }
-        body.advance(length);
-    }
-    Some(())
 }
 
 fn api_name(api_key: i16) -> String {
