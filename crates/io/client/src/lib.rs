@@ -1,14 +1,27 @@
 //! A client of Kafka's protocol, for Klamm and for Apache Kafka. Mirrors, the console and the commands use it.
+//!
+//! The caller decides when to retry. Mirrors also run in the simulation, so everything above [`Dialer`] uses only
+//! tokio's clock and ordered maps.
 
 mod any_address;
 mod client;
 mod client_error;
 mod connector;
 mod dialer;
+mod fetch;
+mod fields;
+mod leaders;
+mod offsets;
 mod sasl_client;
 
 pub use client::{ApiRange, Client, SOFTWARE_NAME};
 pub use client_error::ClientError;
 pub use connector::{ConnectError, Connector, Opened};
 pub use dialer::{Dialer, Dialing, Pipe, TcpDialer};
+pub use fetch::{
+    FETCH_WITH_NAMES, aborted_in, fetch_partition, fetch_request, fetched_in, lacks_records, obey_throttle,
+};
+pub use fields::{Isolation, NO_REPLICA, broker_ids, by_topic, checked, topic_name};
+pub use leaders::{TopicPartition, leaders, metadata_request, replicas_of};
+pub use offsets::{EARLIEST, LATEST, offsets_in, offsets_request};
 pub use sasl_client::{prove_password, scram_nonce};

@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
+pub use client::metadata_request;
 use client::{ApiRange, Client, ClientError, Connector};
-use wire::messages::metadata_request::MetadataRequestTopic;
-use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataRequest, MetadataResponse};
+use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataResponse};
 use wire::protocol::Request;
 
 use super::broker_choice::connect_to_any;
 use super::connection::{CLIENT_ID, Cluster, Connection, host_port};
 use super::error_advice::accepted;
-use super::message_fields::topic_name;
 
 /// The brokers of a cluster. A connection is opened when it is first used.
 #[derive(Debug)]
@@ -169,14 +168,6 @@ impl Brokers {
             .get_mut(&broker)
             .with_context(|| format!("there is no connection to broker {broker}"))
     }
-}
-
-/// A Metadata request for these topics, or for all. It doesn't create missing topics.
-pub fn metadata_request(topics: Option<&[&str]>) -> MetadataRequest {
-    let named = |name: &&str| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
-    MetadataRequest::default()
-        .with_topics(topics.map(|names| names.iter().map(named).collect()))
-        .with_allow_auto_topic_creation(false)
 }
 
 /// The address of each broker in a Metadata response.

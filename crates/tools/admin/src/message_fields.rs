@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+pub use client::{broker_ids, topic_name};
 use types::{TopicId, Uuid};
-use wire::messages::{BrokerId, GroupId, TopicName};
+use wire::messages::GroupId;
 use wire::protocol::StrBytes;
 
 use crate::groups::TopicPartition;
@@ -11,11 +12,6 @@ use crate::groups::TopicPartition;
 /// A string in the type that requests need.
 pub fn str_bytes(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
-}
-
-/// A topic name in the type that requests need.
-pub fn topic_name(name: &str) -> TopicName {
-    TopicName(str_bytes(name))
 }
 
 /// A group id in the type that requests need.
@@ -30,11 +26,6 @@ pub fn by_topic<'a, T>(places: impl IntoIterator<Item = (&'a TopicPartition, T)>
         topics.entry(&place.0).or_default().push(item);
     }
     topics
-}
-
-/// The broker ids of a response as plain numbers.
-pub(crate) fn broker_ids(nodes: &[BrokerId]) -> Vec<i32> {
-    nodes.iter().map(|node| node.0).collect()
 }
 
 /// The topic id of a response as text. `None` for the zero id, which means that the broker returned no id.

@@ -5,16 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use client::{Client, ClientError};
+use client::{Client, ClientError, Isolation, LATEST, offsets_in, offsets_request};
 use coordinator::GroupProgress;
 use futures::future::join_all;
 use metadata::MetadataImage;
 use rpc::PeerAddress;
 use tokio::time::timeout;
 use types::{BrokerId, ErrorCode, Offset, PartitionIndex, TopicName};
-use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use wire::messages::{self, ListOffsetsRequest};
-use wire::protocol::StrBytes;
 
 use super::share_lag::{SharePartitionValue, share_lags, share_states};
 use super::snapshot::SOURCE_WAIT;
@@ -25,8 +22,6 @@ const PARTITIONS_PER_REQUEST: usize = 500;
 /// The ListOffsets version to send. It is the newest version for which the leader reads the latest offset without the
 /// partition's lock.
 const LIST_OFFSETS_VERSION: i16 = 3;
-/// The timestamp that requests the latest offset.
-const LATEST: i64 = -1;
 
 type TopicPartition = (TopicName, PartitionIndex);
 pub(super) type HighWatermarks = HashMap<TopicPartition, Offset>;
@@ -134,35 +129,15 @@ async fn ask_leader(
     let mut client =
         Client::connect_with(&broker.security.broker_client, address, "klamm-metrics", SOURCE_WAIT).await?;
     for some in partitions.chunks(PARTITIONS_PER_REQUEST) {
-        let response = client
-            .call_up_to(&request(some), LIST_OFFSETS_VERSION, SOURCE_WAIT)
-            .await?;
-        for topic in response.topics {
-            let name = TopicName::new(topic.name.0.as_str());
-            for listed in topic.partitions {
-                if listed.error_code == ErrorCode::None.code() {
-                    ends.insert(
-                        (name.clone(), PartitionIndex(listed.partition_index)),
-                        Offset(listed.offset),
-                    );
-                }
+        let asked = Vec::from_iter(some.iter().map(|(topic, index)| (topic.as_str(), index.0, None)));
+        let request = offsets_request(asked, LATEST, Isolation::Uncommitted);
+        let response = client.call_up_to(&request, LIST_OFFSETS_VERSION, SOURCE_WAIT).await?;
+        for (topic, listed) in offsets_in(&response) {
+            if listed.error_code == ErrorCode::None.code() {
+                let place = (TopicName::new(topic), PartitionIndex(listed.partition_index));
+                ends.insert(place, Offset(listed.offset));
             }
         }
     }
     Ok(())
-}
-
-fn request(partitions: &[TopicPartition]) -> ListOffsetsRequest {
-    let topics = partitions.chunk_by(|left, right| left.0 == right.0).map(|of_topic| {
-        let latest = ListOffsetsPartition::default().with_timestamp(LATEST);
-        let partitions = of_topic
-            .iter()
-            .map(|(_, index)| latest.clone().with_partition_index(index.0));
-        ListOffsetsTopic::default()
-            .with_name(messages::TopicName(StrBytes::from_string(of_topic[0].0.to_string())))
-            .with_partitions(partitions.collect())
-    });
-    ListOffsetsRequest::default()
-        .with_replica_id(messages::BrokerId(-1))
-        .with_topics(topics.collect())
 }

@@ -5,16 +5,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
+use client::{FETCH_WITH_NAMES, Isolation, TopicPartition, fetch_partition, fetch_request, fetched_in};
 use records::BatchHeader;
 use types::ErrorCode;
-use wire::messages::FetchRequest;
-use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 
-use super::offsets::{NO_REPLICA, TopicPartition};
 use crate::brokers::Brokers;
-use crate::message_fields::topic_name;
 
-const FETCH_VERSION_MAX: i16 = 12;
 /// The size of one fetch. It holds about 50 transaction markers.
 const FETCH_BYTES: i32 = 4_096;
 /// The maximum number of fetches for one partition.
@@ -69,20 +65,10 @@ pub async fn backlog(
 
 /// `None` if the user may not read the topic.
 async fn fetch(brokers: &mut Brokers, leader: i32, place: &TopicPartition, offset: i64) -> Result<Option<Bytes>> {
-    let partition = FetchPartition::default()
-        .with_partition(place.1)
-        .with_fetch_offset(offset)
-        .with_partition_max_bytes(FETCH_BYTES);
-    let topic = FetchTopic::default()
-        .with_topic(topic_name(&place.0))
-        .with_partitions(vec![partition]);
-    let request = FetchRequest::default()
-        .with_replica_id(NO_REPLICA)
-        .with_max_wait_ms(0)
-        .with_max_bytes(FETCH_BYTES)
-        .with_topics(vec![topic]);
-    let response = brokers.call_up_to(leader, &request, FETCH_VERSION_MAX).await?;
-    let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
+    let partition = fetch_partition(place.1, offset, FETCH_BYTES);
+    let request = fetch_request(&place.0, vec![partition], Isolation::Uncommitted);
+    let response = brokers.call_up_to(leader, &request, FETCH_WITH_NAMES).await?;
+    let partition = fetched_in(response).next();
     let partition =
         partition.with_context(|| format!("the Fetch response has no entry for {}-{}", place.0, place.1))?;
     let is_allowed = partition.error_code != ErrorCode::TopicAuthorizationFailed.code();

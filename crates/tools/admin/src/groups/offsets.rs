@@ -3,36 +3,23 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+pub use client::{EARLIEST, LATEST, TopicPartition};
+use client::{Isolation, leaders, offsets_in, offsets_request};
+use wire::messages::OffsetFetchRequest;
 use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use wire::messages::offset_fetch_response::OffsetFetchResponseGroup;
-use wire::messages::{BrokerId, ListOffsetsRequest, OffsetFetchRequest};
 
 use super::coordinator::ask_coordinator;
 use super::retry::Retry;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
-use crate::message_fields::{group_id, topic_name};
-use crate::partitions::leaders;
-
-/// A topic's name and a partition's number.
-pub type TopicPartition = (String, i32);
+use crate::message_fields::group_id;
 
 /// The result of ListOffsets by partition: the offset, `None` if no record matches, or Kafka's error code.
 pub type FoundOffsets = BTreeMap<TopicPartition, Result<Option<i64>, i16>>;
 
-/// The special timestamp that asks ListOffsets for the log start offset.
-pub const EARLIEST: i64 = -2;
-/// The special timestamp that asks ListOffsets for the high watermark (the last stable offset for `read_committed`).
-pub const LATEST: i64 = -1;
 /// The newest OffsetFetch version to send. Newer versions identify topics by id only.
 pub(super) const OFFSET_FETCH_VERSION_MAX: i16 = 9;
-/// The replica id in requests that come from a client instead of a follower.
-pub(super) const NO_REPLICA: BrokerId = BrokerId(-1);
-
-/// The isolation levels of ListOffsets.
-const READ_UNCOMMITTED: i8 = 0;
-const READ_COMMITTED: i8 = 1;
 
 /// An offset that a group has committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,7 +105,7 @@ pub async fn offsets_at(
     wanted: impl IntoIterator<Item = &TopicPartition>,
     timestamp: i64,
 ) -> Result<FoundOffsets> {
-    list_offsets(brokers, by_leader(leaders, wanted), timestamp, READ_UNCOMMITTED).await
+    list_offsets(brokers, by_leader(leaders, wanted), timestamp, Isolation::Uncommitted).await
 }
 
 /// The last stable offset of each partition. Partitions without a leader are left out.
@@ -127,11 +114,11 @@ pub async fn stable_offsets(
     leaders: &BTreeMap<TopicPartition, i32>,
     wanted: impl IntoIterator<Item = &TopicPartition>,
 ) -> Result<FoundOffsets> {
-    list_offsets(brokers, by_leader(leaders, wanted), LATEST, READ_COMMITTED).await
+    list_offsets(brokers, by_leader(leaders, wanted), LATEST, Isolation::Committed).await
 }
 
-/// The partitions of each leader, by topic.
-type Led<'a> = BTreeMap<i32, BTreeMap<&'a str, Vec<i32>>>;
+/// The partitions of each leader.
+type Led<'a> = BTreeMap<i32, Vec<&'a TopicPartition>>;
 
 fn by_leader<'a>(
     leaders: &BTreeMap<TopicPartition, i32>,
@@ -140,8 +127,7 @@ fn by_leader<'a>(
     let mut led = Led::new();
     for place in wanted {
         if let Some(leader) = leaders.get(place).filter(|leader| **leader >= 0) {
-            let topics = led.entry(*leader).or_default();
-            topics.entry(&place.0).or_default().push(place.1);
+            led.entry(*leader).or_default().push(place);
         }
     }
     led
@@ -151,32 +137,19 @@ async fn list_offsets(
     brokers: &mut Brokers,
     led: Led<'_>,
     timestamp: i64,
-    isolation_level: i8,
+    isolation: Isolation,
 ) -> Result<FoundOffsets> {
     let mut found = BTreeMap::new();
-    for (leader, topics) in led {
-        let topics = topics.into_iter().map(|(name, partitions)| {
-            let partitions = partitions.into_iter().map(|index| {
-                ListOffsetsPartition::default()
-                    .with_partition_index(index)
-                    .with_timestamp(timestamp)
-            });
-            ListOffsetsTopic::default()
-                .with_name(topic_name(name))
-                .with_partitions(partitions.collect())
-        });
-        let request = ListOffsetsRequest::default()
-            .with_replica_id(NO_REPLICA)
-            .with_isolation_level(isolation_level)
-            .with_topics(topics.collect());
-        for topic in brokers.call(leader, &request).await?.topics {
-            for partition in &topic.partitions {
-                let answer = match partition.error_code {
-                    0 => Ok(Some(partition.offset).filter(|offset| *offset >= 0)),
-                    code => Err(code),
-                };
-                found.insert((topic.name.to_string(), partition.partition_index), answer);
-            }
+    for (leader, places) in led {
+        let places = Vec::from_iter(places.into_iter().map(|place| (place.0.as_str(), place.1, None)));
+        let request = offsets_request(places, timestamp, isolation);
+        let response = brokers.call(leader, &request).await?;
+        for (topic, partition) in offsets_in(&response) {
+            let answer = match partition.error_code {
+                0 => Ok(Some(partition.offset).filter(|offset| *offset >= 0)),
+                code => Err(code),
+            };
+            found.insert((topic.to_owned(), partition.partition_index), answer);
         }
     }
     Ok(found)

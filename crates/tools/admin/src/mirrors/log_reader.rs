@@ -6,18 +6,14 @@ use std::ops::Range;
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
+use client::{FETCH_WITH_NAMES, Isolation, aborted_in, fetch_partition, fetch_request, fetched_in, obey_throttle};
 use records::{Batch, BatchHeader, Batches, Committed, Records, Tail, batches};
 use types::ErrorCode;
-use wire::messages::FetchRequest;
-use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 
 use super::side::{Side, subject};
 use crate::error_advice::accepted;
 use crate::groups::TopicPartition;
-use crate::message_fields::topic_name;
 
-/// The newest version of Fetch that names topics.
-const VERSION_WITH_NAMES: i16 = 12;
 /// The size of a response. A larger batch comes alone.
 const FETCH_BYTES: i32 = 4 << 20;
 /// The empty responses in a row after which reading fails, if the leader neither lags nor throttles.
@@ -29,7 +25,7 @@ pub(super) struct BatchReader<'a> {
     side: &'a mut Side,
     place: &'a TopicPartition,
     left: Range<i64>,
-    is_committed: bool,
+    isolation: Isolation,
     responses: u64,
     has_gap: bool,
     fetched: Batches,
@@ -46,7 +42,7 @@ impl<'a> BatchReader<'a> {
             side,
             place,
             left: range,
-            is_committed: false,
+            isolation: Isolation::Uncommitted,
             responses: 0,
             has_gap: false,
             fetched: batches(&Bytes::new(), Tail::MayBeTruncated),
@@ -85,40 +81,24 @@ impl<'a> BatchReader<'a> {
 
     /// Returns whether the leader throttles this client. Its response is empty then.
     async fn fetch(&mut self) -> Result<bool> {
-        let (offset, is_committed) = (self.left.start, self.is_committed);
-        let partition = FetchPartition::default()
-            .with_partition(self.place.1)
-            .with_fetch_offset(offset)
-            .with_partition_max_bytes(FETCH_BYTES);
-        let topic = FetchTopic::default()
-            .with_topic(topic_name(&self.place.0))
-            .with_partitions(vec![partition]);
-        let request = FetchRequest::default()
-            .with_max_bytes(FETCH_BYTES)
+        let (offset, isolation) = (self.left.start, self.isolation);
+        let partition = fetch_partition(self.place.1, offset, FETCH_BYTES);
+        let request = fetch_request(&self.place.0, vec![partition], isolation)
             .with_min_bytes(1)
-            .with_max_wait_ms(self.side.timeout_ms.min(500))
-            .with_isolation_level(is_committed.into())
-            .with_topics(vec![topic]);
+            .with_max_wait_ms(self.side.timeout_ms.min(500));
         let answer = self.side.at_leader(self.place, async |brokers, leader| {
-            let response = brokers.call_up_to(leader, &request, VERSION_WITH_NAMES).await?;
+            let response = brokers.call_up_to(leader, &request, FETCH_WITH_NAMES).await?;
             accepted("reading", response.error_code, None)?;
-            let found = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
-            if let Ok(pause @ 1..) = u64::try_from(response.throttle_time_ms) {
-                tokio::time::sleep(std::time::Duration::from_millis(pause).min(brokers.timeout())).await;
-                if found
-                    .as_ref()
-                    .is_none_or(|found| found.records.as_ref().is_none_or(Bytes::is_empty))
-                {
-                    return Ok(None);
-                }
+            if obey_throttle(&response, brokers.timeout()).await {
+                return Ok(None);
             }
+            let found = fetched_in(response).next();
             let found = found.context("the response lacks the partition")?;
             accepted("reading", found.error_code, None)?;
             // A new leader may not show yet what the old one has shown.
-            let visible = if is_committed {
-                found.last_stable_offset
-            } else {
-                found.high_watermark
+            let visible = match isolation {
+                Isolation::Committed => found.last_stable_offset,
+                Isolation::Uncommitted => found.high_watermark,
             };
             if visible <= offset {
                 accepted("reading", ErrorCode::OffsetNotAvailable.code(), None)?;
@@ -126,9 +106,8 @@ impl<'a> BatchReader<'a> {
             Ok(Some(found))
         });
         let Some(found) = answer.await? else { return Ok(true) };
+        self.aborts = aborted_in(&found);
         self.fetched = batches(&found.records.unwrap_or_default(), Tail::MayBeTruncated);
-        let aborts = found.aborted_transactions.into_iter().flatten();
-        self.aborts = aborts.map(|abort| (abort.first_offset, abort.producer_id.0)).collect();
         self.aborts.sort_unstable_by_key(|abort| Reverse(*abort));
         self.aborting.clear();
         self.responses += 1;
@@ -164,7 +143,7 @@ impl<'a> RecordReader<'a> {
     pub(super) fn new(side: &'a mut Side, place: &'a TopicPartition, range: Range<i64>) -> Self {
         Self {
             batches: BatchReader {
-                is_committed: true,
+                isolation: Isolation::Committed,
                 ..BatchReader::new(side, place, range.clone())
             },
             current: None,

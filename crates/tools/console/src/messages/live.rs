@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use admin::groups::LATEST;
+use client::{Isolation, LATEST};
 use maud::html;
 use tokio::time::{Instant, sleep};
 
 use super::feed::Feed;
-use super::read::{Direction, Isolation, Lane, Leaders, Listing, Reader, Rules};
+use super::read::{Direction, Lane, Leaders, Listing, Reader, Rules};
 use super::tail::{Arrivals, TICK_BYTES, Tail, pause_after};
 use super::view::{self, END, ROWS, STATUS};
 use crate::problem::{Answer, Problem};

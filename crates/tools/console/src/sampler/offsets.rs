@@ -4,12 +4,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::groups::{EARLIEST, LATEST};
-use admin::message_fields::topic_name;
 use admin::topics::TopicDescription;
+use client::{EARLIEST, Isolation, LATEST, offsets_in, offsets_request};
 use tokio::time::Instant;
-use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use wire::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse};
+use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
 use super::fleet::Fleet;
 use super::stage::{Stage, now_ms};
@@ -73,30 +71,19 @@ pub(super) async fn run(mut stage: Stage) {
 
 /// For each leader, the requests for the start and for the end offsets. The end is asked last, so it is never lower.
 fn requests(topics: &[TopicDescription]) -> BTreeMap<i32, Vec<ListOffsetsRequest>> {
-    let mut led: BTreeMap<i32, Vec<ListOffsetsTopic>> = BTreeMap::new();
+    let mut led: BTreeMap<i32, Vec<_>> = BTreeMap::new();
     for topic in topics {
         for partition in &topic.partitions {
             let Some(leader) = partition.leader else { continue };
             let asked = led.entry(leader).or_default();
-            if asked.last().is_none_or(|last| last.name.as_str() != topic.topic) {
-                asked.push(ListOffsetsTopic::default().with_name(topic_name(&topic.topic)));
-            }
-            if let Some(last) = asked.last_mut() {
-                let wanted = ListOffsetsPartition::default().with_partition_index(partition.partition);
-                last.partitions.push(wanted);
-            }
+            asked.push((topic.topic.as_str(), partition.partition, None));
         }
     }
-    let request = |mut topics: Vec<ListOffsetsTopic>, timestamp| {
-        for partition in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
-            partition.timestamp = timestamp;
-        }
-        ListOffsetsRequest::default()
-            .with_replica_id(BrokerId(-1))
-            .with_topics(topics)
-    };
-    let both = |topics: Vec<ListOffsetsTopic>| vec![request(topics.clone(), EARLIEST), request(topics, LATEST)];
-    led.into_iter().map(|(leader, topics)| (leader, both(topics))).collect()
+    let requests = led.into_iter().map(|(leader, asked)| {
+        let request = |timestamp| offsets_request(asked.iter().copied(), timestamp, Isolation::Uncommitted);
+        (leader, vec![request(EARLIEST), request(LATEST)])
+    });
+    requests.collect()
 }
 
 /// An entry for each partition, with its previous offsets if they are recent.
@@ -117,19 +104,10 @@ fn carried(topics: &[TopicDescription], previous: Option<&Offsets>, at_ms: i64) 
 }
 
 fn fill(offsets: &mut Offsets, response: &ListOffsetsResponse, set: impl Fn(&mut Bounds, i64)) {
-    for answered in &response.topics {
-        let Some(topic) = offsets.get_mut(answered.name.as_str()) else {
-            continue;
-        };
-        for found in answered
-            .partitions
-            .iter()
-            .filter(|it| it.error_code == 0 && it.offset >= 0)
-        {
-            let index = usize::try_from(found.partition_index).ok();
-            if let Some(bounds) = index.and_then(|index| topic.partitions.get_mut(index)) {
-                set(bounds, found.offset);
-            }
+    for (topic, found) in offsets_in(response).filter(|(_, it)| it.error_code == 0 && it.offset >= 0) {
+        let place = offsets.get_mut(topic).zip(usize::try_from(found.partition_index).ok());
+        if let Some(bounds) = place.and_then(|(topic, index)| topic.partitions.get_mut(index)) {
+            set(bounds, found.offset);
         }
     }
 }

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use admin::error_advice::accepted;
 use admin::explain::causes;
-use admin::groups::EARLIEST;
-use admin::message_fields::topic_name;
+use client::{
+    EARLIEST, FETCH_WITH_NAMES, Isolation, aborted_in, fetch_partition, fetch_request, fetched_in, lacks_records,
+    offsets_in, offsets_request,
+};
 use futures::{StreamExt as _, stream};
 use tokio::time::{sleep, timeout};
 use types::{ErrorCode, Uuid};
-use wire::messages::fetch_request::{FetchPartition, FetchTopic};
-use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use wire::messages::{BrokerId, FetchRequest, FetchResponse, ListOffsetsRequest};
+use wire::messages::FetchResponse;
 use wire::protocol::Request;
 
 use super::chunk::Fetched;
@@ -21,10 +21,6 @@ use super::lane::{Ask, Miss};
 use crate::problem::{Answer, Problem};
 use crate::viewer::Viewer;
 
-/// Newer versions of Fetch identify topics by id only.
-const FETCH_VERSION_MAX: i16 = 12;
-/// The replica id of a client.
-const NO_REPLICA: BrokerId = BrokerId(-1);
 /// The wait for a leader's offsets. A frozen broker delays the other partitions for this long.
 const OFFSETS_WAIT: Duration = Duration::from_secs(2);
 /// The wait for a leader's records.
@@ -37,13 +33,6 @@ const OFFSETS_ATTEMPTS: usize = 3;
 const REQUESTS_MAX: usize = 4;
 /// The reason for an offline partition.
 const NO_LEADER: &str = "offline, without a leader";
-
-/// Kafka's `isolation.level`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Isolation {
-    Uncommitted = 0,
-    Committed = 1,
-}
 
 /// The result of ListOffsets.
 #[derive(Debug, Default)]
@@ -199,24 +188,12 @@ impl Leaders {
         timestamp: i64,
         isolation: Isolation,
     ) -> BTreeMap<i32, Result<(i64, i64), Miss>> {
-        let asked = |&index: &i32| {
-            ListOffsetsPartition::default()
-                .with_partition_index(index)
-                .with_timestamp(timestamp)
-        };
-        let topic = ListOffsetsTopic::default()
-            .with_name(topic_name(&self.topic))
-            .with_partitions(partitions.iter().map(asked).collect());
-        let request = ListOffsetsRequest::default()
-            .with_replica_id(NO_REPLICA)
-            .with_isolation_level(isolation as i8)
-            .with_timeout_ms(OFFSETS_WAIT.as_millis() as i32)
-            .with_topics(vec![topic]);
+        let asked = Vec::from_iter(partitions.iter().map(|index| (self.topic.as_str(), *index, None)));
+        let request = offsets_request(asked, timestamp, isolation).with_timeout_ms(OFFSETS_WAIT.as_millis() as i32);
         let response = self.call(leader, &request, i16::MAX, OFFSETS_WAIT).await;
         let miss = response.as_ref().err().cloned().unwrap_or_else(|| left_out(leader));
         let mut answers: BTreeMap<_, _> = partitions.iter().map(|index| (*index, Err(miss.clone()))).collect();
-        let topics = response.into_iter().flat_map(|response| response.topics);
-        for partition in topics.flat_map(|topic| topic.partitions) {
+        for (_, partition) in response.iter().flat_map(offsets_in) {
             if let Some(answer) = answers.get_mut(&partition.partition_index) {
                 *answer = match ErrorCode::from_code(partition.error_code) {
                     ErrorCode::None => Ok((partition.offset, partition.timestamp)),
@@ -229,60 +206,40 @@ impl Leaders {
 
     async fn fetch_from(&self, leader: i32, asks: Vec<Ask>, is_stable: bool) -> Answer<Answers> {
         let bytes = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
-        let asked = |ask: &Ask| {
-            FetchPartition::default()
-                .with_partition(ask.partition)
-                .with_fetch_offset(ask.from)
-                .with_partition_max_bytes(bytes(ask.max_bytes))
-        };
-        let topic = FetchTopic::default()
-            .with_topic(topic_name(&self.topic))
-            .with_partitions(asks.iter().map(asked).collect());
+        let asked = |ask: &Ask| fetch_partition(ask.partition, ask.from, bytes(ask.max_bytes));
         let isolation = if is_stable {
             Isolation::Committed
         } else {
             Isolation::Uncommitted
         };
-        let request = FetchRequest::default()
-            .with_replica_id(NO_REPLICA)
-            .with_max_wait_ms(0)
-            .with_max_bytes(bytes(asks.iter().map(|ask| ask.max_bytes).sum()))
-            .with_isolation_level(isolation as i8)
-            .with_topics(vec![topic]);
-        match self.call(leader, &request, FETCH_VERSION_MAX, FETCH_WAIT).await {
+        let request = fetch_request(&self.topic, asks.iter().map(asked).collect(), isolation);
+        match self.call(leader, &request, FETCH_WITH_NAMES, FETCH_WAIT).await {
             Ok(response) => self.answers_in(response, leader, asks),
             Err(miss) => Ok(asks.into_iter().map(|ask| (ask, Err(miss.clone()))).collect()),
         }
     }
 
     fn answers_in(&self, response: FetchResponse, leader: i32, asks: Vec<Ask>) -> Answer<Answers> {
-        let partitions = response.responses.into_iter().flat_map(|topic| topic.partitions);
-        let mut partitions: BTreeMap<_, _> = partitions.map(|one| (one.partition_index, one)).collect();
         // Until a partition has returned records, the broker ignores the limits of the request. If another partition
         // has records, it doesn't wait for those in tiered storage.
-        let is_empty = partitions
-            .values()
-            .all(|one| one.records.as_ref().is_none_or(|bytes| bytes.is_empty()));
+        let is_empty = lacks_records(&response);
+        let is_throttled = response.throttle_time_ms > 0;
+        let mut partitions: BTreeMap<_, _> = fetched_in(response).map(|one| (one.partition_index, one)).collect();
         let mut answers = Answers::new();
         for ask in asks {
             let Some(partition) = partitions.remove(&ask.partition) else {
                 let throttled = Miss::Passing(format!("broker {leader} throttles this user, because of a quota"));
-                let is_throttled = response.throttle_time_ms > 0;
                 answers.push((ask, Err(if is_throttled { throttled } else { left_out(leader) })));
                 continue;
             };
+            let aborted = ask.is_stable.then(|| aborted_in(&partition));
             let bytes = partition.records.unwrap_or_default();
-            let aborted = partition.aborted_transactions.into_iter().flatten();
-            let aborted = aborted.map(|transaction| (transaction.first_offset, transaction.producer_id.0));
             let answer = match ErrorCode::from_code(partition.error_code) {
                 ErrorCode::None if is_empty => Err(Miss::Passing(format!(
                     "broker {leader} returns no records at offset {}",
                     ask.from
                 ))),
-                ErrorCode::None => {
-                    let aborted = ask.is_stable.then(|| aborted.collect());
-                    Ok(Fetched { bytes, aborted })
-                }
+                ErrorCode::None => Ok(Fetched { bytes, aborted }),
                 ErrorCode::TopicAuthorizationFailed => {
                     return Err(Problem::denied(format!("Read on topic {}", self.topic)));
                 }

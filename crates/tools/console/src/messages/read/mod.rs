@@ -19,7 +19,7 @@ mod tests;
 
 pub(super) use cursor::Cursor;
 pub(super) use lane::{Direction, Lane};
-pub(super) use leaders::{Isolation, Leaders};
+pub(super) use leaders::Leaders;
 pub(super) use reader::{Reader, Start, on_scanner};
 pub(super) use record::{Stored, read_record};
 pub(super) use scan::{Listing, Progress, Rules};

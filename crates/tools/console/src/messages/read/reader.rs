@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use admin::groups::{EARLIEST, LATEST};
 use anyhow::Context as _;
+use client::{EARLIEST, Isolation, LATEST};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 use super::chunk::Scanned;
 use super::cursor::Cursor;
 use super::lane::{Direction, Lane};
-use super::leaders::{Isolation, Leaders, Listed};
+use super::leaders::{Leaders, Listed};
 use super::scan::{Listing, Rules, Scan, Work};
 use crate::problem::Answer;
 

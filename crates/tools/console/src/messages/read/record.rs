@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use admin::groups::LATEST;
+use client::{Isolation, LATEST};
 use records::{BatchHeader, Record};
 
 use super::chunk::{Fetched, records_of};
 use super::lane::{Ask, Miss};
-use super::leaders::{Isolation, Leaders};
+use super::leaders::Leaders;
 use super::reader::on_scanner;
 use crate::messages::row::Standing;
 use crate::problem::{Answer, Problem};

@@ -2,11 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use wire::messages::MetadataResponse;
+use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::metadata_response::MetadataResponsePartition;
+use wire::messages::{MetadataRequest, MetadataResponse};
 
-use crate::groups::TopicPartition;
-use crate::message_fields::broker_ids;
+use crate::{broker_ids, topic_name};
+
+/// A topic's name and a partition's number.
+pub type TopicPartition = (String, i32);
+
+/// A Metadata request for these topics, or for all. It doesn't create missing topics.
+pub fn metadata_request(topics: Option<&[&str]>) -> MetadataRequest {
+    let named = |name: &&str| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
+    MetadataRequest::default()
+        .with_topics(topics.map(|names| names.iter().map(named).collect()))
+        .with_allow_auto_topic_creation(false)
+}
 
 /// The leader of each partition, or -1 if it has none.
 pub fn leaders(metadata: &MetadataResponse) -> BTreeMap<TopicPartition, i32> {
