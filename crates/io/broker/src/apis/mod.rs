@@ -10,6 +10,7 @@
 mod configs;
 mod groups;
 mod node;
+mod own_calls;
 mod records;
 mod security;
 mod share;

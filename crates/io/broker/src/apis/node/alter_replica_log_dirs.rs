@@ -14,9 +14,9 @@ use wire::messages::alter_replica_log_dirs_response::{
 use wire::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName};
 use wire::{POINT_TAG, SET_ASIDE_TAG, SKIP_DAMAGE_TAG};
 
-use super::{make_point, set_aside_logs, skip_damage};
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond};
+use crate::apis::own_calls::{make_point, set_aside_logs, skip_damage};
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

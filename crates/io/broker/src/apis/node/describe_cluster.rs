@@ -10,9 +10,9 @@ use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use wire::{BALANCE_TAG, MIRROR_TAG, UNREACHABLE_BROKER_TAG};
 
-use super::{balance_call, mirror_call};
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::apis::own_calls::{balance_call, mirror_call};
 use crate::context::{ApiRequest, BrokerContext};
 
 /// The endpoint type for brokers (KIP-919).

@@ -3,7 +3,6 @@
 pub(super) mod add_raft_voter;
 pub(super) mod alter_replica_log_dirs;
 pub(super) mod api_versions;
-mod balance_call;
 mod change_voters;
 pub(super) mod describe_cluster;
 pub(super) mod describe_log_dirs;
@@ -11,11 +10,7 @@ pub(super) mod describe_quorum;
 pub(super) mod get_telemetry_subscriptions;
 #[cfg(test)]
 mod log_directory_tests;
-mod make_point;
-mod mirror_call;
 pub(super) mod push_telemetry;
 pub(super) mod remove_raft_voter;
-mod set_aside_logs;
-mod skip_damage;
 pub(super) mod unregister_broker;
 pub(super) mod update_features;

@@ -13,7 +13,7 @@ use crate::apis::access::{RequestAccess, denied};
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller, mismatched};
 use crate::context::{BrokerContext, ClientConnection};
 
-pub(super) async fn handle(
+pub(crate) async fn handle(
     broker: &BrokerContext,
     client: &ClientConnection,
     access: RequestAccess<'_>,

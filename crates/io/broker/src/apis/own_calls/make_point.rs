@@ -11,14 +11,14 @@ use wire::messages::AlterReplicaLogDirsResponse;
 
 use crate::context::BrokerContext;
 
-pub(super) async fn handle(broker: &Arc<BrokerContext>, call: Bytes) -> AlterReplicaLogDirsResponse {
+pub(crate) async fn handle(broker: &Arc<BrokerContext>, call: Bytes) -> AlterReplicaLogDirsResponse {
     match MakePointRequest::decode(call) {
         Ok(request) => response(&Points::make(broker.tier.as_ref(), request).await),
         Err(_) => refuse(ErrorCode::InvalidRequest),
     }
 }
 
-pub(super) fn refuse(code: ErrorCode) -> AlterReplicaLogDirsResponse {
+pub(crate) fn refuse(code: ErrorCode) -> AlterReplicaLogDirsResponse {
     response(&MakePointResponse {
         error_code: code.code().into(),
         failure: "the request is refused".to_owned(),

@@ -8,7 +8,7 @@ use wire::messages::AlterReplicaLogDirsResponse;
 
 use crate::context::BrokerContext;
 
-pub(super) async fn handle(broker: &BrokerContext, call: Bytes) -> AlterReplicaLogDirsResponse {
+pub(crate) async fn handle(broker: &BrokerContext, call: Bytes) -> AlterReplicaLogDirsResponse {
     match SkipDamageRequest::decode(call) {
         Ok(request) if request.restore_wait_ms.is_some() => match &broker.tier {
             Some(tier) => response(&tier.skip_in_restore(&request).await),
@@ -19,7 +19,7 @@ pub(super) async fn handle(broker: &BrokerContext, call: Bytes) -> AlterReplicaL
     }
 }
 
-pub(super) fn refuse(code: ErrorCode) -> AlterReplicaLogDirsResponse {
+pub(crate) fn refuse(code: ErrorCode) -> AlterReplicaLogDirsResponse {
     response(&SkipDamageResponse {
         error_code: code.code().into(),
         ..SkipDamageResponse::default()

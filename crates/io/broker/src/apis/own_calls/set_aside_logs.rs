@@ -15,7 +15,7 @@ use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, error_code, for
 use crate::apis::topics::auto_create;
 use crate::context::{BrokerContext, ClientConnection};
 
-pub(super) async fn handle(
+pub(crate) async fn handle(
     broker: &BrokerContext,
     client: &ClientConnection,
     call: Bytes,
@@ -40,7 +40,7 @@ pub(super) async fn handle(
 }
 
 /// The response that carries a reply.
-pub(super) fn response(reply: Result<SetAsideReply, ApiError>) -> AlterReplicaLogDirsResponse {
+pub(crate) fn response(reply: Result<SetAsideReply, ApiError>) -> AlterReplicaLogDirsResponse {
     let reply = reply.unwrap_or_else(|error| SetAsideReply {
         error_code: error.code.code().into(),
         error_message: error.message,

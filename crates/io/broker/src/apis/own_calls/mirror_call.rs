@@ -16,7 +16,7 @@ use crate::mirrors::answer_call;
 /// A call is decoded before its permission is known, and then takes up to 25 times its size.
 const CALL_BYTES_MAX: usize = 2 << 20;
 
-pub(super) async fn handle(
+pub(crate) async fn handle(
     broker: &BrokerContext,
     client: &ClientConnection,
     access: RequestAccess<'_>,
