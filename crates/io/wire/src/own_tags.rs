@@ -1,4 +1,10 @@
 //! Klamm's own tagged fields in Kafka's responses (KIP-482). Clients skip tags that they don't know.
+//! `docs/reference/tagged-fields.md` describes them for users.
+
+use metadata::proto::{self, Message};
+
+use crate::messages::{AlterReplicaLogDirsRequest, DescribeClusterRequest};
+use crate::protocol::Request;
 
 /// Marks a broker in a DescribeCluster response if its inter-broker address refuses connections. The tag has no value.
 pub const UNREACHABLE_BROKER_TAG: i32 = 10_000;
@@ -53,3 +59,98 @@ pub const BALANCE_TAG: i32 = 10_050;
 /// In an AlterReplicaLogDirs request, this tag has a `MakePointRequest` of `proto/bucket.proto`. In the response, its
 /// value is the `MakePointResponse`.
 pub const POINT_TAG: i32 = 10_190;
+
+/// An administration call that travels in a tagged field. Its handler is in the broker's `apis/own_calls`.
+pub trait OwnCall {
+    /// The request of Kafka that carries the call.
+    type Carrier: Request;
+    /// The message that answers the call.
+    type Reply;
+
+    /// The request that carries this call.
+    fn request(&self) -> Self::Carrier;
+    /// The response that carries a reply.
+    fn response(reply: &Self::Reply) -> <Self::Carrier as Request>::Response;
+    /// The reply in a response. `None` from a broker that doesn't know the call, and an error if it is malformed.
+    fn reply_in(response: &<Self::Carrier as Request>::Response) -> anyhow::Result<Option<Self::Reply>>;
+}
+
+macro_rules! own_calls {
+    ($($tag:ident in $carrier:ident: $call:ident => $reply:ident,)*) => {$(
+        impl OwnCall for proto::$call {
+            type Carrier = $carrier;
+            type Reply = proto::$reply;
+
+            fn request(&self) -> $carrier {
+                $carrier::default().with_unknown_tagged_field($tag, self.encode_to_vec().into())
+            }
+
+            fn response(reply: &Self::Reply) -> <$carrier as Request>::Response {
+                <$carrier as Request>::Response::default().with_unknown_tagged_field($tag, reply.encode_to_vec().into())
+            }
+
+            fn reply_in(response: &<$carrier as Request>::Response) -> anyhow::Result<Option<Self::Reply>> {
+                let bytes = response.unknown_tagged_fields.get(&$tag).cloned();
+                Ok(bytes.map(proto::$reply::decode).transpose()?)
+            }
+        }
+    )*};
+}
+
+own_calls! {
+    SKIP_DAMAGE_TAG in AlterReplicaLogDirsRequest: SkipDamageRequest => SkipDamageResponse,
+    SET_ASIDE_TAG in AlterReplicaLogDirsRequest: SetAsideCall => SetAsideReply,
+    MIRROR_TAG in DescribeClusterRequest: MirrorCall => MirrorReply,
+    BALANCE_TAG in DescribeClusterRequest: BalanceCall => BalanceReply,
+    POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::read_to_string;
+
+    use super::*;
+
+    #[test]
+    fn released_numbers_stay() {
+        for (tag, released) in [
+            (UNREACHABLE_BROKER_TAG, 10_000),
+            (VERSIONS_TAG, 10_001),
+            (FINDINGS_TAG, 10_002),
+            (SKIP_DAMAGE_TAG, 10_003),
+            (SET_ASIDE_TAG, 10_010),
+            (NODE_LOGIN_TAG, 10_020),
+            (FAILED_LOGINS_TAG, 10_021),
+            (SHARE_WINDOW_TAG, 10_030),
+            (MIRROR_TAG, 10_040),
+            (BALANCE_TAG, 10_050),
+        ] {
+            assert_eq!(tag, released);
+        }
+    }
+
+    #[test]
+    fn released_calls_keep_their_carrier_and_tag() {
+        let log_dirs = |tag| AlterReplicaLogDirsRequest::default().with_unknown_tagged_field(tag, "".into());
+        let cluster = |tag| DescribeClusterRequest::default().with_unknown_tagged_field(tag, "".into());
+        assert_eq!(proto::SkipDamageRequest::default().request(), log_dirs(10_003));
+        assert_eq!(proto::SetAsideCall::default().request(), log_dirs(10_010));
+        assert_eq!(proto::MirrorCall::default().request(), cluster(10_040));
+        assert_eq!(proto::BalanceCall::default().request(), cluster(10_050));
+    }
+
+    #[test]
+    fn each_tag_has_its_own_number_and_a_row_in_the_reference() {
+        let numbers = |path: &str, start: &str, column: usize| {
+            let text = read_to_string(path).unwrap().replace(['_', ';'], "");
+            let lines = text.lines().filter(|line| line.starts_with(start));
+            let words = lines.filter_map(|line| line.split(' ').nth(column));
+            let mut numbers: Vec<i32> = words.filter_map(|word| word.parse().ok()).collect();
+            numbers.sort_unstable();
+            numbers
+        };
+        let tags = numbers("src/own_tags.rs", "pub const ", 5);
+        assert!(tags.contains(&MIRROR_TAG) && tags.is_sorted_by(|a, b| a < b));
+        assert_eq!(tags, numbers("../../../docs/reference/tagged-fields.md", "| ", 1));
+    }
+}

@@ -3,20 +3,18 @@
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::cluster::findings_in;
+use admin::cluster::{findings_in, inspection_request};
 use admin::connection::Connection;
 use admin::duration::parse_duration;
 use admin::error_advice::accepted;
 use admin::output::{Output, note};
-use admin::partitions::all_log_dirs;
 use anyhow::{Context as _, Result};
 use chrono::{DateTime, SecondsFormat};
 use clap::{Args, Subcommand};
-use metadata::proto::{CopyLoss, Finding, FindingKind, MakePointRequest, MakePointResponse, Message};
+use metadata::proto::{CopyLoss, Finding, FindingKind, MakePointRequest, MakePointResponse};
 use serde::Serialize;
 use types::Check;
-use wire::messages::AlterReplicaLogDirsRequest;
-use wire::{FINDINGS_TAG, POINT_TAG};
+use wire::OwnCall as _;
 
 use crate::question::confirm;
 
@@ -106,14 +104,12 @@ impl PointArgs {
             timeout_ms: self.wait.as_millis().try_into().unwrap_or(u32::MAX),
             accepted_loss,
         };
-        let request = AlterReplicaLogDirsRequest::default();
-        let request = request.with_unknown_tagged_field(POINT_TAG, call.encode_to_vec().into());
         let connection = &self.connection;
         // An address that doesn't answer fails here, within the shorter timeout.
         connection.connect().await?;
         let patient = connection.redirected(connection.bootstrap(), self.wait.saturating_add(connection.timeout()));
-        let reply = patient.call(&request).await?.unknown_tagged_fields.remove(&POINT_TAG);
-        let made = MakePointResponse::decode(reply.context("this broker makes no restore points on request")?)?;
+        let reply = MakePointRequest::reply_in(&patient.call(&call.request()).await?)?;
+        let made = reply.context("this broker makes no restore points on request")?;
         accepted(
             "making a restore point",
             i16::try_from(made.error_code).unwrap_or(-1),
@@ -164,7 +160,7 @@ impl Report {
 }
 
 async fn lost_piece(brokers: &mut Brokers, id: i32) -> Result<Option<Finding>> {
-    let request = all_log_dirs().with_unknown_tagged_field(FINDINGS_TAG, "".into());
+    let request = inspection_request();
     let response = brokers.call(id, &request).await?;
     accepted("asking for findings", response.error_code, None)?;
     let is_lost = |it: &Finding| it.kind() == FindingKind::BucketObjectLost && it.path.contains("/pieces/");

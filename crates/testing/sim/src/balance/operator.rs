@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use metadata::proto::{BalanceAction, BalanceCall, BalanceReply, BalanceStatus, Message};
+use metadata::proto::{BalanceAction, BalanceCall, BalanceReply, BalanceStatus};
 use rand::Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use types::BrokerId;
-use wire::BALANCE_TAG;
+use wire::OwnCall as _;
 use wire::messages::DescribeClusterRequest;
 
 use super::shape::{HOSTS, Policy};
@@ -178,8 +178,7 @@ impl World {
     /// Repeats a call until it succeeds.
     fn call_balancer(&mut self, call: BalanceCall) -> Outcome<BalanceStatus> {
         let mut client = Client::new(self.clients.clone(), self.seed());
-        let request =
-            DescribeClusterRequest::default().with_unknown_tagged_field(BALANCE_TAG, call.encode_to_vec().into());
+        let request = call.request();
         self.perform(&format!("{call:?}"), async move {
             loop {
                 match ask(&mut client, &request).await {
@@ -203,5 +202,5 @@ fn call(action: BalanceAction, broker_id: NodeId) -> BalanceCall {
 async fn ask(client: &mut Client, request: &DescribeClusterRequest) -> Option<BalanceReply> {
     let node = client.any_broker();
     let response = client.call(node, 0, request, ANSWER).await.ok()?;
-    BalanceReply::decode(response.unknown_tagged_fields.get(&BALANCE_TAG)?.clone()).ok()
+    BalanceCall::reply_in(&response).ok()?
 }

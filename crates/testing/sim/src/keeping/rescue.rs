@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use metadata::proto::set_aside_call::Call;
-use metadata::proto::{Message, RescueTopicRequest, RescuedPartition, SetAsideCall, SetAsidePaths, SetAsideReply};
+use metadata::proto::{RescueTopicRequest, RescuedPartition, SetAsideCall, SetAsidePaths, SetAsideReply};
 use types::{Offset, TopicId, TopicIdPartition};
-use wire::SET_ASIDE_TAG;
-use wire::messages::AlterReplicaLogDirsRequest;
+use wire::OwnCall as _;
 
 use crate::clients::Client;
 use crate::fabric::NodeId;
@@ -107,11 +106,9 @@ async fn call(client: &mut Client, node: NodeId, call: Call) -> Result<SetAsideR
         call: Some(call),
         metadata_offset: 0,
     };
-    let request =
-        AlterReplicaLogDirsRequest::default().with_unknown_tagged_field(SET_ASIDE_TAG, call.encode_to_vec().into());
+    let request = call.request();
     let response = client.call(node, 2, &request, ANSWER).await.ok();
-    let reply = response.and_then(|mut response| response.unknown_tagged_fields.remove(&SET_ASIDE_TAG));
-    match reply.and_then(|reply| SetAsideReply::decode(reply).ok()) {
+    match response.and_then(|response| SetAsideCall::reply_in(&response).ok()?) {
         Some(reply) if reply.error_code == 0 => Ok(reply),
         reply => Err(format!("node {node} answered {call:?} with {reply:?}")),
     }

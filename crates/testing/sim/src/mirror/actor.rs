@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::proto::{Message, MirrorCall, MirrorReply};
+use metadata::proto::{MirrorCall, MirrorReply};
 use parking_lot::Mutex;
 use rand::Rng;
 use records::{BatchBuilder, NewRecord};
 use types::{ErrorCode, Offset, ProducerIdAndEpoch};
-use wire::MIRROR_TAG;
+use wire::OwnCall as _;
 use wire::messages::delete_topics_request::DeleteTopicState;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -17,8 +17,8 @@ use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, Offset
 use wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{
-    DeleteTopicsRequest, DescribeClusterRequest, EndTxnRequest, FetchRequest, GroupId, InitProducerIdRequest,
-    ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, TopicName, TransactionalId,
+    DeleteTopicsRequest, EndTxnRequest, FetchRequest, GroupId, InitProducerIdRequest, ListOffsetsRequest,
+    OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, TopicName, TransactionalId,
 };
 
 use super::journal::{Journal, Response};
@@ -306,9 +306,8 @@ impl Actor {
     }
 
     pub(super) async fn call(mut self, node: NodeId, call: MirrorCall) -> Option<MirrorReply> {
-        let request =
-            DescribeClusterRequest::default().with_unknown_tagged_field(MIRROR_TAG, call.encode_to_vec().into());
+        let request = call.request();
         let response = self.router.client.call(node, 0, &request, OPERATOR_ANSWER).await.ok()?;
-        MirrorReply::decode(response.unknown_tagged_fields.get(&MIRROR_TAG)?.clone()).ok()
+        MirrorCall::reply_in(&response).ok()?
     }
 }

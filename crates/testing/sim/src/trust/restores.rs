@@ -4,12 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::RestoreChoice;
-use metadata::proto::{MakePointRequest, MakePointResponse, Message, TierMark};
+use metadata::proto::{MakePointRequest, MakePointResponse, TierMark};
 use tier::points::{PointName, generation_of, spare_name};
 use tier::proto::{Manifest, Point};
 use types::Offset;
-use wire::POINT_TAG;
-use wire::messages::AlterReplicaLogDirsRequest;
+use wire::OwnCall as _;
 
 use super::course::{SPARE, Story};
 use super::ledger::EVER;
@@ -83,11 +82,10 @@ pub(crate) async fn make_point(mut client: Client, accepted_loss: u64) -> Option
         timeout_ms: CREATE_MS.unsigned_abs(),
         accepted_loss,
     };
-    let request =
-        AlterReplicaLogDirsRequest::default().with_unknown_tagged_field(POINT_TAG, call.encode_to_vec().into());
+    let request = call.request();
     let node = client.any_broker();
     let response = client.call(node, 2, &request, Duration::from_secs(3)).await.ok()?;
-    MakePointResponse::decode(response.unknown_tagged_fields.get(&POINT_TAG)?.clone()).ok()
+    MakePointRequest::reply_in(&response).ok()?
 }
 
 impl Story<'_, '_> {

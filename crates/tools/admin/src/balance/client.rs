@@ -4,10 +4,10 @@ use std::fmt;
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result};
-use metadata::proto::{BalanceCall, BalanceReply, Message as _};
+use metadata::proto::BalanceCall;
 use tokio::time::{Instant, sleep};
 use types::ErrorCode;
-use wire::BALANCE_TAG;
+use wire::OwnCall as _;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 
 use super::status::BalanceStatus;
@@ -99,20 +99,13 @@ impl BalanceClient {
 
 /// The request for the current status.
 pub fn describe_request() -> DescribeClusterRequest {
-    request_for(&BalanceCall::default())
-}
-
-pub(super) fn request_for(call: &BalanceCall) -> DescribeClusterRequest {
-    DescribeClusterRequest::default().with_unknown_tagged_field(BALANCE_TAG, call.encode_to_vec().into())
+    BalanceCall::default().request()
 }
 
 /// The status that a response carries. The error is [`NoBalancer`] or a [`Refusal`], unless the reply is malformed.
 pub fn status_in(response: &DescribeClusterResponse) -> Result<BalanceStatus> {
-    let bytes = response
-        .unknown_tagged_fields
-        .get(&BALANCE_TAG)
-        .ok_or(NoBalancer::OtherProgram)?;
-    let reply = BalanceReply::decode(bytes.clone()).context("the broker's reply is malformed")?;
+    let reply = BalanceCall::reply_in(response).context("the broker's reply is malformed")?;
+    let reply = reply.ok_or(NoBalancer::OtherProgram)?;
     let code = i16::try_from(reply.error_code).unwrap_or(-1);
     if code == ErrorCode::UnsupportedVersion.code() {
         return Err(NoBalancer::UnfinishedUpgrade.into());
@@ -137,6 +130,8 @@ pub fn is_passing(error: &Error) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use metadata::proto::BalanceReply;
+
     use super::*;
 
     fn refused(code: ErrorCode) -> Error {
@@ -144,8 +139,7 @@ mod tests {
             error_code: code.code().into(),
             ..BalanceReply::default()
         };
-        let response = DescribeClusterResponse::default();
-        status_in(&response.with_unknown_tagged_field(BALANCE_TAG, reply.encode_to_vec().into())).unwrap_err()
+        status_in(&BalanceCall::response(&reply)).unwrap_err()
     }
 
     #[test]

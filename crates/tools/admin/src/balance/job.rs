@@ -2,9 +2,9 @@
 
 use metadata::balance::Disk;
 use metadata::proto::{BalanceAction, BalanceCall};
+use wire::OwnCall as _;
 use wire::messages::DescribeClusterRequest;
 
-use super::client::request_for;
 use super::status::{BalanceStatus, BrokerBalance};
 use crate::mirrors::counted;
 
@@ -46,16 +46,17 @@ impl Job {
 
     /// The request that starts the job.
     pub fn request(self) -> DescribeClusterRequest {
-        request_for(&self.call())
+        self.call().request()
     }
 
     /// The request for the status that the job would lead to. Without `all_moves`, it lists at most 100 moves.
     pub fn plan_request(self, all_moves: bool) -> DescribeClusterRequest {
-        request_for(&BalanceCall {
+        let call = BalanceCall {
             dry_run: true,
             all_moves,
             ..self.call()
-        })
+        };
+        call.request()
     }
 
     fn call(self) -> BalanceCall {

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result};
 use metadata::proto::mirror_call::Call;
-use metadata::proto::{ConfigureMirror, Message as _, MirrorCall, MirrorReply, MirrorSetting, NoArguments};
+use metadata::proto::{ConfigureMirror, MirrorCall, MirrorReply, MirrorSetting, NoArguments};
 use tokio::time::{Instant, sleep};
 use types::ErrorCode;
-use wire::MIRROR_TAG;
+use wire::OwnCall as _;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 
 use super::MirrorStatus;
@@ -155,16 +155,13 @@ pub fn request_for(name: &str, topics: &str, call: Call) -> DescribeClusterReque
         call: Some(call),
         ..MirrorCall::default()
     };
-    DescribeClusterRequest::default().with_unknown_tagged_field(MIRROR_TAG, call.encode_to_vec().into())
+    call.request()
 }
 
 /// The reply that a response carries. A refusal is a [`MirrorError`].
 pub fn reply_in(response: &DescribeClusterResponse) -> Result<MirrorReply> {
-    let bytes = response
-        .unknown_tagged_fields
-        .get(&MIRROR_TAG)
-        .ok_or(MirrorError::Unsupported)?;
-    let reply = MirrorReply::decode(bytes.clone()).context("the broker's reply is malformed")?;
+    let reply = MirrorCall::reply_in(response).context("the broker's reply is malformed")?;
+    let reply = reply.ok_or(MirrorError::Unsupported)?;
     match ErrorCode::from_code(i16::try_from(reply.error_code).unwrap_or(-1)) {
         ErrorCode::None => Ok(reply),
         code => Err(MirrorError::Refused(code, reply.error_message).into()),
@@ -206,8 +203,7 @@ mod tests {
                 error_message: "a\nb".into(),
                 ..MirrorReply::default()
             };
-            let response =
-                DescribeClusterResponse::default().with_unknown_tagged_field(MIRROR_TAG, reply.encode_to_vec().into());
+            let response = MirrorCall::response(&reply);
             let error = reply_in(&response).unwrap_err();
             assert_eq!((is_passing(&error), error.to_string().as_str()), (passes, "a\\nb"));
         }

@@ -3,15 +3,13 @@
 use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
-use admin::cluster::{AsideLog, findings_in};
+use admin::cluster::{AsideLog, findings_in, inspection_request};
 use admin::error_advice::accepted;
-use admin::partitions::all_log_dirs;
 use anyhow::{Context as _, Result};
 use metadata::proto::set_aside_call::Call;
-use metadata::proto::{Message, SetAsideCall, SetAsidePaths, SetAsideReply};
+use metadata::proto::{SetAsideCall, SetAsidePaths, SetAsideReply};
 use types::Check;
-use wire::messages::AlterReplicaLogDirsRequest;
-use wire::{FINDINGS_TAG, SET_ASIDE_TAG};
+use wire::OwnCall as _;
 
 /// The number of logs in one call. The broker opens or syncs each of them, and must answer within the timeout.
 const PATHS_PER_CALL: usize = 16;
@@ -23,9 +21,7 @@ pub(super) async fn aside_logs(brokers: &mut Brokers) -> Result<Vec<AsideLog>> {
 
 /// Like [`aside_logs`], with the directories that couldn't be searched.
 pub(super) async fn search(brokers: &mut Brokers) -> Result<(Vec<AsideLog>, Check)> {
-    let request = all_log_dirs()
-        .with_topics(Some(Vec::new()))
-        .with_unknown_tagged_field(FINDINGS_TAG, "".into());
+    let request = inspection_request().with_topics(Some(Vec::new()));
     let (mut logs, mut check) = (Vec::new(), Check::default());
     for broker in brokers.ids() {
         let response = brokers.call(broker, &request).await?;
@@ -53,12 +49,8 @@ pub(super) async fn call(
         call: Some(call),
         metadata_offset,
     };
-    let request =
-        AlterReplicaLogDirsRequest::default().with_unknown_tagged_field(SET_ASIDE_TAG, call.encode_to_vec().into());
-    let response = brokers.call(broker, &request).await?;
-    let reply = response.unknown_tagged_fields.get(&SET_ASIDE_TAG);
+    let reply = SetAsideCall::reply_in(&brokers.call(broker, &call.request()).await?)?;
     let reply = reply.with_context(|| format!("broker {broker} doesn't know this command: it needs Klamm 0.3"))?;
-    let reply = SetAsideReply::decode(reply.clone())?;
     let what = format!("the request to broker {broker}");
     accepted(&what, reply.error_code.try_into()?, Some(&reply.error_message))?;
     Ok(reply)

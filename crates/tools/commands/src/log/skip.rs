@@ -1,18 +1,17 @@
 //! `klamm log skip`: gives up damaged records of which no replica has a good copy, or that a restore can't load.
 
 use admin::brokers::Brokers;
-use admin::cluster::findings_in;
+use admin::cluster::{findings_in, inspection_request};
 use admin::connection::Connection;
 use admin::error_advice::accepted;
 use admin::groups::TopicPartition;
 use admin::output::Output;
-use admin::partitions::{all_log_dirs, parse_place};
+use admin::partitions::parse_place;
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
-use metadata::proto::{FindingKind, Message, SkipDamageRequest, SkipDamageResponse};
+use metadata::proto::{FindingKind, SkipDamageRequest};
 use serde::Serialize;
-use wire::messages::AlterReplicaLogDirsRequest;
-use wire::{FINDINGS_TAG, SKIP_DAMAGE_TAG};
+use wire::OwnCall as _;
 
 /// `klamm log skip`.
 #[derive(Debug, Args)]
@@ -64,7 +63,7 @@ impl SkipArgs {
         let (topic, partition) = self.partition.clone().unwrap_or_default();
         let (mut has_damage, mut result) = (false, Ok(()));
         for broker in brokers.ids() {
-            let request = all_log_dirs().with_unknown_tagged_field(FINDINGS_TAG, "".into());
+            let request = inspection_request();
             let response = match brokers.call(broker, &request).await {
                 Err(_) if self.force => continue,
                 response => response?,
@@ -136,11 +135,8 @@ impl SkipArgs {
             force: self.force,
             restore_wait_ms: in_restore.then(|| self.connection.timeout_ms().unsigned_abs()),
         };
-        let request = AlterReplicaLogDirsRequest::default();
-        let request = request.with_unknown_tagged_field(SKIP_DAMAGE_TAG, call.encode_to_vec().into());
-        let response = brokers.call(broker, &request).await?;
-        let reply = response.unknown_tagged_fields.get(&SKIP_DAMAGE_TAG).cloned();
-        let reply = SkipDamageResponse::decode(reply.context("the broker can't skip damaged records")?)?;
+        let reply = SkipDamageRequest::reply_in(&brokers.call(broker, &call.request()).await?)?;
+        let reply = reply.context("the broker can't skip damaged records")?;
         skipped.extend(reply.skipped.into_iter().map(|finding| Skipped {
             broker,
             topic: finding.topic,

@@ -6,7 +6,7 @@ use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{BalanceCall, BalanceReply, BalanceStatus, Message};
 use types::ErrorCode;
-use wire::BALANCE_TAG;
+use wire::OwnCall as _;
 use wire::messages::DescribeClusterResponse;
 
 use crate::apis::access::{RequestAccess, denied};
@@ -24,7 +24,7 @@ pub(crate) async fn handle(
         Ok(status) => reply.status = Some(without_hidden_topics(access, status)),
         Err(error) => (reply.error_code, reply.error_message) = (error.code.code().into(), error.message),
     }
-    DescribeClusterResponse::default().with_unknown_tagged_field(BALANCE_TAG, reply.encode_to_vec().into())
+    BalanceCall::response(&reply)
 }
 
 async fn answer(
@@ -69,6 +69,7 @@ fn without_hidden_topics(access: RequestAccess<'_>, mut status: BalanceStatus) -
 mod tests {
     use metadata::proto::{BalanceAction, PartitionMove, StuckReplica};
     use types::BrokerId;
+    use wire::BALANCE_TAG;
     use wire::messages::DescribeClusterRequest;
 
     use super::*;

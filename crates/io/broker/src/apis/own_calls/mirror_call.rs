@@ -5,7 +5,7 @@ use bytes::Bytes;
 use metadata::proto::mirror_call::Call;
 use metadata::proto::{Message, MirrorCall, MirrorReply};
 use types::ErrorCode;
-use wire::MIRROR_TAG;
+use wire::OwnCall as _;
 use wire::messages::DescribeClusterResponse;
 
 use crate::apis::access::{RequestAccess, denied};
@@ -32,7 +32,7 @@ pub(crate) async fn handle(
         error_message: error.message,
         ..MirrorReply::default()
     });
-    DescribeClusterResponse::default().with_unknown_tagged_field(MIRROR_TAG, reply.encode_to_vec().into())
+    MirrorCall::response(&reply)
 }
 
 fn permitted(access: RequestAccess<'_>, call: Bytes) -> Result<MirrorCall, ApiError> {

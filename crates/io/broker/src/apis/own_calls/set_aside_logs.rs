@@ -8,7 +8,7 @@ use metadata::proto::{Message, RescueTopicRequest, SetAsideCall, SetAsideReply};
 use metadata::record::uuid_from;
 use replicas::RescueError;
 use types::{ErrorCode, MetadataOffset, TopicId, TopicName};
-use wire::SET_ASIDE_TAG;
+use wire::OwnCall as _;
 use wire::messages::AlterReplicaLogDirsResponse;
 
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, error_code, forwarded, wait};
@@ -46,7 +46,7 @@ pub(crate) fn response(reply: Result<SetAsideReply, ApiError>) -> AlterReplicaLo
         error_message: error.message,
         ..SetAsideReply::default()
     });
-    AlterReplicaLogDirsResponse::default().with_unknown_tagged_field(SET_ASIDE_TAG, reply.encode_to_vec().into())
+    SetAsideCall::response(&reply)
 }
 
 async fn wait_for_metadata(broker: &BrokerContext, offset: MetadataOffset) -> Result<(), ApiError> {

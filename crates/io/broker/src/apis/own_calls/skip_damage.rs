@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use metadata::proto::{Message, SkipDamageRequest, SkipDamageResponse};
 use types::ErrorCode;
-use wire::SKIP_DAMAGE_TAG;
+use wire::OwnCall as _;
 use wire::messages::AlterReplicaLogDirsResponse;
 
 use crate::context::BrokerContext;
@@ -11,21 +11,17 @@ use crate::context::BrokerContext;
 pub(crate) async fn handle(broker: &BrokerContext, call: Bytes) -> AlterReplicaLogDirsResponse {
     match SkipDamageRequest::decode(call) {
         Ok(request) if request.restore_wait_ms.is_some() => match &broker.tier {
-            Some(tier) => response(&tier.skip_in_restore(&request).await),
+            Some(tier) => SkipDamageRequest::response(&tier.skip_in_restore(&request).await),
             None => refuse(ErrorCode::InvalidRequest),
         },
-        Ok(request) => response(&broker.replicas.skip_damage(&request).await),
+        Ok(request) => SkipDamageRequest::response(&broker.replicas.skip_damage(&request).await),
         Err(_) => refuse(ErrorCode::InvalidRequest),
     }
 }
 
 pub(crate) fn refuse(code: ErrorCode) -> AlterReplicaLogDirsResponse {
-    response(&SkipDamageResponse {
+    SkipDamageRequest::response(&SkipDamageResponse {
         error_code: code.code().into(),
         ..SkipDamageResponse::default()
     })
-}
-
-fn response(reply: &SkipDamageResponse) -> AlterReplicaLogDirsResponse {
-    AlterReplicaLogDirsResponse::default().with_unknown_tagged_field(SKIP_DAMAGE_TAG, reply.encode_to_vec().into())
 }
