@@ -126,6 +126,10 @@ fn a_single_node_without_its_metadata_gets_back_its_records_transactions_and_off
     accept_loss(&mut cluster, 1);
     cluster.wait_for_brokers(1, SECONDS).unwrap();
 
+    let early = cluster.klamm(&["log", "rescue", "__consumer_offsets"]).unwrap();
+    let refusal = String::from_utf8(early.stderr).unwrap();
+    assert!(refusal.contains("the offsets of orders would be deleted"), "{refusal}");
+
     // A client has created the topic again.
     cluster.create_topic(&TopicSpec::new(TOPIC, 1, 1)).unwrap();
     assert!(!cluster.klamm(&["log", "rescue", TOPIC]).unwrap().status.success());
