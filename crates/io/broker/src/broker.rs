@@ -13,6 +13,7 @@ use coordinators::{GroupCoordinator, LeaderCalls, TransactionCalls};
 use futures::future::BoxFuture;
 use login::NodeSecurity;
 use metadata::proto::{Listener, MetadataPosition, RegisterBrokerRequest};
+use mirroring::Mirrors;
 use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
 use replicas::{
     BlockingPool, BrokerIdentity, BrokerSession, BrokerShared, ControllerClient, Fault, FaultSink, FoundLogs,
@@ -29,7 +30,6 @@ use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, Departures};
 use crate::context::BrokerContext;
 use crate::metrics::BrokerMetrics;
-use crate::mirrors::Mirrors;
 
 /// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead
 /// process expires after one timeout. If the refusals last longer, another running process must be using this broker

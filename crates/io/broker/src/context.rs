@@ -11,6 +11,7 @@ use config::ServerConfig;
 use coordinators::{GroupCoordinator, TransactionCalls};
 use login::{Images, NodeSecurity};
 use metadata::proto::Origin;
+use mirroring::Mirrors;
 use parking_lot::Mutex;
 use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
 use replicas::{BrokerShared, ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager, SessionState};
@@ -23,7 +24,6 @@ use wire::RequestHeader;
 use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, Departures, KnownDepartures, QuotaClient};
 use crate::metrics::BrokerMetrics;
-use crate::mirrors::Mirrors;
 
 /// The parts of a running broker that API handlers use.
 #[derive(Debug)]

@@ -6,7 +6,6 @@ mod clients;
 mod context;
 mod load_reports;
 mod metrics;
-mod mirrors;
 mod network;
 mod server;
 mod view;
@@ -19,7 +18,7 @@ pub use metrics::{
     ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes,
     SharePartitionValue, TimeCounts, VolumeSnapshot,
 };
-pub use mirrors::{MirrorSnapshot, MirrorTopicSnapshot};
+pub use mirroring::{MirrorSnapshot, MirrorTopicSnapshot};
 pub use network::{ClientStreams, connection_limits};
 pub use queues::ShareCounts;
 // The crates that start a broker need these, and don't depend on `replicas` themselves.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::{MetadataImage, PartitionRegistration};
+use mirroring::{MirrorSnapshot, mirror_snapshots};
 use queues::ShareCounts;
 use replicas::{ReplicaGauges, SHARE_STATE_TOPIC, TopicTraffic};
 use tiering::{BucketSnapshot, bucket_snapshot};
@@ -21,7 +22,6 @@ use super::share_lag::records_in_flight;
 use super::{ApiLabels, BrokerMetrics, GroupLag, SharePartitionValue, TimeCounts};
 use crate::apis::api_name;
 use crate::context::BrokerContext;
-use crate::mirrors::{MirrorSnapshot, mirror_snapshots};
 
 /// Maximum wait for a disk, a coordinator or a leader (SCRAPE-2). Prometheus waits 10 s for the whole scrape.
 pub(super) const SOURCE_WAIT: Duration = Duration::from_secs(1);

@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 use metadata::MetadataImage;
 use metadata::features::serves_share_groups;
 use metadata::levels::Level;
+use mirroring::OffsetsTopic;
 use replicas::{Asker, OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use tokio::time::{Instant, timeout};
 use types::{BrokerId, ErrorCode, PartitionIndex, TopicName};
@@ -23,7 +24,6 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::topics::auto_create::create_topics;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::mirrors::OffsetsTopic;
 
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;

@@ -4,6 +4,7 @@ use access::{Operation, Resource, ResourceType};
 use bytes::Bytes;
 use metadata::proto::mirror_call::Call;
 use metadata::proto::{Message, MirrorCall, MirrorReply};
+use mirroring::answer_call;
 use types::ErrorCode;
 use wire::OwnCall as _;
 use wire::messages::DescribeClusterResponse;
@@ -11,7 +12,6 @@ use wire::messages::DescribeClusterResponse;
 use crate::apis::access::{RequestAccess, denied};
 use crate::apis::controller_call::ApiError;
 use crate::context::{BrokerContext, ClientConnection};
-use crate::mirrors::answer_call;
 
 /// A call is decoded before its permission is known, and then takes up to 25 times its size.
 const CALL_BYTES_MAX: usize = 2 << 20;

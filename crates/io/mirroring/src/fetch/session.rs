@@ -1,0 +1,164 @@
+//! The client's side of a fetch session (KIP-227). After the first request, only changed partitions are named.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mirror::{Answer, Position, SourceOffsets};
+use types::{Offset, Uuid};
+use wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
+use wire::messages::fetch_response::PartitionData;
+use wire::messages::{FetchRequest, FetchResponse, TopicName};
+
+use crate::source::{LAST_WITH_NAMES, checked};
+
+/// A partition of the source. The topic id is nil if the source has none.
+#[derive(Debug, Clone)]
+pub(super) struct Target {
+    pub(super) topic: TopicName,
+    pub(super) topic_id: Uuid,
+    pub(super) partition: i32,
+}
+
+/// A fetch session. A partition is known by its index in the list of targets.
+#[derive(Debug, Default)]
+pub(super) struct Session {
+    id: i32,
+    /// The epoch of the next request. With 0 it names all partitions, and replaces the session `id`.
+    epoch: i32,
+    targets: Vec<Target>,
+    by_id: BTreeMap<(Uuid, i32), usize>,
+    by_name: BTreeMap<(TopicName, i32), usize>,
+    has_ids: bool,
+    wanted: BTreeMap<usize, Position>,
+    /// The partitions whose position the source doesn't know yet.
+    changed: BTreeSet<usize>,
+    /// A full request begins here, after the last partition that got records. So none starves without a session.
+    first: usize,
+}
+
+impl Session {
+    pub(super) fn set_targets(&mut self, targets: Vec<Target>) {
+        let indexed = targets.iter().enumerate();
+        *self = Self {
+            id: self.id,
+            by_id: indexed
+                .clone()
+                .map(|(at, target)| ((target.topic_id, target.partition), at))
+                .collect(),
+            by_name: indexed
+                .map(|(at, target)| ((target.topic.clone(), target.partition), at))
+                .collect(),
+            has_ids: targets.iter().all(|target| !target.topic_id.is_nil()),
+            targets,
+            ..Self::default()
+        };
+    }
+
+    /// Makes the source answer for every partition again.
+    pub(super) fn start_over(&mut self) {
+        self.epoch = 0;
+    }
+
+    /// Sets where a partition is fetched, or that it isn't.
+    pub(super) fn want(&mut self, at: usize, position: Option<Position>) {
+        let before = match position {
+            Some(position) => self.wanted.insert(at, position),
+            None => self.wanted.remove(&at),
+        };
+        // A source that hasn't heard of a partition's removal wouldn't repeat its offsets.
+        if before != position && !self.changed.insert(at) && before.is_none() {
+            self.start_over();
+        }
+    }
+
+    /// The partitions that the requests cover.
+    pub(super) fn covered(&self) -> impl Iterator<Item = usize> {
+        self.wanted.keys().copied()
+    }
+
+    pub(super) fn version_max(&self) -> i16 {
+        if self.has_ids { i16::MAX } else { LAST_WITH_NAMES }
+    }
+
+    /// The next request, without its wait time. `None` if no partition is wanted.
+    pub(super) fn request(&mut self, max_bytes: i32) -> Option<FetchRequest> {
+        if self.wanted.is_empty() {
+            return None;
+        }
+        let mut named: Vec<usize> = std::mem::take(&mut self.changed).into_iter().collect();
+        if self.epoch == 0 {
+            named = self
+                .wanted
+                .range(self.first..)
+                .chain(self.wanted.range(..self.first))
+                .map(|(at, _)| *at)
+                .collect();
+        }
+        let mut request = FetchRequest::default()
+            .with_session_id(self.id)
+            .with_session_epoch(self.epoch);
+        for (at, target) in named.into_iter().filter_map(|at| Some((at, self.targets.get(at)?))) {
+            let (name, id) = (target.topic.clone(), target.topic_id);
+            let Some(position) = self.wanted.get(&at) else {
+                let forgotten = ForgottenTopic::default().with_topic(name).with_topic_id(id);
+                request
+                    .forgotten_topics_data
+                    .push(forgotten.with_partitions(vec![target.partition]));
+                continue;
+            };
+            let partition = FetchPartition::default()
+                .with_partition(target.partition)
+                .with_current_leader_epoch(position.source_epoch.0)
+                .with_fetch_offset(position.offset.0)
+                .with_last_fetched_epoch(position.last_epoch.map_or(-1, |epoch| epoch.0))
+                .with_partition_max_bytes(max_bytes);
+            match request.topics.last_mut() {
+                Some(last) if last.topic == name => last.partitions.push(partition),
+                Some(_) | None => request.topics.push(
+                    FetchTopic::default()
+                        .with_topic(name)
+                        .with_topic_id(id)
+                        .with_partitions(vec![partition]),
+                ),
+            }
+        }
+        Some(request.with_min_bytes(1).with_max_bytes(max_bytes))
+    }
+
+    /// The answers for the wanted partitions, with the positions that were asked for.
+    pub(super) fn on_response(&mut self, response: FetchResponse) -> BTreeMap<usize, (Position, Answer)> {
+        let goes_on = response.session_id != 0 && (self.epoch == 0 || response.session_id == self.id);
+        self.id = response.session_id;
+        self.epoch = if goes_on {
+            self.epoch.checked_add(1).unwrap_or(1)
+        } else {
+            0
+        };
+        let mut answers = BTreeMap::new();
+        for topic in response.responses {
+            for data in topic.partitions {
+                let at = if topic.topic_id.is_nil() {
+                    self.by_name.get(&(topic.topic.clone(), data.partition_index))
+                } else {
+                    self.by_id.get(&(topic.topic_id, data.partition_index))
+                };
+                let Some((at, position)) = at.and_then(|at| self.wanted.get_key_value(at)) else {
+                    continue;
+                };
+                if data.records.as_ref().is_some_and(|records| !records.is_empty()) {
+                    self.first = at + 1;
+                }
+                answers.insert(*at, (*position, answer(data)));
+            }
+        }
+        answers
+    }
+}
+
+fn answer(data: PartitionData) -> Answer {
+    let (start, end) = (Offset(data.log_start_offset), Offset(data.high_watermark));
+    match checked(data.error_code) {
+        Err(code) => Answer::Error(code),
+        Ok(()) if data.diverging_epoch.end_offset >= 0 => Answer::Diverging,
+        Ok(()) => Answer::Records(SourceOffsets { start, end }, data.records.unwrap_or_default()),
+    }
+}

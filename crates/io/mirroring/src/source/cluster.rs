@@ -1,0 +1,222 @@
+//! Calls the brokers of a source. Every connection proves the source's cluster id first.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::{Client, Connector};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use metadata::proto::mirror_call::Call;
+use metadata::proto::{MirrorCall, MirrorSetting, NoArguments};
+use mirror::{MirrorSettings, is_other_generation};
+use parking_lot::Mutex;
+use tokio::time::timeout;
+use types::{ErrorCode, TopicName};
+use wire::messages::{self, FetchRequest};
+use wire::protocol::{Request, StrBytes};
+
+use super::topics::{MIRRORS_BYTES_MAX, metadata_request};
+use crate::Mirrors;
+use crate::connections::{Connections, carried, carrier};
+use crate::refusal::Refusal;
+
+/// The limit for the answer to a question.
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// A question for any broker also goes to the next one after this time without an answer.
+const PATIENCE: Duration = Duration::from_millis(400);
+/// A question for any broker is open with at most this many at a time.
+const ASKED_MAX: usize = 4;
+/// The first version of Fetch that reports a diverging log.
+const FETCH_VERSION_MIN: i16 = 12;
+
+/// Another cluster, with one set of a mirror's settings.
+#[derive(Debug)]
+pub(crate) struct Source {
+    pub(crate) settings: MirrorSettings,
+    /// `None` while the mirror is being created.
+    cluster_id: Option<String>,
+    /// This cluster's id, and its generation in the bucket.
+    own: (String, String),
+    connections: Connections,
+    response_bytes_max: usize,
+    /// The addresses in the last Metadata response.
+    pub(super) brokers: Mutex<Vec<String>>,
+    /// Questions go to the brokers in turn, so that one with outdated metadata can't mislead for long.
+    turn: Mutex<usize>,
+}
+
+impl Source {
+    pub(crate) async fn new(
+        mirrors: &Mirrors,
+        settings: &[MirrorSetting],
+        cluster_id: Option<&str>,
+    ) -> Result<Arc<Self>, Refusal> {
+        let settings = MirrorSettings::parse(settings)?;
+        let security = settings.security.clone();
+        let connector = mirrors.replicas.pool().run(move || Connector::new(&security)).await;
+        let connector = connector.ok_or_else(|| Refusal::new(ErrorCode::RequestTimedOut, "the broker stops"))?;
+        let connector = connector.map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error))?;
+        let image = mirrors.image();
+        Ok(Arc::new(Self {
+            own: (
+                image.cluster_id().map(|id| id.0.clone()).unwrap_or_default(),
+                image
+                    .bucket()
+                    .map(|bucket| bucket.generation.clone())
+                    .unwrap_or_default(),
+            ),
+            cluster_id: cluster_id.map(str::to_owned),
+            connections: mirrors.peers.with_login(connector, &settings.client_id),
+            response_bytes_max: mirrors.config.network.socket_request_max_bytes as usize,
+            brokers: Mutex::default(),
+            turn: Mutex::default(),
+            settings,
+        }))
+    }
+
+    /// A connection for the caller alone.
+    pub(crate) async fn connect(&self, address: &str) -> Result<Client, Refusal> {
+        if let Some(client) = self.connections.take_idle(address) {
+            return Ok(client);
+        }
+        let mut client = self.connections.open(address).await?;
+        client.limit_responses(self.response_bytes_max);
+        if client.version_of::<FetchRequest>(i16::MAX) < Some(FETCH_VERSION_MIN) {
+            let message = format!("{address} is no broker of Kafka 2.8 or later");
+            return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
+        }
+        let found = client
+            .call(&metadata_request(Some(&[])), CALL_TIMEOUT)
+            .await?
+            .cluster_id
+            .unwrap_or_default();
+        match &self.cluster_id {
+            _ if found.is_empty() => Err(Refusal::new(
+                ErrorCode::NetworkException,
+                format!("{address} has no cluster id"),
+            )),
+            Some(expected) if expected != found.as_str() => Err(Refusal::new(
+                ErrorCode::InconsistentClusterId,
+                format!(
+                    "{address} belongs to cluster {:.64}, and the mirror's source is {expected}",
+                    found.as_str()
+                ),
+            )),
+            _ if self.own.0 == found.as_str() => self.prove_test_copy(&mut client).await.map(|()| client),
+            Some(_) | None => Ok(client),
+        }
+    }
+
+    /// Whether the source was restored from this cluster's bucket, or this cluster from the source's.
+    pub(crate) fn is_test_copy(&self) -> bool {
+        self.cluster_id.as_ref() == Some(&self.own.0)
+    }
+
+    /// A broker with this cluster's id must show that it isn't one of this cluster.
+    async fn prove_test_copy(&self, client: &mut Client) -> Result<(), Refusal> {
+        let list = MirrorCall {
+            call: Some(Call::List(NoArguments {})),
+            ..MirrorCall::default()
+        };
+        let response = client.call(&carrier(&list), CALL_TIMEOUT).await?;
+        let (reply, (id, generation)) = (carried(&response, MIRRORS_BYTES_MAX)?.unwrap_or_default(), &self.own);
+        if is_other_generation(generation, &reply.generation) {
+            return Ok(());
+        }
+        let message = format!(
+            "the source has this cluster's id, {id}, and is no test copy from its bucket. Check the address. If it is \
+             another cluster, set this one up with an id of its own"
+        );
+        Err(Refusal::new(ErrorCode::InconsistentClusterId, message))
+    }
+
+    /// Makes the next connection to this address resolve its name again.
+    pub(crate) fn resolve_again(&self, address: &str) {
+        self.connections.close_idle(address);
+    }
+
+    /// Asks one broker, in a version up to `version_max`.
+    pub(crate) async fn call<R: Request>(
+        &self,
+        address: &str,
+        request: &R,
+        version_max: i16,
+    ) -> Result<R::Response, Refusal> {
+        let mut client = self.connect(address).await?;
+        let response = client.call_up_to(request, version_max, CALL_TIMEOUT).await?;
+        self.connections.give_back(address, client);
+        Ok(response)
+    }
+
+    /// The newest version of a request that one broker takes.
+    pub(super) async fn version_of<R: Request>(&self, address: &str) -> Result<Option<i16>, Refusal> {
+        let client = self.connect(address).await?;
+        let version = client.version_of::<R>(i16::MAX);
+        self.connections.give_back(address, client);
+        Ok(version)
+    }
+
+    /// Asks the brokers one after the other, until one answers.
+    pub(crate) async fn call_any<R: Request>(&self, request: &R, version_max: i16) -> Result<R::Response, Refusal> {
+        let addresses = self.addresses_in_turn();
+        let (mut left, mut calls, mut failures) = (addresses.iter(), FuturesUnordered::new(), Vec::new());
+        loop {
+            if calls.len() < ASKED_MAX
+                && let Some(address) = left.next()
+            {
+                calls.push(self.call(address, request, version_max));
+            }
+            match timeout(PATIENCE, calls.next()).await {
+                Ok(Some(Ok(response))) => return Ok(response),
+                Ok(Some(Err(refusal))) => failures.push(refusal),
+                Ok(None) => break,
+                Err(_) => {}
+            }
+        }
+        // The same outage gives the same message on every broker, and in every round.
+        let gravest = failures
+            .into_iter()
+            .min_by_key(|refusal| (refusal.is_passing(), refusal.message.clone()));
+        Err(gravest.unwrap_or_else(|| Refusal::new(ErrorCode::InvalidConfig, "the source has no address")))
+    }
+
+    fn addresses_in_turn(&self) -> Vec<String> {
+        let mut addresses = self.brokers.lock().clone();
+        let mut turn = self.turn.lock();
+        *turn = (*turn + 1) % addresses.len().max(1);
+        addresses.rotate_left(*turn);
+        addresses.truncate(ASKED_MAX - 1);
+        for address in &self.settings.bootstrap_servers {
+            if !addresses.contains(address) {
+                addresses.push(address.clone());
+            }
+        }
+        addresses
+    }
+}
+
+/// Converts an error code of a response.
+pub(crate) fn checked(code: i16) -> Result<(), ErrorCode> {
+    match ErrorCode::from_code(code) {
+        ErrorCode::None => Ok(()),
+        code => Err(code),
+    }
+}
+
+pub(crate) fn wire_name(topic: &str) -> messages::TopicName {
+    messages::TopicName(StrBytes::from_string(topic.to_owned()))
+}
+
+/// Groups the partitions of a request by their topics.
+pub(crate) fn by_topic<'a, T>(
+    partitions: impl IntoIterator<Item = (&'a TopicName, T)>,
+) -> impl Iterator<Item = (messages::TopicName, Vec<T>)> {
+    let mut topics: BTreeMap<&TopicName, Vec<T>> = BTreeMap::new();
+    for (topic, partition) in partitions {
+        topics.entry(topic).or_default().push(partition);
+    }
+    topics
+        .into_iter()
+        .map(|(topic, partitions)| (wire_name(topic.as_str()), partitions))
+}

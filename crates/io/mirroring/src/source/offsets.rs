@@ -1,0 +1,192 @@
+//! Asks a source's leaders for offsets.
+
+use std::collections::BTreeMap;
+
+use coordinators::milliseconds;
+use futures::future::join_all;
+use mirror::{Problem, SourceLeader};
+use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName, TopicPartition};
+use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use wire::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
+use wire::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest};
+
+use super::{CALL_TIMEOUT, Source, by_topic, checked};
+
+/// The timestamp that asks for the high watermark.
+pub(crate) const LATEST: i64 = -1;
+/// The timestamp that asks for the log start offset.
+pub(crate) const EARLIEST: i64 = -2;
+const CONSUMER: BrokerId = BrokerId(-1);
+
+/// An answer for each partition that was asked for.
+type Answers<T> = BTreeMap<TopicPartition, Result<T, Problem>>;
+
+impl Source {
+    /// The offset of each partition at `timestamp`.
+    pub(crate) async fn list_offsets(
+        &self,
+        leaders: &BTreeMap<TopicPartition, SourceLeader>,
+        timestamp: i64,
+    ) -> Answers<Offset> {
+        let mut calls = Vec::new();
+        for (address, asked) in by_leader(leaders) {
+            calls.push(async move {
+                match self
+                    .call(address, &list_offsets_request(&asked, timestamp), i16::MAX)
+                    .await
+                {
+                    Ok(response) => listed_offsets(&asked, &response),
+                    Err(refusal) => unanswered(&asked, &Problem::Unreachable(refusal.message)),
+                }
+            });
+        }
+        join_all(calls).await.into_iter().flatten().collect()
+    }
+
+    /// The log end offset of each partition, which is the end of its leader's epoch (MIR-7). The high watermark stands
+    /// still while a follower hangs, or below the min ISR (KIP-966). The leader still acknowledges `acks=1` then.
+    pub(crate) async fn log_ends(&self, leaders: &BTreeMap<TopicPartition, SourceLeader>) -> Answers<Offset> {
+        let mut ends = self.list_offsets(leaders, LATEST).await;
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::StopBelowMinIsr) {
+            return ends;
+        }
+        let mut answering = leaders.clone();
+        answering.retain(|name, _| matches!(ends.get(name), Some(Ok(_))));
+        let epochs: BTreeMap<_, _> = answering
+            .iter()
+            .map(|(name, leader)| (name.clone(), leader.epoch))
+            .collect();
+        for (name, answer) in self.epoch_ends(&answering, &epochs).await {
+            match (ends.get_mut(&name), answer) {
+                (Some(Ok(end)), Ok(found)) => *end = found.end_offset.max(*end),
+                // The log has no record of this epoch. A listed high watermark covers the earlier ones (KIP-207).
+                (_, Ok(_) | Err(Problem::Refused(ErrorCode::OffsetNotAvailable))) | (None, _) => {}
+                (Some(end), Err(problem)) => *end = Err(problem),
+            }
+        }
+        ends
+    }
+
+    /// Where each partition's epoch in `epochs` ends.
+    pub(crate) async fn epoch_ends(
+        &self,
+        leaders: &BTreeMap<TopicPartition, SourceLeader>,
+        epochs: &BTreeMap<TopicPartition, LeaderEpoch>,
+    ) -> Answers<EpochEnd> {
+        let mut all = Answers::new();
+        for (address, mut asked) in by_leader(leaders) {
+            asked.retain(|(name, _)| epochs.contains_key(name));
+            let response = match self.call(address, &epoch_ends_request(&asked, epochs), i16::MAX).await {
+                Ok(response) => response,
+                Err(refusal) => {
+                    all.extend(unanswered(&asked, &Problem::Unreachable(refusal.message)));
+                    continue;
+                }
+            };
+            let mut answers = unanswered(&asked, &Problem::NoLeader);
+            for topic in &response.topics {
+                for found in &topic.partitions {
+                    let end = EpochEnd {
+                        epoch: LeaderEpoch(found.leader_epoch),
+                        end_offset: Offset(found.end_offset),
+                    };
+                    let end = offset_of(found.error_code, found.end_offset).map(|_| end);
+                    note(&mut answers, (topic.topic.as_str(), found.partition), end);
+                }
+            }
+            all.extend(answers);
+        }
+        all
+    }
+}
+
+/// Each partition comes with the epoch of its leader, so that a deposed leader doesn't answer.
+pub(crate) fn list_offsets_request(asked: &[(TopicPartition, LeaderEpoch)], timestamp: i64) -> ListOffsetsRequest {
+    let partitions = asked.iter().map(|(name, epoch)| {
+        let partition = ListOffsetsPartition::default().with_partition_index(name.partition.0);
+        (
+            &name.topic,
+            partition.with_current_leader_epoch(epoch.0).with_timestamp(timestamp),
+        )
+    });
+    let topics = by_topic(partitions)
+        .map(|(name, partitions)| ListOffsetsTopic::default().with_name(name).with_partitions(partitions));
+    ListOffsetsRequest::default()
+        .with_replica_id(CONSUMER)
+        .with_timeout_ms(milliseconds(CALL_TIMEOUT))
+        .with_topics(topics.collect())
+}
+
+pub(crate) fn listed_offsets(
+    asked: &[(TopicPartition, LeaderEpoch)],
+    response: &ListOffsetsResponse,
+) -> Answers<Offset> {
+    let mut answers = unanswered(asked, &Problem::NoLeader);
+    for topic in &response.topics {
+        for found in &topic.partitions {
+            note(
+                &mut answers,
+                (topic.name.as_str(), found.partition_index),
+                offset_of(found.error_code, found.offset),
+            );
+        }
+    }
+    answers
+}
+
+fn epoch_ends_request(
+    asked: &[(TopicPartition, LeaderEpoch)],
+    epochs: &BTreeMap<TopicPartition, LeaderEpoch>,
+) -> OffsetForLeaderEpochRequest {
+    let partitions = asked.iter().filter_map(|(name, current)| {
+        let partition = OffsetForLeaderPartition::default().with_partition(name.partition.0);
+        Some((
+            &name.topic,
+            partition
+                .with_current_leader_epoch(current.0)
+                .with_leader_epoch(epochs.get(name)?.0),
+        ))
+    });
+    let topics = by_topic(partitions).map(|(name, partitions)| {
+        OffsetForLeaderTopic::default()
+            .with_topic(name)
+            .with_partitions(partitions)
+    });
+    OffsetForLeaderEpochRequest::default()
+        .with_replica_id(CONSUMER)
+        .with_topics(topics.collect())
+}
+
+fn by_leader(leaders: &BTreeMap<TopicPartition, SourceLeader>) -> BTreeMap<&str, Vec<(TopicPartition, LeaderEpoch)>> {
+    let mut asked: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    for (name, leader) in leaders {
+        asked
+            .entry(&leader.address)
+            .or_default()
+            .push((name.clone(), leader.epoch));
+    }
+    asked
+}
+
+fn unanswered<T>(asked: &[(TopicPartition, LeaderEpoch)], problem: &Problem) -> Answers<T> {
+    asked
+        .iter()
+        .map(|(name, _)| (name.clone(), Err(problem.clone())))
+        .collect()
+}
+
+fn note<T>(answers: &mut Answers<T>, (topic, index): (&str, i32), answer: Result<T, Problem>) {
+    let name = TopicPartition {
+        topic: TopicName::new(topic),
+        partition: PartitionIndex(index),
+    };
+    answers.entry(name).and_modify(|known| *known = answer);
+}
+
+fn offset_of(code: i16, offset: i64) -> Result<Offset, Problem> {
+    checked(code).map_err(Problem::Refused)?;
+    (offset >= 0)
+        .then_some(Offset(offset))
+        .ok_or(Problem::Refused(ErrorCode::OffsetNotAvailable))
+}
