@@ -12,6 +12,7 @@ mod positions;
 mod queue;
 mod queue_settings;
 mod reset;
+mod reset_target;
 mod retry;
 mod share;
 mod stream_tasks;
@@ -33,7 +34,8 @@ pub use offsets::{
 pub use positions::{GroupPositions, Position, positions_at};
 pub use queue::{ACQUIRED, ARCHIVING, DELAYED, Queue, QueuePartition};
 pub use queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};
-pub use reset::{Reset, ResetPartition, ResetPlan, ResetTarget};
+pub use reset::{Reset, ResetPartition, ResetPlan};
+pub use reset_target::{LogOffsets, NoNewOffset, ResetTarget};
 pub use retry::{Retry, ensure_coordinator_ready, retrying};
 pub(crate) use share::start_offsets;
 pub use share::{

@@ -2,37 +2,21 @@
 //! forgets its records in flight.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Error, Result, anyhow, ensure};
 use serde::Serialize;
 
 use super::commit::commit_offsets;
 use super::listing::{SHARE, listed_groups};
-use super::offsets::{EARLIEST, FoundOffsets, LATEST, TopicPartition, committed_offsets, current_leaders, offsets_at};
+use super::offsets::{TopicPartition, committed_offsets, current_leaders};
+use super::reset_target::{LogOffsets, NoNewOffset, ResetTarget};
 use super::share::{alter_share_offsets, share_windows};
 use crate::brokers::Brokers;
 use crate::error_advice::refusal;
 
 /// The offsets of a group. A share group has partitions without one, until a member fetches from them.
 type Offsets = BTreeMap<TopicPartition, Option<i64>>;
-
-/// Where a reset puts the offsets. Each is clamped to the range between its partition's start and end offsets.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ResetTarget {
-    /// The oldest record.
-    Earliest,
-    /// The end, after the last record.
-    Latest,
-    /// This offset.
-    Offset(i64),
-    /// This many records forward, or back if negative.
-    Shift(i64),
-    /// The first record at or after this time, in milliseconds since 1970.
-    Timestamp(i64),
-    /// The first record that is younger than this.
-    Duration(Duration),
-}
 
 /// What to reset, and to where.
 #[derive(Debug, Clone)]
@@ -116,10 +100,24 @@ impl Reset {
         }
         let leaders = current_leaders(brokers).await?;
         let wanted = self.wanted(&leaders, &before)?;
+        let logs = LogOffsets::look_up(brokers, &leaders, &wanted, self.target.timestamp()?).await?;
+        let mut partitions = Vec::new();
+        for place in &wanted {
+            let before = before.get(place).copied().flatten();
+            let resolve = |target| logs.resolve(place, target, before).map_err(|why| explained(why, place));
+            let ((_, start), (_, end)) = (resolve(ResetTarget::Earliest)?, resolve(ResetTarget::Latest)?);
+            partitions.push(ResetPartition {
+                topic: place.0.clone(),
+                partition: place.1,
+                before,
+                after: resolve(self.target)?.1.max(start),
+                end,
+            });
+        }
         Ok(ResetPlan {
             group: name.clone(),
             executed: false,
-            partitions: self.targets(brokers, &leaders, &wanted, &before).await?,
+            partitions,
             is_share,
             warnings,
         })
@@ -157,50 +155,6 @@ impl Reset {
         }
         Ok(wanted)
     }
-
-    async fn targets(
-        &self,
-        brokers: &mut Brokers,
-        leaders: &BTreeMap<TopicPartition, i32>,
-        wanted: &BTreeSet<TopicPartition>,
-        committed: &Offsets,
-    ) -> Result<Vec<ResetPartition>> {
-        let starts = offsets_at(brokers, leaders, wanted, EARLIEST).await?;
-        let ends = offsets_at(brokers, leaders, wanted, LATEST).await?;
-        let at_time = match self.target.timestamp()? {
-            Some(timestamp) => offsets_at(brokers, leaders, wanted, timestamp).await?,
-            None => BTreeMap::new(),
-        };
-        let mut partitions = Vec::new();
-        for place in wanted {
-            let (topic, partition) = place.clone();
-            let (Some(start), Some(end)) = (found(&starts, place)?, found(&ends, place)?) else {
-                bail!("the start and end offsets of partition {partition} of topic {topic} are unknown");
-            };
-            let before = committed.get(place).copied().flatten();
-            let target = match self.target {
-                ResetTarget::Earliest => start,
-                ResetTarget::Latest => end,
-                ResetTarget::Offset(offset) => offset,
-                ResetTarget::Shift(records) => {
-                    let from = before.with_context(|| {
-                        format!("the group has no committed offset to shift in partition {partition} of topic {topic}")
-                    })?;
-                    from.saturating_add(records)
-                }
-                // If no record is at or after that time, use the end offset, as Kafka's tool does.
-                ResetTarget::Timestamp(_) | ResetTarget::Duration(_) => found(&at_time, place)?.unwrap_or(end),
-            };
-            partitions.push(ResetPartition {
-                topic,
-                partition,
-                before,
-                after: target.min(end).max(start),
-                end,
-            });
-        }
-        Ok(partitions)
-    }
 }
 
 impl ResetTarget {
@@ -233,15 +187,14 @@ impl ResetPlan {
     }
 }
 
-/// The offset that ListOffsets returned for a partition. A failed lookup is an error. If it were treated as "no
-/// matching record", the group would be reset to the end offset and skip records.
-fn found(offsets: &FoundOffsets, place: &TopicPartition) -> Result<Option<i64>> {
-    match offsets.get(place) {
-        Some(Ok(offset)) => Ok(*offset),
-        Some(Err(code)) => {
-            let what = format!("looking up partition {} of topic {}", place.1, place.0);
-            Err(refusal(&what, *code, None).unwrap_or_else(|| anyhow!("{what} failed")))
+fn explained(why: NoNewOffset, (topic, partition): &TopicPartition) -> Error {
+    let place = format!("partition {partition} of topic {topic}");
+    match why {
+        NoNewOffset::NothingToShift => anyhow!("the group has no committed offset to shift in {place}"),
+        NoNewOffset::NoLeader => anyhow!("{place} has no leader now"),
+        NoNewOffset::Refused(code) => {
+            refusal(&format!("looking up {place}"), code, None).unwrap_or_else(|| anyhow!("looking up {place} failed"))
         }
-        None => bail!("partition {} of topic {} has no leader now", place.1, place.0),
+        NoNewOffset::NoStart | NoNewOffset::NoEnd => anyhow!("the start and end offsets of {place} are unknown"),
     }
 }

@@ -1,15 +1,15 @@
-//! `--reset-offsets` of all three tools: computes the new offsets, and prints them.
+//! `--reset-offsets` of all three tools: reads the scenario, and prints the new offsets in Kafka's words.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use admin::brokers::Brokers;
-use admin::error_advice::accepted;
-use admin::groups::{EARLIEST, FoundOffsets, LATEST, TopicPartition, committed_offsets, current_leaders, offsets_at};
+use admin::error_advice::{accepted, refusal};
+use admin::groups::{LogOffsets, NoNewOffset, ResetTarget, TopicPartition, committed_offsets, current_leaders};
 use admin::output::{note, write_line};
 use admin::printable::printable;
-use anyhow::{Result, bail};
+use anyhow::{Error, Result, anyhow, bail};
 use types::ErrorCode;
 
 use super::failure::{is_unknown_group, print_error};
@@ -104,36 +104,8 @@ impl<'a> Reset<'a> {
         committed: &Offsets,
     ) -> Result<Offsets> {
         let options = self.options;
-        if let Some(offset) = options.number::<i64>("to-offset")? {
-            return self
-                .within(places.iter().map(|place| (place.clone(), offset)).collect())
-                .await;
-        }
-        if options.has("to-earliest") {
-            return self.at(places, EARLIEST, "starting offset").await;
-        }
-        if options.has("to-latest") {
-            return self.at(places, LATEST, "ending offset").await;
-        }
-        if let Some(records) = options.number::<i64>("shift-by")? {
-            let mut wanted = Offsets::new();
-            for place in places {
-                let Some(offset) = committed.get(place) else {
-                    return Err(UsageError::of(format!(
-                        "Cannot shift offset for partition {}-{} since there is no current committed offset",
-                        place.0, place.1
-                    )));
-                };
-                wanted.insert(place.clone(), offset.saturating_add(records));
-            }
-            return self.within(wanted).await;
-        }
-        if let Some(text) = options.value("to-datetime")? {
-            return self.at_time(places, parse_datetime(text)?).await;
-        }
-        if let Some(text) = options.value("by-duration")? {
-            let now = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?;
-            return self.at_time(places, now.saturating_sub(parse_duration(text)?)).await;
+        if let Some(target) = target(options)? {
+            return self.resolve(places, |_| target, committed).await;
         }
         if let Some(file) = options.value("from-file")? {
             let named: Vec<&str> = options.values("group").collect();
@@ -142,7 +114,10 @@ impl<'a> Reset<'a> {
                 print_error(&format!("No reset plan for group {} found", printable(group)))?;
                 return Ok(Offsets::new());
             };
-            return self.within(wanted).await;
+            let places = wanted.keys().cloned().collect();
+            self.check(&places)?;
+            let target = |place: &TopicPartition| ResetTarget::Offset(wanted[place]);
+            return self.resolve(&places, target, committed).await;
         }
         // `--to-current` keeps the committed offset. A partition without a committed offset is reset to its end offset.
         let mut offsets: Offsets = committed.clone();
@@ -152,78 +127,84 @@ impl<'a> Reset<'a> {
             .filter(|place| !committed.contains_key(place))
             .cloned()
             .collect();
-        offsets.extend(self.at(&others, LATEST, "ending offset").await?);
+        offsets.extend(self.resolve(&others, |_| ResetTarget::Latest, committed).await?);
         Ok(offsets)
     }
 
-    async fn at(&mut self, places: &BTreeSet<TopicPartition>, timestamp: i64, what: &str) -> Result<Offsets> {
-        let found = offsets_at(self.brokers, &self.leaders, places, timestamp).await?;
-        let mut offsets = Offsets::new();
+    /// The new offset for each partition's target. Warns where it isn't the one that was asked for.
+    async fn resolve(
+        &mut self,
+        places: &BTreeSet<TopicPartition>,
+        target: impl Fn(&TopicPartition) -> ResetTarget,
+        committed: &Offsets,
+    ) -> Result<Offsets> {
+        let timestamp = match places.first().map(&target) {
+            Some(ResetTarget::Timestamp(timestamp)) => Some(timestamp),
+            _ => None,
+        };
+        let logs = LogOffsets::look_up(self.brokers, &self.leaders, places, timestamp).await?;
+        let mut resolved = Vec::new();
         for place in places {
-            let Some(offset) = found_at(&found, place)? else {
-                return Err(UsageError::of(format!(
-                    "Error getting {what} of topic partition: {}-{}",
-                    place.0, place.1
-                )));
-            };
-            offsets.insert(place.clone(), offset);
+            let new = logs.resolve(place, target(place), committed.get(place).copied());
+            resolved.push(new.map_err(|why| explained(why, place))?);
         }
-        Ok(offsets)
-    }
-
-    async fn at_time(&mut self, places: &BTreeSet<TopicPartition>, timestamp: i64) -> Result<Offsets> {
-        let found = offsets_at(self.brokers, &self.leaders, places, timestamp).await?;
         let mut offsets = Offsets::new();
-        let mut empty = BTreeSet::new();
-        for place in places {
-            match found_at(&found, place)? {
-                Some(offset) => {
-                    offsets.insert(place.clone(), offset);
-                }
-                None => {
-                    write_line(&format!(
-                        "\nWarn: Partition {} from topic {} is empty. Falling back to latest known offset.",
-                        place.1, place.0
-                    ))?;
-                    empty.insert(place.clone());
+        for ((topic, partition), (wanted, offset)) in places.iter().zip(resolved) {
+            match wanted {
+                None => write_line(&format!(
+                    "\nWarn: Partition {partition} from topic {topic} is empty. Falling back to latest known offset."
+                ))?,
+                Some(wanted) if wanted == offset || timestamp.is_some() => {}
+                Some(wanted) => {
+                    let which = if wanted > offset {
+                        "higher than latest"
+                    } else {
+                        "lower than earliest"
+                    };
+                    note(&format!(
+                        "New offset ({wanted}) is {which} offset for topic partition {topic}-{partition}. \
+                         Value will be set to {offset}"
+                    ));
                 }
             }
+            offsets.insert((topic.clone(), *partition), offset);
         }
-        offsets.extend(self.at(&empty, LATEST, "offset by timestamp").await?);
         Ok(offsets)
-    }
-
-    /// Clamps each offset to the range between its partition's start and end offsets.
-    async fn within(&mut self, wanted: Offsets) -> Result<Offsets> {
-        let places: BTreeSet<TopicPartition> = wanted.keys().cloned().collect();
-        self.check(&places)?;
-        let starts = self.at(&places, EARLIEST, "starting offset").await?;
-        let ends = self.at(&places, LATEST, "ending offset").await?;
-        let bounded = wanted.into_iter().map(|(place, offset)| {
-            let start = starts.get(&place).copied().unwrap_or(offset);
-            let end = ends.get(&place).copied().unwrap_or(offset);
-            let (bound, which) = if offset > end {
-                (end, "higher than latest")
-            } else if offset < start {
-                (start, "lower than earliest")
-            } else {
-                return (place, offset);
-            };
-            note(&format!(
-                "New offset ({offset}) is {which} offset for topic partition {}-{}. Value will be set to {bound}",
-                place.0, place.1
-            ));
-            (place, bound)
-        });
-        Ok(bounded.collect())
     }
 }
 
-fn found_at(found: &FoundOffsets, place: &TopicPartition) -> Result<Option<i64>> {
-    match found.get(place) {
-        Some(Ok(offset)) => Ok(*offset),
-        Some(Err(code)) => accepted(&format!("looking up {}-{}", place.0, place.1), *code, None).map(|()| None),
-        None => Ok(None),
+/// The target that the options name, if it is the same for all partitions.
+fn target(options: &Options) -> Result<Option<ResetTarget>> {
+    Ok(Some(if let Some(offset) = options.number::<i64>("to-offset")? {
+        ResetTarget::Offset(offset)
+    } else if options.has("to-earliest") {
+        ResetTarget::Earliest
+    } else if options.has("to-latest") {
+        ResetTarget::Latest
+    } else if let Some(records) = options.number::<i64>("shift-by")? {
+        ResetTarget::Shift(records)
+    } else if let Some(text) = options.value("to-datetime")? {
+        ResetTarget::Timestamp(parse_datetime(text)?)
+    } else if let Some(text) = options.value("by-duration")? {
+        let now = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?;
+        ResetTarget::Timestamp(now.saturating_sub(parse_duration(text)?))
+    } else {
+        return Ok(None);
+    }))
+}
+
+fn explained(why: NoNewOffset, (topic, partition): &TopicPartition) -> Error {
+    let place = format!("{topic}-{partition}");
+    match why {
+        NoNewOffset::NothingToShift => UsageError::of(format!(
+            "Cannot shift offset for partition {place} since there is no current committed offset"
+        )),
+        NoNewOffset::NoLeader => anyhow!("The partitions \"{place}\" have no leader"),
+        NoNewOffset::Refused(code) => {
+            refusal(&format!("looking up {place}"), code, None).unwrap_or_else(|| anyhow!("looking up {place} failed"))
+        }
+        NoNewOffset::NoStart => UsageError::of(format!("Error getting starting offset of topic partition: {place}")),
+        NoNewOffset::NoEnd => UsageError::of(format!("Error getting ending offset of topic partition: {place}")),
     }
 }
 
