@@ -4,12 +4,15 @@
 //!
 //! Three checks detect a wrong peer: the limit on the frame size, the connection's first bytes, and the correlation id.
 //! The decode guard then checks the response, so that a broken server can't make the codec allocate without a bound.
+//!
+//! Only encoding and decoding are generic. The other futures are boxed, so that they are compiled once.
 
 use std::pin::Pin;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
+use futures::future::BoxFuture;
 use tls::HandshakeError;
 use tokio::io::{AsyncWriteExt, ReadBuf};
 use tokio::time::{Instant, timeout_at};
@@ -86,31 +89,33 @@ impl Client {
     ///
     /// # Errors
     /// A [`ClientError`] if connecting, logging in or the `ApiVersions` exchange fails or times out.
-    pub async fn connect_with(
-        connector: &Connector,
-        address: &str,
-        client_id: &str,
+    pub fn connect_with<'a>(
+        connector: &'a Connector,
+        address: &'a str,
+        client_id: &'a str,
         timeout: Duration,
-    ) -> Result<Self, ClientError> {
-        let deadline = Deadline::after(timeout);
-        let connection = match timeout_at(deadline.at, connector.open(address, client_id)).await {
-            Ok(Ok(connection)) => connection,
-            Ok(Err(ConnectError::Io(source))) => {
-                return Err(ClientError::Connect {
-                    address: address.to_owned(),
-                    source,
-                });
-            }
-            Ok(Err(error)) => return Err(error.into()),
-            Err(_) => return Err(deadline.missed(address, "connect")),
-        };
-        Self::greet(
-            Connection::Socket(connection, connector.clone()),
-            address,
-            client_id,
-            deadline,
-        )
-        .await
+    ) -> BoxFuture<'a, Result<Self, ClientError>> {
+        Box::pin(async move {
+            let deadline = Deadline::after(timeout);
+            let connection = match timeout_at(deadline.at, connector.open(address, client_id)).await {
+                Ok(Ok(connection)) => connection,
+                Ok(Err(ConnectError::Io(source))) => {
+                    return Err(ClientError::Connect {
+                        address: address.to_owned(),
+                        source,
+                    });
+                }
+                Ok(Err(error)) => return Err(error.into()),
+                Err(_) => return Err(deadline.missed(address, "connect")),
+            };
+            Self::greet(
+                Connection::Socket(connection, connector.clone()),
+                address,
+                client_id,
+                deadline,
+            )
+            .await
+        })
     }
 
     /// The time since the connection was opened.
@@ -137,25 +142,27 @@ impl Client {
         self.reader = FrameReader::new(bytes_max);
     }
 
-    async fn greet(
+    fn greet<'a>(
         connection: Connection,
-        address: &str,
-        client_id: &str,
+        address: &'a str,
+        client_id: &'a str,
         deadline: Deadline,
-    ) -> Result<Self, ClientError> {
-        let mut client = Self {
-            address: address.to_owned(),
-            connection,
-            reader: FrameReader::new(RESPONSE_BYTES_MAX),
-            client_id: StrBytes::from_string(client_id.to_owned()),
-            correlation_id: 0,
-            ranges: Vec::new(),
-            is_cut_off: false,
-            broken: false,
-            opened_at: Instant::now(),
-        };
-        client.ranges = client.api_versions(deadline).await?;
-        Ok(client)
+    ) -> BoxFuture<'a, Result<Self, ClientError>> {
+        Box::pin(async move {
+            let mut client = Self {
+                address: address.to_owned(),
+                connection,
+                reader: FrameReader::new(RESPONSE_BYTES_MAX),
+                client_id: StrBytes::from_string(client_id.to_owned()),
+                correlation_id: 0,
+                ranges: Vec::new(),
+                is_cut_off: false,
+                broken: false,
+                opened_at: Instant::now(),
+            };
+            client.ranges = client.api_versions(deadline).await?;
+            Ok(client)
+        })
     }
 
     /// Whether a call can succeed: no earlier one has failed or was cancelled, and the broker hasn't closed the
@@ -178,9 +185,11 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::call`].
-    pub async fn greet_again(&mut self, timeout: Duration) -> Result<(), ClientError> {
-        self.ranges = self.api_versions(Deadline::after(timeout)).await?;
-        Ok(())
+    pub fn greet_again(&mut self, timeout: Duration) -> BoxFuture<'_, Result<(), ClientError>> {
+        Box::pin(async move {
+            self.ranges = self.api_versions(Deadline::after(timeout)).await?;
+            Ok(())
+        })
     }
 
     /// The APIs that the broker supports, in the order of its `ApiVersions` response.
@@ -300,23 +309,35 @@ impl Client {
     }
 
     /// Sends a request, and returns the body of the response.
-    async fn exchange<R: Request>(
+    fn exchange<R: Request>(
         &mut self,
         request: &R,
         version: i16,
         deadline: Deadline,
-    ) -> Result<Bytes, ClientError> {
-        if self.broken {
-            return Err(ClientError::Broken {
-                address: self.address.clone(),
-            });
-        }
+    ) -> BoxFuture<'_, Result<Bytes, ClientError>> {
+        let call = Call {
+            key: R::KEY,
+            version,
+            request_header: R::header_version(version),
+            response_header: R::Response::header_version(version),
+        };
+        self.send(call, deadline, &|frame, version| request.encode(frame, version))
+    }
+
+    fn send(&mut self, call: Call, deadline: Deadline, body: Body<'_>) -> BoxFuture<'_, Result<Bytes, ClientError>> {
         self.correlation_id = self.correlation_id.wrapping_add(1);
-        let frame = self.encode_request(request, version)?;
-        let mut body = self.send_and_receive(&frame, deadline).await?;
-        self.strip_header::<R>(version, &mut body)?;
-        self.broken = false;
-        Ok(body)
+        let frame = self.encode_request(call, body);
+        Box::pin(async move {
+            if self.broken {
+                return Err(ClientError::Broken {
+                    address: self.address.clone(),
+                });
+            }
+            let mut response = self.send_and_receive(&frame?, deadline).await?;
+            self.strip_header(call, &mut response)?;
+            self.broken = false;
+            Ok(response)
+        })
     }
 
     async fn send_and_receive(&mut self, frame: &[u8], deadline: Deadline) -> Result<Bytes, ClientError> {
@@ -366,24 +387,22 @@ impl Client {
         }
     }
 
-    fn encode_request<R: Request>(&self, request: &R, version: i16) -> Result<Bytes, ClientError> {
+    fn encode_request(&self, call: Call, body: Body<'_>) -> Result<Bytes, ClientError> {
         let refuse = |reason: String| ClientError::Encode {
-            api: api_name(R::KEY),
-            version,
+            api: api_name(call.key),
+            version: call.version,
             reason,
         };
         let header = RequestHeader::default()
-            .with_request_api_key(R::KEY)
-            .with_request_api_version(version)
+            .with_request_api_key(call.key)
+            .with_request_api_version(call.version)
             .with_correlation_id(self.correlation_id)
             .with_client_id(Some(self.client_id.clone()));
         let mut frame = BytesMut::from([0; 4].as_slice());
         header
-            .encode(&mut frame, R::header_version(version))
+            .encode(&mut frame, call.request_header)
             .map_err(|error| refuse(error.to_string()))?;
-        request
-            .encode(&mut frame, codec_version(R::KEY, version))
-            .map_err(|error| refuse(error.to_string()))?;
+        body(&mut frame, codec_version(call.key, call.version)).map_err(|error| refuse(error.to_string()))?;
         let size = i32::try_from(frame.len() - 4).map_err(|_| refuse("it is larger than 2 GiB".to_owned()))?;
         if let Some(prefix) = frame.first_chunk_mut::<4>() {
             *prefix = size.to_be_bytes();
@@ -391,8 +410,8 @@ impl Client {
         Ok(frame.freeze())
     }
 
-    fn strip_header<R: Request>(&self, version: i16, body: &mut Bytes) -> Result<(), ClientError> {
-        let undecodable = |reason: String| self.undecodable(R::KEY, version, reason);
+    fn strip_header(&self, call: Call, body: &mut Bytes) -> Result<(), ClientError> {
+        let undecodable = |reason: String| self.undecodable(call.key, call.version, reason);
         let correlation_id = body.try_get_i32().map_err(|_| undecodable("no header".to_owned()))?;
         if correlation_id != self.correlation_id {
             let expected = self.correlation_id;
@@ -400,7 +419,7 @@ impl Client {
                 "correlation id {correlation_id}, expected {expected}"
             )));
         }
-        if R::Response::header_version(version) >= 1 {
+        if call.response_header >= 1 {
             skip_tagged_fields(body).ok_or_else(|| undecodable("truncated tagged fields in the header".to_owned()))?;
         }
         Ok(())
@@ -415,6 +434,18 @@ impl Client {
         }
     }
 }
+
+/// A request's API and version, and the versions of both headers.
+#[derive(Clone, Copy)]
+struct Call {
+    key: i16,
+    version: i16,
+    request_header: i16,
+    response_header: i16,
+}
+
+/// Appends a request's body to its frame, in a version of the codec.
+type Body<'a> = &'a dyn Fn(&mut BytesMut, i16) -> anyhow::Result<()>;
 
 /// The time by which a call must end, and the timeout from which that time was computed.
 #[derive(Clone, Copy)]

@@ -5,6 +5,7 @@ use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::sync::Arc;
 
 use config::security::{ClientSecurity, TlsConfig};
+use futures::future::BoxFuture;
 use thiserror::Error;
 use tls::{HandshakeError, Stream, TlsError};
 use tokio::net::TcpStream;
@@ -175,28 +176,37 @@ impl Connector {
     ///
     /// # Errors
     /// See [`ConnectError`].
-    pub async fn open(&self, address: &str, client_id: &str) -> Result<Opened, ConnectError> {
-        let tcp = connect_to_any(&resolve(address).await?).await?;
-        // Without TCP_NODELAY, a small request may wait for the acknowledgement of the previous one. A failure to set
-        // the option is ignored, because it only adds latency.
-        let _ = tcp.set_nodelay(true);
-        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-        self.log_in(tcp, host, client_id).await
+    pub fn open<'a>(&'a self, address: &'a str, client_id: &'a str) -> BoxFuture<'a, Result<Opened, ConnectError>> {
+        Box::pin(async move {
+            let tcp = connect_to_any(&resolve(address).await?).await?;
+            // Without TCP_NODELAY, a small request may wait for the acknowledgement of the previous one. A failure to set
+            // the option is ignored, because it only adds latency.
+            let _ = tcp.set_nodelay(true);
+            let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+            self.log_in(tcp, host, client_id).await
+        })
     }
 
     /// Logs in on a new connection to `host`.
     ///
     /// # Errors
     /// See [`ConnectError`].
-    pub async fn log_in(&self, tcp: TcpStream, host: &str, client_id: &str) -> Result<Opened, ConnectError> {
-        let mut stream = match &self.tls {
-            Some(tls) => Box::pin(tls.connect(host, tcp)).await?,
-            None => Stream::plain(tcp),
-        };
-        let reauthenticate_at = self.reauthenticate(&mut stream, client_id).await?;
-        Ok(Opened {
-            stream,
-            reauthenticate_at,
+    pub fn log_in<'a>(
+        &'a self,
+        tcp: TcpStream,
+        host: &'a str,
+        client_id: &'a str,
+    ) -> BoxFuture<'a, Result<Opened, ConnectError>> {
+        Box::pin(async move {
+            let mut stream = match &self.tls {
+                Some(tls) => Box::pin(tls.connect(host, tcp)).await?,
+                None => Stream::plain(tcp),
+            };
+            let reauthenticate_at = self.reauthenticate(&mut stream, client_id).await?;
+            Ok(Opened {
+                stream,
+                reauthenticate_at,
+            })
         })
     }
 
@@ -205,12 +215,18 @@ impl Connector {
     ///
     /// # Errors
     /// See [`ConnectError`].
-    pub async fn reauthenticate(&self, stream: &mut Stream, client_id: &str) -> Result<Option<Instant>, ConnectError> {
-        match &self.sasl {
-            Some(sasl) => tls::panics::contain(sasl.log_in(stream, client_id))
-                .await
-                .map_err(io::Error::other)?,
-            None => Ok(None),
-        }
+    pub fn reauthenticate<'a>(
+        &'a self,
+        stream: &'a mut Stream,
+        client_id: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Instant>, ConnectError>> {
+        Box::pin(async move {
+            match &self.sasl {
+                Some(sasl) => tls::panics::contain(sasl.log_in(stream, client_id))
+                    .await
+                    .map_err(io::Error::other)?,
+                None => Ok(None),
+            }
+        })
     }
 }

@@ -1,15 +1,15 @@
 //! How a broker connects as a Kafka client. The simulation has its own implementation.
 
 use std::fmt::Debug;
-use std::pin::Pin;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::{Client, ClientError, Connector};
 
 /// The result of [`Dialer::dial`].
-pub type Dialing<'a> = Pin<Box<dyn Future<Output = Result<Client, ClientError>> + Send + 'a>>;
+pub type Dialing<'a> = BoxFuture<'a, Result<Client, ClientError>>;
 
 /// Opens connections to Kafka listeners.
 pub trait Dialer: Debug + Send + Sync + 'static {
@@ -35,7 +35,7 @@ impl Dialer for TcpDialer {
         client_id: &'a str,
         timeout: Duration,
     ) -> Dialing<'a> {
-        Box::pin(Client::connect_with(connector, address, client_id, timeout))
+        Client::connect_with(connector, address, client_id, timeout)
     }
 }
 

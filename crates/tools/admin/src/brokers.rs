@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 pub use client::metadata_request;
 use client::{ApiRange, Client, ClientError, Connector};
+use futures::future::BoxFuture;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataResponse};
 use wire::protocol::Request;
 
@@ -46,21 +47,23 @@ impl Brokers {
     }
 
     /// Updates the list of brokers, and returns the Metadata response for `topics`. `None` means all topics.
-    pub async fn refresh(&mut self, topics: Option<&[&str]>) -> Result<MetadataResponse> {
-        // The broker that answers may have been cut off since its connection was opened.
-        if let Some(client) = self.clients.values_mut().find(|client| !client.is_cut_off())
-            && let Err(error @ ClientError::Timeout { .. }) = client.greet_again(self.timeout).await
-        {
-            self.clients.retain(|_, client| client.is_usable());
-            return Err(error.into());
-        }
-        let metadata = self.call_any(&metadata_request(topics)).await?;
-        // Keep the known brokers if the response lists none. Otherwise no broker would be left to ask.
-        if !metadata.brokers.is_empty() {
-            self.addresses = addresses(&metadata)?;
-            self.clients.retain(|broker, _| self.addresses.contains_key(broker));
-        }
-        Ok(metadata)
+    pub fn refresh<'a>(&'a mut self, topics: Option<&'a [&'a str]>) -> BoxFuture<'a, Result<MetadataResponse>> {
+        Box::pin(async move {
+            // The broker that answers may have been cut off since its connection was opened.
+            if let Some(client) = self.clients.values_mut().find(|client| !client.is_cut_off())
+                && let Err(error @ ClientError::Timeout { .. }) = client.greet_again(self.timeout).await
+            {
+                self.clients.retain(|_, client| client.is_usable());
+                return Err(error.into());
+            }
+            let metadata = self.call_any(&metadata_request(topics)).await?;
+            // Keep the known brokers if the response lists none. Otherwise no broker would be left to ask.
+            if !metadata.brokers.is_empty() {
+                self.addresses = addresses(&metadata)?;
+                self.clients.retain(|broker, _| self.addresses.contains_key(broker));
+            }
+            Ok(metadata)
+        })
     }
 
     /// Adds a broker whose address came in a response other than Metadata.
@@ -143,30 +146,34 @@ impl Brokers {
 
     /// Returns a broker that is already connected or accepts a connection, if possible one that isn't cut off. Only a
     /// failed connection attempt is retried on another broker. A failed request isn't, because it may have taken effect.
-    pub(crate) async fn first_reachable(&mut self) -> Result<i32> {
-        self.clients.retain(|_, client| client.is_usable());
-        if let Some((broker, _)) = self.clients.iter().find(|(_, client)| !client.is_cut_off()) {
-            return Ok(*broker);
-        }
-        let brokers = self.addresses.clone().into_iter().collect();
-        let (broker, client) = connect_to_any(&self.connector, brokers, self.timeout).await?;
-        self.clients.insert(broker, client);
-        Ok(broker)
+    pub(crate) fn first_reachable(&mut self) -> BoxFuture<'_, Result<i32>> {
+        Box::pin(async move {
+            self.clients.retain(|_, client| client.is_usable());
+            if let Some((broker, _)) = self.clients.iter().find(|(_, client)| !client.is_cut_off()) {
+                return Ok(*broker);
+            }
+            let brokers = self.addresses.clone().into_iter().collect();
+            let (broker, client) = connect_to_any(&self.connector, brokers, self.timeout).await?;
+            self.clients.insert(broker, client);
+            Ok(broker)
+        })
     }
 
     /// The connection to a broker. It is opened if there is none yet, if the broker has closed it, or if its last call
     /// was cancelled.
-    async fn client(&mut self, broker: i32) -> Result<&mut Client> {
-        if !self.clients.get_mut(&broker).is_some_and(Client::is_usable) {
-            self.clients.remove(&broker);
-            let address = self.addresses.get(&broker);
-            let address = address.with_context(|| format!("broker {broker} is not in the cluster"))?;
-            let client = Client::connect_with(&self.connector, address, CLIENT_ID, self.timeout).await?;
-            self.clients.insert(broker, client);
-        }
-        self.clients
-            .get_mut(&broker)
-            .with_context(|| format!("there is no connection to broker {broker}"))
+    fn client(&mut self, broker: i32) -> BoxFuture<'_, Result<&mut Client>> {
+        Box::pin(async move {
+            if !self.clients.get_mut(&broker).is_some_and(Client::is_usable) {
+                self.clients.remove(&broker);
+                let address = self.addresses.get(&broker);
+                let address = address.with_context(|| format!("broker {broker} is not in the cluster"))?;
+                let client = Client::connect_with(&self.connector, address, CLIENT_ID, self.timeout).await?;
+                self.clients.insert(broker, client);
+            }
+            self.clients
+                .get_mut(&broker)
+                .with_context(|| format!("there is no connection to broker {broker}"))
+        })
     }
 }
 

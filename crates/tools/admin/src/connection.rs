@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use client::{Client, ClientError, Connector};
 use config::Properties;
 use config::security::ClientSecurity;
+use futures::future::BoxFuture;
 use rdkafka::{ClientConfig, ClientContext};
 use tokio::task::JoinSet;
 use wire::protocol::Request;
@@ -171,47 +172,49 @@ impl Connection {
 
     /// Connects to all bootstrap servers at the same time and keeps the first that responds. So an unresponsive server
     /// doesn't delay the command. If that server is cut off from the active controller, another broker replaces it.
-    pub async fn connect(&self) -> Result<Cluster> {
-        let addresses = addresses(&self.bootstrap());
-        let timeout = self.timeout();
-        let mut attempts = JoinSet::new();
-        for address in addresses {
-            let connector = self.connector();
-            attempts.spawn(async move { Client::connect_with(&connector, &address, CLIENT_ID, timeout).await });
-        }
-        let mut failures = Vec::new();
-        let mut advice = format!("\n{CONNECT_ADVICE}");
-        while let Some(attempt) = attempts.join_next().await {
-            match attempt {
-                Ok(Ok(client)) => {
-                    // Cancel the other connection attempts now. One of them may hold the lock on the OAuth token, and
-                    // couldn't release it while the caller blocks this runtime.
-                    attempts.shutdown().await;
-                    let mut cluster = Cluster { client, timeout };
-                    if !self.is_pinned {
-                        Box::pin(leave_if_cut_off(self, &mut cluster)).await;
-                    }
-                    return Ok(cluster);
-                }
-                // As in Kafka's Java client, the first refused login or certificate ends the command.
-                Ok(Err(ClientError::Security(error))) if error.is_refusal() => bail!("{error}"),
-                Ok(Err(error)) => {
-                    if has_answered(&error) {
-                        advice.clear();
-                    }
-                    failures.push(error.to_string());
-                }
-                Err(error) => failures.push(error.to_string()),
+    pub fn connect(&self) -> BoxFuture<'_, Result<Cluster>> {
+        Box::pin(async move {
+            let addresses = addresses(&self.bootstrap());
+            let timeout = self.timeout();
+            let mut attempts = JoinSet::new();
+            for address in addresses {
+                let connector = self.connector();
+                attempts.spawn(async move { Client::connect_with(&connector, &address, CLIENT_ID, timeout).await });
             }
-        }
-        match failures.as_slice() {
-            [] => bail!("no address in --bootstrap-server; give host:port, as in {DEFAULT_BOOTSTRAP}"),
-            [one] => bail!("{one}{advice}"),
-            many => bail!(
-                "none of the bootstrap servers answered:\n  {}{advice}",
-                many.join("\n  ")
-            ),
-        }
+            let mut failures = Vec::new();
+            let mut advice = format!("\n{CONNECT_ADVICE}");
+            while let Some(attempt) = attempts.join_next().await {
+                match attempt {
+                    Ok(Ok(client)) => {
+                        // Cancel the other connection attempts now. One of them may hold the lock on the OAuth token,
+                        // and couldn't release it while the caller blocks this runtime.
+                        attempts.shutdown().await;
+                        let mut cluster = Cluster { client, timeout };
+                        if !self.is_pinned {
+                            leave_if_cut_off(self, &mut cluster).await;
+                        }
+                        return Ok(cluster);
+                    }
+                    // As in Kafka's Java client, the first refused login or certificate ends the command.
+                    Ok(Err(ClientError::Security(error))) if error.is_refusal() => bail!("{error}"),
+                    Ok(Err(error)) => {
+                        if has_answered(&error) {
+                            advice.clear();
+                        }
+                        failures.push(error.to_string());
+                    }
+                    Err(error) => failures.push(error.to_string()),
+                }
+            }
+            match failures.as_slice() {
+                [] => bail!("no address in --bootstrap-server; give host:port, as in {DEFAULT_BOOTSTRAP}"),
+                [one] => bail!("{one}{advice}"),
+                many => bail!(
+                    "none of the bootstrap servers answered:\n  {}{advice}",
+                    many.join("\n  ")
+                ),
+            }
+        })
     }
 }
 
