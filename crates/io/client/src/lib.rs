@@ -12,6 +12,7 @@ mod fetch;
 mod fields;
 mod leaders;
 mod offsets;
+mod range_reader;
 mod sasl_client;
 
 pub use client::{ApiRange, Client, SOFTWARE_NAME};
@@ -24,4 +25,5 @@ pub use fetch::{
 pub use fields::{Isolation, NO_REPLICA, broker_ids, by_topic, checked, topic_name};
 pub use leaders::{TopicPartition, leaders, metadata_request, replicas_of};
 pub use offsets::{EARLIEST, LATEST, offsets_in, offsets_request};
+pub use range_reader::RangeReader;
 pub use sasl_client::{prove_password, scram_nonce};

@@ -12,6 +12,7 @@
 //! - RECORD-3: slices share the buffer of the input. An uncompressed payload is never copied.
 //! - RECORD-4: an iterator ends after its first error.
 
+mod aborted;
 mod append_check;
 mod attributes;
 mod batch;
@@ -34,6 +35,7 @@ mod unpack;
 mod varint;
 mod walk;
 
+pub use aborted::AbortedFilter;
 pub use append_check::{AppendRules, CheckedRecords};
 pub use attributes::{Attributes, Compression, TimestampType};
 pub use batch::Batch;

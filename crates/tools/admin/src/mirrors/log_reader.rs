@@ -1,13 +1,10 @@
 //! Reads a range of a partition as batches, or as committed records. It holds one response at a time.
 
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use anyhow::{Context as _, Result, ensure};
-use bytes::Bytes;
-use client::{FETCH_WITH_NAMES, Isolation, aborted_in, fetch_partition, fetch_request, fetched_in, obey_throttle};
-use records::{Batch, BatchHeader, Batches, Committed, Records, Tail, batches};
+use client::{FETCH_WITH_NAMES, Isolation, RangeReader, fetch_partition, fetch_request, fetched_in, obey_throttle};
+use records::{Batch, BatchHeader, Committed, Records};
 use types::ErrorCode;
 
 use super::side::{Side, subject};
@@ -24,15 +21,9 @@ const EMPTY_MAX: usize = 10;
 pub(super) struct BatchReader<'a> {
     side: &'a mut Side,
     place: &'a TopicPartition,
-    left: Range<i64>,
+    range: RangeReader,
     isolation: Isolation,
     responses: u64,
-    has_gap: bool,
-    fetched: Batches,
-    /// The response's aborted transactions that haven't begun yet, as first offset and producer. The next is last.
-    aborts: Vec<(i64, i64)>,
-    /// The producers whose current transaction is aborted.
-    aborting: BTreeSet<i64>,
 }
 
 impl<'a> BatchReader<'a> {
@@ -41,47 +32,36 @@ impl<'a> BatchReader<'a> {
         Self {
             side,
             place,
-            left: range,
+            range: RangeReader::new(range),
             isolation: Isolation::Uncommitted,
             responses: 0,
-            has_gap: false,
-            fetched: batches(&Bytes::new(), Tail::MayBeTruncated),
-            aborts: Vec::new(),
-            aborting: BTreeSet::new(),
         }
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<Batch>> {
         let mut fetches = 0;
-        while !self.left.is_empty() {
-            let Some(batch) = self.fetched.next() else {
-                if fetches == EMPTY_MAX && self.side.may_end_in_gap(&self.place.0).await? {
-                    break;
-                }
-                ensure!(
-                    fetches < EMPTY_MAX,
-                    "{}: the leader returns no batch for offset {}",
-                    subject(self.place),
-                    self.left.start
-                );
-                fetches += usize::from(!self.fetch().await?);
-                continue;
-            };
-            let batch = batch.and_then(|batch| batch.check_crc().map(|()| batch));
-            let batch = batch.with_context(|| format!("{}, offset {}", subject(self.place), self.left.start))?;
-            if batch.header.next_offset().0 > self.left.start {
-                self.has_gap |= batch.header.base_offset.0 > self.left.start
-                    || batch.header.record_count <= batch.header.last_offset_delta;
-                self.left.start = batch.header.next_offset().0;
-                return Ok((batch.header.base_offset.0 < self.left.end).then_some(batch));
+        loop {
+            let offset = self.range.left.start;
+            let batch = self.range.next_batch();
+            let batch = batch.with_context(|| format!("{}, offset {offset}", subject(self.place)))?;
+            if batch.is_some() || self.range.left.is_empty() {
+                return Ok(batch);
             }
+            if fetches == EMPTY_MAX && self.side.may_end_in_gap(&self.place.0).await? {
+                return Ok(None);
+            }
+            ensure!(
+                fetches < EMPTY_MAX,
+                "{}: the leader returns no batch for offset {offset}",
+                subject(self.place)
+            );
+            fetches += usize::from(!self.fetch().await?);
         }
-        Ok(None)
     }
 
     /// Returns whether the leader throttles this client. Its response is empty then.
     async fn fetch(&mut self) -> Result<bool> {
-        let (offset, isolation) = (self.left.start, self.isolation);
+        let (offset, isolation) = (self.range.left.start, self.isolation);
         let partition = fetch_partition(self.place.1, offset, FETCH_BYTES);
         let request = fetch_request(&self.place.0, vec![partition], isolation)
             .with_min_bytes(1)
@@ -106,27 +86,9 @@ impl<'a> BatchReader<'a> {
             Ok(Some(found))
         });
         let Some(found) = answer.await? else { return Ok(true) };
-        self.aborts = aborted_in(&found);
-        self.fetched = batches(&found.records.unwrap_or_default(), Tail::MayBeTruncated);
-        self.aborts.sort_unstable_by_key(|abort| Reverse(*abort));
-        self.aborting.clear();
+        self.range.on_fetched(found);
         self.responses += 1;
         Ok(false)
-    }
-
-    /// Whether consumers get the records of the batch that `next` has just returned.
-    fn is_visible(&mut self, batch: &Batch) -> Result<bool> {
-        let header = &batch.header;
-        while let Some((_, producer)) = self.aborts.pop_if(|(first, _)| *first <= header.last_offset().0) {
-            self.aborting.insert(producer);
-        }
-        if header.is_control() {
-            if header.record_count > 0 && batch.end_transaction_marker()?.is_some_and(|marker| !marker.committed) {
-                self.aborting.remove(&header.producer_id.0);
-            }
-            return Ok(false);
-        }
-        Ok(!header.is_transactional() || !self.aborting.contains(&header.producer_id.0))
     }
 }
 
@@ -153,7 +115,7 @@ impl<'a> RecordReader<'a> {
 
     /// Whether compaction has removed one of the offsets so far.
     pub(super) fn has_met_gap(&self) -> bool {
-        self.batches.has_gap
+        self.batches.range.has_gap
     }
 
     /// The number of responses so far.
@@ -181,7 +143,7 @@ impl<'a> RecordReader<'a> {
             let Some(batch) = self.batches.next().await? else {
                 return Ok(None);
             };
-            if self.batches.is_visible(&batch)? {
+            if self.batches.range.is_visible(&batch)? {
                 self.current = Some((batch.header, batch.records()?));
             } else {
                 follows_gap |= batch.header.base_offset.0 > self.left.start;

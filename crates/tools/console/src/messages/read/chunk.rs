@@ -1,10 +1,10 @@
 //! Turns the batches of one partition in one Fetch response into rows. This is the work that takes processor time.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::Bytes;
-use records::{Batch, BatchError, Record, Records, Tail, batches};
+use records::{AbortedFilter, Batch, BatchError, Record, Records, Tail, batches};
 
 use super::lane::Direction;
 use super::scan::Rules;
@@ -49,30 +49,17 @@ pub(super) struct Scanned {
 }
 
 impl Fetched {
-    /// The batches with records, without transaction markers. Only a pass in ascending order can tell which are
-    /// aborted, because a producer's abort marker ends its aborted transaction, and its next one may commit.
+    /// The batches with records, without transaction markers.
     pub(super) fn data_batches(&self) -> Vec<(Batch, Standing)> {
-        let mut coming = BTreeSet::from_iter(self.aborted.iter().flatten().copied());
-        let mut aborting = BTreeSet::new();
+        let mut filter = AbortedFilter::new(self.aborted.as_deref().unwrap_or_default());
         let mut data = Vec::new();
         for batch in batches(&self.bytes, Tail::MayBeTruncated).flatten() {
             let header = batch.header;
-            while let Some(&(first_offset, producer)) = coming.first()
-                && first_offset <= header.last_offset().0
-            {
-                coming.pop_first();
-                aborting.insert(producer);
-            }
-            if header.is_control() {
-                if matches!(batch.end_transaction_marker(), Ok(Some(marker)) if !marker.committed) {
-                    aborting.remove(&header.producer_id.0);
-                }
-            } else if header.record_count > 0 {
+            let is_aborted = filter.is_aborted(&batch).unwrap_or(false);
+            if !header.is_control() && header.record_count > 0 {
                 let standing = match &self.aborted {
                     None if header.is_transactional() => Standing::Undecided,
-                    Some(_) if header.is_transactional() && aborting.contains(&header.producer_id.0) => {
-                        Standing::Aborted
-                    }
+                    Some(_) if is_aborted => Standing::Aborted,
                     _ => Standing::Committed,
                 };
                 data.push((batch, standing));
