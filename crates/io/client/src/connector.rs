@@ -3,18 +3,21 @@
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::sync::Arc;
+use std::time::Duration;
 
 use config::security::{ClientSecurity, TlsConfig};
 use futures::future::BoxFuture;
 use thiserror::Error;
-use tls::{HandshakeError, Stream, TlsError};
+use tls::{HandshakeError, Stream, TlsError, connect_to_any};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use wire::{FrameError, NotKafka};
 
-use crate::any_address::connect_to_any;
 use crate::sasl_client::{SaslClient, offered_mechanisms};
+
+/// An address has this time to answer before the next one is tried too, as in RFC 8305.
+const HEAD_START: Duration = Duration::from_millis(250);
 
 /// Opens connections with one set of credentials. The default is PLAINTEXT.
 #[derive(Debug, Clone, Default)]
@@ -178,9 +181,9 @@ impl Connector {
     /// See [`ConnectError`].
     pub fn open<'a>(&'a self, address: &'a str, client_id: &'a str) -> BoxFuture<'a, Result<Opened, ConnectError>> {
         Box::pin(async move {
-            let tcp = connect_to_any(&resolve(address).await?).await?;
-            // Without TCP_NODELAY, a small request may wait for the acknowledgement of the previous one. A failure to set
-            // the option is ignored, because it only adds latency.
+            let tcp = connect_to_any(&resolve(address).await?, HEAD_START).await?;
+            // Without TCP_NODELAY, a small request may wait for the acknowledgement of the previous one. A failure to
+            // set the option is ignored, because it only adds latency.
             let _ = tcp.set_nodelay(true);
             let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
             self.log_in(tcp, host, client_id).await

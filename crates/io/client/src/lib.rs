@@ -3,7 +3,6 @@
 //! The caller decides when to retry. Mirrors also run in the simulation, so everything above [`Dialer`] uses only
 //! tokio's clock and ordered maps.
 
-mod any_address;
 mod client;
 mod client_error;
 mod connector;

@@ -8,6 +8,7 @@
 //! * TLS-2: a server computes its handshakes on separate threads, one for clients and one for nodes.
 //! * TLS-3: a reload takes effect completely or not at all. Open connections are not affected.
 
+mod any_address;
 mod authority;
 mod certificate;
 mod client;
@@ -30,6 +31,7 @@ mod suites;
 mod tests;
 mod trust;
 
+pub use any_address::connect_to_any;
 pub use authority::Authority;
 pub use client::Client;
 pub use error::{HandshakeError, TlsError};

@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -313,17 +312,10 @@ impl Network for GrpcNetwork {
         let began = tokio::time::Instant::now();
         let named = tokio::time::timeout(deadline / 2, self.names.resolve(&to.host, to.port));
         let addresses = named.await.ok()?.ok()?;
-        Some(outcome_of(connect_to_any(&addresses), deadline.saturating_sub(began.elapsed())).await)
+        // All addresses of the host are tried at once, so that a silent one doesn't use up the time.
+        let connect = tls::connect_to_any(&addresses, Duration::ZERO);
+        Some(outcome_of(connect, deadline.saturating_sub(began.elapsed())).await)
     }
-}
-
-/// Tries all addresses of a host at once, so that a silent one doesn't use up the time.
-async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
-    if addresses.len() < 2 {
-        return TcpStream::connect(addresses).await;
-    }
-    let attempts = addresses.iter().map(|address| Box::pin(TcpStream::connect(*address)));
-    Ok(futures::future::select_ok(attempts).await?.0)
 }
 
 async fn outcome_of(connect: impl Future<Output = io::Result<TcpStream>>, deadline: Duration) -> DialOutcome {

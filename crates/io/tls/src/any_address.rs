@@ -4,28 +4,26 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::net::TcpStream;
-use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-/// An address has this time to answer before the next one is tried too, as in RFC 8305.
-const HEAD_START: Duration = Duration::from_millis(250);
-
 /// Returns the first connection that opens, or the last error. A silent address doesn't use up the caller's timeout.
-pub(crate) async fn connect_to_any(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
-    let (mut waiting, mut attempts) = (addresses.iter(), JoinSet::new());
+/// Each address has `head_start` before the next one is tried too.
+pub async fn connect_to_any(addresses: &[SocketAddr], head_start: Duration) -> io::Result<TcpStream> {
+    let (mut waiting, mut attempts) = (addresses.iter(), FuturesUnordered::new());
     let mut failure = io::Error::new(io::ErrorKind::InvalidInput, "the name has no address");
     loop {
         if let Some(address) = waiting.next() {
-            attempts.spawn(TcpStream::connect(*address));
+            attempts.push(TcpStream::connect(*address));
         }
         tokio::select! {
-            attempt = attempts.join_next() => match attempt.transpose()? {
+            attempt = attempts.next() => match attempt {
                 Some(Ok(tcp)) => return Ok(tcp),
                 Some(Err(error)) => failure = error,
                 None => return Err(failure),
             },
-            () = sleep(HEAD_START), if !waiting.as_slice().is_empty() => {}
+            () = sleep(head_start), if !waiting.as_slice().is_empty() => {}
         }
     }
 }
@@ -48,7 +46,8 @@ mod tests {
         let addresses = [&silent, &open].map(|listener| listener.local_addr().unwrap());
         // Linux drops further attempts while the backlog is full.
         let _queued = TcpStream::connect(addresses[0]).await.unwrap();
-        let tcp = timeout(Duration::from_secs(60), connect_to_any(&addresses)).await;
+        let connect = connect_to_any(&addresses, Duration::from_millis(250));
+        let tcp = timeout(Duration::from_secs(60), connect).await;
         assert_eq!(tcp.unwrap().unwrap().peer_addr().unwrap(), addresses[1]);
     }
 }
