@@ -6,68 +6,25 @@
 use std::sync::Arc;
 
 use access::StandardAuthorizer;
-use bucket::Bucket;
-use client::Dialer;
-use config::ServerConfig;
-use coordinators::{GroupCoordinator, LeaderCalls, TransactionCalls};
+use coordinators::{GroupCoordinator, TransactionCalls};
 use futures::future::BoxFuture;
-use login::NodeSecurity;
-use metadata::proto::{Listener, MetadataPosition, RegisterBrokerRequest};
 use mirroring::Mirrors;
 use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
 use replicas::{
-    BlockingPool, BrokerIdentity, BrokerSession, BrokerShared, ControllerClient, Fault, FaultSink, FoundLogs,
-    ImageListener, LogManager, LogManagerError, LogReader, MetadataPublisher, ReplicaFetchers, ReplicaManager,
+    BrokerSession, BrokerShared, Fault, FaultSink, ImageListener, LogManagerError, LogReader, MetadataPublisher,
     ReplicationServer, SharedAddressWatch, StallWatch, report_isr_changes,
 };
-use rpc::{Network, PeerAddress, PeerIdentity, PointService, ReplicationService, ShareService, TransactionService};
-use storage::FileSystem;
+use rpc::{PointService, ReplicationService, ShareService, TransactionService};
 use tiering::{Points, Tier};
 use tokio::sync::watch;
-use types::{BootId, BrokerEpoch, Clock, ClusterId, NewUuid, ProducerId};
+use types::{BootId, BrokerEpoch, ClusterId};
 
 use crate::apis::ApiState;
 use crate::clients::{ClientQuotas, ClientTelemetry, Departures};
 use crate::context::BrokerContext;
+use crate::environment::BrokerEnvironment;
 use crate::metrics::BrokerMetrics;
-
-/// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead
-/// process expires after one timeout. If the refusals last longer, another running process must be using this broker
-/// id.
-const DUPLICATE_SESSIONS: u32 = 3;
-
-/// Everything that a broker needs from outside: disk, network, clock, configuration.
-#[derive(Debug)]
-pub struct BrokerEnvironment {
-    /// The node's configuration.
-    pub config: Arc<ServerConfig>,
-    /// The file system that holds the data directories.
-    pub file_system: Arc<dyn FileSystem>,
-    /// The connections to other nodes.
-    pub network: Arc<dyn Network>,
-    /// The connections on which the node is a Kafka client: those of mirrors.
-    pub dialer: Arc<dyn Dialer>,
-    /// The object store that `klamm.bucket.url` names.
-    pub bucket: Option<Arc<dyn Bucket>>,
-    /// The keystores, truststores and login mechanisms, loaded from `config.security`.
-    pub security: Arc<NodeSecurity>,
-    /// This node's identity in messages to other nodes.
-    pub identity: PeerIdentity,
-    /// The wall clock.
-    pub clock: Arc<dyn Clock>,
-    /// The operating system's boot id, which changes at every reboot.
-    pub boot_id: BootId,
-    /// The pool for blocking work.
-    pub pool: BlockingPool,
-    /// The source of random ids.
-    pub new_uuid: Arc<dyn NewUuid>,
-    /// The configured controllers.
-    pub controllers: Vec<PeerAddress>,
-    /// The advertised listeners.
-    pub advertised: Vec<Listener>,
-    /// The name of the listener for other brokers.
-    pub inter_broker_listener: String,
-}
+use crate::recovery::open_logs;
 
 /// A running broker.
 #[derive(Debug)]
@@ -90,95 +47,28 @@ impl Broker {
     }
 
     async fn open_and_connect(environment: BrokerEnvironment) -> Result<(Self, BrokerSession), LogManagerError> {
-        let BrokerEnvironment {
-            config,
-            network,
-            identity,
-            clock,
-            boot_id,
-            pool,
-            new_uuid,
-            ..
-        } = &environment;
-        let paths = config.log_dirs.clone();
-        let (file_system, node, uuids) = (
-            Arc::clone(&environment.file_system),
-            config.node_id,
-            Arc::clone(new_uuid),
-        );
-        let metadata = config.roles.controller.then(|| config.metadata_log_dir.clone());
-        let (boot, now) = (boot_id.clone(), clock.now());
-        let threads = pool.recovery_threads(config.log.recovery_threads_per_data_dir as usize);
-        let opened = pool
-            .run(move || {
-                let logs = LogManager::open(&file_system, &paths, metadata.as_deref(), node, &mut || {
-                    uuids.new_uuid()
-                })?;
-                let found = logs.load(&boot, now, threads)?;
-                let seen = logs.seen_metadata()?;
-                Ok::<_, LogManagerError>((logs, found, seen))
-            })
-            .await;
-        let (logs, found, seen) = match opened {
-            Some(opened) => opened?,
-            None => (
-                LogManager::open(&environment.file_system, &[], None, node, &mut || new_uuid.new_uuid())?,
-                FoundLogs::default(),
-                Vec::new(),
-            ),
-        };
-        if let Some(cluster) = config.cluster_id.clone().or_else(|| identity.cluster_id()) {
-            logs.join_cluster(&cluster)?;
-        } else if let Some(cluster) = logs.cluster_id()? {
-            let _ = identity.learn_cluster(&cluster);
-        }
-        let logs = Arc::new(logs);
-        let mut registration = registration(&environment, &logs, &found);
-        // After a loss of metadata, producers may still use ids that are in none of this broker's logs.
-        let allocated = seen.iter().map(|seen| seen.next_producer_id - 1).max();
-        registration.highest_producer_id = found.highest_producer_id(allocated.map(ProducerId)).map(|id| id.0);
-        let positions = seen.iter().map(|seen| MetadataPosition {
-            offset: seen.offset,
-            mark: seen.mark,
-        });
+        let (config, network, identity) = (&environment.config, &environment.network, &environment.identity);
+        let (logs, found, registrant) = open_logs(&environment).await?;
         let (faults, faults_rx) = FaultSink::new();
-        let (shared, queues) = BrokerShared::new(config, Arc::clone(clock));
+        let (shared, queues) = BrokerShared::new(config, Arc::clone(&environment.clock));
         let metrics = Arc::new(BrokerMetrics::new(Arc::clone(&shared.metrics)));
-        let fetchers = ReplicaFetchers::new(
-            Arc::clone(&shared),
-            Arc::clone(network),
-            identity.clone(),
-            environment.inter_broker_listener.clone(),
-        );
-        let replicas = ReplicaManager::new(
-            Arc::clone(&shared),
-            logs,
-            fetchers,
-            config.defaults.clone(),
-            pool.clone(),
-            found.logs,
-        );
-        let controllers = Arc::new(ControllerClient::new(
-            Arc::clone(network),
-            identity.clone(),
-            Arc::clone(&shared),
-            environment.controllers.clone(),
-            config.listeners.controller_names.first().cloned().unwrap_or_default(),
-        ));
+        let replicas = environment.replicas(&shared, logs, found);
+        let controllers = environment.controller_client(&shared);
+
         let groups = GroupCoordinator::new(Arc::clone(&replicas), config, &metrics.coordinators);
         let transaction_calls = TransactionCalls::new(
             &config.transactions,
             &replicas,
             &groups,
             &controllers,
-            LeaderCalls::new(&shared, network, identity, &environment.inter_broker_listener),
+            environment.leader_calls(&shared),
             &metrics.coordinators,
         );
         let share_state = ShareStateClient::new(
             config.share_state,
             &replicas,
             &controllers,
-            LeaderCalls::new(&shared, network, identity, &environment.inter_broker_listener),
+            environment.leader_calls(&shared),
             &metrics.coordinators,
         );
         let reader = LogReader::new(&replicas);
@@ -195,16 +85,18 @@ impl Broker {
             (&environment.dialer, &environment.security.broker_client),
         );
         let departures = Departures::new(&environment, &shared, &metrics);
+
         let listeners: Vec<Arc<dyn ImageListener>> = vec![
             Arc::clone(&groups) as _,
             Arc::clone(&transaction_calls) as _,
-            SharedAddressWatch::new(node) as _,
+            SharedAddressWatch::new(config.node_id) as _,
             Arc::clone(&share_state) as _,
             Arc::clone(&share_partitions) as _,
             Arc::clone(&mirrors) as _,
             Arc::clone(&departures) as _,
         ];
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
+
         replicas.start_tasks(config, faults.clone(), queues.disk);
         tokio::spawn(Arc::clone(&controllers).compare_images());
         transaction_calls.start();
@@ -214,20 +106,17 @@ impl Broker {
             Arc::clone(&controllers),
             queues.proposals,
         ));
+
         let (shutdown, shutdown_rx) = watch::channel(false);
         let session = BrokerSession::new(
             Arc::clone(network),
             identity.clone(),
             Arc::clone(&controllers),
-            BrokerIdentity {
-                registration,
-                duplicate_wait: config.sessions.session_timeout * DUPLICATE_SESSIONS,
-                seen: positions.collect(),
-                accepts_metadata_loss: config.accepts_metadata_loss,
-            },
+            registrant,
             Arc::clone(&publisher),
             shutdown_rx,
         );
+        let new_uuid = &environment.new_uuid;
         let bucket = environment.bucket.clone().zip(config.bucket.clone());
         let tier = bucket.map(|(bucket, config)| {
             let gates = [
@@ -239,6 +128,7 @@ impl Broker {
             let points = Points::new(Arc::clone(network), identity.clone(), listener, gates, session.state());
             Tier::new(bucket, config, &publisher, &controllers, &reader, new_uuid, points)
         });
+
         let replication = Arc::new(ReplicationServer::new(Arc::clone(&replicas), identity.clone()));
         let push_bytes = config.network.telemetry_max_bytes as usize;
         let telemetry = ClientTelemetry::new(push_bytes, Arc::clone(&shared.steady), replicas.pool().clone());
@@ -385,35 +275,5 @@ impl Broker {
         let threads = pool.recovery_threads(per_directory.unwrap_or(1));
         pool.run(move || replicas.close(threads)).await;
         self.context.replicas.logs().check_usable()
-    }
-}
-
-fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &FoundLogs) -> RegisterBrokerRequest {
-    let mut features = vec![
-        environment.identity.release().to_feature(),
-        metadata::inter_broker_feature(&environment.inter_broker_listener),
-    ];
-    features.extend(environment.bucket.is_some().then(metadata::control::bucket_feature));
-    features.extend(logs.ignores_case().then(metadata::control::ignores_case_feature));
-    let config = &environment.config;
-    features.extend(metadata::balance::log_dir_features(&config.defaults, &config.log_dirs));
-    RegisterBrokerRequest {
-        broker_id: environment.config.node_id.0,
-        incarnation_id: metadata::record::uuid_bytes(environment.new_uuid.new_uuid()),
-        cluster_id: environment.identity.cluster_id().map(|id| id.0).unwrap_or_default(),
-        listeners: environment.advertised.clone(),
-        rack: environment.config.rack.clone(),
-        directory_ids: logs
-            .directory_ids()
-            .iter()
-            .map(|id| metadata::record::uuid_bytes(id.0))
-            .collect(),
-        unclean_shutdown: found.unclean,
-        unclean_partitions: found.unclean_partitions.iter().map(|id| (*id).into()).collect(),
-        previous_broker_epoch: found.previous_epoch.map(|epoch| epoch.0),
-        features,
-        previous_incarnation_lives: false,
-        highest_producer_id: None,
-        has_seen_lost_metadata: false,
     }
 }

@@ -4,16 +4,19 @@ mod apis;
 mod broker;
 mod clients;
 mod context;
+mod environment;
 mod load_reports;
 mod metrics;
 mod network;
+mod recovery;
 mod server;
 mod view;
 
 pub use apis::ApiState;
-pub use broker::{Broker, BrokerEnvironment};
+pub use broker::Broker;
 pub use clients::ClientTelemetry;
 pub use context::{ApiRequest, BrokerContext, ClientConnection, ClientSoftware};
+pub use environment::BrokerEnvironment;
 pub use metrics::{
     ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes,
     SharePartitionValue, TimeCounts, VolumeSnapshot,

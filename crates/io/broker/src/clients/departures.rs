@@ -23,8 +23,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use types::{BrokerId, MetadataOffset};
 
-use crate::broker::BrokerEnvironment;
 use crate::context::ClientConnection;
+use crate::environment::BrokerEnvironment;
 use crate::metrics::BrokerMetrics;
 
 /// The wait for a refusal. It delays the notices of a broker that has no replication stream from the departed one.
