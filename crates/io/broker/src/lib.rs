@@ -1,4 +1,6 @@
-//! Serves Kafka clients: listeners, APIs and coordinators. The crate `replicas` hosts the partitions.
+//! Serves Kafka clients, and connects the crates that make up a broker. The crate `replicas` hosts the partitions.
+//!
+//! `network` passes requests to `apis`. Their handlers find all state in `context`, which `broker` builds.
 
 mod apis;
 mod broker;
@@ -9,21 +11,22 @@ mod load_reports;
 mod metrics;
 mod network;
 mod recovery;
+mod scrape;
 mod server;
 mod view;
 
 pub use apis::ApiState;
 pub use broker::Broker;
-pub use clients::ClientTelemetry;
-pub use context::{ApiRequest, BrokerContext, ClientConnection, ClientSoftware};
+pub use clients::{ClientConnection, ClientSoftware, ClientTelemetry};
+pub use context::{ApiRequest, BrokerContext};
 pub use environment::BrokerEnvironment;
-pub use metrics::{
-    ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes,
-    SharePartitionValue, TimeCounts, VolumeSnapshot,
-};
+pub use metrics::{ApiLabels, BrokerMetrics, RequestTimes, TimeCounts};
 pub use mirroring::{MirrorSnapshot, MirrorTopicSnapshot};
 pub use network::{ClientStreams, connection_limits};
 pub use queues::ShareCounts;
+pub use scrape::{
+    BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, SharePartitionValue, VolumeSnapshot,
+};
 // The crates that start a broker need these, and don't depend on `replicas` themselves.
 pub use client::{Dialer, TcpDialer};
 pub use replicas::{

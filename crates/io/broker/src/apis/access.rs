@@ -15,7 +15,8 @@ use types::ErrorCode;
 use super::audit_log::{AuditEntry, Purpose};
 use super::controller_call::ApiError;
 use super::table::rules;
-use crate::context::{BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::BrokerContext;
 
 /// The value of the authorized operations field if the request didn't ask for it.
 pub(crate) const OPERATIONS_NOT_REQUESTED: i32 = i32::MIN;

@@ -11,7 +11,8 @@ use types::{ErrorCode, MetadataOffset};
 use wire::protocol::StrBytes;
 
 use super::exchange::{text, timeout};
-use crate::context::{ApiRequest, BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::{ApiRequest, BrokerContext};
 
 /// Minimum wait for the controller, even if the client's timeout is shorter. A shorter wait could end before a
 /// controller election does.

@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use types::{BrokerId, MetadataOffset};
 
-use crate::context::ClientConnection;
+use super::ClientConnection;
 use crate::environment::BrokerEnvironment;
 use crate::metrics::BrokerMetrics;
 

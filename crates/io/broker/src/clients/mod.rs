@@ -1,9 +1,11 @@
-//! Per-client state: quota usage, the metrics that clients push (KIP-714), and the brokers that clients must leave.
+//! Per-client state: connections, quotas, the metrics that clients push (KIP-714), and the brokers that clients must leave.
 
+mod client_connection;
 mod client_quotas;
 mod client_telemetry;
 mod departures;
 
+pub use client_connection::{ClientConnection, ClientSoftware};
 pub(crate) use client_quotas::{Charge, ClientQuotas, QuotaClient, QuotaKind};
 pub use client_telemetry::ClientTelemetry;
 pub(crate) use departures::{Departures, KnownDepartures, Notice};

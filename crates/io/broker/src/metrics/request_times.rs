@@ -36,7 +36,7 @@ impl RequestTimes {
         self.sum_micros.fetch_add(micros, Relaxed);
     }
 
-    pub(super) fn counts(&self) -> TimeCounts {
+    pub(crate) fn counts(&self) -> TimeCounts {
         TimeCounts(array::from_fn(|at| self.buckets[at].load(Relaxed)))
     }
 }

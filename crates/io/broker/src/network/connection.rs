@@ -37,7 +37,8 @@ use super::dispatcher::Dispatcher;
 use super::in_flight::{Done, InFlight, Started};
 use super::limits::RequestBudget;
 use crate::apis::{ApiFault, api_name};
-use crate::context::{ApiRequest, ClientConnection, ClientSoftware};
+use crate::clients::{ClientConnection, ClientSoftware};
+use crate::context::ApiRequest;
 use crate::metrics::{ApiLabels, BrokerMetrics};
 
 /// Maximum requests in progress. Java's producer sends up to five at a time.

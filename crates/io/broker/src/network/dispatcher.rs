@@ -9,7 +9,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::apis::{Handled, Handling, dispatch};
-use crate::context::{ApiRequest, BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::{ApiRequest, BrokerContext};
 
 /// Receives a connection's requests in order, and starts their handlers.
 pub(crate) trait Dispatcher: Debug + Send + Sync + 'static {

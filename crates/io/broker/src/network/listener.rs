@@ -37,7 +37,8 @@ use super::connection_limits::{CreationRates, connection_limits};
 use super::dispatcher::{BrokerDispatcher, Dispatcher};
 use super::limits::RequestBudget;
 use crate::apis::dispatch;
-use crate::context::{ApiRequest, BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::{ApiRequest, BrokerContext};
 use crate::metrics::BrokerMetrics;
 
 /// How long a stopping node waits for its connections to write their last responses.

@@ -1,4 +1,4 @@
-//! The counters that the replicas update or own. `broker/metrics` gives them their names and scrapes them.
+//! The counters that the replicas update or own. `broker/metrics` gives them their names.
 
 mod replica_metrics;
 mod topic_traffic;

@@ -17,7 +17,8 @@ use crate::apis::controller_call::{
     ApiError, DEFAULT_TIMEOUT_MS, Outcome, ask_controller, code_and_message, merge_outcomes, mismatched, outcome_of,
 };
 use crate::apis::exchange::{Handled, decode, respond};
-use crate::context::{ApiRequest, BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

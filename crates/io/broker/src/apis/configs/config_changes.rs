@@ -19,7 +19,8 @@ use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::{
     ApiError, DEFAULT_TIMEOUT_MS, Outcome, ask_controller, merge_outcomes, mismatched, outcome_of,
 };
-use crate::context::{ApiRequest, BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::{ApiRequest, BrokerContext};
 
 /// Applies the changes. Returns one outcome per item, in the same order.
 ///

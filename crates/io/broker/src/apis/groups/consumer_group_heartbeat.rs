@@ -13,7 +13,8 @@ use wire::messages::{self};
 use super::group_answers::{ask, owned, pick, wire_text};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
-use crate::context::{ApiRequest, BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;

@@ -11,7 +11,8 @@ use wire::{RequestHeader, messages};
 use super::group_answers::{ask, check_group, owned, pick, wire_text};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text};
-use crate::context::{ApiRequest, BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, a missing protocol name is null instead of empty.
 const FIRST_VERSION_WITH_NULL_PROTOCOL: i16 = 7;

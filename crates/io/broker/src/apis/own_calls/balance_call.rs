@@ -11,7 +11,8 @@ use wire::messages::DescribeClusterResponse;
 
 use crate::apis::access::{RequestAccess, denied};
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller, mismatched};
-use crate::context::{BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::BrokerContext;
 
 pub(crate) async fn handle(
     broker: &BrokerContext,

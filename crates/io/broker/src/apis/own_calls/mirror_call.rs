@@ -11,7 +11,8 @@ use wire::messages::DescribeClusterResponse;
 
 use crate::apis::access::{RequestAccess, denied};
 use crate::apis::controller_call::ApiError;
-use crate::context::{BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::BrokerContext;
 
 /// A call is decoded before its permission is known, and then takes up to 25 times its size.
 const CALL_BYTES_MAX: usize = 2 << 20;

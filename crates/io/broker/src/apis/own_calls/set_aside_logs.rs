@@ -13,7 +13,8 @@ use wire::messages::AlterReplicaLogDirsResponse;
 
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, error_code, forwarded, wait};
 use crate::apis::topics::auto_create;
-use crate::context::{BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::BrokerContext;
 
 pub(crate) async fn handle(
     broker: &BrokerContext,

@@ -8,8 +8,8 @@ use wire::FetchPartition;
 
 use super::fetch_session_cache::FetchTarget;
 use super::produce_outcome::ProducedPartition;
-use crate::clients::Notice;
-use crate::context::{BrokerContext, ClientConnection};
+use crate::clients::{ClientConnection, Notice};
+use crate::context::BrokerContext;
 
 /// If a notice is due, replaces one partition's result by NOT_LEADER_OR_FOLLOWER, so that the consumer requests Metadata.
 /// Returns that partition. The response must not name its leader, or the consumer would skip the request.

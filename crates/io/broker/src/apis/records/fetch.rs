@@ -23,8 +23,8 @@ use super::list_offsets::known_epoch;
 use super::{departure_notice, fetch_response};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, timeout, topic_name};
-use crate::clients::{Charge, Notice, QuotaKind};
-use crate::context::{ApiRequest, BrokerContext, ClientConnection};
+use crate::clients::{Charge, ClientConnection, Notice, QuotaKind};
+use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, requests identify topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;

@@ -6,7 +6,8 @@ use metadata::proto::control_response::Response;
 use types::ErrorCode;
 
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller};
-use crate::context::{BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::BrokerContext;
 
 /// Maximum size of a request to the controller. Without this check, an oversized message would fail at the controller
 /// like a broken connection, and the broker would resend it.

@@ -13,7 +13,8 @@ use tokio::time::Instant;
 use types::ErrorCode;
 
 use super::change::change;
-use crate::context::{BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::BrokerContext;
 
 /// The only type of principal that can log in.
 pub(super) const USER: &str = "User";

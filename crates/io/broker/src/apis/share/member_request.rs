@@ -13,7 +13,8 @@ use wire::protocol::StrBytes;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::text;
 use crate::apis::records::current_leader::NamedLeaders;
-use crate::context::{ApiRequest, BrokerContext, ClientConnection};
+use crate::clients::ClientConnection;
+use crate::context::{ApiRequest, BrokerContext};
 
 /// The longest member id, in characters. It is the length of a UUID.
 const MEMBER_ID_MAX: usize = 36;

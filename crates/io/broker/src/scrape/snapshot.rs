@@ -19,9 +19,10 @@ use types::{BrokerId, Offset, PartitionIndex, TopicName};
 
 use super::group_lag::group_lags;
 use super::share_lag::records_in_flight;
-use super::{ApiLabels, BrokerMetrics, GroupLag, SharePartitionValue, TimeCounts};
+use super::{GroupLag, SharePartitionValue};
 use crate::apis::api_name;
 use crate::context::BrokerContext;
+use crate::metrics::{ApiLabels, BrokerMetrics, TimeCounts};
 
 /// Maximum wait for a disk, a coordinator or a leader (SCRAPE-2). Prometheus waits 10 s for the whole scrape.
 pub(super) const SOURCE_WAIT: Duration = Duration::from_secs(1);

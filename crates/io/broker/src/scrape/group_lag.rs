@@ -17,6 +17,8 @@ use super::share_lag::{SharePartitionValue, share_lags, share_states};
 use super::snapshot::SOURCE_WAIT;
 use crate::context::BrokerContext;
 
+/// The released target of this module.
+const LOG_TARGET: &str = "broker::metrics::group_lag";
 /// Maximum partitions in one ListOffsets request, so that the request occupies a thread of the leader only briefly.
 const PARTITIONS_PER_REQUEST: usize = 500;
 /// The ListOffsets version to send. It is the newest version for which the leader reads the latest offset without the
@@ -112,7 +114,7 @@ async fn high_watermarks(broker: &BrokerContext, image: &MetadataImage, groups: 
         let (partitions, mut ends) = (Vec::from_iter(partitions), HighWatermarks::new());
         let outcome = timeout(SOURCE_WAIT, ask_leader(broker, &address, &partitions, &mut ends)).await;
         if !matches!(outcome, Ok(Ok(()))) {
-            tracing::debug!(%leader, ?outcome, "failed to list offsets for the lag metrics");
+            tracing::debug!(target: LOG_TARGET, %leader, ?outcome, "failed to list offsets for the lag metrics");
         }
         Some(ends)
     });

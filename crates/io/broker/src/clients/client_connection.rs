@@ -1,0 +1,115 @@
+//! What the broker knows about one connection of a client.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::OnceLock;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use access::{Principal, Requester};
+use metadata::proto::Origin;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::{KnownDepartures, QuotaClient};
+
+/// A client's connection.
+#[derive(Debug)]
+pub struct ClientConnection {
+    /// The name of the listener that accepted the connection. Metadata responses return the brokers' addresses on this
+    /// listener.
+    pub listener: String,
+    /// The client's address.
+    pub address: IpAddr,
+    /// The client's port.
+    pub port: u16,
+    /// The client's identity.
+    pub principal: Principal,
+    /// Whether the client may manage delegation tokens. It must have authenticated, but not with a delegation token.
+    pub may_use_tokens: bool,
+    /// The connection's id, unique in this process.
+    pub id: u64,
+    /// When the connection was accepted.
+    pub opened: Instant,
+    /// The client's software name and version, if its ApiVersions request included them.
+    pub software: OnceLock<ClientSoftware>,
+    /// The end of the client's throttle time. Until then, the broker reads nothing from the connection (KIP-219).
+    pub muted_until: Mutex<Option<Instant>>,
+    /// Locked by a Produce request while it waits for a check or for the transaction coordinator before appending. The
+    /// connection reads no further request meanwhile, so appends stay in order (CONN-7).
+    pub(crate) pending_append: tokio::sync::Mutex<()>,
+    /// Whether a stranded leader has refused a batch since the connection's last Metadata request (STALL-1).
+    pub(crate) is_sent_away: AtomicBool,
+    /// The departures of brokers that need no further notice on this connection (DEPART-3).
+    pub(crate) known_departures: KnownDepartures,
+}
+
+/// A client's software (KIP-511).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClientSoftware {
+    /// The software's name, for example `apache-kafka-java`.
+    pub name: String,
+    /// The software's version, for example `4.4.0`.
+    pub version: String,
+}
+
+impl ClientConnection {
+    /// Creates the state of a newly accepted client connection.
+    #[must_use]
+    pub fn new(listener: &str, peer: SocketAddr, id: u64) -> Self {
+        Self {
+            listener: listener.to_owned(),
+            address: peer.ip(),
+            port: peer.port(),
+            principal: Principal::anonymous(),
+            may_use_tokens: false,
+            id,
+            opened: Instant::now(),
+            software: OnceLock::new(),
+            muted_until: Mutex::default(),
+            pending_append: tokio::sync::Mutex::default(),
+            is_sent_away: AtomicBool::new(false),
+            known_departures: KnownDepartures::default(),
+        }
+    }
+
+    /// The client's principal and address, for the authorizer.
+    #[must_use]
+    pub fn requester(&self) -> Requester<'_> {
+        Requester {
+            principal: &self.principal,
+            host: self.address,
+        }
+    }
+
+    /// The client's principal and address, for a request that is forwarded to the controller.
+    pub(crate) fn origin(&self) -> Origin {
+        Origin {
+            user: self.principal.name.clone(),
+            host: self.address.to_canonical().to_string(),
+        }
+    }
+
+    /// The user and client id by which quotas are looked up. The client id is a parameter because it may differ between
+    /// the requests of one connection.
+    pub(crate) fn quota_client<'a>(&'a self, client_id: Option<&'a str>) -> QuotaClient<'a> {
+        QuotaClient {
+            user: &self.principal.name,
+            client_id: client_id.unwrap_or_default(),
+        }
+    }
+
+    /// Throttles the client: nothing is read from the connection for this time (KIP-219).
+    pub fn mute(&self, wait: Duration) {
+        if !wait.is_zero() {
+            let until = Instant::now() + wait;
+            let mut muted = self.muted_until.lock();
+            *muted = (*muted).max(Some(until));
+        }
+    }
+
+    /// The end of the throttle time, if the client is throttled.
+    #[must_use]
+    pub fn muted(&self) -> Option<Instant> {
+        self.muted_until.lock().filter(|until| *until > Instant::now())
+    }
+}
