@@ -2,7 +2,7 @@
 //!
 //! Most come from the codec (`kafka-protocol`). The messages that it lacks, or has only in an older version, are
 //! defined here and replace its own. They follow the codec's conventions, so callers can't tell them apart. The one
-//! exception is [`Records`].
+//! exception is [`Records`]. A structure that several messages have is defined once, and the others export it.
 //!
 //! - MESSAGE-1: these messages are encoded to the same bytes as by Kafka 4.4 (`tests/kafka_messages`).
 //! - MESSAGE-2: a field that a version lacks isn't encoded, whatever its value, and is decoded as its default.

@@ -3,7 +3,7 @@
 use kafka_protocol::protocol::StrBytes;
 use types::Uuid;
 
-use super::BrokerId;
+pub use super::share_fetch_response::{LeaderIdAndEpoch, NodeEndpoint};
 use super::structure::structures;
 
 structures! {
@@ -29,19 +29,5 @@ structures! {
         error_code with_error_code: i16;
         error_message with_error_message: Option<StrBytes>;
         current_leader with_current_leader: LeaderIdAndEpoch;
-    }
-
-    /// The partition's current leader, if the error tells the client to use another broker.
-    LeaderIdAndEpoch {
-        leader_id with_leader_id: i32;
-        leader_epoch with_leader_epoch: i32;
-    }
-
-    /// The address of a leader that the response names.
-    NodeEndpoint {
-        node_id with_node_id: BrokerId;
-        host with_host: StrBytes;
-        port with_port: i32;
-        rack with_rack: Option<StrBytes>;
     }
 }

@@ -2,6 +2,10 @@
 
 use kafka_protocol::protocol::StrBytes;
 
+pub use super::streams_group_heartbeat_request::{Endpoint, KeyValue, TaskIds, TaskOffset, TopicInfo};
+pub use super::streams_group_topology_description_update_request::{
+    TopologyDescription, TopologyDescriptionGlobalStore, TopologyDescriptionNode, TopologyDescriptionSubtopology,
+};
 use super::structure::structures;
 use super::{GroupId, TopicName};
 
@@ -62,71 +66,10 @@ structures! {
         is_classic with_is_classic: bool;
     }
 
-    /// An instance's address for interactive queries.
-    Endpoint {
-        host with_host: StrBytes;
-        port with_port: u16;
-    }
-
-    /// The sum of a task's changelog offsets.
-    TaskOffset {
-        subtopology_id with_subtopology_id: StrBytes;
-        partition with_partition: i32;
-        offset with_offset: i64;
-    }
-
     /// A member's tasks in each role.
     Assignment {
         active_tasks with_active_tasks: Vec<TaskIds>;
         standby_tasks with_standby_tasks: Vec<TaskIds>;
         warmup_tasks with_warmup_tasks: Vec<TaskIds>;
-    }
-
-    /// Tasks of one subtopology.
-    TaskIds {
-        subtopology_id with_subtopology_id: StrBytes;
-        partitions with_partitions: Vec<i32>;
-    }
-
-    /// A topic configuration or a client tag.
-    KeyValue {
-        key with_key: StrBytes;
-        value with_value: StrBytes;
-    }
-
-    /// An internal topic. A partition count or replication factor of 0 is left to the broker.
-    TopicInfo {
-        name with_name: TopicName;
-        partitions with_partitions: i32;
-        replication_factor with_replication_factor: i16;
-        topic_configs with_topic_configs: Vec<KeyValue>;
-    }
-
-    /// The processors of a topology, for display.
-    TopologyDescription {
-        subtopologies with_subtopologies: Vec<TopologyDescriptionSubtopology>;
-        global_stores with_global_stores: Vec<TopologyDescriptionGlobalStore>;
-    }
-
-    /// The nodes of one subtopology.
-    TopologyDescriptionSubtopology {
-        subtopology_id with_subtopology_id: StrBytes;
-        nodes with_nodes: Vec<TopologyDescriptionNode>;
-    }
-
-    /// A source (type 1), processor (2) or sink (3).
-    TopologyDescriptionNode {
-        name with_name: StrBytes;
-        node_type with_node_type: i8;
-        source_topics with_source_topics: Vec<TopicName>;
-        sink_topic with_sink_topic: Option<TopicName>;
-        stores with_stores: Vec<StrBytes>;
-        successors with_successors: Vec<StrBytes>;
-    }
-
-    /// The source and the processor that fill a global store.
-    TopologyDescriptionGlobalStore {
-        source with_source: TopologyDescriptionNode;
-        processor with_processor: TopologyDescriptionNode;
     }
 }

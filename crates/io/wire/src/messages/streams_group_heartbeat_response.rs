@@ -3,6 +3,7 @@
 use kafka_protocol::protocol::StrBytes;
 
 use super::TopicName;
+pub use super::streams_group_heartbeat_request::{Endpoint, TaskIds};
 use super::structure::structures;
 
 structures! {
@@ -43,17 +44,5 @@ structures! {
     TopicPartition {
         topic with_topic: TopicName;
         partitions with_partitions: Vec<i32>;
-    }
-
-    /// Tasks of one subtopology.
-    TaskIds {
-        subtopology_id with_subtopology_id: StrBytes;
-        partitions with_partitions: Vec<i32>;
-    }
-
-    /// An instance's address for interactive queries.
-    Endpoint {
-        host with_host: StrBytes;
-        port with_port: u16;
     }
 }

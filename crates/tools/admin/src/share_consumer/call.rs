@@ -9,7 +9,7 @@ use types::{ErrorCode, Uuid};
 use wire::messages::share_fetch_response::AcquiredRecords;
 use wire::messages::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse,
-    share_acknowledge_request as acknowledge, share_fetch_request as fetch,
+    share_fetch_request as fetch,
 };
 use wire::protocol::StrBytes;
 
@@ -76,23 +76,6 @@ impl Call {
     }
 
     fn fetch_request(self, member: &Member, wait: Duration) -> ShareFetchRequest {
-        let batch = |range: AckRange| {
-            fetch::AcknowledgementBatch::default()
-                .with_first_offset(range.first)
-                .with_last_offset(range.last)
-                .with_acknowledge_types(vec![range.kind])
-        };
-        let partitions = self.listed.into_iter().map(|((topic, index), ranges)| {
-            let partition = fetch::FetchPartition::default()
-                .with_partition_index(index)
-                .with_acknowledgement_batches(ranges.into_iter().map(batch).collect());
-            (topic, partition)
-        });
-        let topics = by_topic_id(partitions).map(|(id, partitions)| {
-            fetch::FetchTopic::default()
-                .with_topic_id(id)
-                .with_partitions(partitions)
-        });
         let forgotten = by_topic_id(self.forgotten).map(|(id, partitions)| {
             fetch::ForgottenTopic::default()
                 .with_topic_id(id)
@@ -112,35 +95,39 @@ impl Call {
             .with_max_records(records)
             .with_batch_size(records)
             .with_share_acquire_mode(mode as i8)
-            .with_topics(topics.collect())
+            .with_topics(listed_topics(self.listed))
             .with_forgotten_topics_data(forgotten.collect())
     }
 
     fn acknowledge_request(self, member: &Member) -> ShareAcknowledgeRequest {
-        let batch = |range: AckRange| {
-            acknowledge::AcknowledgementBatch::default()
-                .with_first_offset(range.first)
-                .with_last_offset(range.last)
-                .with_acknowledge_types(vec![range.kind])
-        };
-        let partitions = self.listed.into_iter().map(|((topic, index), ranges)| {
-            let partition = acknowledge::AcknowledgePartition::default()
-                .with_partition_index(index)
-                .with_acknowledgement_batches(ranges.into_iter().map(batch).collect());
-            (topic, partition)
-        });
-        let topics = by_topic_id(partitions).map(|(id, partitions)| {
-            acknowledge::AcknowledgeTopic::default()
-                .with_topic_id(id)
-                .with_partitions(partitions)
-        });
         ShareAcknowledgeRequest::default()
             .with_group_id(Some(group_id(&member.options.group)))
             .with_member_id(Some(member.id.clone()))
             .with_share_session_epoch(self.epoch)
             .with_is_renew_ack(self.is_renewal)
-            .with_topics(topics.collect())
+            .with_topics(listed_topics(self.listed))
     }
+}
+
+fn listed_topics(listed: BTreeMap<Place, Vec<AckRange>>) -> Vec<fetch::FetchTopic> {
+    let batch = |range: AckRange| {
+        fetch::AcknowledgementBatch::default()
+            .with_first_offset(range.first)
+            .with_last_offset(range.last)
+            .with_acknowledge_types(vec![range.kind])
+    };
+    let partitions = listed.into_iter().map(|((topic, index), ranges)| {
+        let partition = fetch::FetchPartition::default()
+            .with_partition_index(index)
+            .with_acknowledgement_batches(ranges.into_iter().map(batch).collect());
+        (topic, partition)
+    });
+    let topics = by_topic_id(partitions).map(|(id, partitions)| {
+        fetch::FetchTopic::default()
+            .with_topic_id(id)
+            .with_partitions(partitions)
+    });
+    topics.collect()
 }
 
 fn by_topic_id<T>(items: impl IntoIterator<Item = (Uuid, T)>) -> impl Iterator<Item = (Uuid, Vec<T>)> {

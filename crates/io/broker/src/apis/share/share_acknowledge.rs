@@ -3,15 +3,12 @@
 use std::sync::Arc;
 
 use queues::OPENING_EPOCH;
-use share::AckBatch;
-use types::{ErrorCode, Offset};
-use wire::messages::share_acknowledge_response::{
-    LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeTopicResponse,
-};
-use wire::messages::{BrokerId, ShareAcknowledgeRequest, ShareAcknowledgeResponse};
+use types::ErrorCode;
+use wire::messages::share_acknowledge_response::{PartitionData, ShareAcknowledgeTopicResponse};
+use wire::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 
-use super::member_request::{AckAnswer, Acknowledgements, MemberRequest, by_topic, partition_id};
-use crate::apis::exchange::{Handled, decode, respond, text};
+use super::member_request::{AckAnswer, Acknowledgements, MemberRequest, by_topic, node_endpoints};
+use crate::apis::exchange::{Handled, decode, respond};
 use crate::apis::records::current_leader::NamedLeaders;
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -33,17 +30,14 @@ async fn answer(
         return Err(ErrorCode::InvalidShareSessionEpoch);
     }
     let turn = member.begin(Vec::new(), Vec::new())?;
-    let acknowledgements = acknowledgements(body);
+    let acknowledgements = Acknowledgements::of(&body.topics);
     let mut answers = member.acknowledge(&turn, &acknowledgements, body.is_renew_ack).await;
     if !acknowledgements.has_any() {
         answers.retain(|answer| answer.error != ErrorCode::None);
     }
     let mut leaders = NamedLeaders::default();
     let partitions = answers.into_iter().map(|AckAnswer { id, error, message }| {
-        let (leader_id, leader_epoch) = member.current_leader(&mut leaders, id, error).unwrap_or_default();
-        let leader = LeaderIdAndEpoch::default()
-            .with_leader_id(leader_id)
-            .with_leader_epoch(leader_epoch);
+        let leader = member.current_leader(&mut leaders, id, error).unwrap_or_default();
         let partition = PartitionData::default()
             .with_partition_index(id.partition.0)
             .with_error_code(error.code())
@@ -56,30 +50,8 @@ async fn answer(
             .with_topic_id(topic_id)
             .with_partitions(partitions)
     });
-    let endpoints = leaders.endpoints().map(|endpoint| {
-        NodeEndpoint::default()
-            .with_node_id(BrokerId(endpoint.node_id.0))
-            .with_host(text(&endpoint.host))
-            .with_port(endpoint.port)
-            .with_rack(endpoint.rack.as_deref().map(text))
-    });
     Ok(ShareAcknowledgeResponse::default()
         .with_acquisition_lock_timeout_ms(broker.share_partitions.lock_timeout_ms(member.group))
         .with_responses(topics.collect())
-        .with_node_endpoints(endpoints.collect()))
-}
-
-fn acknowledgements(body: &ShareAcknowledgeRequest) -> Acknowledgements<'_> {
-    let mut acknowledgements = Acknowledgements::default();
-    for topic in &body.topics {
-        for partition in &topic.partitions {
-            let batches = partition.acknowledgement_batches.iter().map(|batch| AckBatch {
-                first: Offset(batch.first_offset),
-                last: Offset(batch.last_offset),
-                types: &batch.acknowledge_types,
-            });
-            acknowledgements.add(partition_id(topic.topic_id, partition.partition_index), batches);
-        }
-    }
-    acknowledgements
+        .with_node_endpoints(node_endpoints(leaders)))
 }

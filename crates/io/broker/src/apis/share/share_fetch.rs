@@ -10,16 +10,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use queues::{FetchLimits, OPENING_EPOCH, PartitionRecords, SessionTurn};
-use share::{AckBatch, AcquireMode};
+use share::AcquireMode;
 use tokio::time::{Instant, sleep_until};
-use types::{ErrorCode, Offset, TopicIdPartition};
-use wire::messages::share_fetch_response::{
-    AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchableTopicResponse,
-};
-use wire::messages::{BrokerId, Records, ShareFetchRequest, ShareFetchResponse};
+use types::{ErrorCode, TopicIdPartition};
+use wire::messages::share_fetch_response::{AcquiredRecords, PartitionData, ShareFetchableTopicResponse};
+use wire::messages::{Records, ShareFetchRequest, ShareFetchResponse};
 
-use super::member_request::{AckAnswer, Acknowledgements, MemberRequest, by_topic, partition_id};
-use crate::apis::exchange::{Handled, decode, text, timeout};
+use super::member_request::{AckAnswer, Acknowledgements, MemberRequest, by_topic, node_endpoints, partition_id};
+use crate::apis::exchange::{Handled, decode, timeout};
 use crate::apis::records::current_leader::NamedLeaders;
 use crate::apis::records::fetch::WAIT_MAX;
 use crate::clients::QuotaKind;
@@ -41,7 +39,7 @@ async fn answer(
     let ids = (body.group_id.as_ref(), body.member_id.as_ref());
     let member = MemberRequest::admit(broker, request, ids, body.share_session_epoch)?;
     let limits = limits(body, broker.config.network.fetch_max_bytes as usize)?;
-    let mut acknowledgements = acknowledgements(body);
+    let mut acknowledgements = Acknowledgements::of(&body.topics);
     if body.share_session_epoch == OPENING_EPOCH && acknowledgements.has_any() {
         return Err(ErrorCode::InvalidRequest);
     }
@@ -87,21 +85,6 @@ fn limits(body: &ShareFetchRequest, fetch_max_bytes: usize) -> Result<FetchLimit
         max_bytes: usize::try_from(body.max_bytes).unwrap_or(0).min(fetch_max_bytes),
         deadline: Instant::now() + timeout(body.max_wait_ms).min(WAIT_MAX),
     })
-}
-
-fn acknowledgements(body: &ShareFetchRequest) -> Acknowledgements<'_> {
-    let mut acknowledgements = Acknowledgements::default();
-    for topic in &body.topics {
-        for partition in &topic.partitions {
-            let batches = partition.acknowledgement_batches.iter().map(|batch| AckBatch {
-                first: Offset(batch.first_offset),
-                last: Offset(batch.last_offset),
-                types: &batch.acknowledge_types,
-            });
-            acknowledgements.add(partition_id(topic.topic_id, partition.partition_index), batches);
-        }
-    }
-    acknowledgements
 }
 
 /// Returns the acquired records, or the client's throttle time (SHARE-FETCH-2).
@@ -154,10 +137,8 @@ fn response(
     let mut partitions: BTreeMap<_, _> = added.iter().map(|id| (*id, PartitionData::default())).collect();
     let mut leaders = NamedLeaders::default();
     let mut name_leader = |partition: &mut PartitionData, id, error| {
-        if let Some((leader_id, leader_epoch)) = member.current_leader(&mut leaders, id, error) {
-            partition.current_leader = LeaderIdAndEpoch::default()
-                .with_leader_id(leader_id)
-                .with_leader_epoch(leader_epoch);
+        if let Some(leader) = member.current_leader(&mut leaders, id, error) {
+            partition.current_leader = leader;
         }
     };
     for AckAnswer { id, error, message } in acknowledged {
@@ -185,14 +166,7 @@ fn response(
             .with_topic_id(topic_id)
             .with_partitions(partitions)
     });
-    let endpoints = leaders.endpoints().map(|endpoint| {
-        NodeEndpoint::default()
-            .with_node_id(BrokerId(endpoint.node_id.0))
-            .with_host(text(&endpoint.host))
-            .with_port(endpoint.port)
-            .with_rack(endpoint.rack.as_deref().map(text))
-    });
     ShareFetchResponse::default()
         .with_responses(topics.collect())
-        .with_node_endpoints(endpoints.collect())
+        .with_node_endpoints(node_endpoints(leaders))
 }

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::streams::{ASSIGNOR_NAME, InternalTopic, Role, TaskOffsets, Tasks, Topology, by_subtopology};
+use coordinator::streams::{ASSIGNOR_NAME, InternalTopic, Role, TaskOffsets, Tasks, Topology};
 use coordinator::{DescribedStreamsGroup, DescribedStreamsMember, GroupRequest, StreamsGroupDescribeRequest};
 use futures::future::join_all;
 use types::ErrorCode;
 use wire::messages::{self, GroupId, streams_group_describe_response as shown};
 
 use super::served::check_served;
+use super::streams_group_heartbeat::wire_tasks;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::apis::groups::group_answers::{ask, check_group, pick, wire_text};
@@ -137,16 +138,8 @@ fn wire_offsets(offsets: &TaskOffsets) -> Vec<shown::TaskOffset> {
 }
 
 fn wire_assignment(tasks: &Tasks) -> shown::Assignment {
-    let in_role = |role| {
-        let lists = by_subtopology(tasks, role).into_iter().map(|(id, partitions)| {
-            shown::TaskIds::default()
-                .with_subtopology_id(text(id))
-                .with_partitions(partitions)
-        });
-        lists.collect()
-    };
     shown::Assignment::default()
-        .with_active_tasks(in_role(Role::Active))
-        .with_standby_tasks(in_role(Role::Standby))
-        .with_warmup_tasks(in_role(Role::Warmup))
+        .with_active_tasks(wire_tasks(tasks, Role::Active))
+        .with_standby_tasks(wire_tasks(tasks, Role::Standby))
+        .with_warmup_tasks(wire_tasks(tasks, Role::Warmup))
 }

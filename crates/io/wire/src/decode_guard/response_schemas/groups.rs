@@ -28,18 +28,10 @@ const OFFSET_FETCH_PARTITIONS: &[Field] = &[
 
 const OFFSET_FETCH_TOPICS: &[Field] = &[string("name"), structs("partitions", OFFSET_FETCH_PARTITIONS)];
 
-const OFFSET_FETCH_TOPICS_PARTITIONS: &[Field] = &[
-    int32("partition_index"),
-    int64("committed_offset"),
-    int32("committed_leader_epoch"),
-    string("metadata"),
-    int16("error_code"),
-];
-
 const OFFSET_FETCH_GROUPS_TOPICS: &[Field] = &[
     string("name").until(9),
     uuid("topic_id").since(10),
-    structs("partitions", OFFSET_FETCH_TOPICS_PARTITIONS),
+    structs("partitions", OFFSET_FETCH_PARTITIONS),
 ];
 
 const OFFSET_FETCH_GROUPS: &[Field] = &[
@@ -239,18 +231,7 @@ pub(super) const CONSUMER_GROUP_DESCRIBE: Schema = Schema::new(
     ],
 );
 
-pub(super) const SHARE_GROUP_HEARTBEAT: Schema = Schema::new(
-    0,
-    &[
-        int32("throttle_time_ms"),
-        int16("error_code"),
-        string("error_message"),
-        string("member_id"),
-        int32("member_epoch"),
-        int32("heartbeat_interval_ms"),
-        structure("assignment", CONSUMER_GROUP_HEARTBEAT_ASSIGNMENT).nullable(),
-    ],
-);
+pub(super) const SHARE_GROUP_HEARTBEAT: Schema = CONSUMER_GROUP_HEARTBEAT;
 
 const SHARE_GROUP_DESCRIBE_MEMBERS: &[Field] = &[
     string("member_id"),

@@ -7,18 +7,7 @@ pub(super) static SASL_HANDSHAKE: Schema = Schema::new(i16::MAX, &[string("mecha
 
 pub(super) static SASL_AUTHENTICATE: Schema = Schema::new(2, &[bytes("auth_bytes")]);
 
-pub(super) static DESCRIBE_ACLS: Schema = Schema::new(
-    2,
-    &[
-        int8("resource_type_filter"),
-        string("resource_name_filter").nullable(),
-        int8("pattern_type_filter"),
-        string("principal_filter").nullable(),
-        string("host_filter").nullable(),
-        int8("operation"),
-        int8("permission_type"),
-    ],
-);
+pub(super) static DESCRIBE_ACLS: Schema = Schema::new(2, ACL_FILTER);
 
 const ACL_CREATION: &[Field] = &[
     int8("resource_type"),
@@ -32,7 +21,7 @@ const ACL_CREATION: &[Field] = &[
 
 pub(super) static CREATE_ACLS: Schema = Schema::new(2, &[structs("creations", ACL_CREATION)]);
 
-const DELETE_ACLS_FILTER: &[Field] = &[
+const ACL_FILTER: &[Field] = &[
     int8("resource_type_filter"),
     string("resource_name_filter").nullable(),
     int8("pattern_type_filter"),
@@ -42,7 +31,7 @@ const DELETE_ACLS_FILTER: &[Field] = &[
     int8("permission_type"),
 ];
 
-pub(super) static DELETE_ACLS: Schema = Schema::new(2, &[structs("filters", DELETE_ACLS_FILTER)]);
+pub(super) static DELETE_ACLS: Schema = Schema::new(2, &[structs("filters", ACL_FILTER)]);
 
 const PRINCIPAL: &[Field] = &[string("principal_type"), string("principal_name")];
 
