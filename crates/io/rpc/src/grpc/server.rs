@@ -204,50 +204,29 @@ impl Controller for ControllerShell {
     }
 }
 
-struct TransactionShell(Arc<dyn TransactionService>);
+/// Defines the shell of a gRPC service that has one stream of calls.
+macro_rules! calls_shell {
+    ($shell:ident($service:ident): $grpc:ident, $call:ty => $reply:ty) => {
+        struct $shell(Arc<dyn $service>);
 
-#[tonic::async_trait]
-impl Transactions for TransactionShell {
-    type CallsStream = Outgoing<TransactionReply>;
+        #[tonic::async_trait]
+        impl $grpc for $shell {
+            type CallsStream = Outgoing<$reply>;
 
-    async fn calls(&self, request: Request<Streaming<TransactionCall>>) -> Result<Response<Self::CallsStream>, Status> {
-        let rx = LinkReceiver::of_stream(request.into_inner());
-        let (tx, stream) = outgoing();
-        let service = Arc::clone(&self.0);
-        tokio::spawn(async move { service.calls(Link { tx, rx }).await });
-        Ok(Response::new(stream))
-    }
+            async fn calls(&self, request: Request<Streaming<$call>>) -> Result<Response<Self::CallsStream>, Status> {
+                let rx = LinkReceiver::of_stream(request.into_inner());
+                let (tx, stream) = outgoing();
+                let service = Arc::clone(&self.0);
+                tokio::spawn(async move { service.calls(Link { tx, rx }).await });
+                Ok(Response::new(stream))
+            }
+        }
+    };
 }
 
-struct ShareShell(Arc<dyn ShareService>);
-
-#[tonic::async_trait]
-impl Shares for ShareShell {
-    type CallsStream = Outgoing<ShareReply>;
-
-    async fn calls(&self, request: Request<Streaming<ShareCall>>) -> Result<Response<Self::CallsStream>, Status> {
-        let rx = LinkReceiver::of_stream(request.into_inner());
-        let (tx, stream) = outgoing();
-        let service = Arc::clone(&self.0);
-        tokio::spawn(async move { service.calls(Link { tx, rx }).await });
-        Ok(Response::new(stream))
-    }
-}
-
-struct PointShell(Arc<dyn PointService>);
-
-#[tonic::async_trait]
-impl Points for PointShell {
-    type CallsStream = Outgoing<PointReply>;
-
-    async fn calls(&self, request: Request<Streaming<PointCall>>) -> Result<Response<Self::CallsStream>, Status> {
-        let rx = LinkReceiver::of_stream(request.into_inner());
-        let (tx, stream) = outgoing();
-        let service = Arc::clone(&self.0);
-        tokio::spawn(async move { service.calls(Link { tx, rx }).await });
-        Ok(Response::new(stream))
-    }
-}
+calls_shell!(TransactionShell(TransactionService): Transactions, TransactionCall => TransactionReply);
+calls_shell!(ShareShell(ShareService): Shares, ShareCall => ShareReply);
+calls_shell!(PointShell(PointService): Points, PointCall => PointReply);
 
 #[cfg(test)]
 #[path = "server_tests.rs"]
