@@ -114,8 +114,14 @@ pub fn decode_header(frame: &mut Bytes) -> Result<RequestHeader, DecodeError> {
 /// # Errors
 /// [`DecodeError::UnknownApi`] and [`DecodeError::UnsupportedVersion`] for APIs and versions that aren't in
 /// [`crate::served_apis`], [`DecodeError::Malformed`] for an invalid body.
-pub fn decode_body<T: Request>(version: i16, mut body: Bytes) -> Result<T, DecodeError> {
-    let api_key = T::KEY;
+pub fn decode_body<T: Request>(version: i16, body: Bytes) -> Result<T, DecodeError> {
+    let mut body = checked_body(T::KEY, version, body)?;
+    T::decode(&mut body, request_codec_version(T::KEY, version))
+        .map_err(|error| refused(T::KEY, version, error.to_string()))
+}
+
+/// Checks a body, and converts it for the codec. It isn't generic, so it is compiled once for all APIs.
+fn checked_body(api_key: i16, version: i16, mut body: Bytes) -> Result<Bytes, DecodeError> {
     let Some(api) = served_api(api_key) else {
         return Err(DecodeError::UnknownApi { api_key });
     };
@@ -125,14 +131,16 @@ pub fn decode_body<T: Request>(version: i16, mut body: Bytes) -> Result<T, Decod
     body = without_null_metrics(api_key, body);
     let length = check_body(api_key, version, &body).map_err(|error| malformed(api_key, version, error))?;
     body.truncate(length);
-    let refused = |reason: String| DecodeError::Malformed {
+    request_for_codec(api_key, version, body)
+        .ok_or_else(|| refused(api_key, version, "the request ends within a field".to_owned()))
+}
+
+fn refused(api_key: i16, version: i16, reason: String) -> DecodeError {
+    DecodeError::Malformed {
         api_key,
         version,
         reason: MalformedReason::Codec(reason),
-    };
-    let mut body = request_for_codec(api_key, version, body)
-        .ok_or_else(|| refused("the request ends within a field".to_owned()))?;
-    T::decode(&mut body, request_codec_version(api_key, version)).map_err(|error| refused(error.to_string()))
+    }
 }
 
 fn malformed(api_key: i16, version: i16, error: GuardError) -> DecodeError {

@@ -5,7 +5,7 @@
 //! other response is encoded as one slice.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use kafka_protocol::protocol::{Encodable, Message};
+use kafka_protocol::protocol::{Encodable, Message, VersionRange};
 use thiserror::Error;
 
 use crate::apis::response_header_version;
@@ -87,9 +87,23 @@ pub fn encode_response<T: Encodable + Message>(
     correlation_id: i32,
     response: &T,
 ) -> Result<ResponseFrame, EncodeError> {
+    let compute_size = |version| response.compute_size(version);
+    let encode = |buffer: &mut BytesMut, version| response.encode(buffer, version);
+    encode_frame(api_key, version, correlation_id, &T::VERSIONS, &compute_size, &encode)
+}
+
+/// The work of [`encode_response`]. It isn't generic, so it is compiled once for all APIs.
+fn encode_frame(
+    api_key: i16,
+    version: i16,
+    correlation_id: i32,
+    versions: &VersionRange,
+    compute_size: &dyn Fn(i16) -> anyhow::Result<usize>,
+    encode: &dyn Fn(&mut BytesMut, i16) -> anyhow::Result<()>,
+) -> Result<ResponseFrame, EncodeError> {
     let unsupported = EncodeError::UnsupportedVersion { api_key, version };
     let codec_version = codec_version(api_key, version);
-    if codec_version < T::VERSIONS.min || codec_version > T::VERSIONS.max {
+    if codec_version < versions.min || codec_version > versions.max {
         return Err(unsupported);
     }
     let header_version = response_header_version(api_key, version).ok_or(unsupported)?;
@@ -98,14 +112,10 @@ pub fn encode_response<T: Encodable + Message>(
         version,
         reason,
     };
-    let body_bytes = response
-        .compute_size(codec_version)
-        .map_err(|error| codec(error.to_string()))?;
+    let body_bytes = compute_size(codec_version).map_err(|error| codec(error.to_string()))?;
     let mut buffer = BytesMut::with_capacity(HEADER_BYTES_MAX + body_bytes);
     put_header(&mut buffer, header_version, correlation_id);
-    response
-        .encode(&mut buffer, codec_version)
-        .map_err(|error| codec(error.to_string()))?;
+    encode(&mut buffer, codec_version).map_err(|error| codec(error.to_string()))?;
     if codec_version != version {
         let header_bytes = SIZE_BYTES + 4 + usize::from(header_version >= 1);
         let body = buffer.split_off(header_bytes).freeze();
