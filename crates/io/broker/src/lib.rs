@@ -17,6 +17,7 @@ mod view;
 
 pub use apis::ApiState;
 pub use broker::Broker;
+pub use client::{Dialer, TcpDialer};
 pub use clients::{ClientConnection, ClientSoftware, ClientTelemetry};
 pub use context::{ApiRequest, BrokerContext};
 pub use environment::BrokerEnvironment;
@@ -28,7 +29,6 @@ pub use scrape::{
     BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, SharePartitionValue, VolumeSnapshot,
 };
 // The crates that start a broker need these, and don't depend on `replicas` themselves.
-pub use client::{Dialer, TcpDialer};
 pub use replicas::{
     BlockingPool, LogManagerError, REACTOR_WRITES, ReplicaGauges, SessionState, SystemClock, TopicTraffic,
     whenever_closed,
