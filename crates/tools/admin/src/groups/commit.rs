@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
+use client::by_topic;
 use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use wire::protocol::StrBytes;
@@ -11,7 +12,7 @@ use super::coordinator::ask_coordinator;
 use super::offsets::TopicPartition;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
-use crate::message_fields::{by_topic, group_id, topic_name};
+use crate::message_fields::group_id;
 
 /// The newest OffsetCommit version to send. Newer versions identify topics by id only.
 const COMMIT_VERSION_MAX: i16 = 9;
@@ -36,11 +37,11 @@ pub(crate) async fn commit_with_metadata(
             .with_partition_index(place.1)
             .with_committed_offset(*offset)
             .with_committed_metadata(Some(metadata.clone()));
-        (place, partition)
+        (place.0.as_str(), partition)
     });
-    let topics = by_topic(partitions).into_iter().map(|(name, partitions)| {
+    let topics = by_topic(partitions).map(|(name, partitions)| {
         OffsetCommitRequestTopic::default()
-            .with_name(topic_name(name))
+            .with_name(name)
             .with_partitions(partitions)
     });
     let request = OffsetCommitRequest::default()

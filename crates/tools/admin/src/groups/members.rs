@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
 use bytes::{Buf as _, Bytes};
+use client::by_topic;
 use serde::Serialize;
 use wire::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ShareGroupDescribeRequest, StreamsGroupDescribeRequest,
@@ -18,7 +19,7 @@ use super::retry::Retry;
 use super::streams::active_partitions;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
-use crate::message_fields::{by_topic, group_id};
+use crate::message_fields::group_id;
 
 /// A member of a group, with its assigned partitions.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -153,13 +154,13 @@ fn share_members(group: share_group_describe_response::DescribedGroup) -> Entry 
 fn streams_members(group: &streams_group_describe_response::DescribedGroup) -> Entry {
     let members = group.members.iter().map(|member| {
         let places = active_partitions(group, member);
-        let topics = by_topic(places.iter().map(|place| (place, place.1))).into_iter();
+        let topics = by_topic(places.iter().map(|place| (place.0.as_str(), place.1)));
         GroupMember {
             member: member.member_id.to_string(),
             instance: member.instance_id.as_ref().map(ToString::to_string),
             client: member.client_id.to_string(),
             host: member.client_host.to_string(),
-            partitions: topics.map(|(topic, indexes)| (topic.to_owned(), indexes)).collect(),
+            partitions: topics.map(|(topic, indexes)| (topic.to_string(), indexes)).collect(),
         }
     });
     entry(

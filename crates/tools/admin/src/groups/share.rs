@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
+use client::by_topic;
 use serde::Serialize;
 use wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
@@ -23,7 +24,7 @@ use super::offsets::TopicPartition;
 use super::retry::ensure_coordinator_ready;
 use crate::brokers::Brokers;
 use crate::error_advice::{accepted, refusal};
-use crate::message_fields::{by_topic, group_id, topic_name};
+use crate::message_fields::{group_id, topic_name};
 use crate::output::note;
 
 /// How far a share group is in one partition.
@@ -175,11 +176,11 @@ pub async fn alter_share_offsets(
         let partition = AlterShareGroupOffsetsRequestPartition::default()
             .with_partition_index(place.1)
             .with_start_offset(*offset);
-        (place, partition)
+        (place.0.as_str(), partition)
     });
-    let topics = by_topic(partitions).into_iter().map(|(name, partitions)| {
+    let topics = by_topic(partitions).map(|(name, partitions)| {
         AlterShareGroupOffsetsRequestTopic::default()
-            .with_topic_name(topic_name(name))
+            .with_topic_name(name)
             .with_partitions(partitions)
     });
     let request = AlterShareGroupOffsetsRequest::default()

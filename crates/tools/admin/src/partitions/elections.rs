@@ -2,6 +2,7 @@
 
 use anyhow::{Error, Result};
 use clap::ValueEnum;
+use client::by_topic;
 use types::ErrorCode;
 use wire::messages::ElectLeadersRequest;
 use wire::messages::elect_leaders_request::TopicPartitions;
@@ -9,7 +10,6 @@ use wire::messages::elect_leaders_request::TopicPartitions;
 use crate::brokers::Brokers;
 use crate::error_advice::{accepted, is_refused_with, refusal};
 use crate::groups::TopicPartition;
-use crate::message_fields::{by_topic, topic_name};
 
 /// The type of an election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -40,12 +40,9 @@ pub async fn elect_leaders(
     timeout_ms: i32,
 ) -> Result<Vec<(TopicPartition, Election)>> {
     let topics = places.map(|places| {
-        let by_topic = by_topic(places.iter().map(|place| (place, place.1)));
-        let topics = by_topic.into_iter().map(|(topic, indexes)| {
-            TopicPartitions::default()
-                .with_topic(topic_name(topic))
-                .with_partitions(indexes)
-        });
+        let by_topic = by_topic(places.iter().map(|place| (place.0.as_str(), place.1)));
+        let topics =
+            by_topic.map(|(topic, indexes)| TopicPartitions::default().with_topic(topic).with_partitions(indexes));
         topics.collect()
     });
     let request = ElectLeadersRequest::default()

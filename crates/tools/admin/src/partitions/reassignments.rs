@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Error, Result};
+use client::by_topic;
 use serde::Serialize;
 use wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use wire::messages::list_partition_reassignments_request::ListPartitionReassignmentsTopics;
@@ -14,7 +15,7 @@ use crate::brokers::Brokers;
 use crate::connection::{Cluster, Connection};
 use crate::error_advice::{accepted, refusal};
 use crate::groups::TopicPartition;
-use crate::message_fields::{broker_ids, by_topic, topic_name};
+use crate::message_fields::broker_ids;
 
 /// The time limit for the controller's response.
 const TIMEOUT_MS: i32 = 60_000;
@@ -58,10 +59,10 @@ pub async fn list_reassignments(brokers: &mut Brokers, places: Option<&[TopicPar
         return Ok(Vec::new());
     }
     let topics = places.map(|places| {
-        let by_topic = by_topic(places.iter().map(|place| (place, place.1)));
-        let topics = by_topic.into_iter().map(|(topic, indexes)| {
+        let by_topic = by_topic(places.iter().map(|place| (place.0.as_str(), place.1)));
+        let topics = by_topic.map(|(topic, indexes)| {
             ListPartitionReassignmentsTopics::default()
-                .with_name(topic_name(topic))
+                .with_name(topic)
                 .with_partition_indexes(indexes)
         });
         topics.collect()
@@ -109,8 +110,12 @@ pub async fn alter_reassignments(
     wanted: &BTreeMap<TopicPartition, Option<Vec<i32>>>,
     replication_factor_may_change: bool,
 ) -> Result<BTreeMap<TopicPartition, Error>> {
-    let by_topic = by_topic(wanted.iter().map(|(place, replicas)| (place, (place.1, replicas))));
-    let topics = by_topic.into_iter().map(|(topic, partitions)| {
+    let by_topic = by_topic(
+        wanted
+            .iter()
+            .map(|(place, replicas)| (place.0.as_str(), (place.1, replicas))),
+    );
+    let topics = by_topic.map(|(topic, partitions)| {
         let partitions = partitions.into_iter().map(|(index, replicas)| {
             let replicas = replicas.as_ref();
             ReassignablePartition::default()
@@ -118,7 +123,7 @@ pub async fn alter_reassignments(
                 .with_replicas(replicas.map(|ids| ids.iter().copied().map(BrokerId).collect()))
         });
         ReassignableTopic::default()
-            .with_name(topic_name(topic))
+            .with_name(topic)
             .with_partitions(partitions.collect())
     });
     let request = AlterPartitionReassignmentsRequest::default()

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::Result;
+use client::by_topic;
 use serde::Serialize;
 use wire::messages::DescribeLogDirsRequest;
 use wire::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -12,7 +13,6 @@ use super::description::TopicDescription;
 use crate::brokers::Brokers;
 use crate::connection::Connection;
 use crate::groups::{EARLIEST, FoundOffsets, LATEST, TopicPartition, offsets_at};
-use crate::message_fields::{by_topic, topic_name};
 use crate::output::note;
 use crate::partitions::log_dirs_of;
 
@@ -79,10 +79,10 @@ async fn ask_leader(
         let extent = extents.entry(place.clone()).or_default();
         (extent.start_offset, extent.end_offset) = (offset(&starts), offset(&ends));
     }
-    let topics = by_topic(places.keys().map(|place| (place, place.1))).into_iter();
+    let topics = by_topic(places.keys().map(|place| (place.0.as_str(), place.1)));
     let topics = topics.map(|(name, indexes)| {
         DescribableLogDirTopic::default()
-            .with_topic(topic_name(name))
+            .with_topic(name)
             .with_partitions(indexes)
     });
     let request = DescribeLogDirsRequest::default().with_topics(Some(topics.collect()));

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{TopicPartition, at_coordinator, ensure_coordinator_ready};
-use admin::message_fields::{by_topic, group_id, topic_name};
+use admin::message_fields::group_id;
 use admin::output::{or_dash, write_line};
 use admin::partitions::leaders;
 use anyhow::Result;
+use client::by_topic;
 use types::ErrorCode;
 use wire::messages::OffsetDeleteRequest;
 use wire::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
@@ -48,13 +49,13 @@ pub(crate) async fn delete_offsets(group: &str, selected: &[&str], connection: &
     }
     let partitions = places.iter().map(|place| {
         (
-            place,
+            place.0.as_str(),
             OffsetDeleteRequestPartition::default().with_partition_index(place.1),
         )
     });
-    let topics = by_topic(partitions).into_iter().map(|(topic, partitions)| {
+    let topics = by_topic(partitions).map(|(topic, partitions)| {
         OffsetDeleteRequestTopic::default()
-            .with_name(topic_name(topic))
+            .with_name(topic)
             .with_partitions(partitions)
     });
     let request = OffsetDeleteRequest::default()
