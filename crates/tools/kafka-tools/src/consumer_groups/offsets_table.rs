@@ -10,7 +10,8 @@ use admin::partitions::leaders;
 use anyhow::Result;
 
 use super::described::{DescribedGroup, announce, described};
-use crate::toolkit::columns::{MISSING, padded, width};
+use crate::toolkit::columns::Width::{Fit, Fixed};
+use crate::toolkit::columns::{self, MISSING};
 
 /// A row of the offsets table, which describes one partition for one group.
 #[derive(Debug)]
@@ -83,58 +84,35 @@ async fn rows(group: &DescribedGroup, brokers: &mut Brokers, connection: &Connec
 
 /// Formats the offsets table. As in Kafka's tool, each line begins with a line feed, so the first line is empty.
 fn table(group: &str, rows: &[Row], verbose: bool) -> String {
-    let group_width = width(15, [group]);
-    let topic_width = width(15, rows.iter().map(|row| row.place.0.as_str()));
-    let consumer_width = width(15, rows.iter().map(|row| row.consumer.as_str()));
-    let host_width = width(15, rows.iter().map(|row| row.host.as_str()));
-    let line = |cells: [&str; 10]| {
-        let [
-            group,
-            topic,
-            partition,
-            epoch,
-            current,
-            end,
-            lag,
-            consumer,
-            host,
-            client,
-        ] = cells;
-        let mut line = vec![(group, group_width), (topic, topic_width), (partition, 10)];
-        line.extend(verbose.then_some((epoch, 15)));
-        line.extend([(current, 15), (end, 15), (lag, 15)]);
-        line.extend([(consumer, consumer_width), (host, host_width), (client, 0)]);
-        format!("\n{}", padded(line))
-    };
-    let mut text = line([
-        "GROUP",
-        "TOPIC",
-        "PARTITION",
-        "LEADER-EPOCH",
-        "CURRENT-OFFSET",
-        "LOG-END-OFFSET",
-        "LAG",
-        "CONSUMER-ID",
-        "HOST",
-        "CLIENT-ID",
-    ]);
-    for row in rows {
+    let columns = [
+        ("GROUP", Fit(15)),
+        ("TOPIC", Fit(15)),
+        ("PARTITION", Fixed(10)),
+        ("LEADER-EPOCH", Fixed(15).only_if(verbose)),
+        ("CURRENT-OFFSET", Fixed(15)),
+        ("LOG-END-OFFSET", Fixed(15)),
+        ("LAG", Fixed(15)),
+        ("CONSUMER-ID", Fit(15)),
+        ("HOST", Fit(15)),
+        ("CLIENT-ID", Fixed(0)),
+    ];
+    let rows = rows.iter().map(|row| {
         let offset = row.committed.map(|committed| committed.offset);
         let lag = offset.zip(row.end).map(|(offset, end)| end - offset);
-        text.push_str(&line([
-            group,
-            &row.place.0,
-            &row.place.1.to_string(),
-            &or_dash(row.committed.and_then(|committed| committed.leader_epoch)),
-            &or_dash(offset),
-            &or_dash(row.end),
-            &or_dash(lag),
-            &row.consumer,
-            &row.host,
-            &row.client,
-        ]));
-    }
-    text
+        [
+            group.to_owned(),
+            row.place.0.clone(),
+            row.place.1.to_string(),
+            or_dash(row.committed.and_then(|committed| committed.leader_epoch)),
+            or_dash(offset),
+            or_dash(row.end),
+            or_dash(lag),
+            row.consumer.clone(),
+            row.host.clone(),
+            row.client.clone(),
+        ]
+    });
+    format!("\n{}", columns::table(columns, rows))
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@ use admin::output::{or_dash, write_line};
 use anyhow::Result;
 
 use super::described::{DescribedGroup, Member, Partitions, announce, described};
-use crate::toolkit::columns::{MISSING, padded, partitions_by_topic, width};
+use crate::toolkit::columns::Width::{Fit, Fixed};
+use crate::toolkit::columns::{MISSING, partitions_by_topic, table};
 
 pub(super) async fn describe_members(groups: &[String], verbose: bool, brokers: &mut Brokers) -> Result<()> {
     let groups = all(groups, brokers).await?;
@@ -39,79 +40,43 @@ async fn all(groups: &[String], brokers: &mut Brokers) -> Result<Vec<DescribedGr
 /// Formats the table of `--members`. The header is printed even for a group without members.
 fn members_table(group: &DescribedGroup, verbose: bool) -> String {
     let members = &group.members;
-    let texts = |of: fn(&Member) -> &str| members.iter().map(of);
-    let group_width = width(15, members.iter().map(|_| group.group.as_str()));
-    let id_width = width(15, texts(|member| &member.id));
-    let instance_width = width(17, texts(|member| member.instance.as_deref().unwrap_or_default()));
-    let host_width = width(15, texts(|member| &member.host));
-    let client_width = width(15, texts(|member| &member.client));
     let has_instances = members
         .iter()
         .any(|member| member.instance.as_ref().is_some_and(|id| !id.is_empty()));
     let both = [true, false].map(|kind| members.iter().any(|member| member.upgraded == Some(kind)));
     let migrates = both == [true, true];
-    let current: Vec<String> = members.iter().map(|member| assignment(&member.assignment)).collect();
-    let target: Vec<String> = members.iter().map(|member| assignment(&member.target)).collect();
-    let current_width = width(20, current.iter().map(String::as_str));
-    let target_width = width(20, target.iter().map(String::as_str));
-    let line = |first: [&str; 6], second: [&str; 5]| {
-        let [name, id, instance, host, client, count] = first;
-        let mut cells = vec![(name, group_width), (id, id_width)];
-        cells.extend(has_instances.then_some((instance, instance_width)));
+    let columns = [
+        ("GROUP", Fit(15)),
+        ("CONSUMER-ID", Fit(15)),
+        ("GROUP-INSTANCE-ID", Fit(17).only_if(has_instances)),
+        ("HOST", Fit(15)),
+        ("CLIENT-ID", Fit(15)),
+        ("#PARTITIONS", Fixed(15)),
         // Kafka's tool prints a space after the last column, too. The empty cell adds that space.
-        cells.extend([(host, host_width), (client, client_width), (count, 15), ("", 0)]);
-        let mut text = padded(cells);
-        if verbose {
-            let [epoch, current, target_epoch, target, upgraded] = second;
-            let mut cells = vec![
-                (epoch, 15),
-                (current, current_width),
-                (target_epoch, 15),
-                (target, target_width),
-            ];
-            cells.extend(migrates.then_some((upgraded, 0)));
-            text.push_str(&padded(cells));
-        }
-        text
+        ("", Fixed(0).only_if(!verbose)),
+        ("CURRENT-EPOCH", Fixed(15).only_if(verbose)),
+        ("CURRENT-ASSIGNMENT", Fit(20).only_if(verbose)),
+        ("TARGET-EPOCH", Fixed(15).only_if(verbose)),
+        ("TARGET-ASSIGNMENT", Fit(20).only_if(verbose)),
+        ("UPGRADED", Fixed(0).only_if(verbose && migrates)),
+    ];
+    let row = |member: &Member| {
+        [
+            group.group.clone(),
+            member.id.clone(),
+            member.instance.clone().unwrap_or_default(),
+            member.host.clone(),
+            member.client.clone(),
+            member.partition_count().to_string(),
+            String::new(),
+            or_dash(member.epoch),
+            assignment(&member.assignment),
+            or_dash(group.target_epoch),
+            assignment(&member.target),
+            or_dash(member.upgraded),
+        ]
     };
-    let head = line(
-        [
-            "GROUP",
-            "CONSUMER-ID",
-            "GROUP-INSTANCE-ID",
-            "HOST",
-            "CLIENT-ID",
-            "#PARTITIONS",
-        ],
-        [
-            "CURRENT-EPOCH",
-            "CURRENT-ASSIGNMENT",
-            "TARGET-EPOCH",
-            "TARGET-ASSIGNMENT",
-            "UPGRADED",
-        ],
-    );
-    let mut lines = vec![String::new(), head];
-    for ((member, current), target) in members.iter().zip(&current).zip(&target) {
-        lines.push(line(
-            [
-                &group.group,
-                &member.id,
-                member.instance.as_deref().unwrap_or_default(),
-                &member.host,
-                &member.client,
-                &member.partition_count().to_string(),
-            ],
-            [
-                &or_dash(member.epoch),
-                current,
-                &or_dash(group.target_epoch),
-                target,
-                &or_dash(member.upgraded),
-            ],
-        ));
-    }
-    lines.join("\n")
+    format!("\n{}", table(columns, members.iter().map(row)))
 }
 
 fn assignment(partitions: &Partitions) -> String {
@@ -119,42 +84,26 @@ fn assignment(partitions: &Partitions) -> String {
 }
 
 fn state_table(group: &DescribedGroup, address: &str, verbose: bool) -> String {
-    let coordinator = format!("{address}  ({})", group.coordinator);
-    let (group_width, coordinator_width) = (width(15, [group.group.as_str()]), width(25, [coordinator.as_str()]));
-    let line = |cells: [&str; 7]| {
-        let [name, coordinator, strategy, state, epoch, target_epoch, members] = cells;
-        let mut line = vec![
-            (name, group_width),
-            (coordinator, coordinator_width),
-            (strategy, 20),
-            (state, 20),
-        ];
-        if verbose {
-            line.extend([(epoch, 15), (target_epoch, 25)]);
-        }
-        line.push((members, 0));
-        format!("\n{}", padded(line))
-    };
+    let columns = [
+        ("GROUP", Fit(15)),
+        ("COORDINATOR (ID)", Fit(25)),
+        ("ASSIGNMENT-STRATEGY", Fixed(20)),
+        ("STATE", Fixed(20)),
+        ("GROUP-EPOCH", Fixed(15).only_if(verbose)),
+        ("TARGET-ASSIGNMENT-EPOCH", Fixed(25).only_if(verbose)),
+        ("#MEMBERS", Fixed(0)),
+    ];
     let strategy = Some(group.assignor.as_str()).filter(|name| !name.is_empty());
-    let head = line([
-        "GROUP",
-        "COORDINATOR (ID)",
-        "ASSIGNMENT-STRATEGY",
-        "STATE",
-        "GROUP-EPOCH",
-        "TARGET-ASSIGNMENT-EPOCH",
-        "#MEMBERS",
-    ]);
-    let row = line([
-        &group.group,
-        &coordinator,
-        strategy.unwrap_or(MISSING),
-        &group.state,
-        &or_dash(group.group_epoch),
-        &or_dash(group.target_epoch),
-        &group.members.len().to_string(),
-    ]);
-    head + &row
+    let row = [
+        group.group.clone(),
+        format!("{address}  ({})", group.coordinator),
+        strategy.unwrap_or(MISSING).to_owned(),
+        group.state.clone(),
+        or_dash(group.group_epoch),
+        or_dash(group.target_epoch),
+        group.members.len().to_string(),
+    ];
+    format!("\n{}", table(columns, [row]))
 }
 
 #[cfg(test)]
