@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Client, ClientError, Connector, Dialer};
-use metadata::proto::{Message, MirrorCall, MirrorReply};
+use metadata::proto::{Message, MirrorReply};
 use parking_lot::Mutex;
 use types::ErrorCode;
 use wire::MIRROR_TAG;
-use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
+use wire::messages::DescribeClusterResponse;
 
 use super::refusal::Refusal;
 
@@ -74,11 +74,6 @@ impl Connections {
             clients.push(client);
         }
     }
-}
-
-/// The request that carries a call.
-pub(super) fn carrier(call: &MirrorCall) -> DescribeClusterRequest {
-    DescribeClusterRequest::default().with_unknown_tagged_field(MIRROR_TAG, call.encode_to_vec().into())
 }
 
 /// The reply in a response, if it has at most `bytes_max`. `None` from a cluster that has no mirrors, such as Kafka.

@@ -13,10 +13,11 @@ use mirror::finding::unchecked;
 use rpc::PeerAddress;
 use tokio::time::timeout;
 use types::{BrokerId, ErrorCode};
+use wire::OwnCall as _;
 
 use super::answer_call;
 use crate::Mirrors;
-use crate::connections::{carried, carrier};
+use crate::connections::carried;
 use crate::refusal::Refusal;
 use crate::running::{Running, change_mirror, no_such_mirror};
 
@@ -142,7 +143,7 @@ impl<'a> Asked<'a> {
             receiver: receiver(mirrors, peer.id),
             ..call.clone()
         };
-        let response = client.call(&carrier(&call), SLOW).await?;
+        let response = client.call(&call.request(), SLOW).await?;
         // A refusal drops the connection, because it may come from another broker (NAME-1).
         let reply = carried(&response, usize::MAX)?.ok_or_else(unable)?;
         peers.give_back(&address, client);

@@ -13,12 +13,13 @@ use mirror::{MirrorSettings, is_other_generation};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use types::{ErrorCode, TopicName};
+use wire::OwnCall as _;
 use wire::messages::{self, FetchRequest};
 use wire::protocol::{Request, StrBytes};
 
 use super::topics::{MIRRORS_BYTES_MAX, metadata_request};
 use crate::Mirrors;
-use crate::connections::{Connections, carried, carrier};
+use crate::connections::{Connections, carried};
 use crate::refusal::Refusal;
 
 /// The limit for the answer to a question.
@@ -119,7 +120,7 @@ impl Source {
             call: Some(Call::List(NoArguments {})),
             ..MirrorCall::default()
         };
-        let response = client.call(&carrier(&list), CALL_TIMEOUT).await?;
+        let response = client.call(&list.request(), CALL_TIMEOUT).await?;
         let (reply, (id, generation)) = (carried(&response, MIRRORS_BYTES_MAX)?.unwrap_or_default(), &self.own);
         if is_other_generation(generation, &reply.generation) {
             return Ok(());

@@ -12,13 +12,14 @@ use metadata::record::uuid_bytes;
 use mirror::{SourceConfig, SourceMetadata, SourceTopic};
 use rpc::PeerAddress;
 use types::{BrokerId, ErrorCode, LeaderEpoch, TopicName};
+use wire::OwnCall as _;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::metadata_response::MetadataResponseTopic;
 use wire::messages::{DescribeConfigsRequest, DescribeLogDirsRequest, MetadataRequest};
 
 use super::{Source, checked, wire_name};
-use crate::connections::{carried, carrier};
+use crate::connections::carried;
 use crate::refusal::Refusal;
 
 /// Each broker of the source costs this one a task and connections.
@@ -174,7 +175,7 @@ impl Source {
             call: Some(Call::List(NoArguments {})),
             ..MirrorCall::default()
         };
-        let reply = carried(&self.call_any(&carrier(&list), i16::MAX).await?, MIRRORS_BYTES_MAX);
+        let reply = carried(&self.call_any(&list.request(), i16::MAX).await?, MIRRORS_BYTES_MAX);
         let reply = reply.map_err(|refusal| {
             Refusal::new(
                 refusal.code,
