@@ -52,18 +52,17 @@ pub(super) async fn ask_coordinator<R: Request, T>(
     version_max: i16,
     read: impl Fn(R::Response) -> Result<T>,
 ) -> Result<T> {
-    ask(brokers, GROUP, group, request, version_max, read).await
-}
-
-/// Sends one request to the coordinator of a transactional id, and passes the response to `read`. It retries like
-/// [`at_coordinator`], also after a retriable error of `read`.
-pub async fn ask_transaction_coordinator<R: Request, T>(
-    brokers: &mut Brokers,
-    id: &str,
-    request: &R,
-    read: impl Fn(R::Response) -> Result<T>,
-) -> Result<T> {
-    ask(brokers, TRANSACTION, id, request, i16::MAX, read).await
+    let retry = Retry::new(brokers);
+    loop {
+        let response = match coordinator_of(brokers, GROUP, group).await {
+            Ok(coordinator) => brokers.call_up_to(coordinator, request, version_max).await,
+            Err(error) => Err(error),
+        };
+        match response.and_then(&read) {
+            Err(error) if retry.allows(&error) => retry.pause(brokers).await,
+            result => return result,
+        }
+    }
 }
 
 /// The id of the group's coordinator. It doesn't retry.
@@ -79,27 +78,6 @@ pub(crate) fn find_group_coordinator(group: &str) -> FindCoordinatorRequest {
 /// The coordinator in the response to [`find_group_coordinator`].
 pub(crate) fn found_group_coordinator(response: FindCoordinatorResponse, group: &str) -> Result<Coordinator> {
     found(response, GROUP, group)
-}
-
-async fn ask<R: Request, T>(
-    brokers: &mut Brokers,
-    key_type: (i8, &str),
-    id: &str,
-    request: &R,
-    version_max: i16,
-    read: impl Fn(R::Response) -> Result<T>,
-) -> Result<T> {
-    let retry = Retry::new(brokers);
-    loop {
-        let response = match coordinator_of(brokers, key_type, id).await {
-            Ok(coordinator) => brokers.call_up_to(coordinator, request, version_max).await,
-            Err(error) => Err(error),
-        };
-        match response.and_then(&read) {
-            Err(error) if retry.allows(&error) => retry.pause(brokers).await,
-            result => return result,
-        }
-    }
 }
 
 async fn coordinator_of(brokers: &mut Brokers, key_type: (i8, &str), id: &str) -> Result<i32> {

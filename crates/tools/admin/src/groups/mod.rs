@@ -21,7 +21,7 @@ mod streams;
 pub use backlog::{Backlog, backlog};
 pub use commit::commit_offsets;
 pub(crate) use commit::commit_with_metadata;
-pub use coordinator::{ask_transaction_coordinator, at_coordinator, at_transaction_coordinator};
+pub use coordinator::{at_coordinator, at_transaction_coordinator};
 pub(crate) use coordinator::{find_group_coordinator, found_group_coordinator};
 pub use delete::delete_group;
 pub use description::{Ages, GroupDescription, GroupPartition, Progress, describe_group};
