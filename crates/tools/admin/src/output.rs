@@ -75,6 +75,14 @@ where
     R: IntoIterator<Item = C>,
     C: IntoIterator<Item = String>,
 {
+    table_of(
+        header,
+        &mut rows.into_iter().map(|row| row.into_iter().collect::<Vec<_>>()),
+    )
+}
+
+/// The work of [`table`]. It isn't generic, so it is compiled once for all commands.
+fn table_of(header: &[&str], rows: &mut dyn Iterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table
         .load_style(presets::NOTHING)
