@@ -8,7 +8,7 @@ sections=(build tests chaos clients console compose)
 
 use_debug_binary() {
   install_compiler
-  cargo build --quiet --locked --workspace --bin klamm
+  cargo build --quiet --locked --profile test --workspace --bin klamm
   export KLAMM_BIN=$CARGO_TARGET_DIR/debug/klamm
 }
 

@@ -9,7 +9,7 @@ root=$(cd "$here/../.." && pwd)
 . "$root/tests/compat/cluster.sh"
 
 if [ -z "${KLAMM_BIN:-}" ]; then
-  cargo build --quiet --manifest-path "$root/Cargo.toml" --workspace --bin klamm
+  cargo build --quiet --manifest-path "$root/Cargo.toml" --profile test --workspace --bin klamm
   KLAMM_BIN=${CARGO_TARGET_DIR:-$root/target}/debug/klamm
 fi
 export KLAMM_BIN

@@ -27,7 +27,7 @@ pub(crate) fn klamm_binary(root: &Path, profile: Profile) -> anyhow::Result<Path
     }
     let common = "--locked --bin klamm --message-format=json-render-diagnostics";
     let arguments = match profile {
-        Profile::Dev => format!("build {common} --workspace"),
+        Profile::Dev => format!("build {common} --profile test --workspace"),
         Profile::Release => format!("build {common} --release"),
         Profile::Static => format!("rustc {common} --package klamm --release -- -C target-feature=+crt-static"),
     };

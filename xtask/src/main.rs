@@ -200,7 +200,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             release,
         } => sim::sim(
             &root,
-            if release { "release" } else { "dev" },
+            if release { "release" } else { "test" },
             seeds,
             first,
             &[
