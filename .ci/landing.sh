@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # Sourced by run. The checks that every commit must pass, on the debug binary: it has overflow checks and debug assertions.
-# On two cores and with empty caches, they must take less than 50 minutes. A new feature gets about 90 s of them.
+# On two cores and with empty caches, they must take less than 50 minutes. A new feature gets about 60 s of them.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build tests chaos clients console compose)
+sections=(build tests long chaos clients console compose)
 : "${logs:?}"
 
 use_debug_binary() {
@@ -23,7 +23,7 @@ download() {
   start_docker
 }
 
-# Format, layers, linters, and the build of the binary and all tests. The other sections' downloads run meanwhile.
+# Format, layers, linters, and the build of the binary and the tests. The other sections' downloads run meanwhile.
 section_build() {
   install_compiler
   download >"$logs/download" 2>&1 &
@@ -37,12 +37,19 @@ section_build() {
   check actionlint actionlint
 }
 
-# The README's test command. Logic: unit tests, the model, 193 seeds of the simulation, deliberate bugs, some fuzzing.
+# The README's test command. Logic: unit tests, the model, some fuzzing.
 # Then the cluster tests, which include the stored data and the interface list of every release.
 section_tests() {
   install_compiler
   install_faults
   cargo xtask test
+}
+
+# 193 seeds of the simulation, and its deliberate bugs. Then the cluster tests of faults, mirrors, the bucket and `klamm verify`.
+section_long() {
+  install_compiler
+  install_faults
+  cargo xtask test --long
 }
 
 # `klamm verify` with a share group on secured nodes, with most kinds of faults. Then damaged files, with an administrator.

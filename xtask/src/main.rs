@@ -46,11 +46,11 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Build and run all tests that need only cargo, or some of them
+    /// Build and run tests that need only cargo
     Test(test::Options),
     /// Check format, layers and file length, and run clippy
     Lint,
-    /// Run `lint`, then `test`
+    /// Run `lint`, `test` and `test --long`
     Ci,
     /// Build the static binary of the packages, and print its path
     StaticBinary,
@@ -176,7 +176,7 @@ fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Test(options) => test::test(&root, &options),
         Command::Lint => lint::lint(&root),
-        Command::Ci => lint::lint(&root).and_then(|()| test::test(&root, &test::Options::default())),
+        Command::Ci => lint::lint(&root).and_then(|()| test::test_all(&root)),
         Command::StaticBinary => {
             let binary = klamm_binary::klamm_binary(&root, klamm_binary::Profile::Static)?;
             Ok(writeln!(io::stdout(), "{}", binary.display())?)

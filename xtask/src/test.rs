@@ -1,4 +1,4 @@
-//! `cargo xtask test`: builds and runs all tests that need only cargo.
+//! `cargo xtask test`: builds and runs the tests that need only cargo.
 //!
 //! Everything is built before the first test runs, and the groups run one after the other. So no test of real
 //! processes competes with the compiler or the simulation.
@@ -19,15 +19,20 @@ const CLUSTERS_MAX: usize = 6;
 /// The test harness prints each test's time only with this variable. Cargo sets it for the test programs alone, because
 /// build scripts that see it run again.
 const RUNNER: &str = "target.'cfg(all())'.runner = ['env', 'RUSTC_BOOTSTRAP=1']";
+/// The modules of the cluster tests that belong to the long tests.
+const LONG_CLUSTER_TESTS: [&str; 5] = ["faults::", "mirrors::", "restore::", "tiering::", "tools::verify::"];
 
 /// The options of `cargo xtask test`.
 #[derive(Debug, Default, Args)]
 pub(crate) struct Options {
-    /// Run only this group of tests
+    /// Run only this group of tests, with its long ones
     #[arg(value_enum)]
     group: Option<Group>,
     /// Run only the tests whose names contain this text
     filter: Option<String>,
+    /// Run the tests that are otherwise left out: the simulation, and the long cluster tests
+    #[arg(long, conflicts_with = "group")]
+    long: bool,
     /// Only build the tests
     #[arg(long)]
     no_run: bool,
@@ -38,8 +43,10 @@ pub(crate) struct Options {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Group {
-    /// Unit tests, the model, the simulation and the fuzzer
+    /// Unit tests, the model and the fuzzer
     Logic,
+    /// The simulation
+    Sim,
     /// Real nodes of the debug binary, which is built first, or of the binary in KLAMM_BIN
     Cluster,
 }
@@ -48,25 +55,42 @@ impl Group {
     fn name(self) -> &'static str {
         match self {
             Self::Logic => "logic",
+            Self::Sim => "sim",
             Self::Cluster => "cluster",
         }
     }
 
     fn cargo_test(self, root: &Path) -> Command {
         let selection = match self {
-            Self::Logic => "--workspace --exclude cluster --tests",
+            // With the simulation's features, the crates of the binary aren't compiled again.
+            Self::Logic => "--workspace --exclude cluster --exclude sim --features broker/bugs,controller/bugs --tests",
+            Self::Sim => "--package sim --lib",
             Self::Cluster => "--package cluster --tests",
         };
         cargo(root, &format!("test --locked {selection}"))
     }
 }
 
+/// Runs the usual tests, then the long ones.
+pub(crate) fn test_all(root: &Path) -> anyhow::Result<()> {
+    [false, true].into_iter().try_for_each(|long| {
+        test(
+            root,
+            &Options {
+                long,
+                ..Options::default()
+            },
+        )
+    })
+}
+
 /// Runs the tests. A group that fails doesn't stop the later ones.
 pub(crate) fn test(root: &Path, options: &Options) -> anyhow::Result<()> {
-    let groups = options
-        .group
-        .as_ref()
-        .map_or(Group::value_variants(), std::slice::from_ref);
+    let groups = match &options.group {
+        Some(group) => std::slice::from_ref(group),
+        None if options.long => &[Group::Sim, Group::Cluster],
+        None => &[Group::Logic, Group::Cluster],
+    };
     let mut steps = Steps::default();
     if groups.contains(&Group::Cluster) {
         steps.step("build klamm", || klamm_binary(root, Profile::Dev).map(drop))?;
@@ -90,6 +114,11 @@ pub(crate) fn test(root: &Path, options: &Options) -> anyhow::Result<()> {
         ]);
         if *group == Group::Cluster {
             tests.env("RUST_TEST_THREADS", clusters_at_a_time().to_string());
+            match (options.group, options.long) {
+                (Some(_), _) => &mut tests,
+                (None, true) => tests.args(LONG_CLUSTER_TESTS),
+                (None, false) => tests.args(LONG_CLUSTER_TESTS.map(|module| format!("--skip={module}"))),
+            };
         }
         tests.args(&options.filter).args(&options.arguments);
         steps.step(&format!("{} tests", group.name()), || run(&mut tests))
