@@ -15,8 +15,8 @@ pub(crate) enum Profile {
     Dev,
     /// For measurements.
     Release,
-    /// For the packages: the release build, linked statically. `cargo rustc` passes the flag only to the final crate, so
-    /// the other crates aren't compiled again.
+    /// For the packages: the release build with line tables, linked statically. `cargo rustc` passes the flag only to
+    /// the final crate.
     Static,
 }
 
@@ -29,7 +29,9 @@ pub(crate) fn klamm_binary(root: &Path, profile: Profile) -> anyhow::Result<Path
     let arguments = match profile {
         Profile::Dev => format!("build {common} --profile test --workspace"),
         Profile::Release => format!("build {common} --release"),
-        Profile::Static => format!("rustc {common} --package klamm --release -- -C target-feature=+crt-static"),
+        Profile::Static => {
+            format!("rustc {common} --package klamm --profile packages -- -C target-feature=+crt-static")
+        }
     };
     let output = cargo(root, &arguments)
         .stderr(Stdio::inherit())
