@@ -23,6 +23,6 @@ pub use fetch::{
 };
 pub use fields::{Isolation, NO_REPLICA, broker_ids, by_topic, checked, topic_name};
 pub use leaders::{TopicPartition, leaders, metadata_request, replicas_of};
-pub use offsets::{EARLIEST, LATEST, offsets_in, offsets_request};
+pub use offsets::{EARLIEST, LATEST, epoch_ends_request, offsets_in, offsets_request};
 pub use range_reader::RangeReader;
 pub use sasl_client::{prove_password, scram_nonce};

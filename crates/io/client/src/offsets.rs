@@ -1,9 +1,12 @@
 //! Asks a leader for the offsets of its partitions.
 
+use std::collections::BTreeMap;
+
 use types::LeaderEpoch;
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::list_offsets_response::ListOffsetsPartitionResponse;
-use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use wire::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
+use wire::messages::{ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest};
 
 use crate::{Isolation, NO_REPLICA, by_topic};
 
@@ -37,4 +40,25 @@ pub fn offsets_request<'a>(
 pub fn offsets_in(response: &ListOffsetsResponse) -> impl Iterator<Item = (&str, &ListOffsetsPartitionResponse)> {
     let topics = response.topics.iter();
     topics.flat_map(|topic| topic.partitions.iter().map(move |found| (topic.name.as_str(), found)))
+}
+
+/// Asks where each partition's epoch in `epochs` ends. A partition in `asked` comes with the epoch of its leader.
+pub fn epoch_ends_request(
+    asked: &[(types::TopicPartition, LeaderEpoch)],
+    epochs: &BTreeMap<types::TopicPartition, LeaderEpoch>,
+) -> OffsetForLeaderEpochRequest {
+    let partitions = asked.iter().filter_map(|(name, current)| {
+        let partition = OffsetForLeaderPartition::default()
+            .with_partition(name.partition.0)
+            .with_current_leader_epoch(current.0);
+        Some((name.topic.as_str(), partition.with_leader_epoch(epochs.get(name)?.0)))
+    });
+    let topics = by_topic(partitions).map(|(name, partitions)| {
+        OffsetForLeaderTopic::default()
+            .with_topic(name)
+            .with_partitions(partitions)
+    });
+    OffsetForLeaderEpochRequest::default()
+        .with_replica_id(NO_REPLICA)
+        .with_topics(topics.collect())
 }

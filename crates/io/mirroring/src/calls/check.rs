@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use client::EARLIEST;
 use metadata::Mirroring;
 use metadata::proto::{CheckMirror, MirrorFinding, MirrorReply, MirrorSeverity, MirrorState};
 use mirror::finding::{blocking, note, unchecked, waiting, worst};
@@ -17,7 +18,7 @@ use super::asked::{Asked, Selected, names};
 use super::describe::{name_of, statuses, without_leader};
 use crate::refusal::Refusal;
 use crate::running::Setup;
-use crate::source::{EARLIEST, Source};
+use crate::source::Source;
 use crate::sync::{
     check_move, compare_access, compare_group_defaults, compare_groups, copy_acls, copy_group_settings, copy_topics,
     find_fences, find_leftovers,

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::Client;
+use client::{Client, EARLIEST, checked, topic_name};
 use coordinators::milliseconds;
 use metadata::record::uuid_from;
 use mirror::{Answer, Problem, Step};
@@ -22,9 +22,7 @@ use super::session::{Session, Target};
 use crate::Mirrors;
 use crate::refusal::Refusal;
 use crate::running::Running;
-use crate::source::{
-    CALL_TIMEOUT, EARLIEST, Source, THROTTLE_MAX, checked, list_offsets_request, listed_offsets, wire_name,
-};
+use crate::source::{CALL_TIMEOUT, Source, THROTTLE_MAX, list_offsets_request, listed_offsets};
 
 /// How long the source may wait for records. A partition with a new leader here joins the session after this time.
 const IDLE_WAIT: Duration = Duration::from_millis(200);
@@ -191,7 +189,7 @@ impl Link {
     fn reassign(&mut self) {
         self.assigned = self.assignments.borrow_and_update().clone();
         let targets = self.assigned.members.iter().map(|Member { led, .. }| Target {
-            topic: wire_name(led.name.topic.as_str()),
+            topic: topic_name(led.name.topic.as_str()),
             topic_id: uuid_from(&led.topic.source_topic_id).unwrap_or_default(),
             partition: led.name.partition.0,
         });

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use client::EARLIEST;
 use metadata::control::has_epoch_jumped;
 use mirror::Problem;
 use types::Offset;
@@ -12,7 +13,6 @@ use types::Offset;
 use super::led::Led;
 use crate::Mirrors;
 use crate::running::Running;
-use crate::source::EARLIEST;
 
 pub(super) async fn check_epoch_jumps(mirrors: &Mirrors, mirror: &Running) {
     let (partitions, mut leaders) = (mirror.led(mirrors), BTreeMap::new());

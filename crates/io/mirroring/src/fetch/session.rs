@@ -2,13 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client::{FETCH_WITH_NAMES, checked, fetch_partition};
 use mirror::{Answer, Position, SourceOffsets};
 use types::{Offset, Uuid};
-use wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
+use wire::messages::fetch_request::{FetchTopic, ForgottenTopic};
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchRequest, FetchResponse, TopicName};
-
-use crate::source::{LAST_WITH_NAMES, checked};
 
 /// A partition of the source. The topic id is nil if the source has none.
 #[derive(Debug, Clone)]
@@ -76,7 +75,7 @@ impl Session {
     }
 
     pub(super) fn version_max(&self) -> i16 {
-        if self.has_ids { i16::MAX } else { LAST_WITH_NAMES }
+        if self.has_ids { i16::MAX } else { FETCH_WITH_NAMES }
     }
 
     /// The next request, without its wait time. `None` if no partition is wanted.
@@ -105,12 +104,9 @@ impl Session {
                     .push(forgotten.with_partitions(vec![target.partition]));
                 continue;
             };
-            let partition = FetchPartition::default()
-                .with_partition(target.partition)
+            let partition = fetch_partition(target.partition, position.offset.0, max_bytes)
                 .with_current_leader_epoch(position.source_epoch.0)
-                .with_fetch_offset(position.offset.0)
-                .with_last_fetched_epoch(position.last_epoch.map_or(-1, |epoch| epoch.0))
-                .with_partition_max_bytes(max_bytes);
+                .with_last_fetched_epoch(position.last_epoch.map_or(-1, |epoch| epoch.0));
             match request.topics.last_mut() {
                 Some(last) if last.topic == name => last.partitions.push(partition),
                 Some(_) | None => request.topics.push(

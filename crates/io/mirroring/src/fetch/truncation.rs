@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use client::EARLIEST;
 use metadata::proto::{self, MirrorFinding, MirrorReply};
 use mirror::finding::{PASSED_BY_SOURCE, blocking, note, waiting};
 use mirror::{Pattern, Problem, SourceLeader, Standing};
@@ -14,7 +15,6 @@ use super::upkeep::cut_logs;
 use crate::Mirrors;
 use crate::refusal::Refusal;
 use crate::running::Running;
-use crate::source::EARLIEST;
 
 /// Compares the leader epochs of this broker's replicas with the source's, as a follower would (KIP-279). A leader
 /// reports its cut. A follower reports only an obstacle, because each replica compacts by itself.

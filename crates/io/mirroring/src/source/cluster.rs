@@ -1,10 +1,9 @@
 //! Calls the brokers of a source. Every connection proves the source's cluster id first.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Client, Connector};
+use client::{Client, Connector, metadata_request};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use metadata::proto::mirror_call::Call;
@@ -12,12 +11,12 @@ use metadata::proto::{MirrorCall, MirrorSetting, NoArguments};
 use mirror::{MirrorSettings, is_other_generation};
 use parking_lot::Mutex;
 use tokio::time::timeout;
-use types::{ErrorCode, TopicName};
+use types::ErrorCode;
 use wire::OwnCall as _;
-use wire::messages::{self, FetchRequest};
-use wire::protocol::{Request, StrBytes};
+use wire::messages::FetchRequest;
+use wire::protocol::Request;
 
-use super::topics::{MIRRORS_BYTES_MAX, metadata_request};
+use super::topics::MIRRORS_BYTES_MAX;
 use crate::Mirrors;
 use crate::connections::{Connections, carried};
 use crate::refusal::Refusal;
@@ -195,29 +194,4 @@ impl Source {
         }
         addresses
     }
-}
-
-/// Converts an error code of a response.
-pub(crate) fn checked(code: i16) -> Result<(), ErrorCode> {
-    match ErrorCode::from_code(code) {
-        ErrorCode::None => Ok(()),
-        code => Err(code),
-    }
-}
-
-pub(crate) fn wire_name(topic: &str) -> messages::TopicName {
-    messages::TopicName(StrBytes::from_string(topic.to_owned()))
-}
-
-/// Groups the partitions of a request by their topics.
-pub(crate) fn by_topic<'a, T>(
-    partitions: impl IntoIterator<Item = (&'a TopicName, T)>,
-) -> impl Iterator<Item = (messages::TopicName, Vec<T>)> {
-    let mut topics: BTreeMap<&TopicName, Vec<T>> = BTreeMap::new();
-    for (topic, partition) in partitions {
-        topics.entry(topic).or_default().push(partition);
-    }
-    topics
-        .into_iter()
-        .map(|(topic, partitions)| (wire_name(topic.as_str()), partitions))
 }

@@ -6,17 +6,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use client::{checked, metadata_request, topic_name};
 use coordinator::partition_for;
 use futures::future::join_all;
 use metadata::proto::MirrorFinding;
 use mirror::finding::{blocking, unchecked};
 use replicas::OFFSETS_TOPIC;
-use types::{BrokerId, ErrorCode, TopicName};
+use types::{BrokerId, ErrorCode};
 use wire::messages::list_groups_response::ListedGroup;
 use wire::messages::{DescribeGroupsRequest, GroupId, ListGroupsRequest};
 
-use super::topics::metadata_request;
-use super::{Source, checked, wire_name};
+use super::Source;
 use crate::refusal::Refusal;
 
 /// The start of the unused group ids.
@@ -162,7 +162,7 @@ impl Source {
     }
 
     async fn leaders_of_offsets(&self) -> Result<Leaders, Refusal> {
-        let request = metadata_request(Some(&[TopicName::new(OFFSETS_TOPIC)]));
+        let request = metadata_request(Some(&[OFFSETS_TOPIC]));
         let mut partitions = self
             .call_any(&request, i16::MAX)
             .await?
@@ -225,7 +225,7 @@ impl Source {
 }
 
 pub(super) fn wire_group(id: &str) -> GroupId {
-    GroupId(wire_name(id).0)
+    GroupId(topic_name(id).0)
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use client::checked;
 use coordinator::subscribed_topics;
 use futures::future::{join_all, try_join_all};
 use mirror::SourceGroup;
@@ -17,8 +18,8 @@ use wire::messages::{
     ShareGroupDescribeRequest, StreamsGroupDescribeRequest,
 };
 
+use super::Source;
 use super::group_list::{GroupKind, GroupList, Listed, wire_group};
-use super::{Source, checked};
 use crate::refusal::Refusal;
 
 /// The groups in one request.

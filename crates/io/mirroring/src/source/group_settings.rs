@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use client::{checked, topic_name};
 use metadata::ConfigMap;
 use metadata::proto::ConfigResourceType;
 use mirror::{GROUP_DEFAULTS, GroupSettings};
@@ -10,8 +11,8 @@ use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_configs_response::DescribeConfigsResult;
 use wire::messages::{ConsumerGroupDescribeRequest, DescribeConfigsRequest, ListConfigResourcesRequest};
 
+use super::Source;
 use super::group_list::{GroupKind, Listed};
-use super::{Source, checked, wire_name};
 use crate::refusal::Refusal;
 
 /// The groups in one DescribeConfigs request.
@@ -81,7 +82,7 @@ impl Source {
     /// The values that one broker has for [`GROUP_DEFAULTS`].
     pub(crate) async fn group_defaults(&self) -> Result<ConfigMap, Refusal> {
         let (id, address) = self.reachable_broker().await?;
-        let keys = GROUP_DEFAULTS.map(|key| wire_name(key).0).to_vec();
+        let keys = GROUP_DEFAULTS.map(|key| topic_name(key).0).to_vec();
         let broker = resource(ConfigResourceType::Broker, &id.to_string()).with_configuration_keys(Some(keys));
         let request = DescribeConfigsRequest::default().with_resources(vec![broker]);
         let results = self.call(&address, &request, i16::MAX).await?.results;
@@ -104,7 +105,7 @@ impl Source {
 fn resource(kind: ConfigResourceType, name: &str) -> DescribeConfigsResource {
     DescribeConfigsResource::default()
         .with_resource_type(kind as i8)
-        .with_resource_name(wire_name(name).0)
+        .with_resource_name(topic_name(name).0)
         .with_configuration_keys(None)
 }
 

@@ -9,8 +9,8 @@ mod reads;
 mod security;
 mod topics;
 
-pub(super) use cluster::{CALL_TIMEOUT, Source, by_topic, checked, wire_name};
+pub(super) use cluster::{CALL_TIMEOUT, Source};
 pub(super) use group_list::{GroupList, PROBE};
 pub(super) use group_offsets::SourceGroups;
-pub(super) use offsets::{EARLIEST, LATEST, list_offsets_request, listed_offsets};
-pub(super) use reads::{LAST_WITH_NAMES, THROTTLE_MAX};
+pub(super) use offsets::{list_offsets_request, listed_offsets};
+pub(super) use reads::THROTTLE_MAX;

@@ -2,21 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use client::{Isolation, LATEST, checked, epoch_ends_request, offsets_in, offsets_request};
 use coordinators::milliseconds;
 use futures::future::join_all;
 use mirror::{Problem, SourceLeader};
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName, TopicPartition};
-use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use wire::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
-use wire::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest};
+use wire::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
-use super::{CALL_TIMEOUT, Source, by_topic, checked};
-
-/// The timestamp that asks for the high watermark.
-pub(crate) const LATEST: i64 = -1;
-/// The timestamp that asks for the log start offset.
-pub(crate) const EARLIEST: i64 = -2;
-const CONSUMER: BrokerId = BrokerId(-1);
+use super::{CALL_TIMEOUT, Source};
 
 /// An answer for each partition that was asked for.
 type Answers<T> = BTreeMap<TopicPartition, Result<T, Problem>>;
@@ -103,19 +96,10 @@ impl Source {
 
 /// Each partition comes with the epoch of its leader, so that a deposed leader doesn't answer.
 pub(crate) fn list_offsets_request(asked: &[(TopicPartition, LeaderEpoch)], timestamp: i64) -> ListOffsetsRequest {
-    let partitions = asked.iter().map(|(name, epoch)| {
-        let partition = ListOffsetsPartition::default().with_partition_index(name.partition.0);
-        (
-            &name.topic,
-            partition.with_current_leader_epoch(epoch.0).with_timestamp(timestamp),
-        )
-    });
-    let topics = by_topic(partitions)
-        .map(|(name, partitions)| ListOffsetsTopic::default().with_name(name).with_partitions(partitions));
-    ListOffsetsRequest::default()
-        .with_replica_id(CONSUMER)
-        .with_timeout_ms(milliseconds(CALL_TIMEOUT))
-        .with_topics(topics.collect())
+    let partitions = asked
+        .iter()
+        .map(|(name, epoch)| (name.topic.as_str(), name.partition.0, Some(*epoch)));
+    offsets_request(partitions, timestamp, Isolation::Uncommitted).with_timeout_ms(milliseconds(CALL_TIMEOUT))
 }
 
 pub(crate) fn listed_offsets(
@@ -123,39 +107,11 @@ pub(crate) fn listed_offsets(
     response: &ListOffsetsResponse,
 ) -> Answers<Offset> {
     let mut answers = unanswered(asked, &Problem::NoLeader);
-    for topic in &response.topics {
-        for found in &topic.partitions {
-            note(
-                &mut answers,
-                (topic.name.as_str(), found.partition_index),
-                offset_of(found.error_code, found.offset),
-            );
-        }
+    for (topic, found) in offsets_in(response) {
+        let offset = offset_of(found.error_code, found.offset);
+        note(&mut answers, (topic, found.partition_index), offset);
     }
     answers
-}
-
-fn epoch_ends_request(
-    asked: &[(TopicPartition, LeaderEpoch)],
-    epochs: &BTreeMap<TopicPartition, LeaderEpoch>,
-) -> OffsetForLeaderEpochRequest {
-    let partitions = asked.iter().filter_map(|(name, current)| {
-        let partition = OffsetForLeaderPartition::default().with_partition(name.partition.0);
-        Some((
-            &name.topic,
-            partition
-                .with_current_leader_epoch(current.0)
-                .with_leader_epoch(epochs.get(name)?.0),
-        ))
-    });
-    let topics = by_topic(partitions).map(|(name, partitions)| {
-        OffsetForLeaderTopic::default()
-            .with_topic(name)
-            .with_partitions(partitions)
-    });
-    OffsetForLeaderEpochRequest::default()
-        .with_replica_id(CONSUMER)
-        .with_topics(topics.collect())
 }
 
 fn by_leader(leaders: &BTreeMap<TopicPartition, SourceLeader>) -> BTreeMap<&str, Vec<(TopicPartition, LeaderEpoch)>> {

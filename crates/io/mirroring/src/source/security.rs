@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use access::Acl;
+use client::checked;
 use metadata::proto::{AccessControlEntry, QuotaEntityPart};
 use metadata::{QuotaEntity, QuotaMap, QuotaValue};
 use types::ErrorCode;
@@ -11,7 +12,7 @@ use wire::messages::{
 };
 use wire::protocol::Request;
 
-use super::{Source, checked};
+use super::Source;
 use crate::refusal::Refusal;
 
 /// Kafka's code for a field of a filter that matches every value.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use access::Operation;
 use bytes::Bytes;
+use client::{checked, metadata_request, topic_name};
 use futures::future::try_join_all;
 use metadata::MetadataImage;
 use metadata::proto::mirror_call::Call;
@@ -14,11 +15,10 @@ use rpc::PeerAddress;
 use types::{BrokerId, ErrorCode, LeaderEpoch, TopicName};
 use wire::OwnCall as _;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
-use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::metadata_response::MetadataResponseTopic;
 use wire::messages::{DescribeConfigsRequest, DescribeLogDirsRequest, MetadataRequest};
 
-use super::{Source, checked, wire_name};
+use super::Source;
 use crate::connections::carried;
 use crate::refusal::Refusal;
 
@@ -37,7 +37,8 @@ type Configs = Result<BTreeMap<String, SourceConfig>, ErrorCode>;
 impl Source {
     /// The brokers, and the named topics. Without names, all topics that the mirror's user may describe.
     pub(crate) async fn metadata(&self, topics: Option<&[TopicName]>) -> Result<SourceMetadata, Refusal> {
-        self.read_metadata(&metadata_request(topics)).await
+        let names: Option<Vec<&str>> = topics.map(|names| names.iter().map(TopicName::as_str).collect());
+        self.read_metadata(&metadata_request(names.as_deref())).await
     }
 
     /// All topics, with the permission to read them. That costs the source's authorizer work for each topic.
@@ -79,7 +80,7 @@ impl Source {
                 .with_configuration_keys(None);
             let resources = names
                 .iter()
-                .map(|name| resource.clone().with_resource_name(wire_name(name).0));
+                .map(|name| resource.clone().with_resource_name(topic_name(name).0));
             let request = DescribeConfigsRequest::default().with_resources(resources.collect());
             let results = self.call_any(&request, i16::MAX).await?.results;
             let results: BTreeMap<_, _> = results
@@ -188,13 +189,6 @@ impl Source {
             .flat_map(|mirror| mirror.topics);
         Ok(topics.collect())
     }
-}
-
-pub(super) fn metadata_request(topics: Option<&[TopicName]>) -> MetadataRequest {
-    let named = |name: &TopicName| MetadataRequestTopic::default().with_name(Some(wire_name(name.as_str())));
-    MetadataRequest::default()
-        .with_topics(topics.map(|names| names.iter().map(named).collect()))
-        .with_allow_auto_topic_creation(false)
 }
 
 fn source_topic(mut topic: MetadataResponseTopic) -> Result<SourceTopic, ErrorCode> {

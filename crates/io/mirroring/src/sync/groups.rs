@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use client::LATEST;
 use coordinator::{
     ComparedLog, GroupRequest, GroupResponse, LowerOffsetsRequest, OffsetFetchRequest, OffsetToCopy, Stability,
 };
@@ -23,7 +24,7 @@ use super::shards::Shard;
 use super::share_groups::copy_share_groups;
 use crate::calls::{Asked, Selected, statuses};
 use crate::refusal::Refusal;
-use crate::source::{GroupList, LATEST, Source, SourceGroups};
+use crate::source::{GroupList, Source, SourceGroups};
 
 /// How long a check waits for records that a group has already read on the source.
 const PATIENCE: Duration = Duration::from_secs(2);
