@@ -5,13 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Client, ClientError, Connector, Dialer};
-use metadata::proto::{Message, MirrorReply};
 use parking_lot::Mutex;
-use types::ErrorCode;
-use wire::MIRROR_TAG;
-use wire::messages::DescribeClusterResponse;
-
-use super::refusal::Refusal;
 
 /// The limit for connecting and logging in.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -74,17 +68,4 @@ impl Connections {
             clients.push(client);
         }
     }
-}
-
-/// The reply in a response, if it has at most `bytes_max`. `None` from a cluster that has no mirrors, such as Kafka.
-pub(super) fn carried(response: &DescribeClusterResponse, bytes_max: usize) -> Result<Option<MirrorReply>, Refusal> {
-    let Some(bytes) = response.unknown_tagged_fields.get(&MIRROR_TAG) else {
-        return Ok(None);
-    };
-    let reply = (bytes.len() <= bytes_max)
-        .then(|| MirrorReply::decode(bytes.clone()).ok())
-        .flatten();
-    let reply =
-        reply.ok_or_else(|| Refusal::new(ErrorCode::NetworkException, "the reply is malformed or too large"))?;
-    Refusal::check(reply.error_code, &reply.error_message).map(|()| Some(reply))
 }

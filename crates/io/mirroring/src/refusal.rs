@@ -3,10 +3,13 @@
 use std::fmt::Display;
 
 use client::ClientError;
+use metadata::proto::{Message, MirrorReply};
 use mirror::SettingsError;
 use replicas::{ControllerError, KafkaError};
 use thiserror::Error;
 use types::ErrorCode;
+use wire::MIRROR_TAG;
+use wire::messages::DescribeClusterResponse;
 
 /// Kafka's code, and a sentence for the operator.
 #[derive(Debug, Clone, Error)]
@@ -69,4 +72,17 @@ impl From<SettingsError> for Refusal {
     fn from(error: SettingsError) -> Self {
         Self::new(ErrorCode::InvalidConfig, error)
     }
+}
+
+/// The reply in a response, if it has at most `bytes_max`. `None` from a cluster that has no mirrors, such as Kafka.
+pub(super) fn carried(response: &DescribeClusterResponse, bytes_max: usize) -> Result<Option<MirrorReply>, Refusal> {
+    let Some(bytes) = response.unknown_tagged_fields.get(&MIRROR_TAG) else {
+        return Ok(None);
+    };
+    let reply = (bytes.len() <= bytes_max)
+        .then(|| MirrorReply::decode(bytes.clone()).ok())
+        .flatten();
+    let reply =
+        reply.ok_or_else(|| Refusal::new(ErrorCode::NetworkException, "the reply is malformed or too large"))?;
+    Refusal::check(reply.error_code, &reply.error_message).map(|()| Some(reply))
 }

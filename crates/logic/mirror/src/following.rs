@@ -14,7 +14,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use records::{Batch, BatchHeader};
-use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
+use types::{ErrorCode, FetchPosition, LeaderEpoch, Offset, TimestampMs};
 
 use crate::accept::{Gaps, checked_batches, is_same_batch, misplaced};
 use crate::lag::Lag;
@@ -57,24 +57,13 @@ pub enum Doubt {
     NoBatch(Offset),
 }
 
-/// What a Fetch request asks of a partition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Position {
-    /// The fetch offset.
-    pub offset: Offset,
-    /// The epoch that the source must have at this offset.
-    pub last_epoch: Option<LeaderEpoch>,
-    /// The source's current leader epoch.
-    pub source_epoch: LeaderEpoch,
-}
-
 /// What the shell does next for a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     /// Nothing.
     Wait,
     /// Fetch, and call [`Following::on_answer`].
-    Fetch(Position),
+    Fetch(FetchPosition),
     /// List the earliest offset, and call [`Following::on_log_start`].
     FindLogStart,
 }
@@ -175,7 +164,7 @@ impl Following {
         }
     }
 
-    fn position(&self, log: &LocalLog, source_epoch: LeaderEpoch) -> Option<Position> {
+    fn position(&self, log: &LocalLog, source_epoch: LeaderEpoch) -> Option<FetchPosition> {
         let last_epoch = log.last_epoch.filter(|_| !log.is_empty());
         let (offset, last_epoch) = match self.phase {
             Phase::Compare(_) if !log.is_empty() => (log.end.plus(-1), last_epoch),
@@ -183,7 +172,7 @@ impl Following {
             Phase::Skip(start) => (start, None),
             Phase::Locate | Phase::Restart(_) => return None,
         };
-        Some(Position {
+        Some(FetchPosition {
             offset,
             last_epoch,
             source_epoch,
@@ -195,7 +184,7 @@ impl Following {
     pub fn on_answer(
         &mut self,
         (log, own): (&LocalLog, Option<&BatchHeader>),
-        (asked, answer): (Position, Answer),
+        (asked, answer): (FetchPosition, Answer),
         is_compacted: bool,
         now: TimestampMs,
     ) -> Vec<Batch> {
@@ -220,7 +209,7 @@ impl Following {
     fn take(
         &mut self,
         (log, own): (&LocalLog, Option<&BatchHeader>),
-        asked: Position,
+        asked: FetchPosition,
         (source, records): (SourceOffsets, &Bytes),
         is_compacted: bool,
         now: TimestampMs,
@@ -301,7 +290,12 @@ impl Following {
     }
 
     /// Notes whether an answer lacks a batch that the source's end promises. Returns the proof that there is none.
-    fn note_absence(&mut self, asked: Position, promised_end: Option<Offset>, now: TimestampMs) -> Option<BareEnd> {
+    fn note_absence(
+        &mut self,
+        asked: FetchPosition,
+        promised_end: Option<Offset>,
+        now: TimestampMs,
+    ) -> Option<BareEnd> {
         let bare = self
             .proof
             .bare_end

@@ -262,7 +262,7 @@ fn a_last_batch_that_the_source_lacks_counts_only_if_its_epoch_reaches_the_log_e
         copying.following.compare_again();
         assert_eq!(copying.answer(later.clone()), 20);
         assert!(!copying.following.is_following());
-        let at_end = Position {
+        let at_end = FetchPosition {
             offset: Offset(20),
             last_epoch: Some(LeaderEpoch(5)),
             source_epoch: SOURCE_EPOCH,

@@ -27,7 +27,7 @@ pub use acls::{AclChanges, LocalAcls};
 pub use after_stop::{AfterStop, ends_before_stop, records_of_new_topic};
 pub use audit::{Audit, AuditStep, BareEnd, OpenTransaction, Proof};
 pub use comparison::{Demand, Quiet, SourceOffsets, compare_partition, late_records, missing_start, skipped_records};
-pub use following::{Answer, Doubt, Following, LocalLog, Position, Step};
+pub use following::{Answer, Doubt, Following, LocalLog, Step};
 pub use group_settings::{GROUP_DEFAULTS, GroupSettings, differing_defaults};
 pub use groups::{GroupGap, SourceGroup, group_findings, offset_limit, relax_group_findings};
 pub use lag::{Unserved, known_lag};

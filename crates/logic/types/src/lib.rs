@@ -20,7 +20,7 @@ pub use ids::{
     BootId, BrokerEpoch, BrokerId, ClientInstanceId, ClusterId, DirectoryId, FollowId, LeaderEpoch, MetadataOffset,
     NewUuid, PartitionEpoch, ProducerEpoch, ProducerId, TopicId, random_uuid,
 };
-pub use offsets::{EpochEnd, Offset, TimestampMs};
+pub use offsets::{EpochEnd, FetchPosition, Offset, TimestampMs};
 pub use topic::{PartitionIndex, TopicIdPartition, TopicName, TopicNameError, TopicPartition};
 pub use transaction::{ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
 pub use uuid::Uuid;

@@ -49,6 +49,17 @@ impl TimestampMs {
     }
 }
 
+/// What a Fetch request asks of a partition. The source is the log that is read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FetchPosition {
+    /// The fetch offset.
+    pub offset: Offset,
+    /// The epoch that the source must have at this offset.
+    pub last_epoch: Option<LeaderEpoch>,
+    /// The source's current leader epoch.
+    pub source_epoch: LeaderEpoch,
+}
+
 /// The end of a leader epoch in a log, as OffsetForLeaderEpoch answers it (KIP-101, KIP-279).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct EpochEnd {

@@ -13,12 +13,11 @@ use mirror::finding::unchecked;
 use rpc::PeerAddress;
 use tokio::time::timeout;
 use types::{BrokerId, ErrorCode};
-use wire::OwnCall as _;
+use wire::OwnCall;
 
 use super::answer_call;
 use crate::Mirrors;
-use crate::connections::carried;
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, carried};
 use crate::running::{Running, change_mirror, no_such_mirror};
 
 /// The wait for a broker that answers from its memory.

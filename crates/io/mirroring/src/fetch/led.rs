@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use metadata::proto::{MirrorPartition, MirrorTopic};
-use mirror::{Answer, Following, LocalLog, Position, Problem, SourceLeader, SourceMetadata, Step, Unserved};
+use mirror::{Answer, Following, LocalLog, Problem, SourceLeader, SourceMetadata, Step, Unserved};
 use parking_lot::Mutex;
 use replicas::{AppendError, MirrorCut, MirroredLog, Partition};
-use types::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use types::{FetchPosition, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 use crate::Mirrors;
 use crate::running::Running;
@@ -118,7 +118,7 @@ impl Led {
         &self,
         mirrors: &Mirrors,
         mirror: &Running,
-        (asked, asked_at): (Position, TimestampMs),
+        (asked, asked_at): (FetchPosition, TimestampMs),
         answer: Answer,
     ) -> usize {
         let Some(log) = self.log() else {

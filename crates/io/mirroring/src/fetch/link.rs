@@ -10,12 +10,13 @@ use std::time::Duration;
 use client::{Client, EARLIEST, checked, topic_name};
 use coordinators::milliseconds;
 use metadata::record::uuid_from;
-use mirror::{Answer, Problem, Step};
+use mirror::{Answer, Problem, SourceOffsets, Step};
 use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use types::{ErrorCode, LeaderEpoch, TimestampMs};
+use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 use wire::messages::FetchResponse;
+use wire::messages::fetch_response::PartitionData;
 
 use super::led::Led;
 use super::session::{Session, Target};
@@ -248,10 +249,11 @@ impl Link {
     /// Appends the response's records, and returns their bytes.
     async fn take(&mut self, response: FetchResponse, asked_at: TimestampMs) -> usize {
         let (mut fetched, mut appended) = (0, 0);
-        for (at, (asked, answer)) in self.session.on_response(response) {
+        for (at, (asked, data)) in self.session.on_response(response) {
             let Some(Member { led, .. }) = self.assigned.members.get(at) else {
                 continue;
             };
+            let answer = answer_in(data);
             if let Answer::Records(_, records) = &answer {
                 fetched += records.len();
             }
@@ -290,4 +292,13 @@ fn is_elsewhere(code: ErrorCode) -> bool {
         code,
         ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId
     )
+}
+
+fn answer_in(data: PartitionData) -> Answer {
+    let (start, end) = (Offset(data.log_start_offset), Offset(data.high_watermark));
+    match checked(data.error_code) {
+        Err(code) => Answer::Error(code),
+        Ok(()) if data.diverging_epoch.end_offset >= 0 => Answer::Diverging,
+        Ok(()) => Answer::Records(SourceOffsets { start, end }, data.records.unwrap_or_default()),
+    }
 }

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{FETCH_WITH_NAMES, checked, fetch_partition};
-use mirror::{Answer, Position, SourceOffsets};
-use types::{Offset, Uuid};
+use client::{FETCH_WITH_NAMES, fetch_partition};
+use types::{FetchPosition, Uuid};
 use wire::messages::fetch_request::{FetchTopic, ForgottenTopic};
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchRequest, FetchResponse, TopicName};
@@ -27,7 +26,7 @@ pub(super) struct Session {
     by_id: BTreeMap<(Uuid, i32), usize>,
     by_name: BTreeMap<(TopicName, i32), usize>,
     has_ids: bool,
-    wanted: BTreeMap<usize, Position>,
+    wanted: BTreeMap<usize, FetchPosition>,
     /// The partitions whose position the source doesn't know yet.
     changed: BTreeSet<usize>,
     /// A full request begins here, after the last partition that got records. So none starves without a session.
@@ -58,7 +57,7 @@ impl Session {
     }
 
     /// Sets where a partition is fetched, or that it isn't.
-    pub(super) fn want(&mut self, at: usize, position: Option<Position>) {
+    pub(super) fn want(&mut self, at: usize, position: Option<FetchPosition>) {
         let before = match position {
             Some(position) => self.wanted.insert(at, position),
             None => self.wanted.remove(&at),
@@ -121,7 +120,7 @@ impl Session {
     }
 
     /// The answers for the wanted partitions, with the positions that were asked for.
-    pub(super) fn on_response(&mut self, response: FetchResponse) -> BTreeMap<usize, (Position, Answer)> {
+    pub(super) fn on_response(&mut self, response: FetchResponse) -> BTreeMap<usize, (FetchPosition, PartitionData)> {
         let goes_on = response.session_id != 0 && (self.epoch == 0 || response.session_id == self.id);
         self.id = response.session_id;
         self.epoch = if goes_on {
@@ -143,18 +142,9 @@ impl Session {
                 if data.records.as_ref().is_some_and(|records| !records.is_empty()) {
                     self.first = at + 1;
                 }
-                answers.insert(*at, (*position, answer(data)));
+                answers.insert(*at, (*position, data));
             }
         }
         answers
-    }
-}
-
-fn answer(data: PartitionData) -> Answer {
-    let (start, end) = (Offset(data.log_start_offset), Offset(data.high_watermark));
-    match checked(data.error_code) {
-        Err(code) => Answer::Error(code),
-        Ok(()) if data.diverging_epoch.end_offset >= 0 => Answer::Diverging,
-        Ok(()) => Answer::Records(SourceOffsets { start, end }, data.records.unwrap_or_default()),
     }
 }

@@ -6,20 +6,18 @@ use std::time::Duration;
 use client::{Client, Connector, metadata_request};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use metadata::proto::mirror_call::Call;
-use metadata::proto::{MirrorCall, MirrorSetting, NoArguments};
+use metadata::proto::MirrorSetting;
 use mirror::{MirrorSettings, is_other_generation};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use types::ErrorCode;
-use wire::OwnCall as _;
 use wire::messages::FetchRequest;
 use wire::protocol::Request;
 
-use super::topics::MIRRORS_BYTES_MAX;
+use super::topics::{MIRRORS_BYTES_MAX, list_mirrors};
 use crate::Mirrors;
-use crate::connections::{Connections, carried};
-use crate::refusal::Refusal;
+use crate::connections::Connections;
+use crate::refusal::{Refusal, carried};
 
 /// The limit for the answer to a question.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -115,11 +113,7 @@ impl Source {
 
     /// A broker with this cluster's id must show that it isn't one of this cluster.
     async fn prove_test_copy(&self, client: &mut Client) -> Result<(), Refusal> {
-        let list = MirrorCall {
-            call: Some(Call::List(NoArguments {})),
-            ..MirrorCall::default()
-        };
-        let response = client.call(&list.request(), CALL_TIMEOUT).await?;
+        let response = client.call(&list_mirrors(), CALL_TIMEOUT).await?;
         let (reply, (id, generation)) = (carried(&response, MIRRORS_BYTES_MAX)?.unwrap_or_default(), &self.own);
         if is_other_generation(generation, &reply.generation) {
             return Ok(());

@@ -13,14 +13,13 @@ use metadata::record::uuid_bytes;
 use mirror::{SourceConfig, SourceMetadata, SourceTopic};
 use rpc::PeerAddress;
 use types::{BrokerId, ErrorCode, LeaderEpoch, TopicName};
-use wire::OwnCall as _;
+use wire::OwnCall;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::metadata_response::MetadataResponseTopic;
-use wire::messages::{DescribeConfigsRequest, DescribeLogDirsRequest, MetadataRequest};
+use wire::messages::{DescribeClusterRequest, DescribeConfigsRequest, DescribeLogDirsRequest, MetadataRequest};
 
 use super::Source;
-use crate::connections::carried;
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, carried};
 
 /// Each broker of the source costs this one a task and connections.
 const BROKERS_MAX: usize = 500;
@@ -172,11 +171,7 @@ impl Source {
     }
 
     async fn topics_copied_from(&self, cluster_id: &str) -> Result<Vec<MirrorTopicDescription>, Refusal> {
-        let list = MirrorCall {
-            call: Some(Call::List(NoArguments {})),
-            ..MirrorCall::default()
-        };
-        let reply = carried(&self.call_any(&list.request(), i16::MAX).await?, MIRRORS_BYTES_MAX);
+        let reply = carried(&self.call_any(&list_mirrors(), i16::MAX).await?, MIRRORS_BYTES_MAX);
         let reply = reply.map_err(|refusal| {
             Refusal::new(
                 refusal.code,
@@ -189,6 +184,14 @@ impl Source {
             .flat_map(|mirror| mirror.topics);
         Ok(topics.collect())
     }
+}
+
+pub(super) fn list_mirrors() -> DescribeClusterRequest {
+    let list = MirrorCall {
+        call: Some(Call::List(NoArguments {})),
+        ..MirrorCall::default()
+    };
+    list.request()
 }
 
 fn source_topic(mut topic: MetadataResponseTopic) -> Result<SourceTopic, ErrorCode> {
