@@ -5,9 +5,11 @@
 
 mod client;
 mod client_error;
+mod connections;
 mod connector;
 mod dialer;
 mod fetch;
+mod fetch_session;
 mod fields;
 mod leaders;
 mod offsets;
@@ -16,11 +18,13 @@ mod sasl_client;
 
 pub use client::{ApiRange, Client, SOFTWARE_NAME};
 pub use client_error::ClientError;
+pub use connections::Connections;
 pub use connector::{ConnectError, Connector, Opened};
 pub use dialer::{Dialer, Dialing, Pipe, TcpDialer};
 pub use fetch::{
     FETCH_WITH_NAMES, aborted_in, fetch_partition, fetch_request, fetched_in, lacks_records, obey_throttle,
 };
+pub use fetch_session::{FetchSession, FetchTarget};
 pub use fields::{Isolation, NO_REPLICA, broker_ids, by_topic, checked, topic_name};
 pub use leaders::{TopicPartition, leaders, metadata_request, replicas_of};
 pub use offsets::{EARLIEST, LATEST, epoch_ends_request, offsets_in, offsets_request};

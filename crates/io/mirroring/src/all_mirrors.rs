@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 
-use client::{Connector, Dialer};
+use client::{Connections, Connector, Dialer};
 use config::ServerConfig;
 use coordinators::GroupCoordinator;
 use futures::future::BoxFuture;
@@ -17,7 +17,6 @@ use tokio::time::Instant;
 use types::TimestampMs;
 
 use super::aborts::{Aborts, abort_open_transactions};
-use super::connections::Connections;
 use super::running::Running;
 use super::{fetch, sync};
 

@@ -11,7 +11,6 @@
 mod aborts;
 mod all_mirrors;
 mod calls;
-mod connections;
 mod fetch;
 mod metrics;
 mod refusal;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Client, EARLIEST, checked, topic_name};
+use client::{Client, EARLIEST, FetchSession, FetchTarget, checked, topic_name};
 use coordinators::milliseconds;
 use metadata::record::uuid_from;
 use mirror::{Answer, Problem, SourceOffsets, Step};
@@ -19,7 +19,6 @@ use wire::messages::FetchResponse;
 use wire::messages::fetch_response::PartitionData;
 
 use super::led::Led;
-use super::session::{Session, Target};
 use crate::Mirrors;
 use crate::refusal::Refusal;
 use crate::running::Running;
@@ -66,7 +65,7 @@ pub(super) struct Link {
     address: String,
     assignments: watch::Receiver<Assignment>,
     assigned: Assignment,
-    session: Session,
+    session: FetchSession,
     session_ends_at: Instant,
     /// The members to look at before the next request, by index.
     due: BTreeSet<usize>,
@@ -91,7 +90,7 @@ impl Link {
             address: address.to_owned(),
             assignments,
             assigned: Assignment::default(),
-            session: Session::default(),
+            session: FetchSession::default(),
             session_ends_at: Instant::now(),
             due: BTreeSet::new(),
             all_due_at: Instant::now(),
@@ -189,7 +188,7 @@ impl Link {
 
     fn reassign(&mut self) {
         self.assigned = self.assignments.borrow_and_update().clone();
-        let targets = self.assigned.members.iter().map(|Member { led, .. }| Target {
+        let targets = self.assigned.members.iter().map(|Member { led, .. }| FetchTarget {
             topic: topic_name(led.name.topic.as_str()),
             topic_id: uuid_from(&led.topic.source_topic_id).unwrap_or_default(),
             partition: led.name.partition.0,

@@ -1,6 +1,6 @@
 //! Copies the records of the mirrored partitions that this broker leads.
 //!
-//! `routes` gives each partition to the `link` with its source's leader. The link fetches in a `session`, and appends.
+//! `routes` gives each partition to the `link` with its source's leader. The link fetches in a session, and appends.
 //! `upkeep` does what needs the controller: new leader epochs, and deletions. `audits` decides on gaps.
 
 mod audits;
@@ -9,7 +9,6 @@ mod led;
 mod link;
 mod restored;
 mod routes;
-mod session;
 mod truncation;
 mod unserved;
 mod upkeep;

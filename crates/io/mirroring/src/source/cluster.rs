@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Client, Connector, metadata_request};
+use client::{Client, Connections, Connector, metadata_request};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use metadata::proto::MirrorSetting;
@@ -16,7 +16,6 @@ use wire::protocol::Request;
 
 use super::topics::{MIRRORS_BYTES_MAX, list_mirrors};
 use crate::Mirrors;
-use crate::connections::Connections;
 use crate::refusal::{Refusal, carried};
 
 /// The limit for the answer to a question.

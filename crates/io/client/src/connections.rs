@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Client, ClientError, Connector, Dialer};
 use parking_lot::Mutex;
+
+use crate::{Client, ClientError, Connector, Dialer};
 
 /// The limit for connecting and logging in.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -19,7 +20,7 @@ const AGE_MAX: Duration = Duration::from_secs(30);
 
 /// Opens connections, and keeps idle ones.
 #[derive(Debug)]
-pub(super) struct Connections {
+pub struct Connections {
     dialer: Arc<dyn Dialer>,
     connector: Connector,
     client_id: String,
@@ -27,7 +28,8 @@ pub(super) struct Connections {
 }
 
 impl Connections {
-    pub(super) fn new(dialer: Arc<dyn Dialer>, connector: Connector, client_id: &str) -> Self {
+    /// Connections that log in with `connector`.
+    pub fn new(dialer: Arc<dyn Dialer>, connector: Connector, client_id: &str) -> Self {
         Self {
             dialer,
             connector,
@@ -37,28 +39,32 @@ impl Connections {
     }
 
     /// Connections to another cluster, over the same network.
-    pub(super) fn with_login(&self, connector: Connector, client_id: &str) -> Self {
+    pub fn with_login(&self, connector: Connector, client_id: &str) -> Self {
         Self::new(Arc::clone(&self.dialer), connector, client_id)
     }
 
-    pub(super) async fn open(&self, address: &str) -> Result<Client, ClientError> {
+    /// Opens a new connection.
+    pub async fn open(&self, address: &str) -> Result<Client, ClientError> {
         self.dialer
             .dial(&self.connector, address, &self.client_id, CONNECT_TIMEOUT)
             .await
     }
 
-    pub(super) fn take_idle(&self, address: &str) -> Option<Client> {
+    /// Takes out an idle connection that is still usable.
+    pub fn take_idle(&self, address: &str) -> Option<Client> {
         let mut idle = self.idle.lock();
         let clients = idle.get_mut(address)?;
         clients.retain_mut(|client| client.age() < AGE_MAX && client.is_usable());
         clients.pop()
     }
 
-    pub(super) fn close_idle(&self, address: &str) {
+    /// Closes the idle connections to an address.
+    pub fn close_idle(&self, address: &str) {
         self.idle.lock().remove(address);
     }
 
-    pub(super) fn give_back(&self, address: &str, client: Client) {
+    /// Keeps a connection for a later call, if there is room.
+    pub fn give_back(&self, address: &str, client: Client) {
         let mut idle = self.idle.lock();
         if idle.len() >= ADDRESSES_MAX && !idle.contains_key(address) {
             idle.pop_first();

@@ -2,27 +2,31 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{FETCH_WITH_NAMES, fetch_partition};
 use types::{FetchPosition, Uuid};
 use wire::messages::fetch_request::{FetchTopic, ForgottenTopic};
 use wire::messages::fetch_response::PartitionData;
 use wire::messages::{FetchRequest, FetchResponse, TopicName};
 
+use crate::{FETCH_WITH_NAMES, fetch_partition};
+
 /// A partition of the source. The topic id is nil if the source has none.
 #[derive(Debug, Clone)]
-pub(super) struct Target {
-    pub(super) topic: TopicName,
-    pub(super) topic_id: Uuid,
-    pub(super) partition: i32,
+pub struct FetchTarget {
+    /// The topic's name.
+    pub topic: TopicName,
+    /// The topic's id.
+    pub topic_id: Uuid,
+    /// The partition's index.
+    pub partition: i32,
 }
 
 /// A fetch session. A partition is known by its index in the list of targets.
 #[derive(Debug, Default)]
-pub(super) struct Session {
+pub struct FetchSession {
     id: i32,
     /// The epoch of the next request. With 0 it names all partitions, and replaces the session `id`.
     epoch: i32,
-    targets: Vec<Target>,
+    targets: Vec<FetchTarget>,
     by_id: BTreeMap<(Uuid, i32), usize>,
     by_name: BTreeMap<(TopicName, i32), usize>,
     has_ids: bool,
@@ -33,8 +37,9 @@ pub(super) struct Session {
     first: usize,
 }
 
-impl Session {
-    pub(super) fn set_targets(&mut self, targets: Vec<Target>) {
+impl FetchSession {
+    /// Replaces the partitions. None of them is wanted yet.
+    pub fn set_targets(&mut self, targets: Vec<FetchTarget>) {
         let indexed = targets.iter().enumerate();
         *self = Self {
             id: self.id,
@@ -52,12 +57,12 @@ impl Session {
     }
 
     /// Makes the source answer for every partition again.
-    pub(super) fn start_over(&mut self) {
+    pub fn start_over(&mut self) {
         self.epoch = 0;
     }
 
     /// Sets where a partition is fetched, or that it isn't.
-    pub(super) fn want(&mut self, at: usize, position: Option<FetchPosition>) {
+    pub fn want(&mut self, at: usize, position: Option<FetchPosition>) {
         let before = match position {
             Some(position) => self.wanted.insert(at, position),
             None => self.wanted.remove(&at),
@@ -69,16 +74,17 @@ impl Session {
     }
 
     /// The partitions that the requests cover.
-    pub(super) fn covered(&self) -> impl Iterator<Item = usize> {
+    pub fn covered(&self) -> impl Iterator<Item = usize> {
         self.wanted.keys().copied()
     }
 
-    pub(super) fn version_max(&self) -> i16 {
+    /// The newest version of Fetch that can identify all topics.
+    pub fn version_max(&self) -> i16 {
         if self.has_ids { i16::MAX } else { FETCH_WITH_NAMES }
     }
 
     /// The next request, without its wait time. `None` if no partition is wanted.
-    pub(super) fn request(&mut self, max_bytes: i32) -> Option<FetchRequest> {
+    pub fn request(&mut self, max_bytes: i32) -> Option<FetchRequest> {
         if self.wanted.is_empty() {
             return None;
         }
@@ -120,7 +126,7 @@ impl Session {
     }
 
     /// The answers for the wanted partitions, with the positions that were asked for.
-    pub(super) fn on_response(&mut self, response: FetchResponse) -> BTreeMap<usize, (FetchPosition, PartitionData)> {
+    pub fn on_response(&mut self, response: FetchResponse) -> BTreeMap<usize, (FetchPosition, PartitionData)> {
         let goes_on = response.session_id != 0 && (self.epoch == 0 || response.session_id == self.id);
         self.id = response.session_id;
         self.epoch = if goes_on {
