@@ -11,6 +11,7 @@ mod dialer;
 mod fetch;
 mod fetch_session;
 mod fields;
+mod known_brokers;
 mod leaders;
 mod offsets;
 mod range_reader;
@@ -26,6 +27,7 @@ pub use fetch::{
 };
 pub use fetch_session::{FetchSession, FetchTarget};
 pub use fields::{Isolation, NO_REPLICA, broker_ids, by_topic, checked, topic_name};
+pub use known_brokers::KnownBrokers;
 pub use leaders::{TopicPartition, leaders, metadata_request, replicas_of};
 pub use offsets::{EARLIEST, LATEST, epoch_ends_request, offsets_in, offsets_request};
 pub use range_reader::RangeReader;

@@ -3,13 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Client, Connections, Connector, metadata_request};
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
+use client::{Client, Connections, Connector, KnownBrokers, metadata_request};
 use metadata::proto::MirrorSetting;
 use mirror::{MirrorSettings, is_other_generation};
-use parking_lot::Mutex;
-use tokio::time::timeout;
 use types::ErrorCode;
 use wire::messages::FetchRequest;
 use wire::protocol::Request;
@@ -20,10 +16,6 @@ use crate::refusal::{Refusal, carried};
 
 /// The limit for the answer to a question.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// A question for any broker also goes to the next one after this time without an answer.
-const PATIENCE: Duration = Duration::from_millis(400);
-/// A question for any broker is open with at most this many at a time.
-const ASKED_MAX: usize = 4;
 /// The first version of Fetch that reports a diverging log.
 const FETCH_VERSION_MIN: i16 = 12;
 
@@ -37,10 +29,7 @@ pub(crate) struct Source {
     own: (String, String),
     connections: Connections,
     response_bytes_max: usize,
-    /// The addresses in the last Metadata response.
-    pub(super) brokers: Mutex<Vec<String>>,
-    /// Questions go to the brokers in turn, so that one with outdated metadata can't mislead for long.
-    turn: Mutex<usize>,
+    pub(super) brokers: KnownBrokers,
 }
 
 impl Source {
@@ -66,8 +55,7 @@ impl Source {
             cluster_id: cluster_id.map(str::to_owned),
             connections: mirrors.peers.with_login(connector, &settings.client_id),
             response_bytes_max: mirrors.config.network.socket_request_max_bytes as usize,
-            brokers: Mutex::default(),
-            turn: Mutex::default(),
+            brokers: KnownBrokers::default(),
             settings,
         }))
     }
@@ -152,39 +140,15 @@ impl Source {
 
     /// Asks the brokers one after the other, until one answers.
     pub(crate) async fn call_any<R: Request>(&self, request: &R, version_max: i16) -> Result<R::Response, Refusal> {
-        let addresses = self.addresses_in_turn();
-        let (mut left, mut calls, mut failures) = (addresses.iter(), FuturesUnordered::new(), Vec::new());
-        loop {
-            if calls.len() < ASKED_MAX
-                && let Some(address) = left.next()
-            {
-                calls.push(self.call(address, request, version_max));
-            }
-            match timeout(PATIENCE, calls.next()).await {
-                Ok(Some(Ok(response))) => return Ok(response),
-                Ok(Some(Err(refusal))) => failures.push(refusal),
-                Ok(None) => break,
-                Err(_) => {}
-            }
-        }
+        let call = |address: String| async move { self.call(&address, request, version_max).await };
+        let failures = match self.brokers.ask_any(&self.settings.bootstrap_servers, call).await {
+            Ok(response) => return Ok(response),
+            Err(failures) => failures,
+        };
         // The same outage gives the same message on every broker, and in every round.
         let gravest = failures
             .into_iter()
             .min_by_key(|refusal| (refusal.is_passing(), refusal.message.clone()));
         Err(gravest.unwrap_or_else(|| Refusal::new(ErrorCode::InvalidConfig, "the source has no address")))
-    }
-
-    fn addresses_in_turn(&self) -> Vec<String> {
-        let mut addresses = self.brokers.lock().clone();
-        let mut turn = self.turn.lock();
-        *turn = (*turn + 1) % addresses.len().max(1);
-        addresses.rotate_left(*turn);
-        addresses.truncate(ASKED_MAX - 1);
-        for address in &self.settings.bootstrap_servers {
-            if !addresses.contains(address) {
-                addresses.push(address.clone());
-            }
-        }
-        addresses
     }
 }

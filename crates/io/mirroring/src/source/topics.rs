@@ -67,7 +67,7 @@ impl Source {
                 .filter_map(|topic| Some((topic.name.as_ref()?.to_string(), source_topic(topic))))
                 .collect(),
         };
-        *self.brokers.lock() = metadata.brokers.values().cloned().collect();
+        *self.brokers.addresses.lock() = metadata.brokers.values().cloned().collect();
         Ok(metadata)
     }
 
