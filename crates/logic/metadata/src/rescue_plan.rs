@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::aside_log::{AsideCause, AsideLog};
+use crate::control::topics::coordinator_topics::is_coordinator_topic;
 use crate::proto::{LogSummary, RescuedPartition};
 
 /// The topic with the groups' offsets. Its coordinator deletes the offsets of topics that don't exist.
@@ -104,7 +105,7 @@ pub fn in_rescue_order(topics: BTreeSet<&str>) -> Vec<&str> {
 /// A topic whose groups would lose their offsets if `name` were rescued before the `waiting` logs.
 pub fn topic_losing_offsets<'a>(name: &str, waiting: impl IntoIterator<Item = &'a AsideLog>) -> Option<&'a str> {
     let mut topics = waiting.into_iter().map(|log| log.topic.as_str());
-    topics.find(|topic| name == OFFSETS_TOPIC && !topic.starts_with("__"))
+    topics.find(|topic| name == OFFSETS_TOPIC && !is_coordinator_topic(topic))
 }
 
 /// Whether a partition has records under several topic ids. These may be different topics with one name.
@@ -255,11 +256,11 @@ mod tests {
 
     #[test]
     fn the_offsets_wait_for_a_topic_that_is_listed_after_an_internal_one() {
-        let logs = ["__transaction_state", "orders"].map(|topic| AsideLog {
+        let logs = ["__transaction_state", "__users"].map(|topic| AsideLog {
             topic: topic.to_owned(),
             ..AsideLog::default()
         });
-        assert_eq!(topic_losing_offsets(OFFSETS_TOPIC, &logs), Some("orders"));
+        assert_eq!(topic_losing_offsets(OFFSETS_TOPIC, &logs), Some("__users"));
         assert_eq!(topic_losing_offsets(OFFSETS_TOPIC, &logs[..1]), None);
         assert_eq!(topic_losing_offsets("payments", &logs), None);
     }

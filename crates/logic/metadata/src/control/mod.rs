@@ -25,7 +25,7 @@ mod restore;
 mod security;
 #[cfg(test)]
 mod tests;
-mod topics;
+pub(crate) mod topics;
 mod update_features;
 
 pub use allocate_producer_ids::{PRODUCER_ID_BLOCK_SIZE, allocate_producer_ids};
