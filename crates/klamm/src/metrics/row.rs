@@ -333,7 +333,7 @@ fn share_partitions(values: &[SharePartitionValue], out: &mut SeriesWriter<'_>) 
 }
 
 fn acknowledgements(broker: &BrokerSnapshot, out: &mut SeriesWriter<'_>) -> fmt::Result {
-    let counts = &broker.shares;
+    let counts = &broker.shares.records;
     let types = [
         ("accept", counts.accepted),
         ("release", counts.released),

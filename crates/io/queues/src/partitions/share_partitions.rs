@@ -42,22 +42,8 @@ pub struct ShareCounts {
     pub sessions: u64,
     /// Loaded share-partitions.
     pub partitions: u64,
-    /// Records that were handed to members.
-    pub acquired: u64,
-    /// Records that members have accepted.
-    pub accepted: u64,
-    /// Records that members have released, also by the end of their sessions.
-    pub released: u64,
-    /// Records that members have rejected.
-    pub rejected: u64,
-    /// Records whose locks members have renewed.
-    pub renewed: u64,
-    /// Records whose locks have run out.
-    pub expired: u64,
-    /// Records that were removed from the log before they were finished.
-    pub deleted: u64,
-    /// Records that were given up at the delivery limit.
-    pub over_limit: u64,
+    /// What has happened to records.
+    pub records: Totals,
     /// Writes of a share-partition's state that have failed.
     pub failed_writes: u64,
 }
@@ -196,18 +182,11 @@ impl SharePartitions {
     pub fn counts(&self) -> ShareCounts {
         let all = self.loaded.all();
         all.iter().for_each(|led| self.loaded.collect_totals(led));
-        let totals = *self.loaded.totals.lock();
+        let records = *self.loaded.totals.lock();
         ShareCounts {
             sessions: self.sessions.lock().count() as u64,
             partitions: all.len() as u64,
-            acquired: totals.acquired,
-            accepted: totals.accepted,
-            released: totals.released,
-            rejected: totals.rejected,
-            renewed: totals.renewed,
-            expired: totals.expired,
-            deleted: totals.deleted,
-            over_limit: totals.over_limit,
+            records,
             failed_writes: self.services.failed_writes.load(Ordering::Relaxed),
         }
     }

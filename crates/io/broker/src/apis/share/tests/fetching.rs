@@ -153,7 +153,7 @@ async fn a_client_over_its_quota_is_throttled_before_it_acquires() {
     assert_eq!(acquired(&throttled), []);
     assert!(throttled.throttle_time_ms > 0 && queue.lone.client.muted().is_some());
     let counts = queue.lone.context().share_partitions.counts();
-    assert_eq!((counts.acquired, counts.accepted), (1, 1));
+    assert_eq!((counts.records.acquired, counts.records.accepted), (1, 1));
 }
 
 #[tokio::test(start_paused = true)]
@@ -177,7 +177,7 @@ async fn a_share_partition_without_fetches_is_unloaded_and_keeps_its_counts() {
     assert_eq!(member.fetch(1).await, [(0, 0, 1)]);
     sleep(Duration::from_secs(100)).await;
     let counts = queue.lone.context().share_partitions.counts();
-    assert_eq!((counts.partitions, counts.expired), (0, 1));
+    assert_eq!((counts.partitions, counts.records.expired), (0, 1));
     assert_eq!(member.acknowledge(0, 0, Accept).await, ErrorCode::InvalidRecordState);
     assert_eq!(member.fetch(1).await, [(0, 0, 2)]);
 }
