@@ -267,12 +267,7 @@ fn lost_below(copy: &RecordsCopy) -> Offset {
 fn may_have_records(log: &Log, offsets: &Range<Offset>) -> bool {
     let (mut from, up_to) = (offsets.start, log.log_end_offset());
     while from < offsets.end.min(up_to) {
-        let read = log.read(ReadRequest {
-            from,
-            max_bytes: 1,
-            up_to,
-            min_one_batch: true,
-        });
+        let read = log.read(ReadRequest::at_least_one(from..up_to, 1));
         let Some(Batch { header, .. }) = read.ok().and_then(|read| Batch::parse(&read.into_bytes()).ok()) else {
             return true;
         };

@@ -234,12 +234,7 @@ impl Partition {
     /// starts (EPOCH-2), so a follower truncates committed records in it although none is lost. May read one batch from
     /// the disk, which is rare, because only a diverged follower causes it.
     fn end_of_gap_at(&self, offset: Offset) -> Option<Offset> {
-        let mut wanted = ReadRequest {
-            from: offset,
-            max_bytes: 0,
-            up_to: Offset(i64::MAX),
-            min_one_batch: true,
-        };
+        let mut wanted = ReadRequest::at_least_one(offset..Offset(i64::MAX), 0);
         loop {
             let prepared = self.lock().log.prepare_read(wanted);
             let read = handed_over(|| prepared.and_then(PreparedRead::run)).ok()?;
@@ -295,12 +290,7 @@ impl Partition {
             ..Push::default()
         };
         if slot.next_offset < log_end && max_bytes > 0 {
-            let wanted = ReadRequest {
-                from: slot.next_offset,
-                max_bytes,
-                up_to: log_end,
-                min_one_batch: true,
-            };
+            let wanted = ReadRequest::at_least_one(slot.next_offset..log_end, max_bytes);
             // Discards the disk read if the follower's next offset has changed meanwhile.
             let cold = cold.filter(|cold| cold.from == slot.next_offset);
             match read_or_resume(&state.log, wanted, cold) {

@@ -152,12 +152,7 @@ impl Partition {
         max_bytes: usize,
         pool: &BlockingPool,
     ) -> Option<ReadOutcome> {
-        let wanted = storage::ReadRequest {
-            from,
-            max_bytes,
-            up_to: Offset(i64::MAX),
-            min_one_batch: true,
-        };
+        let wanted = storage::ReadRequest::at_least_one(from..Offset(i64::MAX), max_bytes);
         self.run_read(self.plan(wanted).ok(), pool).await.ok()?
     }
 
@@ -174,12 +169,7 @@ impl Partition {
     ) -> Result<ReadOutcome, ReadError> {
         let view = self.read_view();
         view.check_leader(Some(epoch))?;
-        let wanted = storage::ReadRequest {
-            from: offsets.start,
-            max_bytes,
-            up_to: offsets.end.min(view.high_watermark),
-            min_one_batch: true,
-        };
+        let wanted = storage::ReadRequest::at_least_one(offsets.start..offsets.end.min(view.high_watermark), max_bytes);
         let read = self.run_read(Some(self.plan(wanted)?), pool).await?;
         // A deposed leader may have truncated its log during the read.
         self.read_view().check_leader(Some(epoch))?;
@@ -351,12 +341,7 @@ impl Partition {
             if from >= high_watermark {
                 return Ok((Bytes::new(), from, high_watermark));
             }
-            let wanted = storage::ReadRequest {
-                from,
-                max_bytes,
-                up_to: high_watermark,
-                min_one_batch: true,
-            };
+            let wanted = storage::ReadRequest::at_least_one(from..high_watermark, max_bytes);
             let prepared = state.log.prepare_read(wanted)?;
             (high_watermark, PlannedRead { prepared, wanted })
         };

@@ -213,12 +213,7 @@ impl FileRead {
             index_entries,
             next_segment: None,
             rules,
-            request: ReadRequest {
-                from,
-                max_bytes: 0,
-                up_to: Offset(i64::MAX),
-                min_one_batch: true,
-            },
+            request: ReadRequest::at_least_one(from..Offset(i64::MAX), 0),
             cached_only: false,
         })
     }

@@ -1,5 +1,7 @@
 //! The request and the result of a read.
 
+use std::ops::Range;
+
 use bytes::{Bytes, BytesMut};
 use types::Offset;
 
@@ -18,6 +20,17 @@ pub struct ReadRequest {
 }
 
 impl ReadRequest {
+    /// A read of `offsets` that returns the first batch even if it is larger than `max_bytes`.
+    #[must_use]
+    pub fn at_least_one(offsets: Range<Offset>, max_bytes: usize) -> Self {
+        Self {
+            from: offsets.start,
+            max_bytes,
+            up_to: offsets.end,
+            min_one_batch: true,
+        }
+    }
+
     /// Returns the follow-up read, if `outcome` points to a later offset within the wanted range. That happens when
     /// compaction has left no records between the requested offset and the end of its segment.
     #[must_use]
