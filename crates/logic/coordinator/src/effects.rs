@@ -18,6 +18,14 @@ pub struct CoordinatorRecord {
 }
 
 impl CoordinatorRecord {
+    /// The record that sets the entry with this key.
+    pub(crate) fn put(key: Bytes, value: Bytes) -> Self {
+        Self {
+            key,
+            value: Some(value),
+        }
+    }
+
     /// The record that removes the entry with this key.
     pub(crate) fn tombstone(key: Bytes) -> Self {
         Self { key, value: None }

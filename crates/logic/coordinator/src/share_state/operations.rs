@@ -199,10 +199,7 @@ impl Subject<'_> {
             batches: combine(change.batches, start_offset),
             marks: change.marks,
         };
-        CoordinatorRecord {
-            key: RecordKey::Update(self.key.clone()).encode(),
-            value: Some(update.encode()),
-        }
+        CoordinatorRecord::put(RecordKey::Update(self.key.clone()).encode(), update.encode())
     }
 }
 
@@ -224,10 +221,7 @@ fn snapshot(
         create_timestamp,
         write_timestamp,
     };
-    CoordinatorRecord {
-        key: RecordKey::Snapshot(key.clone()).encode(),
-        value: Some(value.encode()),
-    }
+    CoordinatorRecord::put(RecordKey::Snapshot(key.clone()).encode(), value.encode())
 }
 
 /// SST-1.

@@ -128,10 +128,7 @@ impl ClassicGroup {
                 .map(|(id, member)| member.to_record(id, protocol, assignment_of(id, member)))
                 .collect(),
         };
-        CoordinatorRecord {
-            key: RecordKey::encode_group_metadata(&self.id),
-            value: Some(metadata.encode()),
-        }
+        CoordinatorRecord::put(RecordKey::encode_group_metadata(&self.id), metadata.encode())
     }
 
     pub(crate) fn is_leader(&self, member_id: &str) -> bool {

@@ -37,10 +37,7 @@ impl<'a> Draft<'a> {
     }
 
     fn put(&mut self, key: bytes::Bytes, value: bytes::Bytes) {
-        self.records.push(CoordinatorRecord {
-            key,
-            value: Some(value),
-        });
+        self.records.push(CoordinatorRecord::put(key, value));
     }
 
     pub(super) fn put_tombstone(&mut self, key: bytes::Bytes) {

@@ -155,10 +155,7 @@ impl Batch {
             offset.encode(),
         );
         self.bytes += key.len() + value.len();
-        self.records.push(CoordinatorRecord {
-            key,
-            value: Some(value),
-        });
+        self.records.push(CoordinatorRecord::put(key, value));
     }
 
     fn is_full(&self) -> bool {

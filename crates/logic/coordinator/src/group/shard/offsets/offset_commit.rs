@@ -158,10 +158,7 @@ impl GroupShard {
                     mirror: mirrored.map(|topic| MirrorMark::Committed(topic.start)),
                 };
                 let key = RecordKey::encode_offset_commit(&request.group_id, &topic, partition);
-                effects.records.push(CoordinatorRecord {
-                    key,
-                    value: Some(committed.encode()),
-                });
+                effects.records.push(CoordinatorRecord::put(key, committed.encode()));
             }
             partitions.push(PartitionResult {
                 topic,

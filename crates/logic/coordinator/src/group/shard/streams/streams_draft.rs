@@ -29,10 +29,7 @@ impl<'a> Draft<'a> {
     }
 
     fn put(&mut self, key: Bytes, value: Bytes) {
-        self.records.push(CoordinatorRecord {
-            key,
-            value: Some(value),
-        });
+        self.records.push(CoordinatorRecord::put(key, value));
     }
 
     pub(super) fn set_topology(&mut self, topology: Arc<Topology>) {
