@@ -81,20 +81,10 @@ pub struct ConfigEntry {
     pub documentation: &'static str,
 }
 
-/// All configurations of a topic on this broker, ordered by name. `overrides` are the values that are set on the topic
-/// itself.
+/// The wanted configurations of a topic on this broker, ordered by name. `overrides` are the values that are set on the
+/// topic itself. It builds no other entries, because tools ask thousands of topics for one key.
 #[must_use]
-pub fn describe_topic<K, V>(overrides: impl IntoIterator<Item = (K, V)>, broker: &BrokerDefaults) -> Vec<ConfigEntry>
-where
-    K: AsRef<str>,
-    V: AsRef<str>,
-{
-    describe_topic_keys(overrides, |_| true, broker)
-}
-
-/// Like [`describe_topic`], but builds only the entries of the wanted keys. Tools ask thousands of topics for one key.
-#[must_use]
-pub fn describe_topic_keys<K, V>(
+pub fn describe_topic<K, V>(
     overrides: impl IntoIterator<Item = (K, V)>,
     is_wanted: impl Fn(&str) -> bool,
     broker: &BrokerDefaults,
@@ -376,19 +366,22 @@ mod tests {
             ("log.retention.minutes", Some("5"), ConfigSource::StaticBroker),
             ("log.retention.hours", Some("168"), ConfigSource::Default),
         ];
-        let entry = named(describe_topic([("retention.ms", "7")], &broker), "retention.ms");
+        let entry = named(
+            describe_topic([("retention.ms", "7")], |_| true, &broker),
+            "retention.ms",
+        );
         assert_eq!(entry.value.as_deref(), Some("7"));
         assert_eq!(entry.source, ConfigSource::Topic);
         let own = ("retention.ms", Some("7"), ConfigSource::Topic);
         assert_eq!(places(&entry), [&[own], &of_brokers[..]].concat());
         let none: [(&str, &str); 0] = [];
-        let entry = named(describe_topic(none, &broker), "retention.ms");
+        let entry = named(describe_topic(none, |_| true, &broker), "retention.ms");
         assert_eq!(
             (entry.value.as_deref(), entry.source),
             (Some("8"), ConfigSource::DynamicDefaultBroker)
         );
         assert_eq!(places(&entry), of_brokers);
-        let entry = named(describe_topic(none, &broker), "cleanup.policy");
+        let entry = named(describe_topic(none, |_| true, &broker), "cleanup.policy");
         assert_eq!(
             (entry.value.as_deref(), entry.source),
             (Some("delete"), ConfigSource::Default)
@@ -400,7 +393,7 @@ mod tests {
     fn a_value_that_is_only_set_in_another_unit_counts_as_the_default() {
         let broker = BrokerDefaults::new(Properties::parse("log.retention.hours=1"));
         let none: [(&str, &str); 0] = [];
-        let of_the_topic = named(describe_topic(none, &broker), "retention.ms");
+        let of_the_topic = named(describe_topic(none, |_| true, &broker), "retention.ms");
         assert_eq!(of_the_topic.value.as_deref(), Some("3600000"));
         assert_eq!(
             (of_the_topic.source, places(&of_the_topic)),

@@ -93,11 +93,14 @@ impl Log {
         }
     }
 
-    /// Like [`Log::delete_retired_segments`], but ignores the time and the appends since `point`. Deletes nothing if
-    /// the log was truncated since then.
+    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, or are below the log start. This method
+    /// reads no file. `retention.ms` doesn't delete a segment whose age hasn't been read from disk yet, so run
+    /// [`Log::ages_for_retention`] first.
+    ///
+    /// Ignores the time and the appends since `point`. Deletes nothing if the log was truncated since then.
     ///
     /// # Errors
-    /// As [`Log::delete_retired_segments`].
+    /// `Storage` if rolling the active segment or renaming a file fails. `Poisoned` if an earlier write or sync failed.
     pub fn delete_retired_at(&mut self, point: RetentionPoint, now: TimestampMs) -> Result<Retired, LogError> {
         self.check_not_poisoned()?;
         if point.truncations != self.durability.truncations() {
@@ -105,16 +108,6 @@ impl Log {
         }
         let count = self.retired_count(point, self.config.retention());
         self.delete_oldest(count, now)
-    }
-
-    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, or are below the log start. This method
-    /// reads no file. `retention.ms` doesn't delete a segment whose age hasn't been read from disk yet, so run
-    /// [`Log::ages_for_retention`] first.
-    ///
-    /// # Errors
-    /// `Storage` if rolling the active segment or renaming a file fails. `Poisoned` if an earlier write or sync failed.
-    pub fn delete_retired_segments(&mut self, now: TimestampMs, high_watermark: Offset) -> Result<Retired, LogError> {
-        self.delete_retired_at(self.retention_point(now, high_watermark), now)
     }
 
     /// Advances the log start offset (DeleteRecords), and deletes the segments below it. The caller must ensure that
@@ -138,7 +131,7 @@ impl Log {
     /// and `retention.bytes`.
     ///
     /// # Errors
-    /// As [`Log::delete_retired_segments`].
+    /// As [`Log::delete_retired_at`].
     pub fn delete_below_start(&mut self, now: TimestampMs) -> Result<Retired, LogError> {
         self.check_not_poisoned()?;
         let with_active = self.segments.active().size_bytes > 0 && self.log_start_offset >= self.log_end_offset;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::Operation;
 use config::client_metrics::DEFAULT_INTERVAL_MS;
-use config::describe::{describe_broker, describe_cluster_default, describe_group, describe_topic_keys};
+use config::describe::{describe_broker, describe_cluster_default, describe_group, describe_topic};
 use config::{ConfigEntry, ConfigSource, ConfigType};
 use metadata::proto::ConfigResourceType;
 use metadata::{ConfigMap, ConfigResource, MetadataImage};
@@ -87,7 +87,7 @@ fn describe(
     let entries = match &wanted {
         ConfigResource::Topic(topic) => {
             check_topic(&image, topic)?;
-            describe_topic_keys(image.topic_config(topic), is_wanted, &broker.replicas.configs(&image))
+            describe_topic(image.topic_config(topic), is_wanted, &broker.replicas.configs(&image))
         }
         ConfigResource::DefaultBroker => describe_cluster_default(&broker.replicas.configs(&image)),
         ConfigResource::Broker(id) => {

@@ -5,8 +5,9 @@ use std::path::Path;
 use types::{LeaderEpoch, Offset, TimestampMs};
 
 use super::fixture::{DIRECTORY, NOW, clean, fill, open, read_all, request, small_segments, unclean};
+use crate::log::Retired;
 use crate::testing::MemoryFileSystem;
-use crate::{FileSystem, LogConfig, LogError};
+use crate::{FileSystem, Log, LogConfig, LogError};
 
 #[test]
 fn a_truncated_log_takes_appends() {
@@ -146,4 +147,15 @@ fn deleted_records_are_out_of_range_at_once_and_after_a_restart() {
     drop(log);
     disk.kill();
     assert_eq!(open(&disk, &small_segments(), input).log_start_offset(), Offset(61));
+}
+
+impl Log {
+    /// Both steps of retention, with nothing between them.
+    pub(super) fn delete_retired_segments(
+        &mut self,
+        now: TimestampMs,
+        high_watermark: Offset,
+    ) -> Result<Retired, LogError> {
+        self.delete_retired_at(self.retention_point(now, high_watermark), now)
+    }
 }
