@@ -122,9 +122,10 @@ impl fmt::Display for ConfigErrors {
 impl std::error::Error for ConfigErrors {}
 
 /// A problem that doesn't keep the node from starting.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, derive_more::Display)]
 pub enum Warning {
     /// Neither Kafka nor Klamm has this key. It has no effect.
+    #[display("unknown configuration {} is ignored{}", shown_key(key), did_you_mean(nearest.as_deref()))]
     UnknownKey {
         /// The key as the user wrote it.
         key: String,
@@ -132,6 +133,7 @@ pub enum Warning {
         nearest: Option<String>,
     },
     /// These Kafka keys are set, but have no effect in Klamm.
+    #[display("set without effect: {keys} ({instead})")]
     NotActedOn {
         /// The keys, separated by commas.
         keys: String,
@@ -139,6 +141,7 @@ pub enum Warning {
         instead: &'static str,
     },
     /// The value is allowed, but probably a mistake.
+    #[display("configuration {}: {message}", shown_key(key))]
     Doubtful {
         /// The name of the configuration key.
         key: String,
@@ -160,23 +163,6 @@ impl Warning {
     pub fn key(&self) -> &str {
         match self {
             Self::UnknownKey { key, .. } | Self::NotActedOn { keys: key, .. } | Self::Doubtful { key, .. } => key,
-        }
-    }
-}
-
-impl fmt::Display for Warning {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::UnknownKey { key, nearest } => {
-                write!(
-                    f,
-                    "unknown configuration {} is ignored{}",
-                    shown_key(key),
-                    did_you_mean(nearest.as_deref())
-                )
-            }
-            Self::NotActedOn { keys, instead } => write!(f, "set without effect: {keys} ({instead})"),
-            Self::Doubtful { key, message } => write!(f, "configuration {}: {message}", shown_key(key)),
         }
     }
 }

@@ -1,6 +1,5 @@
 //! Sends the call of `proto/balance.proto`, and repeats it while a broker or the controller changes.
 
-use std::fmt;
 use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result};
@@ -19,21 +18,14 @@ use crate::error_advice::{Refusal, accepted};
 const BACKOFF: Duration = Duration::from_millis(100);
 
 /// Why a cluster's controller takes no jobs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, derive_more::Display)]
 pub enum NoBalancer {
     /// The broker is Apache Kafka, or a release of Klamm without the call.
+    #[display("this cluster has no balancer: it runs Apache Kafka, or Klamm 0.2 or older")]
     OtherProgram,
     /// The cluster is below level 3.
+    #[display("the balancer needs level 3: run `klamm cluster upgrade finish` first")]
     UnfinishedUpgrade,
-}
-
-impl fmt::Display for NoBalancer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::OtherProgram => "this cluster has no balancer: it runs Apache Kafka, or Klamm 0.2 or older",
-            Self::UnfinishedUpgrade => "the balancer needs level 3: run `klamm cluster upgrade finish` first",
-        })
-    }
 }
 
 impl std::error::Error for NoBalancer {}

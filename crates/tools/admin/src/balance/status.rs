@@ -1,7 +1,5 @@
 //! The balancer's status, as the commands print it in JSON.
 
-use std::fmt;
-
 use metadata::proto::{self, MoveReason};
 use serde::Serialize;
 
@@ -92,8 +90,9 @@ pub struct PartitionMove {
 }
 
 /// A replica that has no place to go.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, derive_more::Display)]
 #[serde(rename_all = "camelCase")]
+#[display("{} on broker {broker}: {reason}", name(topic, *partition))]
 pub struct StuckReplica {
     /// Empty if the user may not describe the topic.
     pub topic: String,
@@ -161,18 +160,6 @@ impl PartitionMove {
     /// The partition, as in `orders-0`.
     pub fn name(&self) -> String {
         name(&self.topic, self.partition)
-    }
-}
-
-impl fmt::Display for StuckReplica {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} on broker {}: {}",
-            name(&self.topic, self.partition),
-            self.broker,
-            self.reason
-        )
     }
 }
 
