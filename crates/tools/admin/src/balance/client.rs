@@ -1,7 +1,5 @@
 //! Sends the call of `proto/balance.proto`, and repeats it while a broker or the controller changes.
 
-use std::time::Duration;
-
 use anyhow::{Context as _, Error, Result};
 use metadata::proto::BalanceCall;
 use tokio::time::{Instant, sleep};
@@ -13,9 +11,7 @@ use super::status::BalanceStatus;
 use crate::brokers::{addresses, metadata_request};
 use crate::connection::{Cluster, Connection};
 use crate::error_advice::{Refusal, accepted};
-
-/// Kafka's default of `retry.backoff.ms`.
-const BACKOFF: Duration = Duration::from_millis(100);
+use crate::groups::BACKOFF;
 
 /// Why a cluster's controller takes no jobs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, derive_more::Display)]

@@ -36,6 +36,7 @@ pub use queue::{ACQUIRED, ARCHIVING, DELAYED, Queue, QueuePartition};
 pub use queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};
 pub use reset::{Reset, ResetPartition, ResetPlan};
 pub use reset_target::{LogOffsets, NoNewOffset, ResetTarget};
+pub(crate) use retry::BACKOFF;
 pub use retry::{Retry, ensure_coordinator_ready, retrying};
 pub(crate) use share::start_offsets;
 pub use share::{

@@ -12,7 +12,7 @@ use crate::error_advice::{Refusal, refusal};
 use crate::explain::io_kind;
 
 /// Kafka's default of `retry.backoff.ms`.
-const BACKOFF: Duration = Duration::from_millis(100);
+pub(crate) const BACKOFF: Duration = Duration::from_millis(100);
 
 /// The time in which a request is repeated. A task that must be `Send` loops over this instead of calling
 /// [`retrying`], because the compiler can't prove that of an async closure that borrows.

@@ -13,10 +13,9 @@ use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 
 use super::MirrorStatus;
 use crate::connection::{Cluster, Connection};
+use crate::groups::BACKOFF;
 use crate::printable::printable;
 
-/// Kafka's default of `retry.backoff.ms`.
-const BACKOFF: Duration = Duration::from_millis(100);
 /// The additional time for a call in which the broker waits for the source, and then for the other brokers.
 const SOURCE_TIME: Duration = Duration::from_secs(60);
 

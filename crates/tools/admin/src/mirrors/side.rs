@@ -1,7 +1,6 @@
 //! One of a mirror's two clusters, for commands that read or write its partitions. It works from Kafka 2.8 on.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use anyhow::{Context as _, Error, Result, ensure};
 use client::ClientError;
@@ -15,13 +14,11 @@ use crate::brokers::Brokers;
 use crate::configs::ResourceType;
 use crate::connection::Connection;
 use crate::error_advice::{CONNECT_ADVICE, Refusal, accepted};
-use crate::groups::{EARLIEST, FoundOffsets, LATEST, TopicPartition, offsets_at, stable_offsets};
+use crate::groups::{BACKOFF, EARLIEST, FoundOffsets, LATEST, TopicPartition, offsets_at, stable_offsets};
 use crate::message_fields::str_bytes;
 use crate::partitions::leaders;
 use crate::printable::printable;
 
-/// Kafka's default of `retry.backoff.ms`.
-const BACKOFF: Duration = Duration::from_millis(100);
 /// The errors of a leader change, or of replicas that are catching up.
 const PASSING: [ErrorCode; 10] = [
     ErrorCode::LeaderNotAvailable,
