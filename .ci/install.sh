@@ -39,6 +39,12 @@ install_linters() {
   command -v actionlint >/dev/null || GOBIN=$tools/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
 }
 
+# For docs/site.
+install_site_tools() {
+  from_conda mdbook mdbook=0.5.2
+  from_conda lychee lychee=0.23.0
+}
+
 # The programs that cause faults of disks, clocks and networks.
 install_faults() {
   install strace strace

@@ -3,7 +3,7 @@
 # On two cores and with empty caches, they must take less than 50 minutes. A new feature gets about 60 s of them.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build tests long chaos clients console compose)
+sections=(build manual tests long chaos clients console compose)
 : "${logs:?}"
 
 use_debug_binary() {
@@ -14,6 +14,7 @@ use_debug_binary() {
 
 download() {
   install_linters
+  install_site_tools
   install_faults
   install_clients
   bash tests/compat/run.sh --prepare --quick
@@ -35,6 +36,14 @@ section_build() {
   install_linters
   check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh tests/bucket/*.sh
   check actionlint actionlint
+}
+
+# The site, all links to and in the manual, its summary, and the length of the guide's pages.
+section_manual() {
+  install_linters
+  install_site_tools
+  check 'shellcheck of the site' shellcheck docs/site/*.sh
+  check 'the manual' bash docs/site/check.sh
 }
 
 # The README's test command. Logic: unit tests, the model, some fuzzing.

@@ -5,9 +5,9 @@
 //! * `layers` and `file-length` check rules for which there is no other tool.
 //! * `sim` runs the deterministic simulation with any number of seeds. Its tests run 155.
 //! * `chaos` runs `klamm verify` with every kind of fault that the machine supports.
-//! * `bench` compares the speed of Klamm and Apache Kafka, and writes docs/performance.md.
-//! * `docs` writes docs/configuration.md, metrics.md and commands.md from the tables in the code.
-//! * `package` builds the files that docs/install.md describes.
+//! * `bench` compares the speed of Klamm and Apache Kafka, and writes docs/reference/figures.md.
+//! * `docs` writes the generated pages from the tables in the code, and builds the manual's site.
+//! * `package` builds the files that docs/guide/install.md describes.
 //! * `compat` runs `tests/compat/run.sh`, which needs Python, Java and kcat.
 
 mod bench;
@@ -136,8 +136,12 @@ enum Command {
     },
     /// Measure the speed and the resources of Klamm with `klamm bench`
     Bench(bench::Options),
-    /// Write docs/configuration.md, metrics.md and commands.md from the code
-    Docs,
+    /// Write the generated pages from the code, and build the manual as a site in target/site; needs mdbook
+    Docs {
+        /// Keep the generated pages as they are, which saves compiling Klamm
+        #[arg(long)]
+        site_only: bool,
+    },
     /// Build packages with a static binary, or with the binary in KLAMM_BIN
     Package {
         /// Packages to build [default: all]
@@ -242,7 +246,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             ),
         },
         Command::Bench(options) => bench::bench(&root, &options),
-        Command::Docs => docs::docs(&root),
+        Command::Docs { site_only } => docs::docs(&root, site_only),
         Command::Package { kinds, out } => package::package(&root, &kinds, out),
         Command::Compat { parts } => compat::compat(&root, &parts),
     }
