@@ -50,7 +50,7 @@ section_processes() {
   use_shipped_binary
   step 'cluster tests' cargo xtask test cluster
   step 'idle memory' cargo xtask test cluster idle_memory:: -- --ignored --show-output
-  step 'the steps of docs/security.md' cargo xtask test cluster security::guide:: -- --ignored
+  step 'the steps of docs/guide/secure-a-running-cluster.md' cargo xtask test cluster security::guide:: -- --ignored
   step '10,000 partitions with 1,024 open files' cargo xtask test cluster open_files:: -- --ignored
   # A static binary can't load libfaketime. The landing check has this fault.
   check 'chaos runs' cargo xtask chaos --short --without clock
@@ -66,7 +66,7 @@ section_queues() {
   check 'chaos run: 100 kills under a share group' cargo xtask chaos --full --only queue
 }
 
-# Mirrors at length, and the steps of docs/migration.md against three releases of Apache Kafka.
+# Mirrors at length, and the steps of docs/guide/migrate.md against three releases of Apache Kafka.
 section_mirror() {
   install_faults
   install_java
@@ -74,7 +74,7 @@ section_mirror() {
   use_shipped_binary
   check '1,000 seeds with a mirror' cargo xtask sim --release --mirror --seeds 1000
   check 'chaos run: 60 kills around a cutover' cargo xtask chaos --full --only mirror
-  step 'the steps of docs/migration.md' bash tests/mirror/run.sh
+  step 'the steps of docs/guide/migrate.md' bash tests/mirror/run.sh
   check 'the benchmark beside MirrorMaker 2 runs' bash tests/mirror/run.sh bench --small
 }
 

@@ -143,7 +143,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }}: its metadata differs from the active controller's"
-          action: "Don't finish an upgrade. Follow 'Images that differ' in docs/upgrades.md."
+          action: "Don't finish an upgrade. Follow 'Images that differ' in docs/guide/upgrade.md."
       - alert: KlammDeadLettersStuck
         expr: klamm_share_dead_letters_waiting > 0 and increase(klamm_share_dead_letters_written_total[5m]) == 0
         for: 5m

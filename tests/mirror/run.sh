@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run.sh [STORY..]                 runs the commands of docs/migration.md under load. The stories, by default all:
+# run.sh [STORY..]                 runs the commands of docs/guide/migrate.md under load. The stories, by default all:
 #                                    4        from three nodes of Apache Kafka 4.x, one of which is killed, and back
 #                                    3.9      from one node with SASL_SSL, ACLs and JKS stores, and back
 #                                    2.8      from one node with ZooKeeper, and back

@@ -2,7 +2,7 @@
 """Counts the queries and panels of Grafana dashboards that find data. `prometheus` must be on the PATH.
 
 Prometheus scrapes three nodes under light load, with deploy/monitoring/prometheus.yml and the labels of Strimzi's pods.
-With --prometheus, the script starts nothing and queries that server instead. docs/dashboards.md has the steps for Kubernetes.
+With --prometheus, the script starts nothing and queries that server instead. docs/reference/dashboards.md has the steps for Kubernetes.
 A panel counts if all of its queries return a number. The exit code is 1 if an alert rule can't be evaluated.
 """
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs nodes of earlier releases and of KLAMM_BIN in one cluster. First the steps of docs/upgrades.md from the last release,
+# Runs nodes of earlier releases and of KLAMM_BIN in one cluster. First the steps of docs/guide/upgrade.md from the last release,
 # then random swaps with each release under load.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -1,8 +1,8 @@
 //! LAYER-4: an invariant id is defined once, so it means the same wherever a comment, a test or a report names it.
 //!
 //! A module header defines an id by naming it with a colon, as the line above does. All other places put the id in
-//! brackets or in the middle of a sentence. The promises in docs/reliability.md use the same ids, so the code must
-//! define each of them.
+//! brackets or in the middle of a sentence. The promises in docs/reference/promises.md use the same ids, so the code
+//! must define each of them.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::sources::Source;
 const KAFKA_PREFIXES: [&str; 2] = ["KIP", "KAFKA"];
 
 /// Reports every id that is defined more than once in `files`, and every id in `promises` that isn't defined at all.
-/// `promises` is the text of docs/reliability.md.
+/// `promises` is the text of docs/reference/promises.md.
 pub(crate) fn check_ids(files: &[Source], promises: &str) -> Vec<String> {
     let mut definitions: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for file in files {
@@ -32,7 +32,7 @@ pub(crate) fn check_ids(files: &[Source], promises: &str) -> Vec<String> {
         .collect();
     let promised = promises.lines().filter_map(promised_id);
     let undefined = promised.filter(|id| !definitions.contains_key(id));
-    violations.extend(undefined.map(|id| format!("{id} of docs/reliability.md is defined in no module header")));
+    violations.extend(undefined.map(|id| format!("{id} of docs/reference/promises.md is defined in no module header")));
     violations
 }
 
@@ -98,7 +98,7 @@ mod tests {
         let page = "| id | promise |\n| --- | --- |\n| ACK-1 | It is in the log. |\n| ACK-2 | At its offset. |";
         assert_eq!(
             check_ids(&files, page),
-            ["ACK-2 of docs/reliability.md is defined in no module header"]
+            ["ACK-2 of docs/reference/promises.md is defined in no module header"]
         );
     }
 }

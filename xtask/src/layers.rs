@@ -42,7 +42,8 @@ pub(crate) fn layers(root: &Path) -> anyhow::Result<()> {
         violations.extend(check_names(file, &doors));
     }
     files.extend(sources(root, "xtask")?);
-    let promises = fs::read_to_string(root.join("docs/reliability.md")).context("can't read docs/reliability.md")?;
+    let promises =
+        fs::read_to_string(root.join("docs/reference/promises.md")).context("can't read docs/reference/promises.md")?;
     violations.extend(check_ids(&files, &promises));
     violations.extend(purity::purity(root, &packages)?);
     outcome("layers", &violations)

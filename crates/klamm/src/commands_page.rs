@@ -1,4 +1,4 @@
-//! The text of `docs/commands.md`, from the help of the commands. `manual` writes and checks the page.
+//! The text of `docs/reference/commands.md`, from the help of the commands. `manual` writes and checks the page.
 
 use std::fmt::Write as _;
 

@@ -5,9 +5,9 @@
 //! was also a fifth lower.
 //!
 //! But one worker is too few for a large machine. A call to a stalled disk could also block the only worker (promise
-//! DISK in docs/glossary.md). So the runtime starts the full number of workers, and this module suspends those that
-//! aren't needed. A separate thread, the load monitor, measures the load every few milliseconds, and suspends or
-//! resumes workers. `klamm.suspend.idle.threads.enable=false` keeps all workers active.
+//! DISK in docs/reference/promises.md). So the runtime starts the full number of workers, and this module suspends
+//! those that aren't needed. A separate thread, the load monitor, measures the load every few milliseconds, and
+//! suspends or resumes workers. `klamm.suspend.idle.threads.enable=false` keeps all workers active.
 //!
 //! * CREW-1: at least one worker is active.
 //! * CREW-2: if the active workers are busy or blocked, suspended ones are resumed. That takes at most 0.1 s if the

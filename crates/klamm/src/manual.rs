@@ -1,4 +1,5 @@
-//! Generates `docs/configuration.md`, `docs/metrics.md` and `docs/commands.md` from the tables that the program uses.
+//! Generates `docs/reference/configuration.md`, `docs/reference/metrics.md` and `docs/reference/commands.md` from the
+//! tables that the program uses.
 //!
 //! This module's test fails when one of the pages is out of date. `cargo xtask docs` runs that test with
 //! `KLAMM_WRITE_DOCS=1`, which writes the pages.
@@ -43,8 +44,8 @@ This page is generated. `cargo xtask docs` writes it.
 const METRICS: &str = "\
 # Metrics
 
-Set `klamm.http.listener=127.0.0.1:9644`, and let Prometheus read `/metrics` at this address. [Operations](operations.md#what-to-watch)
-has the alerts, and [Dashboards](dashboards.md) says what Kafka's dashboards show. Metrics that clients push (KIP-714) appear as
+Set `klamm.http.listener=127.0.0.1:9644`, and let Prometheus read `/metrics` at this address. [Alerts](alerts.md)
+says what to watch, and [Dashboards](dashboards.md) says what Kafka's dashboards show. Metrics that clients push (KIP-714) appear as
 `kafka_client_…`.
 
 Scrape every node. The column *from* names the nodes that report a series. The *first broker* is the unfenced broker with the lowest id.
@@ -212,7 +213,7 @@ fn metrics() -> String {
 #[test]
 fn the_generated_pages_are_current() {
     assert_eq!(SUBJECTS.len(), BROKER_TABLES.len());
-    let docs = Path::new("../../docs");
+    let docs = Path::new("../../docs/reference");
     for (name, page) in [
         ("configuration.md", configuration()),
         ("metrics.md", metrics()),
@@ -223,6 +224,9 @@ fn the_generated_pages_are_current() {
             std::fs::write(&path, &page).unwrap();
         }
         let current = std::fs::read_to_string(&path).unwrap_or_default();
-        assert!(current == page, "docs/{name} is stale: run `cargo xtask docs`");
+        assert!(
+            current == page,
+            "docs/reference/{name} is stale: run `cargo xtask docs`"
+        );
     }
 }

@@ -1,5 +1,5 @@
 //! Divides the process's limit of open files, so that neither logs nor connections can use up the descriptors of the
-//! rest. docs/operations.md has the figures for common limits.
+//! rest. docs/reference/sizing.md has the figures for common limits.
 
 use rustix::process::{Resource, getrlimit};
 

@@ -80,7 +80,7 @@ fn warning(report: &Recovered) -> String {
          All metadata that was committed after epoch {}, offset {} of this disk is LOST: created and deleted topics, \
          configurations, leaders and in-sync replicas. \
          Brokers that have seen this metadata refuse to start, and keep their records: see 'Lost metadata' in \
-         docs/operations.md.\n\
+         docs/guide/lost-metadata.md.\n\
          A former voter with its old disk is refused. But two former voters that can't reach this node could form a \
          second cluster: make sure that they never start with their old disks.",
         report.node,

@@ -125,7 +125,7 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     }
     raise_file_limit();
     // Start one worker thread per core, plus spare ones. A write to a stalled disk blocks its thread, and the spare
-    // threads keep the node running meanwhile (promise DISK in `docs/glossary.md`).
+    // threads keep the node running meanwhile (promise DISK in `docs/reference/promises.md`).
     let threads = std::thread::available_parallelism().map_or(1, usize::from) + *REACTOR_WRITES;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()

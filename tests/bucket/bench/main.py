@@ -1,4 +1,4 @@
-"""main.py FOLDER STORE_PORT 'NINE PORTS' [--small] [PART..]: the figures of docs/bucket.md. ../run.sh starts it.
+"""main.py FOLDER STORE_PORT 'NINE PORTS' [--small] [PART..]: the figures of docs/reference/figures.md. ../run.sh starts it.
 
 Nodes, clients and the S3 server share this machine's cores and disk. Records have 1 KiB, and are written with acks=all.
 """

@@ -4,23 +4,24 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.function.Predicate;
 import java.util.regex.Pattern;
 
-/** The code blocks of docs/migration.md, by their headings. A story takes each one, so the page has no untested command. */
+/** The code blocks of pages of the manual, by their headings. A story takes each one, so a page has no untested command. */
 final class Guide {
     private static final Pattern HEADING_OR_BLOCK = Pattern.compile("(?ms)^(#+) (?:\\d\\. )?([^\\n]+)|^ *```(?:sh|properties)\\n(.*?)^ *```");
     private final Map<String, List<String>> blocks = new TreeMap<>();
 
-    /** Reads the chapters whose titles match. */
-    Guide(Predicate<String> chapters) throws IOException {
-        String chapter = "", heading = "";
-        var found = HEADING_OR_BLOCK.matcher(Files.readString(Checks.REPOSITORY.resolve("docs/migration.md")));
+    Guide(String... pages) throws IOException {
+        for (String page : pages) read(page);
+    }
+
+    private void read(String page) throws IOException {
+        String heading = "";
+        var found = HEADING_OR_BLOCK.matcher(Files.readString(Checks.REPOSITORY.resolve(page)));
         while (found.find()) {
             if (found.group(1) != null) {
                 heading = found.group(2);
-                if (found.group(1).equals("##")) chapter = heading;
-            } else if (chapters.test(chapter)) {
+            } else {
                 blocks.computeIfAbsent(heading, key -> new ArrayList<>()).add(found.group(3));
             }
         }

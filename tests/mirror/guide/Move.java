@@ -12,7 +12,7 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 final class Move {
     private static final String ON_KAFKA = " -b $KAFKA --command-config kafka-admin.properties";
     private final boolean isSecured = Files.exists(Path.of("truststore.jks"));
-    private final Guide guide = new Guide(chapter -> !chapter.equals(Standby.CHAPTER));
+    private final Guide guide = new Guide("docs/guide/migrate.md", "docs/guide/back-to-kafka.md", "docs/reference/mirrors.md");
     private final Shop shop = new Shop();
     private final Shell shell;
     /** The clusters as the administrator and as the applications' user see them. */

@@ -3,8 +3,8 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 
 /** Follows the guide through a failover and a failback between two Klamm clusters. */
 final class Standby {
-    static final String CHAPTER = "A standby cluster";
-    private final Guide guide = new Guide(CHAPTER::equals);
+    private static final String CHAPTER = "A standby cluster";
+    private final Guide guide = new Guide("docs/guide/standby.md");
     private final Shop shop = new Shop();
     private final Shell shell;
     private final Cluster west;

@@ -73,7 +73,7 @@ pub(crate) struct Options {
     /// Measure Apache Kafka as well; needs a JDK and Maven
     #[arg(long, value_enum)]
     against: Option<Rival>,
-    /// Run these measurements, by name or by a pattern such as 'txn-*' [default: those of docs/performance.md]
+    /// Run these measurements, by name or by a pattern such as 'txn-*' [default: those of docs/reference/figures.md]
     #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
     only: Vec<String>,
     /// Number of runs of each measurement. With 0, only the stored results are shown or written
@@ -91,7 +91,7 @@ pub(crate) struct Options {
     /// Replace the stored runs of the selected measurements. Those of Apache Kafka stay, unless --against is given
     #[arg(long, requires = "results")]
     redo: bool,
-    /// Write the tables and charts of docs/performance.md. The results must have all their figures
+    /// Write the tables and charts of docs/reference/figures.md. The results must have all their figures
     #[arg(long, conflicts_with = "scale")]
     write: bool,
     /// Directory for the nodes' files during the run [default: a temporary directory]

@@ -9,7 +9,7 @@
 //! - `nodes`: starts and stops the node processes. `probe`: checks whether a node is ready.
 //! - `processes`: reads data from /proc. `meter`: measures CPU time and memory.
 //! - `memory`: puts the machine's free memory into the same state before each measurement.
-//! - `page`, `tables`, `plot`: docs/performance.md and its charts. `machine`: the hardware and the versions.
+//! - `page`, `tables`, `plot`: docs/reference/figures.md and its charts. `machine`: the hardware and the versions.
 //!
 //! On a small machine, the load generator and the brokers share the cores, so throughput alone says little. The results
 //! therefore also contain the brokers' CPU time, and the cores that other processes used.

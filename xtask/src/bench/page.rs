@@ -1,4 +1,4 @@
-//! Writes the tables and charts of docs/performance.md.
+//! Writes the tables and charts of docs/reference/figures.md.
 //!
 //! A table replaces the lines between `<!-- NAME -->` and `<!-- /NAME -->`. The page's other text is written by hand.
 
@@ -14,15 +14,15 @@ use super::plot::{Pair, Scale, bars};
 use super::results::{COMPILING, Results, Spread};
 use super::tables::{THROUGHPUT, figures, tables};
 
-const PAGE: &str = "docs/performance.md";
+const PAGE: &str = "docs/reference/figures.md";
 /// The folder of the charts, beside the page.
-const FOLDER: &str = "performance";
+const FOLDER: &str = "figures";
 
 /// Writes the page and its pictures.
 pub(super) fn write_page(root: &Path, machine: &[(String, String)], results: &Results) -> anyhow::Result<()> {
     let old = fs::read_to_string(root.join(PAGE)).with_context(|| format!("can't read {PAGE}"))?;
     fs::write(root.join(PAGE), page(old, machine, results)?).with_context(|| format!("can't write {PAGE}"))?;
-    let folder = root.join("docs").join(FOLDER);
+    let folder = root.join(PAGE).with_file_name(FOLDER);
     fs::create_dir_all(&folder)?;
     for (name, picture) in pictures(results) {
         let path = folder.join(name);

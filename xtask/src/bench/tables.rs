@@ -1,4 +1,4 @@
-//! The tables of docs/performance.md. Their figures decide which measurements run by default.
+//! The tables of docs/reference/figures.md. Their figures decide which measurements run by default.
 
 use anyhow::Context as _;
 

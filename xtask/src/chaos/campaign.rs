@@ -208,7 +208,7 @@ fn by_run(done: &[Done<'_>]) -> String {
     )
 }
 
-/// The table and the totals for `docs/reliability.md`.
+/// The table and the totals for `docs/reference/figures.md`.
 fn for_the_manual(done: &[Done<'_>]) -> String {
     let mut table = times::head("run");
     for (run, outcome, _) in done {

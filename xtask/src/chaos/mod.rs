@@ -3,7 +3,7 @@
 //! - `plan`: computes the list of runs with their seeds, without any I/O.
 //! - `campaign`: executes the planned runs. `verify_run`: executes a single run.
 //! - `against`: applies the same load and faults to Apache Kafka and to Klamm.
-//! - `times`: the tables for `docs/reliability.md`.
+//! - `times`: the tables for `docs/reference/figures.md`.
 
 mod against;
 mod campaign;

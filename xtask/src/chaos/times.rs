@@ -1,4 +1,4 @@
-//! How long faults have interrupted the clients, as a Markdown table for `docs/reliability.md`.
+//! How long faults have interrupted the clients, as a Markdown table for `docs/reference/figures.md`.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! `cargo xtask package`: builds the packages of docs/install.md from the files in `deploy`.
+//! `cargo xtask package`: builds the packages of docs/guide/install.md from the files in `deploy`.
 
 mod binary;
 mod command;

@@ -27,7 +27,7 @@ impl Controller {
             %broker,
             reason,
             effect = "the broker doesn't serve its logs",
-            hint = "see 'Lost metadata' in docs/operations.md",
+            hint = "see 'Lost metadata' in docs/guide/lost-metadata.md",
             "a broker has seen metadata that the quorum has lost"
         );
         Err(ToBroker::Refused(SessionRefused {

@@ -1,4 +1,4 @@
-//! Authenticates the connections of clients and nodes (see ACCESS in docs/reliability.md).
+//! Authenticates the connections of clients and nodes (see ACCESS in docs/reference/promises.md).
 //!
 //! ```text
 //! TCP → TLS, if the listener has it → SASL, if it has that → Kafka's requests

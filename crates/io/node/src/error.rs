@@ -75,7 +75,7 @@ pub enum NodeFault {
     #[error(
         "the controllers have lost metadata: {reason}. No log was changed. Start the controllers with their newest \
          disks. If these are lost for good, start this node once with klamm.accept.metadata.loss=true: it sets its \
-         logs aside, and `klamm log rescue` takes them back. See 'Lost metadata' in docs/operations.md"
+         logs aside, and `klamm log rescue` takes them back. See 'Lost metadata' in docs/guide/lost-metadata.md"
     )]
     MetadataLost {
         /// The controller's evidence.

@@ -22,7 +22,7 @@ impl FaultSink {
     }
 
     /// Signals a fault that must end the process, such as the loss of the last disk. Later faults are ignored. See
-    /// "promise DISK" in `docs/glossary.md`.
+    /// "promise DISK" in `docs/reference/promises.md`.
     pub fn report(&self, reason: String) {
         self.0.send_if_modified(|fault| {
             let first = fault.is_none();

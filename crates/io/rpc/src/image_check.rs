@@ -59,7 +59,7 @@ impl ImageCheck {
             } else if !differed {
                 tracing::error!(
                     metadata_offset = %offset, local_checksum = ours, controller_checksum = theirs,
-                    hint = "see 'Images that differ' in docs/upgrades.md",
+                    hint = "see 'Images that differ' in docs/guide/upgrade.md",
                     "this node's metadata image differs from the active controller's"
                 );
             }

@@ -6,9 +6,9 @@
 //!      offline           offline: a read, write or sync failed or hangs; this lasts until the process restarts
 //! ```
 //! - HEALTH-1: an offline directory stays offline. A failed or hanging write may have lost bytes, so it is never
-//!   retried (promise DISK in docs/glossary.md). After such a write, the file `klamm.incarnation` is removed. If the
-//!   file remained, a broker that restarts without a reboot of the machine would assume that no writes were lost. If
-//!   the removal fails, [`DirectoryHealth::is_wrongly_marked`] is true.
+//!   retried (promise DISK in docs/reference/promises.md). After such a write, the file `klamm.incarnation` is removed.
+//!   If the file remained, a broker that restarts without a reboot of the machine would assume that no writes were
+//!   lost. If the removal fails, [`DirectoryHealth::is_wrongly_marked`] is true.
 //! - HEALTH-2: a directory is marked as full before its reserved disk space is freed, so that records can't use that
 //!   space.
 //! - HEALTH-3: a full directory is online again only after [`DirectoryHealth::resume`], because the broker has to write

@@ -14,8 +14,8 @@ use crate::room;
 /// Why an operation on a log failed: an offset out of range, invalid input, or a fault of the disk.
 ///
 /// After a change has failed with `Storage`, the log refuses all further changes with `Poisoned`. The broker then takes
-/// the log directory offline (promise DISK in `docs/glossary.md`). Reads below the log end still work. A full disk is
-/// the exception: it doesn't poison the log, and the append or flush may be retried ([`LogError::is_passing`]).
+/// the log directory offline (promise DISK in `docs/reference/promises.md`). Reads below the log end still work. A full
+/// disk is the exception: it doesn't poison the log, and the append or flush may be retried ([`LogError::is_passing`]).
 #[derive(Debug, Error)]
 pub enum LogError {
     /// The disk failed.

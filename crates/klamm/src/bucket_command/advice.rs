@@ -61,7 +61,7 @@ pub(super) fn advice(config: &BucketConfig, error: &anyhow::Error) -> Option<&'s
         }
         (BucketError::Denied(text), _) => (
             text,
-            "check the keys, and allow them to list, read, write and delete below the prefix: see docs/bucket.md",
+            "check the keys, and allow them to list, read, write and delete below the prefix: see docs/guide/bucket.md",
         ),
         (BucketError::Unavailable(text), _) if config.has_cloud_credentials => (
             text,

@@ -148,7 +148,7 @@ async fn delete(bucket: &dyn Bucket, small: &str, large: &str) -> Result<String>
     bucket.delete(vec![small.to_owned(), large.to_owned()]).await?;
     match bucket.get(small, None).await {
         Err(BucketError::Missing(_)) => Ok(String::from(match bucket.keeps_versions() {
-            Some(true) => "versions stay until a lifecycle rule expires them: see docs/bucket.md",
+            Some(true) => "versions stay until a lifecycle rule expires them: see docs/guide/bucket.md",
             Some(false) => "versioning is off, so a lost object can't be put back",
             None => "",
         })),

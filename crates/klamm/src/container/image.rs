@@ -1,4 +1,4 @@
-//! Decides which of Kafka's images the configuration was written for. docs/start.md states the rule.
+//! Decides which of Kafka's images the configuration was written for. docs/reference/image.md states the rule.
 //!
 //! Compose files often keep variables of an image that they used before. The original images ignore those, so no single
 //! variable decides here.

@@ -1,5 +1,5 @@
-//! The list of all metrics. It is used to generate `docs/metrics.md`, and to test that dashboards, alerts and docs
-//! refer only to existing metrics.
+//! The list of all metrics. It is used to generate `docs/reference/metrics.md`, and to test that dashboards, alerts and
+//! docs refer only to existing metrics.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -150,7 +150,7 @@ fn the_dashboard_the_alerts_and_the_manual_name_only_existing_metrics() {
     for file in [
         "deploy/monitoring/dashboard.json",
         "deploy/monitoring/alerts.yml",
-        "docs/operations.md",
+        "docs/reference/alerts.md",
     ] {
         let text = fs::read_to_string(in_repository(file)).unwrap();
         let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
@@ -169,7 +169,7 @@ fn the_dashboard_the_alerts_and_the_manual_name_only_existing_metrics() {
 #[test]
 fn every_alert_says_what_to_do_and_is_in_the_manual() {
     let rules = fs::read_to_string(in_repository("deploy/monitoring/alerts.yml")).unwrap();
-    let manual = fs::read_to_string(in_repository("docs/operations.md")).unwrap();
+    let manual = fs::read_to_string(in_repository("docs/reference/alerts.md")).unwrap();
     assert!(rules.contains("- alert: "));
     for alert in rules.split("- alert: ").skip(1) {
         let name = alert.lines().next().unwrap();

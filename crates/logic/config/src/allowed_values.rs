@@ -1,4 +1,4 @@
-//! Describes in words the values that a configuration key allows, for `docs/configuration.md`.
+//! Describes in words the values that a configuration key allows, for `docs/reference/configuration.md`.
 
 use std::fmt;
 

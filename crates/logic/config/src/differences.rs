@@ -1,4 +1,4 @@
-//! Defaults that differ from Apache Kafka's, with the reason. `docs/differences.md` lists them, too.
+//! Defaults that differ from Apache Kafka's, with the reason. `docs/reference/differences.md` lists them, too.
 
 /// A key whose default differs from Kafka's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use crate::{BrokerId, TimestampMs};
 /// A wall clock, for timestamps. Deadlines use the runtime's timer instead.
 ///
 /// A machine's clock implements only [`Clock::now`]. Brokers and controllers get a clock that is compared with those of
-/// the other nodes (`docs/clocks.md`).
+/// the other nodes (`docs/reference/clocks.md`).
 pub trait Clock: Debug + Send + Sync + 'static {
     /// The current time. Code that deletes or aborts by age needs [`Clock::time`] instead.
     fn now(&self) -> TimestampMs;

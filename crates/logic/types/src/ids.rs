@@ -1,5 +1,5 @@
 //! Ids and epochs. Messages between nodes carry epochs, so that the receiver can reject a stale sender (promise LEAD in
-//! docs/glossary.md).
+//! docs/reference/glossary.md).
 
 use std::fmt;
 

@@ -2,9 +2,9 @@
 //! passed it.
 //!
 //! - HW-1 to HW-3 of `partition::leader`, for the high watermark.
-//! - VIS-1 to VIS-4 of docs/reliability.md. Below its high watermark, each replica's log matches the visible records.
-//!   Every replica returns only visible records to consumers. The current leader's latest offset isn't below a visible
-//!   record (KIP-207).
+//! - VIS-1 to VIS-4 of docs/reference/promises.md. Below its high watermark, each replica's log matches the visible
+//!   records. Every replica returns only visible records to consumers. The current leader's latest offset isn't below a
+//!   visible record (KIP-207).
 //! - ACK: every member of the committed ISR and of the ELR has all visible records, because each may be elected. A
 //!   replica whose host lost power is exempt until it registers again. It serves no client before that, and at the
 //!   registration the controller decides whether the replica may still be elected.

@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn every_name_is_in_the_docs() {
-        let page = include_str!("../../../../docs/tools.md");
+        let page = std::fs::read_to_string("../../../docs/reference/tools.md").unwrap();
         for name in names() {
             assert!(page.contains(&format!("`{name}`")), "{name}");
         }

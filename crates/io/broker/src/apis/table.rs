@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn the_manual_lists_each_api_with_its_versions() {
-        let page = std::fs::read_to_string("../../../docs/compatibility.md").unwrap();
+        let page = std::fs::read_to_string("../../../docs/reference/compatibility.md").unwrap();
         let (_, section) = page.split_once("## APIs").unwrap();
         let listed: Vec<_> = section.lines().filter(|line| line.starts_with('|')).skip(2).collect();
         let expected: Vec<_> = served()

@@ -121,7 +121,7 @@ impl LogManager {
     }
 
     /// Checks whether enough data directories are online for this process to continue (see "promise DISK" in
-    /// `docs/glossary.md`).
+    /// `docs/reference/promises.md`).
     ///
     /// # Errors
     /// All directories are offline, or the directory with the metadata log is offline.

@@ -1,5 +1,5 @@
-//! The logs that this broker has set aside (promise KEEP in `docs/glossary.md`). They belong to no replica, so neither
-//! retention nor a full disk deletes them. Only an operator does.
+//! The logs that this broker has set aside (promise KEEP in `docs/reference/promises.md`). They belong to no replica,
+//! so neither retention nor a full disk deletes them. Only an operator does.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

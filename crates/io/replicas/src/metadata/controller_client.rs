@@ -181,7 +181,8 @@ impl ControllerClient {
         self.status_with_digest(None, deadline).await
     }
 
-    /// The cluster's format level (see `docs/upgrades.md`), and the releases that the brokers and controllers run.
+    /// The cluster's format level (see `docs/reference/levels.md`), and the releases that the brokers and controllers
+    /// run.
     pub async fn versions(&self, quorum: &QuorumStatusReply) -> ClusterVersions {
         let controllers = controller_releases(self.network.as_ref(), &self.identity, quorum, &self.listener_name).await;
         let image = self.shared.image.load();

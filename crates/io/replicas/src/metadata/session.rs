@@ -2,7 +2,7 @@
 //! the metadata records. It replaces Kafka's BrokerRegistration, BrokerHeartbeat and the metadata log's Fetch.
 //!
 //! - SESS-3: a heartbeat reports a metadata offset only after this broker has fully applied it. The controller waits
-//!   for these reports before it answers a metadata change ("promise META" in `docs/glossary.md`).
+//!   for these reports before it answers a metadata change ("promise META" in `docs/reference/promises.md`).
 //! - SESS-4: a process registers once. When the active controller changes, the session continues with the same broker
 //!   epoch.
 //! - SESS-5: the controller refuses a broker that has seen metadata which the quorum lacks. The broker exits. If the
@@ -403,7 +403,7 @@ impl BrokerSession {
                     true
                 }
                 // Reports a newly applied metadata offset at once. The controller delays its response to a metadata
-                // change until the brokers have applied it ("promise META" in `docs/glossary.md`).
+                // change until the brokers have applied it ("promise META" in `docs/reference/promises.md`).
                 changed = applied.changed() => changed.is_ok(),
                 // Reports offline replicas at once, because the controller must move their leaderships.
                 changed = offline.changed() => changed.is_ok(),

@@ -421,8 +421,8 @@ impl Partition {
         self.health.load_full()
     }
 
-    /// Takes the data directory offline after a storage fault (see "promise DISK" in `docs/glossary.md`). A full disk
-    /// doesn't count as a fault. Damaged records don't either: they are reported to the healer.
+    /// Takes the data directory offline after a storage fault (see "promise DISK" in `docs/reference/promises.md`). A
+    /// full disk doesn't count as a fault. Damaged records don't either: they are reported to the healer.
     pub(crate) fn report_fault(&self, error: &storage::LogError) {
         if let Some(segment) = error.damaged_segment() {
             return self.shared.damage.suspect(self.id, Some(segment));

@@ -1,4 +1,5 @@
-//! Logs that belong to no replica, but may hold the only copy of some records (promise KEEP in `docs/glossary.md`).
+//! Logs that belong to no replica, but may hold the only copy of some records (promise KEEP in
+//! `docs/reference/promises.md`).
 //!
 //! Such a log's directory gets Kafka's name `<topic>-<partition>.<unique id>-stray`, which no release loads or deletes.
 //! The file `klamm.stray` in it has the reason, and the offsets that the checkpoint files had for the log.

@@ -8,8 +8,8 @@
 //!   by offset.
 //! - LOG-2: everything below the recovery point survives a power cut. Everything below the log end survives `kill -9`.
 //! - LOG-3: after a failed write or sync the log is *poisoned*: it accepts no more changes, so a failed sync is never
-//!   retried (promise DISK in `docs/glossary.md`). A write that failed only because the disk is full is undone, and
-//!   doesn't poison the log.
+//!   retried (promise DISK in `docs/reference/promises.md`). A write that failed only because the disk is full is
+//!   undone, and doesn't poison the log.
 //! - LOG-4: indexes, epochs and producer states are derived from the batches. If one of their files is missing or
 //!   damaged, the log only has to read more batches (see `derived`).
 //!

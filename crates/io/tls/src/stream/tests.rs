@@ -204,7 +204,7 @@ async fn each_violation_gets_its_alert() {
         assert_eq!(fatal_alert(suite, too_long).await, RecordOverflow);
         let server_hello_done = |peer: &mut Direction| peer.seal(Handshake, &[14, 0, 0, 0]);
         assert_eq!(fatal_alert(suite, server_hello_done).await, UnexpectedMessage);
-        // docs/differences.md lists this alert.
+        // docs/reference/differences.md lists this alert.
         assert_eq!(fatal_alert(suite, |_| header(23, 65_000)).await, DecodeError);
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! They cover atomicity (TXN-1), isolation (TXN-2), the fencing of older producers (TXN-3), the last stable offset
 //! (TXN-5), and that a coordinator that replays its log reaches the live coordinator's state (part of TXN-6).
-//! docs/reliability.md defines them.
+//! docs/reference/promises.md defines them.
 
 use coordinator::transaction::TransactionState::{Ongoing, PrepareAbort, PrepareCommit};
 use types::{Offset, ProducerIdAndEpoch};

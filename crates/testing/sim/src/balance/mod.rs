@@ -1,4 +1,4 @@
-//! The workload of the balancer. It checks BAL-1 to BAL-5 of docs/reliability.md, and that moves lose no record.
+//! The workload of the balancer. It checks BAL-1 to BAL-5 of docs/reference/promises.md, and that moves lose no record.
 //!
 //! - `shape`: the random cluster, with its racks, its policy and a skewed placement. `ballast`: large replicas.
 //! - `course`: the phases of a run, and its kills.

@@ -177,7 +177,7 @@ impl World {
     }
 
     /// Whether this change of a batch's leader epoch leaves the epochs ascending, past the checkpointed recovery point.
-    /// After a kill nothing shows that, and no record changes (docs/reliability.md, HEAL).
+    /// After a kill nothing shows that, and no record changes (docs/reference/promises.md, HEAL).
     fn would_pass_recovery(&self, node: NodeId, id: TopicIdPartition, piece: &Piece, mask: u8) -> Option<bool> {
         let (disk, name) = (
             Snapshot::of(&self.hosts[&node].disk),
@@ -213,7 +213,7 @@ impl World {
             3 => {
                 let pieces = disk.log(&name)?.pieces;
                 let piece = pieces.choose(&mut self.dice)?;
-                // Nothing on a disk shows that the newest whole batches are missing (docs/reliability.md, HEAL).
+                // Nothing on a disk shows that the newest whole batches are missing (docs/reference/promises.md, HEAL).
                 let is_newest = pieces.last().is_some_and(|last| last.file == piece.file);
                 let is_torn = is_newest || self.dice.random_bool(0.5);
                 let length = piece.position + usize::from(is_torn) * self.dice.random_range(1..61);

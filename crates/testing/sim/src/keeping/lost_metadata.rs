@@ -52,7 +52,7 @@ impl World {
         Err(Violation::new("META", "all metadata logs were emptied".to_owned()))
     }
 
-    /// Empties all metadata logs of a cluster at rest, and follows "Lost metadata" in docs/operations.md.
+    /// Empties all metadata logs of a cluster at rest, and follows "Lost metadata" in docs/guide/lost-metadata.md.
     pub(super) fn lose_metadata_at_rest(&mut self) -> Result<(), Violation> {
         let findings = self.hosts.keys().flat_map(|node| self.findings(*node));
         self.keeping.aside_before = findings.map(|finding| finding.path).collect();

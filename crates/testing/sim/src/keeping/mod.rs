@@ -1,5 +1,5 @@
-//! The workload that checks KEEP, HEAL and VALID of docs/reliability.md. It runs instead of the ordinary clients.
-//! Stored bytes are damaged, files and metadata are lost, and an administrator acts while replicas are away.
+//! The workload that checks KEEP, HEAL and VALID of docs/reference/promises.md. It runs instead of the ordinary
+//! clients. Stored bytes are damaged, files and metadata are lost, and an administrator acts while replicas are away.
 //!
 //! - `course`: the phases of a run. `schedule`: its random faults and administration.
 //! - `damage`: harms files. `copies`: allows a fault only if one good copy of each record stays.

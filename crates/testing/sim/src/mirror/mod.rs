@@ -1,5 +1,5 @@
 //! The mirror's workload. One cluster follows another, and takes over its clients. It checks MIR-1 to MIR-9 of
-//! docs/reliability.md, beside the invariants of each cluster.
+//! docs/reference/promises.md, beside the invariants of each cluster.
 //!
 //! - `sites`: the clusters, which share one time, and the faults in and between them.
 //! - `course`: the phases of a simulation.

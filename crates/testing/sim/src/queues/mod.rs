@@ -1,5 +1,5 @@
 //! The workload of a share group. It runs instead of the ordinary clients, and checks SHR-1 to SHR-6 of
-//! docs/reliability.md.
+//! docs/reference/promises.md.
 //!
 //! - `course`: the phases of a run, and its faults.
 //! - `member`: members that accept, release, reject, renew, crash and vanish. `session`: their requests to a leader.

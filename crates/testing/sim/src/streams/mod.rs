@@ -1,5 +1,5 @@
 //! The workload of a streams group. It runs instead of the ordinary clients, and checks STR-1 to STR-3 of
-//! docs/reliability.md.
+//! docs/reference/promises.md.
 //!
 //! - `course`: the phases of a run, and its faults.
 //! - `member`: the stream threads of several processes. They are slow to give up tasks, leave, crash and pause.

@@ -1,5 +1,6 @@
-//! The bucket's workload. It checks TIER-1 to TIER-5 and POINT-1 of docs/reliability.md, beside the invariants of every
-//! cluster. Those keep a copy of each committed batch, with which replicas, objects and responses are compared.
+//! The bucket's workload. It checks TIER-1 to TIER-5 and POINT-1 of docs/reference/promises.md, beside the invariants
+//! of every cluster. Those keep a copy of each committed batch, with which replicas, objects and responses are
+//! compared.
 //!
 //! - `store`: the bucket and its faults.
 //! - `plan`: the settings of a run. `course`: its start and its end.

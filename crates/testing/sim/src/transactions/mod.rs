@@ -1,5 +1,5 @@
 //! The transactional workload. It runs instead of the ordinary clients, and checks the transaction guarantees TXN-1 to
-//! TXN-6 of docs/reliability.md.
+//! TXN-6 of docs/reference/promises.md.
 //!
 //! - `course`: the phases of a simulation, and its faults.
 //! - `application`: writers, which produce records, and a copy job, which consumes these records and produces copies.

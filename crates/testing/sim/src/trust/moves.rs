@@ -1,4 +1,4 @@
-//! The clients move from A to B by the steps of docs/migration.md, beside a mishap.
+//! The clients move from A to B by the steps of docs/guide/migrate.md, beside a mishap.
 
 use metadata::proto::mirror_call::Call;
 use metadata::proto::{

@@ -1,4 +1,4 @@
-//! The workload in which one node's wall clock is wrong. It checks the promise TIME of docs/clocks.md.
+//! The workload in which one node's wall clock is wrong. It checks the promise TIME of docs/reference/clocks.md.
 //!
 //! - `course`: the phases of a run, and its faults.
 //! - `deposit`: what a client leaves in the cluster, and the check that it is still there.

@@ -1,4 +1,4 @@
-//! The operator's steps of `docs/migration.md`: start the mirror, move the consumers, stop it, move the producers.
+//! The operator's steps of `docs/guide/migrate.md`: start the mirror, move the consumers, stop it, move the producers.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,7 +4,8 @@
 //! The client telemetry APIs are listed only while a metrics subscription exists. Otherwise clients would keep asking
 //! for subscriptions, and librdkafka would log each response.
 //!
-//! A feature is listed only if the cluster's format level (`docs/upgrades.md`) guarantees that every node supports it.
+//! A feature is listed only if the cluster's format level (`docs/reference/levels.md`) guarantees that every node
+//! supports it.
 
 use std::sync::Arc;
 

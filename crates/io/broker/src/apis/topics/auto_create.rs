@@ -2,7 +2,7 @@
 //! coordinators' internal topics.
 //!
 //! The controller responds once every unfenced broker has applied the new topic, so clients can use the topic at once.
-//! The controller waits up to 1 s for the brokers ("promise META" in `docs/glossary.md`).
+//! The controller waits up to 1 s for the brokers ("promise META" in `docs/reference/promises.md`).
 
 use std::time::Duration;
 

@@ -188,7 +188,7 @@ impl Identity {
             format!(
                 "the metadata quorum was recovered without node {} (`klamm quorum recover`, or a restore), so the \
                  metadata in {} is obsolete: empty that directory, so that the node joins the recovered quorum as a \
-                 new voter. After a restore from the bucket, read docs/bucket.md first",
+                 new voter. After a restore from the bucket, read docs/guide/restore.md first",
                 self.node_id,
                 self.directory.display()
             )

@@ -1,5 +1,5 @@
 //! Checks the files that are derived from a log's batches, and rebuilds them when they are missing or wrong (promise
-//! HEAL in `docs/glossary.md`).
+//! HEAL in `docs/reference/promises.md`).
 //!
 //! - DERIVED-1: no answer depends on a derived file without evidence that the file is right. For indexes the evidence is
 //!   in `segment::checksums`, for `leader-epoch-checkpoint` it is a checked copy, and a snapshot has its own CRC.

@@ -1,5 +1,5 @@
-//! Runs the settings and commands of `docs/security.md` as they are written, on top of `deploy/server.properties`.
-//! Only hosts, ports and directories are replaced.
+//! Runs the settings and commands of the two pages that secure a cluster as they are written, on top of
+//! `deploy/server.properties`. Only hosts, ports and directories are replaced.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -12,7 +12,8 @@ use processes::free_ports;
 use tempfile::TempDir;
 use tls::Authority;
 
-const PAGE: &str = include_str!("../../../../../../docs/security.md");
+const NEW_CLUSTER: &str = "../../../docs/guide/secure-a-new-cluster.md";
+const RUNNING_CLUSTER: &str = "../../../docs/guide/secure-a-running-cluster.md";
 const SHIPPED: &str = include_str!("../../../../../../deploy/server.properties");
 const SECONDS: u64 = 60;
 
@@ -30,10 +31,10 @@ struct Reader {
 #[test]
 fn a_new_cluster_starts_with_the_lines_of_the_guide() {
     let mut reader = Reader::new();
-    let section = section("A new cluster");
-    reader.write_files(section);
+    let page = fs::read_to_string(NEW_CLUSTER).unwrap();
+    reader.write_files(&page);
     reader.start();
-    reader.run_commands(section);
+    reader.run_commands(&page);
     reader.run("klamm topic create orders --partitions 1");
 }
 
@@ -42,10 +43,12 @@ fn a_new_cluster_starts_with_the_lines_of_the_guide() {
 fn an_open_cluster_is_closed_by_the_steps_of_the_guide() {
     let mut reader = Reader::new();
     reader.start();
-    // The admin's file is in the first section. The nodes' lines there aren't for this cluster.
-    let files = blocks(section("A new cluster"), "properties");
+    // The admin's file is on the other page. The nodes' lines there aren't for this cluster.
+    let other_page = fs::read_to_string(NEW_CLUSTER).unwrap();
+    let files = blocks(&other_page, "properties");
     reader.write_client_file(files.last().unwrap());
-    let (mut rest, mut number) = (section("From open to closed, without downtime"), 0);
+    let page = fs::read_to_string(RUNNING_CLUSTER).unwrap();
+    let (mut rest, mut number) = (page.as_str(), 0);
     while !rest.is_empty() {
         number += 1;
         let (step, later) = rest.split_at(rest.find(&format!("\n{number}. ")).unwrap_or(rest.len()));
@@ -67,11 +70,6 @@ fn an_open_cluster_is_closed_by_the_steps_of_the_guide() {
     let read = reader.run("klamm consume orders -g billing --from-beginning -n 1 --command-config app.properties");
     assert_eq!(read, "paid\n");
     reader.run("klamm produce other no --command-config app.properties 2>&1 | grep -i authoriz");
-}
-
-fn section(title: &str) -> &'static str {
-    let (_, rest) = PAGE.split_once(&format!("\n## {title}\n")).unwrap();
-    rest.split("\n## ").next().unwrap()
 }
 
 /// The code blocks in this language.

@@ -1,4 +1,5 @@
-//! A running PLAINTEXT cluster gets TLS, SCRAM and an authorizer under load, in the six steps of `docs/security.md`.
+//! A running PLAINTEXT cluster gets TLS, SCRAM and an authorizer under load, in the six steps of
+//! `docs/guide/secure-a-running-cluster.md`.
 //!
 //! Unlike in the guide, the clients' PLAINTEXT listener stays open. The workload and its checks need it, because their
 //! librdkafka is built without TLS.
