@@ -36,6 +36,7 @@ for page in docs/guide/*.md; do
 done
 
 while read -r place link; do
+  [ -n "$link" ] || continue
   page=${place%#*}
   grep -qF "]($link)" "$page" || fail "a release names $place, so it must link to $link"
   if git grep --untracked -nF "$page" -- ':!docs/site'; then fail "$page is only for old releases: name the new page"; fi
