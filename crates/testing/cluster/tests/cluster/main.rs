@@ -10,6 +10,7 @@
 mod faults;
 mod membership;
 mod mirrors;
+mod pages;
 mod records;
 mod releases;
 mod restore;

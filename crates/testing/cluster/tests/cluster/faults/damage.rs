@@ -9,6 +9,8 @@ use cluster::{Cluster, ClusterBuilder, TopicSpec, read_all, wait_until};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{Offset, TopicPartitionList};
 
+use crate::pages::Procedure;
+
 const TOPIC: &str = "t";
 const OFFSETS: &str = "__consumer_offsets";
 const COMMITTED_PARTITIONS: i32 = 36;
@@ -121,21 +123,21 @@ fn the_last_copy_is_kept_and_named_until_an_operator_skips_it() {
     let lost = batches_below(&folder, RECORDS).unwrap().remove(0);
     flip(&segments(&folder)[0], 1000, 0);
     let named = format!("offsets 0 to {} of t-0", lost.last_offset);
-    let described = wait_until("the damage in cluster describe", 60, || {
+    wait_until("the damage in cluster describe", 60, || {
         let text = String::from_utf8(cluster.klamm(&["cluster", "describe"])?.stdout)?;
-        Ok((text.contains(&named) && text.contains("no replica has a good copy")).then_some(text))
-    });
-    assert!(described.unwrap().contains("klamm log skip t/0"));
+        Ok((text.contains(&named) && text.contains("no replica has a good copy")).then_some(()))
+    })
+    .unwrap();
+    let mut page = Procedure::new("damaged-records", "Steps", &[("orders/3", "t/0"), ("orders", TOPIC)]);
+    assert!(page.follow("Find", &mut cluster, &[1]).contains("klamm log skip t/0"));
     let metrics = cluster.node(1).unwrap().http_get("metrics").unwrap().1;
     assert!(metrics.contains("\nklamm_log_damaged_ranges 1\n"), "{metrics}");
 
-    let skipped = cluster.klamm_json(&["log", "skip", "t/0"]).unwrap();
-    assert_eq!(skipped[0]["lastOffset"], lost.last_offset);
+    assert!(page.follow("Give", &mut cluster, &[1]).contains(&named));
     assert_eq!(offsets(&cluster), (lost.last_offset + 1..RECORDS).collect::<Vec<_>>());
     let kept = fs::read(folder.join("00000000000000000000.damaged")).unwrap();
     assert_eq!(kept.len(), lost.bytes.len());
-    let is_well = || Ok(cluster.klamm(&["cluster", "describe"])?.status.success().then_some(()));
-    wait_until("a cluster that needs no care", 30, is_well).unwrap();
+    page.follow("Check", &mut cluster, &[1]);
 }
 
 /// Starts a controller and three brokers. The group coordinator is on the second broker, and commits only with both others.

@@ -76,7 +76,9 @@ fn a_removed_replica_keeps_what_the_others_lack_and_a_drain_names_it() {
     run(&cluster, "log rescue t --as saved").unwrap();
     assert_eq!(read_all(&cluster, "saved", 60).unwrap().len(), 2);
 
-    run(&cluster, "log skip t/0").unwrap();
+    let skipped = cluster.klamm_json(&["log", "skip", "t/0"]).unwrap();
+    // The two records may share a batch.
+    assert!(matches!(skipped[0]["lastOffset"].as_i64(), Some(0 | 1)), "{skipped}");
     run(&cluster, "cluster reassign t/0=2").unwrap();
     wait_for_text(&cluster, "log list t", "only its .damaged files are left");
     let listed = cluster.klamm_json(&["log", "list", "t"]).unwrap();

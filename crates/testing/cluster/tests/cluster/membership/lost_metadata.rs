@@ -7,6 +7,8 @@ use cluster::{Cluster, ClusterBuilder, ReadRecord, TopicSpec, read_all, replicas
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use serde_json::{Value, json};
 
+use crate::pages::Procedure;
+
 const TOPIC: &str = "orders";
 const ACCEPT: &str = "klamm.accept.metadata.loss";
 const SECONDS: u64 = 60;
@@ -38,11 +40,6 @@ fn assert_refuses(cluster: &mut Cluster, id: i32) {
     assert!(last.contains(ACCEPT) && last.contains("klamm log rescue"), "{log}");
 }
 
-fn accept_loss(cluster: &mut Cluster, id: i32) {
-    cluster.node(id).unwrap().set_property(ACCEPT, "true").unwrap();
-    cluster.restart(id).unwrap();
-}
-
 #[test]
 fn the_topics_of_an_emptied_controller_are_rescued_from_the_most_complete_logs() {
     let builder = ClusterBuilder::separate(1, 2).property("cluster.id", "fixed");
@@ -60,19 +57,21 @@ fn the_topics_of_an_emptied_controller_are_rescued_from_the_most_complete_logs()
     assert_refuses(&mut cluster, 2);
     cluster.restart(1).unwrap();
     assert_refuses(&mut cluster, 1);
-    for id in [1, 2] {
-        accept_loss(&mut cluster, id);
-    }
+    let mut page = Procedure::new("lost-metadata", "Steps", &[]);
+    page.follow("Move", &mut cluster, &[101]);
+    page.follow("Accept", &mut cluster, &[1, 2]);
+    page.follow("Start", &mut cluster, &[101, 1, 2]);
     cluster.wait_for_brokers(2, SECONDS).unwrap();
     let description = cluster.klamm(&["cluster", "describe"]).unwrap().stdout;
     let description = String::from_utf8(description).unwrap();
     assert!(description.contains("klamm log rescue orders"), "{description}");
 
-    run(&cluster, "log rescue --all");
+    page.follow("Rescue", &mut cluster, &[1]);
     assert_eq!(set_aside(&cluster), json!([]));
     cluster.wait_for_isr(TOPIC, 2, SECONDS).unwrap();
     assert_eq!(cluster.partitions(TOPIC).unwrap().len(), 3);
     assert_eq!(records(&cluster, TOPIC), written);
+    page.follow("Check", &mut cluster, &[1]);
     run(&cluster, "produce orders -p 0 e");
     replicas::wait_identical(&cluster, TOPIC, SECONDS).unwrap();
 
@@ -91,6 +90,10 @@ fn the_topics_of_an_emptied_controller_are_rescued_from_the_most_complete_logs()
     cluster.wait_for_brokers(2, SECONDS).unwrap();
     let list = || cluster.klamm_json(&["log", "list"]).map(Some);
     assert_eq!(wait_until("an answer", SECONDS, list).unwrap(), json!([]));
+
+    page.follow("Remove", &mut cluster, &[1, 2]);
+    let settings = fs::read_to_string(cluster.node(1).unwrap().properties_path()).unwrap();
+    assert!(!settings.contains(ACCEPT), "{settings}");
 }
 
 /// Writes one aborted and one committed record.
@@ -123,7 +126,8 @@ fn a_single_node_without_its_metadata_gets_back_its_records_transactions_and_off
     fs::remove_dir_all(cluster.node(1).unwrap().log_dir().join("__cluster_metadata-0")).unwrap();
     cluster.restart(1).unwrap();
     assert_refuses(&mut cluster, 1);
-    accept_loss(&mut cluster, 1);
+    cluster.node(1).unwrap().set_property(ACCEPT, "true").unwrap();
+    cluster.restart(1).unwrap();
     cluster.wait_for_brokers(1, SECONDS).unwrap();
 
     let early = cluster.klamm(&["log", "rescue", "__consumer_offsets"]).unwrap();

@@ -6,6 +6,7 @@ use std::process::Output;
 use cluster::{Cluster, ClusterBuilder, TopicSpec, Workload, WorkloadSpec, wait_until};
 use serde_json::Value;
 
+use crate::pages::Procedure;
 use crate::{PARTITIONS, TOPIC, three_nodes, verify};
 
 const PROGRESS: usize = 1_000;
@@ -267,7 +268,6 @@ fn a_quorum_whose_majority_is_lost_for_good_is_recovered_from_one_survivor() {
     let survivor = 2;
     let data = cluster.node(survivor).unwrap().log_dir();
     let data = data.to_str().unwrap();
-    let recover = ["quorum", "recover", "--data", data];
     let accept = ["quorum", "recover", "--data", data, "--accept-metadata-loss"];
     // Recovery must refuse to change a running node.
     refused(&cluster, &accept, &["in use by another process"]);
@@ -286,24 +286,23 @@ fn a_quorum_whose_majority_is_lost_for_good_is_recovered_from_one_survivor() {
         Ok(Some(()))
     })
     .unwrap();
-    cluster.kill9(survivor).unwrap();
 
-    refused(
-        &cluster,
-        &recover,
-        &[
-            "WARNING",
-            "LOST",
-            "1@127.0.0.1",
-            "3@127.0.0.1",
-            "--accept-metadata-loss",
-        ],
-    );
-    let said = run(&cluster, &accept);
+    let mut page = Procedure::new("lost-quorum", "Steps", &[]);
+    let said = page.follow("Stop", &mut cluster, &[survivor]);
+    for word in [
+        "WARNING",
+        "LOST",
+        "1@127.0.0.1",
+        "3@127.0.0.1",
+        "--accept-metadata-loss",
+    ] {
+        assert!(said.contains(word), "{said}");
+    }
+    let said = page.follow("Make", &mut cluster, &[survivor]);
     assert!(said.contains("node 2 is the only voter"), "{said}");
     assert!(said.contains("Empty the directory `__cluster_metadata-0`"), "{said}");
     refused(&cluster, &accept, &["only voter already"]);
-    cluster.restart(survivor).unwrap();
+    page.follow("Start", &mut cluster, &[survivor]);
     wait_until("the survivor to lead", 60, || {
         let (_, text) = cluster.node(survivor)?.http_get("metrics")?;
         Ok(text
@@ -325,14 +324,14 @@ fn a_quorum_whose_majority_is_lost_for_good_is_recovered_from_one_survivor() {
         "{log}"
     );
 
-    // With empty disks, the other nodes join and become voters.
-    cluster.node(3).unwrap().wipe().unwrap();
-    cluster.restart(1).unwrap();
-    cluster.restart(3).unwrap();
+    // Without their old metadata, the other nodes join and become voters.
+    page.follow("Move", &mut cluster, &[3]);
+    page.follow("Start", &mut cluster, &[1, 3]);
     cluster.wait_for_brokers(3, 60).unwrap();
     wait_for_voters(&cluster, &[1, 2, 3]);
     cluster.wait_for_isr(TOPIC, 3, 60).unwrap();
     history.check(&cluster::read_all(&cluster, TOPIC, 60).unwrap()).unwrap();
+    page.follow("Check", &mut cluster, &[survivor]);
     cluster.create_topic(&TopicSpec::new("second", 1, 3)).unwrap();
     let load = Workload::start(&cluster, &WorkloadSpec::new("second", 1)).unwrap();
     load.wait_for_acks(PROGRESS, 60).unwrap();

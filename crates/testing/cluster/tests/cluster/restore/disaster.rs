@@ -8,6 +8,7 @@ use super::backup::{Backup, RESTORE, comes_to_log, restart_with};
 use super::choices::waits_because;
 use crate::mirrors::clients::{ORDERS, PATIENCE, Place};
 use crate::mirrors::sites::{Site, nodes};
+use crate::pages::Procedure;
 
 const STATE: Place = ("state", 0);
 const JOBS: Place = ("jobs", 0);
@@ -31,9 +32,13 @@ fn a_cluster_returns_with_its_groups_and_only_whole_transactions() {
     backup.objects_with("pieces", "apple");
     backup.lose(&mut site);
 
-    restart_with(&mut site.0, RESTORE, "latest");
+    let mut page = Procedure::new("restore", "Steps", &[]);
+    page.follow("Choose", &mut site.0, &[1, 2, 3]);
+    page.follow("Check", &mut site.0, &[1]);
+    page.follow("Start", &mut site.0, &[1, 2, 3]);
     site.0.wait_for_isr("orders", 3, 60).unwrap();
     site.comes_to_have(ORDERS, "0:apple 1:birch 4:daisy");
+    page.follow("Check", &mut site.0, &[1]);
     site.comes_to_have(JOBS, "1:second 2:third");
     assert!(survivor.commit_transaction(PATIENCE).is_err());
     assert_eq!(site.committed("billing", ORDERS), 1);

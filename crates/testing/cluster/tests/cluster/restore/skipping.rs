@@ -7,6 +7,7 @@ use rdkafka::producer::Producer as _;
 use super::backup::{Backup, RESTORE, restart_with};
 use crate::mirrors::clients::{ORDERS, PATIENCE};
 use crate::mirrors::sites::{Site, nodes};
+use crate::pages::Procedure;
 
 #[test]
 fn a_damaged_block_costs_only_its_records_and_no_later_point_needs_it() {
@@ -29,10 +30,10 @@ fn a_damaged_block_costs_only_its_records_and_no_later_point_needs_it() {
     }
     site.0.start_all().unwrap();
     site.comes_to_say("cluster describe", "klamm log skip orders/0");
-    site.says(
-        "log skip orders/0 --timeout 60000",
-        "Skipped the offsets 1 to 1 of orders-0",
-    );
+    let examples = [("orders/3", "orders/0 --timeout 60000")];
+    let mut page = Procedure::new("restore", "Lost objects in a restore", &examples);
+    let skipped = page.follow("Give", &mut site.0, &[1]);
+    assert!(skipped.contains("Skipped the offsets 1 to 1 of orders-0"));
     site.comes_to_have(ORDERS, "0:apple 2:elder 3:grape 4:ivy");
 
     backup.lose(&mut site);

@@ -3,17 +3,16 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::os::unix::fs::symlink;
-use std::process::Command;
 
 use anyhow::ensure;
-use cluster::{Cluster, ClusterBuilder, klamm_binary, wait_until};
+use cluster::{Cluster, ClusterBuilder, wait_until};
 use processes::free_ports;
 use tempfile::TempDir;
 use tls::Authority;
 
-const NEW_CLUSTER: &str = "../../../docs/guide/secure-a-new-cluster.md";
-const RUNNING_CLUSTER: &str = "../../../docs/guide/secure-a-running-cluster.md";
+use crate::pages::{blocks, lines, read_page, shell, steps};
+
+const NEW_CLUSTER: &str = "secure-a-new-cluster";
 const SHIPPED: &str = include_str!("../../../../../../deploy/server.properties");
 const SECONDS: u64 = 60;
 
@@ -31,7 +30,7 @@ struct Reader {
 #[test]
 fn a_new_cluster_starts_with_the_lines_of_the_guide() {
     let mut reader = Reader::new();
-    let page = fs::read_to_string(NEW_CLUSTER).unwrap();
+    let page = read_page(NEW_CLUSTER);
     reader.write_files(&page);
     reader.start();
     reader.run_commands(&page);
@@ -44,25 +43,22 @@ fn an_open_cluster_is_closed_by_the_steps_of_the_guide() {
     let mut reader = Reader::new();
     reader.start();
     // The admin's file is on the other page. The nodes' lines there aren't for this cluster.
-    let other_page = fs::read_to_string(NEW_CLUSTER).unwrap();
+    let other_page = read_page(NEW_CLUSTER);
     let files = blocks(&other_page, "properties");
     reader.write_client_file(files.last().unwrap());
-    let page = fs::read_to_string(RUNNING_CLUSTER).unwrap();
-    let (mut rest, mut number) = (page.as_str(), 0);
-    while !rest.is_empty() {
-        number += 1;
-        let (step, later) = rest.split_at(rest.find(&format!("\n{number}. ")).unwrap_or(rest.len()));
+    let page = read_page("secure-a-running-cluster");
+    let steps = steps(&page);
+    assert_eq!(steps.len(), 7, "an introduction and six steps");
+    for (number, step) in steps.into_iter().enumerate() {
         reader.write_files(step);
         if step.contains(". **Roll") {
             reader.roll();
         }
         reader.run_commands(step);
-        if number == 1 {
+        if number == 0 {
             reader.run("klamm topic create orders other --partitions 1");
         }
-        rest = later;
     }
-    assert_eq!(number, 7, "an introduction and six steps");
     let admin = fs::read_to_string(reader.folder.path().join("admin.properties")).unwrap();
     let app = admin.replace("admin", "app").replace("ADMIN", "APP");
     fs::write(reader.folder.path().join("app.properties"), app).unwrap();
@@ -70,12 +66,6 @@ fn an_open_cluster_is_closed_by_the_steps_of_the_guide() {
     let read = reader.run("klamm consume orders -g billing --from-beginning -n 1 --command-config app.properties");
     assert_eq!(read, "paid\n");
     reader.run("klamm produce other no --command-config app.properties 2>&1 | grep -i authoriz");
-}
-
-/// The code blocks in this language.
-fn blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
-    let code = text.split("```").skip(1).step_by(2);
-    code.filter_map(|block| block.strip_prefix(language)).collect()
 }
 
 impl Reader {
@@ -86,7 +76,6 @@ impl Reader {
         let keystore = authority.issue("node", &["127.0.0.1"]).unwrap();
         fs::write(folder.path().join("node.pem"), keystore).unwrap();
         fs::write(folder.path().join("ca.pem"), authority.certificate_pem()).unwrap();
-        symlink(klamm_binary().unwrap(), folder.path().join("klamm")).unwrap();
         let mut ports = BTreeMap::new();
         for (node, more) in cluster.nodes().iter().zip(free_ports(12).unwrap().chunks(4)) {
             let own = node.ports();
@@ -150,10 +139,10 @@ impl Reader {
     }
 
     fn run_commands(&mut self, text: &str) {
-        for line in blocks(text, "sh").concat().lines().map(str::trim) {
+        for line in lines(text, "sh") {
             if line.starts_with("export ") {
                 self.exports += &format!("{}\n", self.localized(line));
-            } else if !line.is_empty() {
+            } else {
                 self.run(line);
             }
         }
@@ -165,10 +154,9 @@ impl Reader {
         let password = format!("{}-PASSWORD", user.split(' ').next().unwrap().to_uppercase());
         let input = self.folder.path().join("input");
         fs::write(&input, password).unwrap();
-        let script = format!("PATH=$PWD:$PATH\n{}timeout 30 {}", self.exports, self.localized(line));
+        let script = format!("{}{}", self.exports, self.localized(line));
         let succeeded = wait_until(line, SECONDS, || {
-            let mut command = Command::new("sh");
-            command.args(["-c", &script]).current_dir(&self.folder);
+            let mut command = shell(self.folder.path(), &script, 30);
             let output = command.stdin(File::open(&input)?).output()?;
             ensure!(output.status.success(), "{output:?}");
             Ok(Some(String::from_utf8(output.stdout)?))
