@@ -120,8 +120,9 @@ impl ProducerContext<NoCustomPartitioner> for Deliveries {
             }
         }
         drop(answers);
-        state.answered.fetch_add(1, Ordering::Release);
-        if state.wake.load(Ordering::Relaxed) {
+        // The waiter writes `wake` and then reads `answered`. Only with `SeqCst` does one side see the other's write.
+        state.answered.fetch_add(1, Ordering::SeqCst);
+        if state.wake.load(Ordering::SeqCst) {
             state.waiter.unpark();
         }
     }
@@ -223,13 +224,13 @@ impl Sender {
     }
 
     fn answered(&self) -> u64 {
-        self.deliveries.answered.load(Ordering::Acquire)
+        self.deliveries.answered.load(Ordering::SeqCst)
     }
 
     /// Waits until `sent` records have been acknowledged or have failed. The delivery timeout limits the wait, and a
     /// stop signal ends it early.
     pub(super) fn wait_for_answers(&self, sent: u64, stop: &StopSignal) {
-        self.deliveries.wake.store(true, Ordering::Relaxed);
+        self.deliveries.wake.store(true, Ordering::SeqCst);
         while self.answered() < sent && !stop.requested() {
             stop.wait(Duration::from_millis(100));
         }

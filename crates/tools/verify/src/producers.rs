@@ -123,7 +123,7 @@ impl Answers {
     }
 
     fn all_waiting(&self) -> usize {
-        self.waiting.iter().map(|waiting| waiting.load(Ordering::Relaxed)).sum()
+        self.waiting.iter().map(|waiting| waiting.load(Ordering::Acquire)).sum()
     }
 
     fn waiting(&self, partition: u32) -> Option<&AtomicUsize> {
@@ -231,7 +231,7 @@ impl ProducerContext<NoCustomPartitioner> for Context {
             Err((error, _)) => self.0.on_failed(partition, sequence, error, is_refusal(error)),
         }
         if let Some(waiting) = self.0.waiting(partition) {
-            waiting.fetch_sub(1, Ordering::Relaxed);
+            waiting.fetch_sub(1, Ordering::Release);
         }
     }
 }
@@ -351,7 +351,7 @@ impl Sending {
             // The record was never queued, so it can't be in the log.
             self.answers.on_failed(partition, sequence, &error, true);
             if let Some(waiting) = self.answers.waiting(partition) {
-                waiting.fetch_sub(1, Ordering::Relaxed);
+                waiting.fetch_sub(1, Ordering::Release);
             }
         }
     }

@@ -2,6 +2,8 @@
 //!
 //! GAUGE-1: if the partition's state was borrowed mutably, the lock guard updates the copies before it unlocks. So the
 //! copies miss no change.
+//!
+//! Restore points, mirrors and the stall watch decide by the role and the offsets, so those copies aren't `Relaxed`.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
@@ -104,12 +106,12 @@ impl SharedGauges {
             .store(oldest.map_or(-1, |(start, _)| start.0), Release);
         self.last_stable_offset_lag
             .store(view.high_watermark.0 - view.last_stable_offset.0, Relaxed);
-        self.is_leader.store(leader.is_some(), Relaxed);
-        self.under_min_isr.store(isr.is_some_and(|isr| isr.is_lt()), Relaxed);
+        self.is_leader.store(leader.is_some(), Release);
+        self.under_min_isr.store(isr.is_some_and(|isr| isr.is_lt()), Release);
         self.at_min_isr.store(isr.is_some_and(|isr| isr.is_eq()), Relaxed);
-        self.log_start_offset.store(view.log_start_offset.0, Relaxed);
-        self.high_watermark.store(state.high_watermark().0, Relaxed);
-        self.log_end_offset.store(state.log.log_end_offset().0, Relaxed);
+        self.log_start_offset.store(view.log_start_offset.0, Release);
+        self.high_watermark.store(state.high_watermark().0, Release);
+        self.log_end_offset.store(state.log.log_end_offset().0, Release);
         self.size_bytes.store(state.log.size_bytes(), Relaxed);
         self.remote_bytes
             .store(state.tier.mark.as_ref().map_or(0, |mark| mark.size_bytes), Relaxed);
@@ -124,16 +126,16 @@ impl SharedGauges {
         let latest = self.latest_offset.load(Acquire);
         let start = self.transaction_start.load(Acquire);
         ReplicaGauges {
-            is_leader: self.is_leader.load(Relaxed),
-            under_min_isr: self.under_min_isr.load(Relaxed),
+            is_leader: self.is_leader.load(Acquire),
+            under_min_isr: self.under_min_isr.load(Acquire),
             at_min_isr: self.at_min_isr.load(Relaxed),
-            log_start_offset: Offset(self.log_start_offset.load(Relaxed)),
-            high_watermark: Offset(self.high_watermark.load(Relaxed)),
+            log_start_offset: Offset(self.log_start_offset.load(Acquire)),
+            high_watermark: Offset(self.high_watermark.load(Acquire)),
             latest_offset: (latest >= 0).then_some(Offset(latest)),
             last_stable_offset_lag: self.last_stable_offset_lag.load(Relaxed),
             oldest_transaction: (start >= 0)
                 .then(|| (Offset(start), TimestampMs(self.transaction_written.load(Relaxed)))),
-            log_end_offset: Offset(self.log_end_offset.load(Relaxed)),
+            log_end_offset: Offset(self.log_end_offset.load(Acquire)),
             size_bytes: self.size_bytes.load(Relaxed),
             remote_bytes: self.remote_bytes.load(Relaxed),
             upload_lag_bytes: self.upload_lag_bytes.load(Relaxed),

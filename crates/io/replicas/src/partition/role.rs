@@ -193,7 +193,7 @@ impl Partition {
     /// Proposes to remove a follower from the ISR if that follower has fallen behind and its log directory is full
     /// (rule ISR-5).
     pub(super) fn leave_full_behind(&self) {
-        if !self.shared.any_full.load(Ordering::Relaxed) {
+        if !self.shared.any_full.load(Ordering::Acquire) {
             return;
         }
         let image = self.shared.image.load();

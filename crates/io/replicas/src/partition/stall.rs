@@ -22,8 +22,8 @@ pub(super) struct StallMark {
 
 impl StallMark {
     pub(super) fn on_new_role(&self) {
-        self.unreached.store(0, Ordering::Relaxed);
-        self.has_new_role.store(true, Ordering::Relaxed);
+        self.unreached.store(0, Ordering::Release);
+        self.has_new_role.store(true, Ordering::Release);
     }
 }
 
@@ -37,7 +37,7 @@ impl Partition {
 
     /// Whether the replica has got a new role since the last call.
     pub(crate) fn take_new_role(&self) -> bool {
-        self.stall.has_new_role.swap(false, Ordering::Relaxed)
+        self.stall.has_new_role.swap(false, Ordering::AcqRel)
     }
 
     /// Returns the followers that hold the high watermark back, and notes whether one is gone (STALL-1). The second
@@ -52,14 +52,14 @@ impl Partition {
             .remotes()
             .any(|(id, remote)| awaited.contains(&id) && is_gone(id, remote.follow.is_some()));
         let unreached = if any_gone { leader.high_watermark().0 + 1 } else { 0 };
-        self.stall.unreached.store(unreached, Ordering::Relaxed);
+        self.stall.unreached.store(unreached, Ordering::Release);
         awaited
     }
 
     /// Whether this leader has lost both a follower and the controller (STALL-1).
     #[must_use]
     pub fn is_stranded(&self) -> bool {
-        let unreached = self.stall.unreached.load(Ordering::Relaxed);
+        let unreached = self.stall.unreached.load(Ordering::Acquire);
         unreached > 0 && self.waits_at() == Some(Offset(unreached - 1)) && self.shared.lease.is_over()
     }
 

@@ -48,7 +48,7 @@ impl Deliveries {
 
     /// The number of failed records.
     pub fn failed(&self) -> u64 {
-        self.failed.load(Ordering::Relaxed)
+        self.failed.load(Ordering::Acquire)
     }
 }
 
@@ -87,7 +87,7 @@ impl ProducerContext<NoCustomPartitioner> for Deliveries {
                     *self.refusal.lock() = code;
                 }
                 // Print only the first five errors, because later ones tend to repeat them.
-                if self.failed.fetch_add(1, Ordering::Relaxed) < 5 {
+                if self.failed.fetch_add(1, Ordering::Release) < 5 {
                     note(&format!("a record was not delivered: {error}"));
                 }
             }

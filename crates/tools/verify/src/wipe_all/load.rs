@@ -80,7 +80,7 @@ impl Load {
     pub(super) fn ensure_all_work(&self) -> Result<()> {
         for (client, _) in &self.0 {
             ensure!(
-                client.has_succeeded.load(Ordering::Relaxed),
+                client.has_succeeded.load(Ordering::Acquire),
                 "client {} has no acknowledgement. Its last error: {}",
                 client.number,
                 client.last_error.lock().unwrap_or_else(PoisonError::into_inner)
@@ -167,7 +167,7 @@ impl Client {
             if !offsets.is_empty() {
                 member.commit(&offsets)?;
                 self.notes.record(RestoreEvent::OffsetsCommitted(self.number, offsets));
-                self.has_succeeded.store(true, Ordering::Relaxed);
+                self.has_succeeded.store(true, Ordering::Release);
             }
         }
         Ok(())
@@ -180,7 +180,7 @@ impl Client {
             let partitions = [(); TRANSACTION_RECORDS].map(|()| rand::random_range(0..count));
             let commits = rand::random_ratio(5, 6);
             transactor.run(&partitions, commits)?;
-            self.has_succeeded.fetch_or(commits, Ordering::Relaxed);
+            self.has_succeeded.fetch_or(commits, Ordering::Release);
         }
         Ok(())
     }
@@ -197,7 +197,7 @@ impl Client {
             } else {
                 std::thread::park_timeout(TICK);
             }
-            self.has_succeeded.fetch_or(writer.has_succeeded(), Ordering::Relaxed);
+            self.has_succeeded.fetch_or(writer.has_succeeded(), Ordering::Release);
         }
         Ok(())
     }

@@ -76,7 +76,7 @@ impl<'a> Writer<'a> {
     }
 
     pub(super) fn has_succeeded(&self) -> bool {
-        self.producer.context().has_succeeded.load(Ordering::Relaxed)
+        self.producer.context().has_succeeded.load(Ordering::Acquire)
     }
 
     /// Waits until all records have an answer. The `flush` of `rdkafka` would take 100 ms.
@@ -150,7 +150,7 @@ impl ProducerContext for Deliveries {
     fn delivery(&self, result: &DeliveryResult<'_>, serial: Box<u64>) {
         if let Ok(message) = result {
             self.notes.record(RestoreEvent::Acked(*serial, message.offset()));
-            self.has_succeeded.store(true, Ordering::Relaxed);
+            self.has_succeeded.store(true, Ordering::Release);
         }
     }
 }
