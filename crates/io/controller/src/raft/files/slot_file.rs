@@ -14,6 +14,9 @@ use storage::{File, FileSystem, OpenMode, is_full};
 use super::reading::{invalid_data, read_bytes};
 
 /// Each slot has a sector of its own, so a torn write can't damage the other slot.
+///
+/// With memory pages above 4 KiB, the kernel may write both slots at once. The other slot then gets the bytes that it
+/// already has, so each mix of old and new sectors leaves it intact. If a disk garbles both, [`SlotFile::open`] fails.
 const SLOT_BYTES: usize = 4096;
 const HEADER_BYTES: usize = 16;
 
