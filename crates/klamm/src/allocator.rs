@@ -18,13 +18,17 @@ use std::time::Duration;
 use rustix::time::{ClockId, clock_gettime};
 
 /// The free memory that each heap keeps instead of returning it to the kernel. It is enough for a few requests.
+#[cfg(target_env = "gnu")]
 const KEPT_BYTES: i32 = 16 << 20;
 /// glibc gives a block its own `mmap` mapping only above this size. A node's normal buffers are smaller, so they come
 /// from a heap and are reused.
+#[cfg(target_env = "gnu")]
 const OWN_MAPPING_BYTES: i32 = 32 << 20;
 /// The node uses one heap for this many cores. That is enough, because threads have their own caches for small blocks.
+#[cfg(target_env = "gnu")]
 const CORES_PER_HEAP: usize = 2;
 /// The maximum number of heaps. It is limited because each heap may keep [`KEPT_BYTES`] of free memory.
+#[cfg(target_env = "gnu")]
 const HEAPS_MAX: usize = 8;
 /// The period over which the node's load is measured.
 const PERIOD: Duration = Duration::from_secs(5);

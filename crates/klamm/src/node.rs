@@ -79,11 +79,10 @@ pub(crate) fn advised(error: NodeError) -> anyhow::Error {
 fn boot_id() -> BootId {
     #[expect(clippy::disallowed_methods, reason = "the binary is where the environment is read")]
     let given = std::env::var("KLAMM_BOOT_ID").ok();
-    let read = || std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok();
     // If no boot id is available, use a random one. The node then treats every start as a recovery from a power cut,
     // which is safe but slow.
     let id = given
-        .or_else(read)
+        .or_else(platform::boot_id)
         .unwrap_or_else(|| random_uuid(rand::random).to_string());
     BootId(id.trim().to_owned())
 }

@@ -47,8 +47,7 @@ async fn report<T>(
 
 fn send(socket: &OsStr, state: &str) -> io::Result<()> {
     let address = match socket.as_encoded_bytes() {
-        #[cfg(target_os = "linux")]
-        [b'@', name @ ..] => <SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(name)?,
+        [b'@', name @ ..] => platform::abstract_socket(name)?,
         _ => SocketAddr::from_pathname(socket)?,
     };
     let sender = UnixDatagram::unbound()?;

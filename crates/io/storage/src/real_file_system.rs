@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use rustix::fs::{FallocateFlags, FlockOperation};
+use rustix::fs::FlockOperation;
 use rustix::io::Errno;
 use types::TimestampMs;
 
@@ -45,25 +45,8 @@ impl File for RealFile {
         Ok(done)
     }
 
-    #[cfg(target_os = "linux")]
     fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::with_capacity(length);
-        while bytes.len() < length {
-            let (rest, at) = (length - bytes.len(), position + bytes.len() as u64);
-            match append_cached(&self.0, &mut bytes, rest, at) {
-                Ok(0) => break,
-                Ok(_) | Err(Errno::INTR) => {}
-                // `OPNOTSUPP` and `NOSYS` mean that the system doesn't support non-blocking reads.
-                Err(Errno::AGAIN | Errno::OPNOTSUPP | Errno::NOSYS) => return Err(io::ErrorKind::WouldBlock.into()),
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Ok(bytes)
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    fn read_cached_at(&self, _length: usize, _position: u64) -> io::Result<Vec<u8>> {
-        Err(io::ErrorKind::WouldBlock.into())
+        platform::read_cached_at(&self.0, length, position)
     }
 
     fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
@@ -89,7 +72,7 @@ impl File for RealFile {
     }
 
     fn allocate(&self, length: u64) -> io::Result<()> {
-        match rustix::fs::fallocate(&self.0, FallocateFlags::empty(), 0, length) {
+        match platform::allocate(&self.0, length) {
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => fill(&self.0, length),
             other => Ok(other?),
         }
@@ -103,29 +86,6 @@ impl File for RealFile {
     fn len(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
     }
-}
-
-/// Appends up to `length` bytes from the page cache to `bytes`, and returns their number. The kernel writes into the
-/// vector's spare capacity. Zeroing that memory first would cost an eighth of the CPU time for serving a consumer.
-#[cfg(target_os = "linux")]
-#[expect(unsafe_code, reason = "rustix's preadv2 accepts only initialized memory")]
-fn append_cached(file: &fs::File, bytes: &mut Vec<u8>, length: usize, position: u64) -> Result<usize, Errno> {
-    use std::os::fd::AsRawFd;
-
-    // preadv2 treats the position -1 as the file's current position, so `position` must not wrap around.
-    let position = libc::off_t::try_from(position).map_err(|_| Errno::INVAL)?;
-    let spare = bytes.spare_capacity_mut();
-    let target = libc::iovec {
-        iov_len: length.min(spare.len()),
-        iov_base: spare.as_mut_ptr().cast(),
-    };
-    // SAFETY: `target` lies within the vector's spare capacity, which nothing else uses during the call.
-    let read = unsafe { libc::preadv2(file.as_raw_fd(), &raw const target, 1, position, libc::RWF_NOWAIT) };
-    let read =
-        usize::try_from(read).map_err(|_| Errno::from_io_error(&io::Error::last_os_error()).unwrap_or(Errno::IO))?;
-    // SAFETY: the kernel has initialized the first `read` bytes of `target`, and `read` is at most `iov_len`.
-    unsafe { bytes.set_len(bytes.len() + read) };
-    Ok(read)
 }
 
 /// Reserves disk space by writing bytes, on file systems without `fallocate`. The bytes are random, because zeroes take

@@ -35,7 +35,7 @@ const OWN: &[Row] = &[
         "process_open_fds",
         Gauge,
         "Open file descriptors",
-        Process(|_| Some(process::open_files()? as f64)),
+        Process(|_| Some(platform::open_files()? as f64)),
     ),
     Row(
         "process_max_fds",
@@ -398,13 +398,13 @@ const JMX: &[Row] = &[
         "kafka_server_kafkaserver_linux_disk_read_bytes",
         Gauge,
         "Bytes that the process has read from disks",
-        Process(|_| Some(process::field("io", "read_bytes")? as f64)),
+        Process(|_| Some(platform::process_figure("io", "read_bytes")? as f64)),
     ),
     Row(
         "kafka_server_kafkaserver_linux_disk_write_bytes",
         Gauge,
         "Bytes that the process has written to disks",
-        Process(|_| Some(process::field("io", "write_bytes")? as f64)),
+        Process(|_| Some(platform::process_figure("io", "write_bytes")? as f64)),
     ),
 ];
 

@@ -56,6 +56,7 @@ pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
 
 /// The nodes on this machine outside other containers, each with its configuration, in the order of their process ids.
 pub(crate) fn running_nodes() -> Result<Vec<(Pid, Properties)>> {
+    platform::require_linux("finding the running nodes")?;
     let namespace = |process: &Path| fs::read_link(process.join("ns/pid")).ok();
     let own_namespace = namespace(Path::new("/proc/self"));
     let mut nodes = Vec::new();

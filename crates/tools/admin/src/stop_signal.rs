@@ -132,8 +132,7 @@ impl Hangup {
     /// # Errors
     /// When the process can't register for the signal.
     pub fn listen() -> std::io::Result<Self> {
-        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        if is_hangup_ignored(&status) {
+        if platform::is_hangup_ignored() {
             return Ok(Self(None));
         }
         Ok(Self(Some(signal(SignalKind::hangup())?)))
@@ -145,29 +144,5 @@ impl Hangup {
             Some(signal) => drop(signal.recv().await),
             None => std::future::pending().await,
         }
-    }
-}
-
-/// Whether the process ignores SIGHUP, according to `status`, the text of `/proc/self/status`. SIGHUP is the lowest bit
-/// of the `SigIgn` mask.
-fn is_hangup_ignored(status: &str) -> bool {
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
-        .is_some_and(|mask| mask & 1 == 1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn nohup_is_recognised() {
-        assert!(is_hangup_ignored(
-            "Name:\tklamm\nSigIgn:\t0000000000001001\nSigCgt:\t0\n"
-        ));
-        assert!(!is_hangup_ignored(
-            "SigIgn:\t0000000000001000\nSigCgt:\t0000000000000001\n"
-        ));
-        assert!(!is_hangup_ignored(""));
     }
 }

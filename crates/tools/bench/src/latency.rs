@@ -25,8 +25,6 @@ const IN_FLIGHT: &str = "5";
 /// How long records without a key keep going to the same partition, as with Kafka's own producer. With 0, librdkafka
 /// would choose a random partition for each record, and no two records would share a request.
 const STICKY_MS: &str = "10";
-/// Makes the kernel wake this thread within 1 µs of the planned time. The default is up to 50 µs late.
-const TIMER_SLACK: (&str, &str) = ("/proc/self/timerslack_ns", "1000");
 
 /// `klamm bench latency`.
 #[derive(Debug, Args)]
@@ -81,8 +79,7 @@ struct Measured {
 
 impl LatencyArgs {
     pub(super) fn run(self) -> Result<()> {
-        // A failure is ignored: a lower timer slack only makes the sending times more precise.
-        let _ = std::fs::write(TIMER_SLACK.0, TIMER_SLACK.1);
+        platform::sharpen_timers();
         let mut session = self.target.open_in_sync(PARTITIONS)?;
         let settings = [
             ("linger.ms", "0"),

@@ -27,6 +27,7 @@ pub struct Clock {
 impl Clock {
     /// Creates the clock of a node. The file with its offset is in `folder`.
     pub fn create(folder: &Path, node: usize) -> Result<Self> {
+        platform::require_linux("a clock fault")?;
         let library = FOLDERS
             .iter()
             .flat_map(|folder| NAMES.map(|name| Path::new(folder).join(name)))

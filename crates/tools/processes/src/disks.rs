@@ -59,6 +59,7 @@ pub struct Disk {
 impl Disk {
     /// Creates `NAME.ext4` in `folder` and mounts it at `folder/NAME`.
     pub fn create(folder: &Path, name: &str, trail: &Trail) -> Result<Self> {
+        platform::require_linux("a disk fault")?;
         let folder = fs::canonicalize(folder)?;
         let image = image_file(&folder, name);
         if image.starts_with(MEMORY) {
@@ -82,7 +83,7 @@ impl Disk {
         disk.mount()?;
         fs::create_dir(disk.directory())?;
         // Syncs the new directory, so that it survives a simulated power cut.
-        rustix::fs::syncfs(fs::File::open(&disk.place)?)?;
+        platform::sync_file_system(&disk.place)?;
         Ok(disk)
     }
 
@@ -226,7 +227,7 @@ impl NodeDisks {
     /// Syncs all disks.
     pub fn sync(&self) -> Result<()> {
         for disk in std::iter::once(&self.data).chain(&self.metadata) {
-            rustix::fs::syncfs(fs::File::open(&disk.place)?)?;
+            platform::sync_file_system(&disk.place)?;
         }
         Ok(())
     }

@@ -6,7 +6,6 @@ mod backends;
 mod errors;
 mod guard;
 mod objects;
-mod page_cache;
 mod silence;
 #[cfg(test)]
 pub(crate) mod tests;

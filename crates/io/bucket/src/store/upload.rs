@@ -13,7 +13,6 @@ use tokio::task::spawn_blocking;
 
 use super::errors::failure;
 use super::objects::Objects;
-use super::page_cache;
 use super::threads::{Call, LONG_LIMIT};
 use crate::{BucketError, Upload};
 
@@ -145,7 +144,8 @@ impl Upload for PartedUpload {
         self.objects.threads.run_within(LONG_LIMIT, complete).await?;
         self.multipart = None;
         if let Some(file) = self.objects.backend.file_of(self.path.as_ref()) {
-            let release = move || page_cache::release(&file);
+            // Large objects are rarely read, and would push the logs out of the page cache.
+            let release = move || platform::release_page_cache(&file);
             self.objects
                 .threads
                 .detach(async move { drop(spawn_blocking(release)) });

@@ -8,8 +8,8 @@
 #![expect(unsafe_code, reason = "only librdkafka's C interface has the callback")]
 
 use std::ffi::{CStr, CString, c_char, c_int, c_void};
-use std::io;
-use std::os::fd::AsRawFd as _;
+use std::mem::ManuallyDrop;
+use std::os::fd::{AsFd as _, FromRawFd as _, OwnedFd};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -77,18 +77,10 @@ unsafe extern "C" fn connect(
         return libc::ENOTCONN;
     };
     let replaced = route.open(&host_and_port).and_then(|end| {
-        // SAFETY: both descriptors are open. Only the calling thread uses `socket`, and librdkafka remains responsible
-        // for closing it.
-        #[cfg(target_os = "linux")]
-        let result = unsafe { libc::dup3(end.as_raw_fd(), socket, libc::O_CLOEXEC) };
-        // SAFETY: as above. If `dup2` returns -1, `fcntl` fails too.
-        #[cfg(not(target_os = "linux"))]
-        let result = unsafe { libc::fcntl(libc::dup2(end.as_raw_fd(), socket), libc::F_SETFD, libc::FD_CLOEXEC) };
-        if result < 0 {
-            Err(io::Error::last_os_error())
-        } else {
-            Ok(())
-        }
+        // SAFETY: `socket` is open, and only the calling thread uses it. It is never dropped here, so librdkafka remains
+        // responsible for closing it.
+        let mut socket = ManuallyDrop::new(unsafe { OwnedFd::from_raw_fd(socket) });
+        platform::replace_descriptor(&mut socket, end.as_fd())
     });
     replaced.map_or_else(|error| error.raw_os_error().unwrap_or(libc::EIO), |()| 0)
 }

@@ -54,7 +54,7 @@ impl Replicas {
     pub(super) fn consume(&self, batch_bytes: usize, times: u64) -> Result<Vec<Party<'_>>> {
         let (leader, mut client) = loopback()?;
         let mut buffer = vec![0; batch_bytes];
-        let send: Party<'_> = Box::new(move || send_file(&self.leader, leader));
+        let send: Party<'_> = Box::new(move || platform::send_file(&self.leader, leader));
         let discard: Party<'_> = Box::new(move || (0..times).try_for_each(|_| client.read_exact(&mut buffer)));
         Ok(vec![send, discard])
     }
@@ -92,19 +92,6 @@ fn replica(
         }
         Ok(())
     })
-}
-
-#[cfg(target_os = "linux")]
-fn send_file(file: &File, socket: TcpStream) -> io::Result<()> {
-    let mut position = 0;
-    while rustix::io::retry_on_intr(|| rustix::fs::sendfile(&socket, file, Some(&mut position), 1 << 20))? > 0 {}
-    Ok(())
-}
-
-#[cfg(not(target_os = "linux"))]
-fn send_file(mut file: &File, mut socket: TcpStream) -> io::Result<()> {
-    io::Seek::rewind(&mut file)?;
-    io::copy(&mut io::BufReader::with_capacity(1 << 20, file), &mut socket).map(drop)
 }
 
 /// The sending and the receiving end of a new TCP connection.

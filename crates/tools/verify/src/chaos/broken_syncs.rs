@@ -18,6 +18,7 @@ pub(super) struct BrokenSyncs {
 impl BrokenSyncs {
     /// Attaches strace to a process. Returns once strace is attached, so that all later syncs fail.
     pub(super) fn of(pid: u32) -> Result<Self> {
+        platform::require_linux("a failing sync")?;
         let mut strace = Command::new("strace")
             .args(["-f", "-e", TRACE, "-e", INJECT, "-p", &pid.to_string()])
             .stdin(Stdio::null())

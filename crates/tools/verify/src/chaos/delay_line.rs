@@ -42,7 +42,8 @@ impl DelayLine {
     pub(super) fn start(namespace: &str) -> io::Result<Self> {
         let namespace = File::open(format!("/run/netns/{namespace}"))?;
         // A socket stays in the namespace of the thread that has opened it.
-        let opened = std::thread::Builder::new().spawn(move || enter(&namespace).and_then(|()| open()))?;
+        let opened = std::thread::Builder::new()
+            .spawn(move || platform::enter_network_namespace(&namespace).and_then(|()| open()))?;
         let socket = Arc::new(opened.join().map_err(|_| io::Error::other("a thread panicked"))??);
         let held = Arc::downgrade(&socket);
         std::thread::Builder::new()
@@ -50,22 +51,6 @@ impl DelayLine {
             .spawn(move || run(&held))?;
         Ok(Self { _socket: socket })
     }
-}
-
-#[cfg(target_os = "linux")]
-#[expect(unsafe_code, reason = "the standard library can't change a thread's namespace")]
-fn enter(namespace: &File) -> io::Result<()> {
-    use std::os::fd::AsRawFd as _;
-    // SAFETY: the call takes no pointer, and the descriptor is open.
-    match unsafe { libc::setns(namespace.as_raw_fd(), libc::CLONE_NEWNET) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-fn enter(_: &File) -> io::Result<()> {
-    Err(io::ErrorKind::Unsupported.into())
 }
 
 fn open() -> io::Result<Socket> {

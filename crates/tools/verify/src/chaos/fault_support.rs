@@ -84,6 +84,7 @@ fn disks(scratch: &Path, trail: &Trail) -> Result<()> {
 }
 
 fn strace() -> Result<()> {
+    platform::require_linux("a failing sync")?;
     ensure!(rustix::process::geteuid().is_root(), "needs root, and strace");
     run_command(Command::new("strace").args(["-f", "-e", "inject=fsync:error=EIO", "true"]))
         .context("needs root, and strace")

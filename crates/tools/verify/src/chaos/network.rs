@@ -48,6 +48,7 @@ impl Network {
     /// # Errors
     /// Fails if the network namespaces can't be set up on this machine. The message lists the requirements.
     pub(crate) fn create(nodes: u8, kinds: &[FaultKind], trail: &Trail) -> Result<Self> {
+        platform::require_linux("a network fault")?;
         let id = std::process::id();
         let mut network = Self {
             tag: format!("kv{id}"),

@@ -1,0 +1,18 @@
+//! The calls that differ between Linux and macOS.
+//!
+//! `linux` and `portable` have the same functions. Both compile on Linux, so the tests run both there. A feature that
+//! can't work without Linux calls [`require_linux`] first.
+
+mod hangup;
+#[cfg(target_os = "linux")]
+mod linux;
+pub mod portable;
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests;
+
+pub use hangup::is_hangup_ignored;
+#[cfg(target_os = "linux")]
+pub use linux::*;
+#[cfg(not(target_os = "linux"))]
+pub use portable::*;

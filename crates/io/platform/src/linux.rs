@@ -1,0 +1,126 @@
+//! The side for Linux.
+
+use std::fs::{self, File};
+use std::io;
+use std::net::TcpStream;
+use std::os::fd::{AsRawFd as _, BorrowedFd, OwnedFd};
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::SocketAddr;
+use std::path::Path;
+
+use rustix::fs::{Advice, FallocateFlags};
+use rustix::io::{DupFlags, Errno};
+
+/// Fails on other systems, with a message that begins with the feature's name.
+pub fn require_linux(_feature: &str) -> io::Result<()> {
+    Ok(())
+}
+
+/// A text that changes with each boot of the machine, and only then.
+pub fn boot_id() -> Option<String> {
+    fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()
+}
+
+/// Reads up to `length` bytes from the page cache. Fails with `WouldBlock` if the read might wait for the disk.
+pub fn read_cached_at(file: &File, length: usize, position: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(length);
+    while bytes.len() < length {
+        let (rest, at) = (length - bytes.len(), position + bytes.len() as u64);
+        match append_cached(file, &mut bytes, rest, at) {
+            Ok(0) => break,
+            Ok(_) | Err(Errno::INTR) => {}
+            // `OPNOTSUPP` and `NOSYS` mean that the system doesn't support non-blocking reads.
+            Err(Errno::AGAIN | Errno::OPNOTSUPP | Errno::NOSYS) => return Err(io::ErrorKind::WouldBlock.into()),
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(bytes)
+}
+
+/// Appends up to `length` bytes from the page cache to `bytes`, and returns their number. The kernel writes into the
+/// vector's spare capacity. Zeroing that memory first would cost an eighth of the CPU time for serving a consumer.
+#[expect(unsafe_code, reason = "rustix's preadv2 accepts only initialized memory")]
+fn append_cached(file: &File, bytes: &mut Vec<u8>, length: usize, position: u64) -> Result<usize, Errno> {
+    // preadv2 treats the position -1 as the file's current position, so `position` must not wrap around.
+    let position = libc::off_t::try_from(position).map_err(|_| Errno::INVAL)?;
+    let spare = bytes.spare_capacity_mut();
+    let target = libc::iovec {
+        iov_len: length.min(spare.len()),
+        iov_base: spare.as_mut_ptr().cast(),
+    };
+    // SAFETY: `target` lies within the vector's spare capacity, which nothing else uses during the call.
+    let read = unsafe { libc::preadv2(file.as_raw_fd(), &raw const target, 1, position, libc::RWF_NOWAIT) };
+    let read =
+        usize::try_from(read).map_err(|_| Errno::from_io_error(&io::Error::last_os_error()).unwrap_or(Errno::IO))?;
+    // SAFETY: the kernel has initialized the first `read` bytes of `target`, and `read` is at most `iov_len`.
+    unsafe { bytes.set_len(bytes.len() + read) };
+    Ok(read)
+}
+
+/// Reserves disk space for the first `length` bytes of a file. `OPNOTSUPP` and `NOSYS` mean that its file system can't.
+pub fn allocate(file: &File, length: u64) -> Result<(), Errno> {
+    rustix::fs::fallocate(file, FallocateFlags::empty(), 0, length)
+}
+
+/// Frees the cached pages of a synced file. A failure only leaves them there. Blocks on the disk.
+pub fn release_page_cache(path: &Path) {
+    if let Ok(file) = File::open(path) {
+        let _ = rustix::fs::fadvise(file, 0, None, Advice::DontNeed);
+    }
+}
+
+/// Syncs the whole file system that contains `path`.
+pub fn sync_file_system(path: &Path) -> io::Result<()> {
+    Ok(rustix::fs::syncfs(File::open(path)?)?)
+}
+
+/// Sends a file from its start, and closes the socket.
+pub fn send_file(file: &File, socket: TcpStream) -> io::Result<()> {
+    let mut position = 0;
+    while rustix::io::retry_on_intr(|| rustix::fs::sendfile(&socket, file, Some(&mut position), 1 << 20))? > 0 {}
+    Ok(())
+}
+
+/// Makes `target` a copy of `source` that keeps its number. Child processes don't inherit it.
+pub fn replace_descriptor(target: &mut OwnedFd, source: BorrowedFd<'_>) -> io::Result<()> {
+    Ok(rustix::io::dup3(source, target, DupFlags::CLOEXEC)?)
+}
+
+/// The address of a Unix socket that has a name, but no file.
+pub fn abstract_socket(name: &[u8]) -> io::Result<SocketAddr> {
+    SocketAddr::from_abstract_name(name)
+}
+
+/// Moves this thread into a network namespace.
+#[expect(unsafe_code, reason = "the standard library can't change a thread's namespace")]
+pub fn enter_network_namespace(namespace: &File) -> io::Result<()> {
+    // SAFETY: the call takes no pointer, and the descriptor is open.
+    match unsafe { libc::setns(namespace.as_raw_fd(), libc::CLONE_NEWNET) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
+/// Asks the kernel to wake the main thread within 1 µs of the planned time. The default is up to 50 µs late.
+pub fn sharpen_timers() {
+    let _ = fs::write("/proc/self/timerslack_ns", "1000");
+}
+
+/// The number of this process's open files.
+pub fn open_files() -> Option<u64> {
+    // Since Linux 6.2, the size of `/proc/self/fd` is the number of open files. Older kernels report 0, so the
+    // directory has to be listed, which is slow with many partitions.
+    match fs::metadata("/proc/self/fd").ok()?.len() {
+        0 => Some(fs::read_dir("/proc/self/fd").ok()?.count() as u64),
+        count => Some(count),
+    }
+}
+
+/// The number in the line `key: number` of a file in `/proc/self`.
+pub fn process_figure(file: &str, key: &str) -> Option<u64> {
+    let text = fs::read_to_string(format!("/proc/self/{file}")).ok()?;
+    let value = text
+        .lines()
+        .find_map(|line| line.strip_prefix(key)?.strip_prefix(':'))?;
+    value.split_whitespace().next()?.parse().ok()
+}
