@@ -104,6 +104,18 @@ install_other_stores() {
     npm install --ignore-scripts --no-audit --no-fund --prefix "$tools/azurite" azurite@3.37.0
 }
 
+# For tests/ports.
+install_cross_compilers() {
+  install_compiler
+  install_python
+  install jq jq
+  install aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+  rustup target add aarch64-unknown-linux-gnu aarch64-apple-darwin
+  [ -x "$tools/zig/bin/pip" ] || python3 -m venv "$tools/zig"
+  "$tools/zig/bin/pip" install --quiet cargo-zigbuild==0.24.1 ziglang==0.15.2
+  PATH=$tools/zig/bin:$PATH
+}
+
 start_docker() {
   install kcat kcat
   install dockerd docker.io iptables

@@ -34,7 +34,7 @@ section_build() {
   # A section that lacks a download tries it again, and reports the failure.
   wait "$downloads" || cat "$logs/download"
   install_linters
-  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh tests/bucket/*.sh
+  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh tests/bucket/*.sh tests/ports/*.sh
   check actionlint actionlint
 }
 

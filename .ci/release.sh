@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues mirror bucket stores trust balance scale hosts growth clients console image packages upgrade)
+sections=(build logic processes queues mirror bucket stores trust balance scale hosts growth clients console image packages upgrade ports)
 
 use_shipped_binary() {
   install_compiler
@@ -184,4 +184,15 @@ section_upgrade() {
   install git git
   use_shipped_binary
   bash tests/upgrade/run.sh
+}
+
+# Debug builds for ARM64 and macOS. The first runs under qemu, also beside x86-64 nodes. The second can't run on Linux.
+section_ports() {
+  install_cross_compilers
+  install qemu-aarch64 qemu-user
+  use_shipped_binary
+  check 'klamm compiles and links for macOS' bash tests/ports/build.sh macos
+  local arm64
+  arm64=$(bash tests/ports/build.sh arm64)
+  step 'ARM64 under qemu' env KLAMM_ARM64_BIN="$arm64" bash tests/ports/run.sh
 }
