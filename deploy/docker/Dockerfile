@@ -3,6 +3,7 @@
 #   prebuilt  copies dist/klamm, which must not need a newer glibc than the one of Debian bookworm.
 # The file has no `# syntax=` line and no heredocs, so that old engines without access to a registry can build it.
 ARG BIN_FROM=build
+ARG BASE=debian:bookworm-slim
 
 FROM rust:1-bookworm AS build
 WORKDIR /src
@@ -15,7 +16,7 @@ COPY dist/klamm /out/klamm
 
 FROM ${BIN_FROM} AS bin
 
-FROM debian:bookworm-slim AS runtime
+FROM ${BASE} AS runtime
 # Health checks for Kafka's images call nc and ps. TLS without a truststore needs the system's authorities.
 # As in Confluent's image, sh is bash: dash drops variables with a hyphen in their name.
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates netcat-openbsd procps \

@@ -2,12 +2,14 @@
 # Builds debian:bookworm-slim from Debian's packages, for machines without access to an image registry. Does nothing if the image
 # exists. Needs root, debootstrap and a running Docker engine.
 # Like the original, the image has no further packages, so the tests notice one that the Dockerfile forgets.
+# With the argument arm64, it builds arm64v8/debian:bookworm-slim. On x86-64, this needs qemu-user-static.
 set -euo pipefail
 image=debian:bookworm-slim
+[ "${1:-}" != arm64 ] || image=arm64v8/$image
 docker image inspect "$image" >/dev/null 2>&1 && exit 0
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
-debootstrap --variant=minbase bookworm "$root" >/dev/null
+debootstrap --variant=minbase ${1:+"--arch=$1"} bookworm "$root" >/dev/null
 tar -C "$root" --exclude='./usr/share/doc/*' --exclude='./usr/share/locale/*' --exclude='./usr/share/man/*' \
   --exclude='./var/cache/apt/*' --exclude='./var/lib/apt/lists/*' --exclude='./dev/*' -c . |
-  docker import --change 'CMD ["bash"]' - "$image"
+  docker import ${1:+"--platform=linux/$1"} --change 'CMD ["bash"]' - "$image"

@@ -1,4 +1,4 @@
-<!-- `cargo xtask package jar` sets the version and adds the binary as a resource. -->
+<!-- `cargo xtask package jar` sets the version and adds the binaries as resources. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>klamm</groupId>

@@ -8,6 +8,7 @@
 //! * `bench` compares the speed of Klamm and Apache Kafka, and writes docs/reference/figures.md.
 //! * `docs` writes the generated pages from the tables in the code, and builds the manual's site.
 //! * `package` builds the files that docs/guide/install.md describes.
+//! * `release` builds them for all platforms, with images, checksums, an SBOM and the notes.
 //! * `compat` runs `tests/compat/run.sh`, which needs Python, Java and kcat.
 
 mod bench;
@@ -144,13 +145,15 @@ enum Command {
     },
     /// Build packages with a static binary, or with the binary in KLAMM_BIN
     Package {
-        /// Packages to build [default: all]
+        /// Packages to build [default: all but the image]
         #[arg(value_enum, value_name = "KIND")]
         kinds: Vec<package::Kind>,
         /// Directory for the packages [default: dist]
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
     },
+    /// Write all files of a release; publishes nothing
+    Release(package::ReleaseOptions),
     /// Test clients of other languages with a real cluster
     Compat {
         /// Options and parts of tests/compat/run.sh, or `diff` with those of tests/compat/diff/run.sh
@@ -248,6 +251,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Bench(options) => bench::bench(&root, &options),
         Command::Docs { site_only } => docs::docs(&root, site_only),
         Command::Package { kinds, out } => package::package(&root, &kinds, out),
+        Command::Release(options) => package::release(&root, options),
         Command::Compat { parts } => compat::compat(&root, &parts),
     }
 }

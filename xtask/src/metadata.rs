@@ -92,13 +92,13 @@ fn read_dependency(dependency: &Value) -> anyhow::Result<Dependency> {
     })
 }
 
-fn list<'a>(value: &'a Value, key: &str) -> anyhow::Result<&'a Vec<Value>> {
+pub(crate) fn list<'a>(value: &'a Value, key: &str) -> anyhow::Result<&'a Vec<Value>> {
     value[key]
         .as_array()
         .with_context(|| format!("cargo metadata has no list '{key}'"))
 }
 
-fn text<'a>(value: &'a Value, key: &str) -> anyhow::Result<&'a str> {
+pub(crate) fn text<'a>(value: &'a Value, key: &str) -> anyhow::Result<&'a str> {
     value[key]
         .as_str()
         .with_context(|| format!("cargo metadata has no '{key}'"))

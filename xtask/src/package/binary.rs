@@ -1,54 +1,63 @@
-//! The binary of all packages: statically linked, with its debug info in a separate file.
+//! The binary of one platform. On Linux it is statically linked, with its debug info in a separate file.
 
-use std::env::consts::{ARCH, OS};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::Result;
 
+use super::platform::Platform;
 use super::stage::{Stage, VERSION};
-use crate::klamm_binary::{Profile, klamm_binary};
 
 /// The stripped binary, and the facts that package managers need about it.
 #[derive(Debug)]
 pub(super) struct Binary {
     pub(super) program: PathBuf,
-    pub(super) symbols: PathBuf,
+    /// `None` for macOS.
+    pub(super) symbols: Option<PathBuf>,
     /// The minor version of the oldest glibc 2.x that can run the binary. `None` for a static binary, which needs no
     /// glibc.
     pub(super) glibc: Option<u32>,
-    pub(super) debian_architecture: &'static str,
-    pub(super) node_architecture: &'static str,
+    pub(super) platform: Platform,
     _files: Stage,
 }
 
 impl Binary {
-    /// Splits the `klamm` binary into a stripped program and a file of debug info. Uses the binary in `KLAMM_BIN` if
-    /// that is set, and otherwise builds a static binary.
-    pub(super) fn prepare(root: &Path, out: &Path) -> Result<Self> {
-        let (debian_architecture, node_architecture) = match (OS, ARCH) {
-            ("linux", "x86_64") => ("amd64", "x64"),
-            ("linux", "aarch64") => ("arm64", "arm64"),
-            _ => bail!("packages are built on Linux for x86_64 and aarch64, not on {OS} for {ARCH}"),
-        };
-        let source = klamm_binary(root, Profile::Static)?;
-        let source = source.to_str().context("the binary's path isn't UTF-8")?;
-        let (stage, symbols) = (Stage::new(root, out)?, format!("klamm-{VERSION}-linux-{ARCH}.debug"));
-        stage.run("objcopy", &["--only-keep-debug", source, &symbols])?;
-        let link = format!("--add-gnu-debuglink={symbols}");
-        stage.run("objcopy", &["--strip-all", &link, source, "klamm"])?;
-        let glibc = needed_glibc(&stage.run("readelf", &["--version-info", "klamm"])?);
+    /// Splits a Linux binary into a stripped program and a file of debug info. A macOS binary stays as it is, because a
+    /// change would break its signature.
+    pub(super) fn prepare(stage: Stage, source: &Path) -> Result<Self> {
+        let platform = Platform::of_program(source)?;
+        stage.copy(std::path::absolute(source)?, "klamm")?;
+        // A file that one job of a workflow hands to another loses its permissions.
+        stage.run("chmod", &["755", "klamm"])?;
+        let (mut symbols, mut glibc) = (None, None);
+        if platform.is_linux() {
+            symbols = Some(split_off_symbols(&stage, platform)?);
+            glibc = needed_glibc(&stage.run("readelf", &["--version-info", "klamm"])?);
+        }
         if let Some(minor) = glibc {
+            let source = source.display();
             eprintln!("note: {source} isn't static, so the packages need glibc 2.{minor} or later");
         }
         Ok(Self {
             program: stage.path("klamm"),
-            symbols: stage.path(&symbols),
+            symbols,
             glibc,
-            debian_architecture,
-            node_architecture,
+            platform,
             _files: stage,
         })
     }
+}
+
+fn split_off_symbols(stage: &Stage, platform: Platform) -> Result<PathBuf> {
+    let objcopy = if platform.is_host() {
+        "objcopy".to_owned()
+    } else {
+        format!("{}-linux-gnu-objcopy", platform.architecture)
+    };
+    let symbols = format!("klamm-{VERSION}-{platform}.debug");
+    stage.run(&objcopy, &["--only-keep-debug", "klamm", &symbols])?;
+    let link = format!("--add-gnu-debuglink={symbols}");
+    stage.run(&objcopy, &["--strip-all", &link, "klamm"])?;
+    Ok(stage.path(&symbols))
 }
 
 fn needed_glibc(version_info: &str) -> Option<u32> {

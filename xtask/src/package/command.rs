@@ -5,13 +5,14 @@ use std::io::{self, Write as _};
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use clap::ValueEnum;
 use rustix::fs::Mode;
 
-use super::binary::Binary;
+use super::contents::Contents;
 use super::stage::Stage;
 use super::{libraries, servers};
+use crate::klamm_binary::{Profile, klamm_binary};
 
 /// A kind of package.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -22,6 +23,8 @@ pub(crate) enum Kind {
     Symbols,
     /// Debian package; needs dpkg-deb
     Deb,
+    /// Image for `docker load`; needs Docker
+    Image,
     /// Helm chart
     Helm,
     /// Python wheel; needs python3 with pip
@@ -32,42 +35,100 @@ pub(crate) enum Kind {
     Jar,
 }
 
-/// Builds the given kinds, or all, and prints the size and the path of each file.
+/// Builds the given kinds, or all that need no Docker, and prints the size and the path of each file.
 pub(crate) fn package(root: &Path, kinds: &[Kind], out: Option<PathBuf>) -> Result<()> {
-    let kinds = if kinds.is_empty() {
-        Kind::value_variants()
-    } else {
-        kinds
-    };
-    // Set the umask to 022, because all users must be able to read the installed files.
-    rustix::process::umask(Mode::WGRP | Mode::WOTH);
-    let out = std::path::absolute(out.unwrap_or_else(|| root.join("dist")))?;
-    fs::create_dir_all(&out).with_context(|| format!("can't create {}", out.display()))?;
+    let mut kinds = kinds.to_vec();
+    if kinds.is_empty() {
+        kinds.extend(Kind::value_variants().iter().filter(|kind| **kind != Kind::Image));
+    }
+    let out = &create_output(&out.unwrap_or_else(|| root.join("dist")))?;
     let needs_binary = kinds.iter().any(|kind| *kind != Kind::Helm);
-    let binary = needs_binary.then(|| Binary::prepare(root, &out)).transpose()?;
-    std::thread::scope(|scope| {
-        let (out, binary) = (&out, binary.as_ref());
-        let start = |&kind| scope.spawn(move || build(kind, root, out, binary));
-        let threads: Vec<_> = kinds.iter().map(start).collect();
-        threads
-            .into_iter()
-            .try_for_each(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
-    })
+    let prepare = || Contents::prepare(root, out, &[klamm_binary(root, Profile::Static)?]);
+    let contents = needs_binary.then(prepare).transpose()?;
+    let packer = Packer {
+        root,
+        out,
+        contents: contents.as_ref(),
+        image: None,
+    };
+    ensure!(!packer.pack(&kinds)?.is_empty(), "these packages exist only for Linux");
+    Ok(())
 }
 
-fn build(kind: Kind, root: &Path, out: &Path, binary: Option<&Binary>) -> Result<()> {
-    let stage = Stage::new(root, out)?;
-    let built = match (kind, binary) {
-        (Kind::Helm, _) | (_, None) => servers::helm(&stage),
-        (Kind::Archive, Some(binary)) => servers::archive(&stage, binary),
-        (Kind::Symbols, Some(binary)) => Ok(binary.symbols.clone()),
-        (Kind::Deb, Some(binary)) => servers::deb(&stage, binary),
-        (Kind::Wheel, Some(binary)) => libraries::wheel(&stage, binary),
-        (Kind::Npm, Some(binary)) => libraries::npm(&stage, binary),
-        (Kind::Jar, Some(binary)) => libraries::jar(&stage, binary),
-    }?;
-    let file = out.join(built.file_name().context("the package has no file name")?);
-    let bytes = fs::copy(&built, &file).with_context(|| format!("can't copy {}", built.display()))?;
+/// Creates the directory for the packages, and returns its absolute path.
+pub(super) fn create_output(out: &Path) -> Result<PathBuf> {
+    // Set the umask to 022, because all users must be able to read the installed files.
+    rustix::process::umask(Mode::WGRP | Mode::WOTH);
+    fs::create_dir_all(out).with_context(|| format!("can't create {}", out.display()))?;
+    Ok(std::path::absolute(out)?)
+}
+
+/// Prints the size and the path of a finished file.
+pub(super) fn report(file: PathBuf) -> Result<PathBuf> {
+    let bytes = fs::metadata(&file)?.len();
     writeln!(io::stdout(), "{:>7} kB  {}", bytes.div_ceil(1000), file.display())?;
-    Ok(())
+    Ok(file)
+}
+
+/// Builds packages into `out`.
+#[derive(Debug)]
+pub(super) struct Packer<'a> {
+    pub(super) root: &'a Path,
+    pub(super) out: &'a Path,
+    /// The chart needs none.
+    pub(super) contents: Option<&'a Contents>,
+    /// The chart's default image.
+    pub(super) image: Option<&'a str>,
+}
+
+impl Packer<'_> {
+    /// Builds each kind for each platform that has it, and returns the files.
+    pub(super) fn pack(&self, kinds: &[Kind]) -> Result<Vec<PathBuf>> {
+        std::thread::scope(|scope| {
+            let start = |&kind| scope.spawn(move || self.pack_kind(kind));
+            let threads: Vec<_> = kinds.iter().map(start).collect();
+            let mut files = Vec::new();
+            for thread in threads {
+                files.extend(thread.join().unwrap_or_else(|panic| resume_unwind(panic))?);
+            }
+            Ok(files)
+        })
+    }
+
+    fn pack_kind(&self, kind: Kind) -> Result<Vec<PathBuf>> {
+        let contents = || self.contents.context("this package needs a binary");
+        let build = match kind {
+            Kind::Helm => return Ok(vec![self.staged(|stage| servers::helm(stage, self.image))?]),
+            Kind::Jar => return Ok(vec![self.staged(|stage| libraries::jar(stage, contents()?))?]),
+            Kind::Symbols => {
+                let files = contents()?.binaries.iter().flat_map(|binary| &binary.symbols);
+                return files.map(|file| self.deliver(file)).collect();
+            }
+            Kind::Archive => servers::archive,
+            Kind::Deb => servers::deb,
+            Kind::Image => servers::image,
+            Kind::Wheel => libraries::wheel,
+            Kind::Npm => libraries::npm,
+        };
+        let (contents, needs_linux) = (contents()?, matches!(kind, Kind::Deb | Kind::Image));
+        contents
+            .binaries
+            .iter()
+            .filter(|binary| binary.platform.is_linux() || !needs_linux)
+            .map(|binary| self.staged(|stage| build(stage, contents, binary)))
+            .collect()
+    }
+
+    fn staged(&self, build: impl FnOnce(&Stage) -> Result<PathBuf>) -> Result<PathBuf> {
+        let stage = Stage::new(self.root, self.out)?;
+        self.deliver(&build(&stage)?)
+    }
+
+    fn deliver(&self, built: &Path) -> Result<PathBuf> {
+        let file = self
+            .out
+            .join(built.file_name().context("the package has no file name")?);
+        fs::copy(built, &file).with_context(|| format!("can't copy {}", built.display()))?;
+        report(file)
+    }
 }

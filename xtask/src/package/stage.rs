@@ -39,7 +39,12 @@ impl Stage {
 
     /// Replaces the version 0.0.0 and the given placeholders in a copied manifest.
     pub(super) fn fill(&self, name: &str, values: &[(&str, &str)]) -> Result<()> {
-        let mut text = fs::read_to_string(self.path(name))?.replace("0.0.0", VERSION);
+        self.replace(name, &[&[("0.0.0", VERSION)], values].concat())
+    }
+
+    /// Replaces texts in a copied file, which must have each of them.
+    pub(super) fn replace(&self, name: &str, values: &[(&str, &str)]) -> Result<()> {
+        let mut text = fs::read_to_string(self.path(name))?;
         for (placeholder, value) in values {
             ensure!(text.contains(placeholder), "{name} has no {placeholder}");
             text = text.replace(placeholder, value);
@@ -49,29 +54,40 @@ impl Stage {
 
     /// Runs a program in the directory and returns its output.
     pub(super) fn run(&self, program: impl AsRef<Path>, arguments: &[&str]) -> Result<String> {
-        let program = program.as_ref();
-        let output = Command::new(program)
-            .args(arguments)
-            .current_dir(&self.directory)
-            .env("LC_ALL", "C.UTF-8")
-            .stderr(Stdio::inherit())
-            .output()
-            .with_context(|| format!("can't start {}, which this package needs", program.display()))?;
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        ensure!(
-            output.status.success(),
-            "{} failed with {}\n{text}",
-            program.display(),
-            output.status
-        );
-        Ok(text)
+        output_of(
+            Command::new(program.as_ref())
+                .args(arguments)
+                .current_dir(&self.directory),
+        )
     }
 
     /// Packs a folder into a compressed tar file.
     pub(super) fn tar(&self, folder: &str, file: &str) -> Result<PathBuf> {
-        self.run("tar", &["--owner=0", "--group=0", "--sort=name", "-czf", file, folder])?;
+        let options: &[&str] = if cfg!(target_os = "macos") {
+            &["--uid=0", "--gid=0", "--no-mac-metadata"]
+        } else {
+            &["--owner=0", "--group=0", "--sort=name"]
+        };
+        self.run("tar", &[options, &["-czf", file, folder]].concat())?;
         Ok(self.path(file))
     }
+}
+
+/// Runs a command, which must succeed, and returns its output.
+pub(super) fn output_of(command: &mut Command) -> Result<String> {
+    let program = command.get_program().display().to_string();
+    let output = command
+        .env("LC_ALL", "C.UTF-8")
+        .stderr(Stdio::inherit())
+        .output()
+        .with_context(|| format!("can't start {program}, which this package needs"))?;
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    ensure!(
+        output.status.success(),
+        "{program} failed with {}\n{text}",
+        output.status
+    );
+    Ok(text)
 }
 
 fn copy_tree(source: &Path, target: &Path) -> Result<()> {

@@ -18,7 +18,7 @@ final class Binary {
         if (unpacked != null) {
             return unpacked;
         }
-        String system = System.getProperty("os.name").toLowerCase(Locale.ROOT);
+        String system = System.getProperty("os.name").toLowerCase(Locale.ROOT).replace("mac os x", "macos");
         String platform = system + "-" + System.getProperty("os.arch").replace("amd64", "x86_64");
         try (InputStream packed = Binary.class.getResourceAsStream("klamm-" + platform)) {
             if (packed == null) {
