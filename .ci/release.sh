@@ -163,9 +163,13 @@ section_image() {
   step Testcontainers bash tests/compat/image/testcontainers.sh
 }
 
-# From each package: install, start, write, read, stop. The programs of examples/ against `klamm dev` and PostgreSQL, with ruff and mypy.
+# A dry run of the release. From each package: install, start, write, read, stop.
+# The programs of examples/ against `klamm dev` and PostgreSQL, with ruff and mypy.
 section_packages() {
+  start_docker
   install objcopy binutils
+  install file file
+  install pgrep procps
   install ip iproute2
   install systemd-analyze systemd
   install npm nodejs npm
@@ -173,6 +177,7 @@ section_packages() {
   install_python
   /usr/bin/python3 -c 'import yaml' 2>/dev/null || install no-yaml python3-yaml
   command -v helm >/dev/null || from_conda helm kubernetes-helm
+  command -v syft >/dev/null || from_conda syft syft
   compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || install no-initdb postgresql
   use_shipped_binary
   step packages bash tests/packages/run.sh

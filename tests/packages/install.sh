@@ -36,7 +36,7 @@ own_system() {
   echo '127.0.0.1 localhost broker.test' >/etc/hosts
 }
 
-unpack() { tar -xf "$PACKAGES"/klamm-*.tar.gz --strip-components=1; }
+unpack() { tar -xf "$PACKAGES"/klamm-*-linux-"$HOSTTYPE".tar.gz --strip-components=1; }
 
 test_archive() {
   own_system
@@ -48,13 +48,14 @@ test_archive() {
   [ "$(bin/klamm consume orders --timeout 50s --from-beginning -n 1 -b broker.test:9092)" = hello ]
   kill $!
   wait $!
+  python3 "$here/survives_kill.py" bin/klamm
 }
 
 # The binary has no debug info, and debuggers find the symbols file beside it. Needs the archive.
 test_symbols() {
   unpack
   [[ $(readelf --sections --wide bin/klamm) != *@(.debug_info|.symtab)* ]]
-  cp "$PACKAGES"/*.debug bin
+  cp "$PACKAGES"/*-"$HOSTTYPE".debug bin
   [[ $(readelf --string-dump=.gnu_debuglink bin/klamm) == *"$(basename bin/*.debug)"* ]]
   nm --no-sort bin/*.debug >symbols
   grep -q ' main$' symbols
@@ -68,19 +69,22 @@ is_private() {
 }
 
 test_deb() {
+  local deb
+  deb=$(echo "$PACKAGES"/*_"$(dpkg --print-architecture)".deb)
   own_system
-  dpkg --no-triggers --install "$PACKAGES"/*.deb >/dev/null
+  dpkg --no-triggers --install "$deb" >/dev/null
   systemd-analyze verify /usr/lib/systemd/system/klamm.service
   python3 "$here/service.py"
+  python3 "$here/survives_kill.py" /usr/bin/klamm
   is_private /etc/klamm/server.properties /var/lib/klamm /var/lib/klamm/orders-0/*.log
   [ -z "$(find /var/lib/klamm -type f -perm -o=r)" ]
-  [[ $(dpkg-deb --field "$PACKAGES"/*.deb Depends) == *ca-certificates* ]]
+  [[ $(dpkg-deb --field "$deb" Depends) == *ca-certificates* ]]
   # An upgrade closes what release 0.2 has left open.
   chmod o+rX /etc/klamm /etc/klamm/server.properties /var/lib/klamm
   /var/lib/dpkg/info/klamm.postinst configure 0.2.0 >/dev/null
   is_private /etc/klamm/server.properties /var/lib/klamm
   echo '# changed' >>/etc/klamm/server.properties
-  dpkg --no-triggers --install "$PACKAGES"/*.deb >/dev/null
+  dpkg --no-triggers --install "$deb" >/dev/null
   grep -qx '# changed' /etc/klamm/server.properties
   dpkg --no-triggers --purge klamm >/dev/null
   [[ ! -e /usr/bin/klamm && ! -e /etc/klamm && -d /var/lib/klamm/orders-0 ]]
@@ -101,15 +105,15 @@ test_helm() {
 test_wheel() {
   ip link set lo up
   python3 -m venv --without-pip venv
-  python3 -m pip --python venv install -qq --no-index "$PACKAGES"/*.whl
-  venv/bin/klamm --version
+  python3 -m pip --python venv install -qq --no-index "$PACKAGES"/*linux*_"$HOSTTYPE".whl
+  python3 "$here/survives_kill.py" venv/bin/klamm
   venv/bin/python -W error "$here/python_cluster.py"
   killed venv/bin/python -c 'import klamm, os; cluster = klamm.Cluster().start(); os.kill(os.getpid(), 9)'
 }
 
 test_npm() {
   echo '{}' >package.json
-  npm install --loglevel=error --no-audit --no-fund "$PACKAGES"/klamm-npm-*.tgz typescript@5.6.3 @types/node@20.17.6
+  npm install --loglevel=error --no-audit --no-fund "$PACKAGES"/klamm-npm-*-linux-"$(node -p process.arch)".tgz typescript@5.6.3 @types/node@20.17.6
   node_modules/.bin/klamm --version
   cp "$here/node-cluster.mts" .
   node_modules/.bin/tsc --strict --skipLibCheck --module nodenext --target es2022 --lib es2022 node-cluster.mts
@@ -118,14 +122,11 @@ test_npm() {
   killed node -e 'require("klamm").Cluster.start().then(() => process.kill(process.pid, 9))'
 }
 
-test_jar() {
-  local jar version
-  jar=$(echo "$PACKAGES"/*.jar)
-  version=$(basename "${jar##*/klamm-junit-}" .jar)
-  mvn -B -q org.apache.maven.plugins:maven-install-plugin:3.1.3:install-file "-Dfile=$jar"
-  cp "$here"/junit/* .
-  mvn -B -q test "-Dklamm.version=$version" -DfailIfNoTests -DargLine=-XX:TieredStopAtLevel=1
-}
+test_jar() { bash "$here/jar.sh" "$PACKAGES"/*.jar; }
+
+test_image() { bash "$here/images.sh" "$PACKAGES"; }
+
+test_release() { SYFT_CHECK_FOR_APP_UPDATE=false python3 "$here/release_files.py" "$PACKAGES"; }
 
 "test_$1"
 eventually nothing_is_left

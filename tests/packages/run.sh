@@ -4,18 +4,28 @@
 #   KLAMM_BIN=target/release/klamm bash tests/packages/run.sh [KIND..]
 #
 # Without KLAMM_BIN it builds the static binary. With PACKAGES=DIR it tests the files in that directory.
-# The kinds `symbols` and `helm` also need `archive`.
+# The kinds `symbols` and `helm` also need `archive`. The clusters of `archive`, `deb`, `wheel` and `image` must survive a kill.
+# Without KIND, it tests all files of `cargo xtask release --dry-run`.
 # It needs root for namespaces, and the programs that `.ci/run release packages` installs.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 source "$here/../compat/check.sh"
-[ $# -gt 0 ] || set -- archive symbols deb helm wheel npm jar
+build=(package "$@")
+if [ $# -eq 0 ]; then
+  build=(release --dry-run)
+  set -- archive symbols deb helm wheel npm jar image release
+fi
 work=$(mktemp -d /tmp/klamm-packages.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 # The jar under test must not end up in the user's own Maven repository.
 export MAVEN_OPTS="${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dmaven.repo.local=${COMPAT_HOME:-$HOME/.cache/klamm-compat}/maven"
+# Debian's docker client includes BuildKit. Another client without BuildKit may come first in the PATH.
+if [ -x /usr/bin/docker ]; then
+  mkdir "$work/bin" && ln -s /usr/bin/docker "$work/bin"
+  PATH=$work/bin:$PATH
+fi
 
-[ -n "${PACKAGES:-}" ] || cargo xtask package --out "$work/packages" "$@"
+[ -n "${PACKAGES:-}" ] || cargo xtask "${build[@]}" --out "$work/packages"
 PACKAGES=$(realpath "${PACKAGES:-$work/packages}")
 export PACKAGES
 kinds=" $* "
@@ -32,8 +42,8 @@ test_kinds() {
 
 # The kinds that download nothing get their own network, where fixed ports are free.
 {
-  test_kinds "archive symbols deb helm wheel" --net &
-  test_kinds "npm jar"
+  test_kinds "archive symbols deb helm wheel release" --net &
+  test_kinds "npm jar image"
   wait
 } | tee "$work/results"
 passed=$(grep -c '^ok [a-z]*$' "$work/results" || true)

@@ -1,0 +1,66 @@
+"""release_files.py DIR: checks the files of `cargo xtask release` without running them, so also those of other platforms."""
+
+import io
+import json
+import subprocess
+import sys
+import tarfile
+import unittest
+import zipfile
+from pathlib import Path
+
+FILES = Path(sys.argv.pop())
+NOTICES = FILES / "THIRD-PARTY-NOTICES.txt"
+# For each platform: what file(1) calls its binary, and its packages beside the archive and the jar.
+PLATFORMS = {
+    "linux-x86_64": ("ELF .* x86-64", ["*_amd64.deb", "*linux*_x86_64.whl", "*-linux-x64.tgz"]),
+    "linux-aarch64": ("ELF .* aarch64", ["*_arm64.deb", "*linux*_aarch64.whl", "*-linux-arm64.tgz"]),
+    "macos-aarch64": ("Mach-O .*arm64", ["*macosx*_arm64.whl", "*-darwin-arm64.tgz"]),
+}
+
+
+def members(pattern: str) -> dict[str, bytes]:
+    """The files of a package, by the last part of their paths."""
+    (package,) = FILES.glob(pattern)
+    if package.suffix in (".whl", ".jar"):
+        with zipfile.ZipFile(package) as archive:
+            return {name.rpartition("/")[2]: archive.read(name) for name in archive.namelist()}
+    packed = subprocess.check_output(["dpkg-deb", "--fsys-tarfile", package]) if package.suffix == ".deb" else package.read_bytes()
+    with tarfile.open(fileobj=io.BytesIO(packed)) as tar:
+        return {Path(member.name).name: tar.extractfile(member).read() for member in tar if member.isfile()}
+
+
+class ReleaseTest(unittest.TestCase):
+    def test_each_file_has_its_checksum(self) -> None:
+        checked = subprocess.check_output(["sha256sum", "--check", "--strict", "SHA256SUMS"], cwd=FILES, text=True)
+        self.assertCountEqual(checked.splitlines(), [f"{file.name}: OK" for file in FILES.iterdir() if file.name != "SHA256SUMS"])
+
+    def test_each_package_has_the_binary_of_its_platform_and_the_notices(self) -> None:
+        jar = members("*.jar")
+        self.assertIn(NOTICES.name, list(jar))
+        platforms = [name for name in PLATFORMS if f"klamm-{name}" in jar]
+        self.assertEqual(len(platforms), len(list(FILES.glob("*.tar.gz"))))
+        for platform in platforms:
+            binary, (description, patterns) = jar[f"klamm-{platform}"], PLATFORMS[platform]
+            self.assertRegex(subprocess.check_output(["file", "-"], input=binary).decode(), description)
+            for pattern in [f"*-{platform}.tar.gz", *patterns]:
+                files = members(pattern)
+                self.assertTrue(files["klamm"] == binary and files[NOTICES.name] == NOTICES.read_bytes(), pattern)
+                if "package.json" in files:
+                    self.assertEqual("*-{os[0]}-{cpu[0]}.tgz".format(**json.loads(files["package.json"])), pattern)
+
+    def test_the_notices_cover_more_than_crates(self) -> None:
+        notices = NOTICES.read_text()
+        holders = ["Tokio Contributors", "Magnus Edenhill", "Mark Adler", "Meta Platforms", "Amazon.com", "Lucide Contributors"]
+        for text in [*holders, "GNU LESSER GENERAL PUBLIC LICENSE", "Mozilla Public License Version 2.0"]:
+            self.assertTrue(text in notices, text)
+
+    def test_syft_finds_what_is_linked_in_the_sbom_and_nothing_of_tests(self) -> None:
+        (sbom,) = FILES.glob("*.cdx.json")
+        found = json.loads(subprocess.check_output(["syft", "convert", "--quiet", sbom, "--output=syft-json"]))
+        names = {artifact["name"] for artifact in found["artifacts"] if artifact["licenses"]}
+        self.assertLess({"tokio", "base2histogram", "librdkafka", "aws-lc", "zlib", "glibc", "lucide"}, names)
+        self.assertFalse({"proptest", "windows-sys", "broker"} & names)
+
+
+unittest.main()
