@@ -1,0 +1,145 @@
+# A version tag publishes a release. A manual start is a dry run: it does everything else, and keeps the files as an artifact.
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+env:
+  RUSTUP_TOOLCHAIN: "1.95"
+
+jobs:
+  plan:
+    runs-on: ubuntu-22.04
+    outputs:
+      sections: ${{ steps.plan.outputs.sections }}
+      image: ${{ steps.plan.outputs.image }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: The tag is the version in Cargo.toml
+        if: github.event_name == 'push'
+        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - id: plan
+        run: |
+          sections=$(sed -n 's/^sections=(\(.*\))$/\1/p' .ci/release.sh | jq -Rc 'split(" ")')
+          echo "sections=$sections" >>"$GITHUB_OUTPUT"
+          echo "image=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
+
+  landing-check:
+    needs: plan
+    uses: ./.github/workflows/ci.yml
+
+  release-check:
+    needs: plan
+    strategy:
+      fail-fast: false
+      matrix:
+        section: ${{ fromJSON(needs.plan.outputs.sections) }}
+    uses: ./.github/workflows/ci.yml
+    with:
+      release-section: ${{ matrix.section }}
+
+  binary:
+    needs: plan
+    strategy:
+      matrix:
+        runner: [ubuntu-22.04, ubuntu-22.04-arm, macos-15]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - if: runner.os == 'Linux'
+        run: cp "$(cargo xtask static-binary)" klamm
+      - if: runner.os == 'macOS'
+        env:
+          # The wheel's tag promises this version.
+          MACOSX_DEPLOYMENT_TARGET: "11.0"
+        run: cargo build --release --locked && cp target/release/klamm klamm
+      - uses: actions/upload-artifact@v4
+        with:
+          name: binary-${{ matrix.runner }}
+          path: klamm
+
+  files:
+    needs: [plan, binary]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: binary-*
+          path: dist/binaries
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: sudo apt-get update && sudo apt-get install -y binutils-aarch64-linux-gnu qemu-user-static
+      - env:
+          IMAGE: ${{ needs.plan.outputs.image }}
+          DRY_RUN: ${{ github.event_name != 'push' && 'yes' || '' }}
+        run: cargo xtask release ${DRY_RUN:+--dry-run} --image "$IMAGE" --binaries dist/binaries/*/klamm
+      - run: bash tests/packages/images.sh dist/release
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: dist/release
+
+  try:
+    needs: files
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-22.04, ubuntu-22.04-arm, macos-15]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: dist/release
+      - run: bash tests/packages/portable.sh dist/release
+
+  publish:
+    if: github.event_name == 'push'
+    needs: [plan, landing-check, release-check, try]
+    runs-on: ubuntu-22.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+      IMAGE: ${{ needs.plan.outputs.image }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - run: sha256sum --check SHA256SUMS
+      - name: Push both images under one tag
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          docker login "${IMAGE%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          for tag in "$version"-{amd64,arm64}; do
+            docker load --input "klamm-image-$tag.tgz"
+            docker tag "klamm:$tag" "$IMAGE:$tag"
+            docker push "$IMAGE:$tag"
+          done
+          docker buildx imagetools create --tag "$IMAGE:$version" "$IMAGE:$version"-{amd64,arm64}
+      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --title "Klamm ${GITHUB_REF_NAME#v}" --notes-file RELEASE-NOTES.md ./*
