@@ -23,6 +23,23 @@ pub(crate) async fn bind(endpoint: &Endpoint, listeners: &Listeners, backlog: u3
     })
 }
 
+/// The first address that [`bind`] would try.
+pub(crate) async fn first_address(endpoint: &Endpoint) -> Result<IpAddr, PortError> {
+    if is_wildcard(&endpoint.host) {
+        return Ok(Ipv6Addr::UNSPECIFIED.into());
+    }
+    let found = lookup_host((endpoint.host.as_str(), endpoint.port)).await;
+    let first = found.and_then(|mut all| all.next().ok_or_else(no_address));
+    first.map(|address| address.ip()).map_err(|source| PortError {
+        endpoint: endpoint.clone(),
+        source,
+    })
+}
+
+fn no_address() -> io::Error {
+    io::Error::new(io::ErrorKind::AddrNotAvailable, "the host has no address")
+}
+
 fn is_wildcard(host: &str) -> bool {
     matches!(host, "" | "0.0.0.0" | "::")
 }
@@ -52,7 +69,7 @@ fn has_no_ipv6(error: &io::Error) -> bool {
 
 /// Binds the first address of the host that can be bound.
 async fn bind_host(endpoint: &Endpoint, backlog: u32) -> io::Result<TcpListener> {
-    let mut last = io::Error::new(io::ErrorKind::AddrNotAvailable, "the host has no address");
+    let mut last = no_address();
     for address in lookup_host((endpoint.host.as_str(), endpoint.port)).await? {
         match listen(address, true, backlog) {
             Ok(bound) => return Ok(bound),

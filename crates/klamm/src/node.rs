@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ::node::{Entropy, Node, NodeEnvironment, NodeError, NodeThreads};
+use ::node::{Entropy, Node, NodeEnvironment, NodeError, NodeThreads, check_directories};
 use broker::SystemClock;
 use config::ServerConfig;
 use http_server::{HttpListener, Reuse};
@@ -39,7 +39,7 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
         };
         http::serve(listener, Arc::clone(&health));
     }
-    let host_name = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let host_name = host_name();
     let console = node_console::start(&config, &host_name, shares.console).await?;
     let environment = NodeEnvironment {
         release: Release::current(),
@@ -62,6 +62,18 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
         console,
     });
     Node::start(config, environment, sockets).await.map_err(advised)
+}
+
+/// Takes the steps of [`start`] that can refuse a setting, except for those that open a port or write.
+pub(crate) async fn check(config: &ServerConfig) -> anyhow::Result<()> {
+    let clock: Arc<dyn Clock> = Arc::new(SystemClock);
+    NodeSecurity::start(config, &clock).await?;
+    node_console::check(config, &host_name()).await?;
+    check_directories(config, &RealFileSystem).map_err(advised)
+}
+
+fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
 /// Attaches the responsible configuration key to directory and port errors, so that the error message can show which

@@ -9,7 +9,7 @@ use config::security::{ClientSecurity, ConsoleConfig};
 use console::{Access, Console, ConsoleSettings};
 
 use crate::error_text::{SettingError, port_error};
-use crate::listening::bind;
+use crate::listening::{bind, first_address};
 
 const KEY: &str = "klamm.console.listener";
 
@@ -34,11 +34,23 @@ pub(crate) async fn start(
         Err(error) => return Err(port_error(KEY, &error.into())),
     };
     let started = settings(node, config, host_name, connections_max).and_then(|it| Console::start(socket, it));
-    let refused = |error| SettingError {
-        key: KEY,
-        what: explain(&error),
+    started.map(Some).map_err(|error| refused(&error))
+}
+
+/// Does what [`start`] does, up to the socket.
+pub(crate) async fn check(node: &ServerConfig, host_name: &str) -> anyhow::Result<()> {
+    let Some(config) = &node.security.console else {
+        return Ok(());
     };
-    Ok(Some(started.map_err(refused)?))
+    let address = first_address(&config.endpoint).await;
+    let address = address.map_err(|error| port_error(KEY, &error.into()))?;
+    let checked = settings(node, config, host_name, 0).and_then(|it| Console::check(address, &it));
+    checked.map_err(|error| refused(&error))
+}
+
+fn refused(error: &anyhow::Error) -> anyhow::Error {
+    let what = explain(error);
+    SettingError { key: KEY, what }.into()
 }
 
 fn settings(

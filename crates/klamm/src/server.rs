@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use admin::explain::explain;
 use admin::file_limit::raise_file_limit;
+use admin::output::write_line;
 use admin::stop_signal::Hangup;
 use anyhow::{anyhow, bail};
 use broker::REACTOR_WRITES;
 use clap::Args;
-use config::GatheredProperties;
+use config::{GatheredProperties, ServerConfig};
 use tokio::time::timeout;
 
 use crate::container::without_image_mark;
@@ -53,6 +54,9 @@ pub(crate) struct ServerArguments {
     /// Refuse to start if the configuration contains an unknown key.
     #[arg(long)]
     strict: bool,
+    /// Only check the settings, and exit with 1 if a start would refuse them. Opens no port and writes nothing.
+    #[arg(long)]
+    pub(crate) check: bool,
     /// Format of the log lines.
     #[arg(long, value_enum, default_value_t)]
     log_format: LogFormat,
@@ -114,6 +118,9 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
         tracing::warn!("{warning}");
     }
     let mut config = settings.config?;
+    if arguments.check {
+        return check(&config).map_err(|error| located(error, &settings.gathered));
+    }
     if cfg!(debug_assertions) {
         tracing::warn!("{DEBUG_BUILD}");
     }
@@ -155,6 +162,18 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     });
     runtime.shutdown_background();
     outcome
+}
+
+fn check(config: &ServerConfig) -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .worker_threads(1)
+        .build()?;
+    runtime.block_on(node::check(config))?;
+    write_line(&format!(
+        "the settings of node {} are valid. Not checked: ports, access to the logs and the bucket, and other nodes",
+        config.node_id
+    ))
 }
 
 /// If the error concerns one configuration key, adds the file and line where that key is set.

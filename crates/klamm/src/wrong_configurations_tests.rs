@@ -154,6 +154,15 @@ const START: &[(&str, &str)] = &[
     ("a metadata log within a file", "metadata.log.dir=DIR/file/metadata"),
 ];
 
+/// The cases of `START` that `--check` can't find, because it opens no port and takes no lock.
+const UNCHECKED: &[&str] = &[
+    "the controller's port is taken",
+    "the broker's port is taken",
+    "the port for metrics is taken",
+    "another machine's address",
+    "a directory in use",
+];
+
 /// The correct configuration with these changes.
 fn with(changes: &str) -> String {
     let key = |line: &str| line.split('=').next().unwrap_or_default().trim().to_owned();
@@ -192,8 +201,11 @@ impl Case<'_> {
         let error = match settings.config {
             Err(error) => Some(error),
             Ok(config) if starts => {
+                let checked = self.runtime.block_on(node::check(&config));
                 let start = async { timeout(Duration::from_secs(20), node::start(config)).await };
                 let refused = self.runtime.block_on(start).unwrap().err().unwrap();
+                let expected = (!UNCHECKED.contains(&title)).then(|| explain(&refused));
+                assert_eq!(checked.err().map(|error| explain(&error)), expected, "{title}");
                 Some(located(refused, &settings.gathered))
             }
             Ok(_) => None,

@@ -35,9 +35,23 @@ impl NamedCluster {
     }
 }
 
+/// Checks, as a start does first, that the directories fit the node's settings. It only reads, and takes no lock.
+///
+/// # Errors
+/// A directory belongs to another node or cluster, or is empty although the settings forbid that.
+pub fn check_directories(config: &ServerConfig, files: &dyn FileSystem) -> Result<(), NodeError> {
+    checked_cluster(config, files).map(drop)
+}
+
+/// Like [`check_directories`], and returns the cluster that the directories belong to.
+pub(crate) fn checked_cluster(config: &ServerConfig, files: &dyn FileSystem) -> Result<NamedCluster, NodeError> {
+    check_not_empty(config, files)?;
+    named_cluster(config, files)
+}
+
 /// Finds the cluster that the node's directories belong to. A directory's cluster id is used only if the broker has
 /// registered with that cluster, or if another program such as `kafka-storage.sh` wrote the id.
-pub(crate) fn named_cluster(config: &ServerConfig, files: &dyn FileSystem) -> Result<NamedCluster, NodeError> {
+fn named_cluster(config: &ServerConfig, files: &dyn FileSystem) -> Result<NamedCluster, NodeError> {
     let mut named = NamedCluster::default();
     let mut first: Option<(ClusterId, &Path)> = None;
     for directory in config.log_dirs.iter().chain([&config.metadata_log_dir]) {
@@ -126,7 +140,7 @@ fn cluster_of(
 }
 
 /// With `klamm.empty.log.dirs.enable=false`: refuses a directory that this node hasn't used before.
-pub(crate) fn check_not_empty(config: &ServerConfig, files: &dyn FileSystem) -> Result<(), NodeError> {
+fn check_not_empty(config: &ServerConfig, files: &dyn FileSystem) -> Result<(), NodeError> {
     let mut used: Vec<&Path> = Vec::new();
     if config.roles.broker {
         used.extend(config.log_dirs.iter().map(PathBuf::as_path));

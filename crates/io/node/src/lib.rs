@@ -19,7 +19,7 @@ mod ports;
 mod prober;
 mod restore_source;
 
-pub use directories::METADATA_LOG;
+pub use directories::{METADATA_LOG, check_directories};
 pub use directory_refusal::DirectoryRefusal;
 pub use environment::{Entropy, NodeEnvironment, NodeThreads};
 pub use error::{NodeError, NodeFault};

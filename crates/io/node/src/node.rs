@@ -41,8 +41,7 @@ impl<P: Ports> Node<P> {
         let clock = ClusterClock::new(config.node_id, environment.clock);
         environment.clock = Arc::clone(&clock) as _;
         let files = environment.file_system.as_ref();
-        directories::check_not_empty(&config, files)?;
-        let named = directories::named_cluster(&config, files)?;
+        let named = directories::checked_cluster(&config, files)?;
         let known = config.cluster_id.clone().or_else(|| named.id().cloned());
         let identity = PeerIdentity::new(config.node_id, known).with_release(environment.release.clone());
         let identity = identity.with_certificates(environment.security.clone());

@@ -20,7 +20,11 @@ use crate::node_tools::server_command;
 #[derive(Debug, Subcommand)]
 pub(crate) enum ContainerCommand {
     /// Run the node. This writes no configuration file, so the root file system can be read-only.
-    Run,
+    Run {
+        /// Only check the settings, like `klamm server --check`.
+        #[arg(long)]
+        check: bool,
+    },
     /// Print the node's properties, except for cluster.id, which `kafka-storage format` stores.
     Properties,
     /// Check the running node at its own addresses.
@@ -30,11 +34,12 @@ pub(crate) enum ContainerCommand {
 impl ContainerCommand {
     pub(crate) fn run(self) -> Result<()> {
         match self {
-            Self::Run => {
+            Self::Run { check } => {
                 let (node, file) = configure()?;
                 let mut server = server_command()?;
                 server
                     .args(file)
+                    .args(check.then_some("--check"))
                     .args(node.keeps_default_port.then_some("--keep-default-port"));
                 Err(server.env_clear().envs(node.variables).exec()).context("can't start the node")
             }

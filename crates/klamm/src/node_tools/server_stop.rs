@@ -93,7 +93,10 @@ fn node_properties(process: &Path) -> Option<Properties> {
     if Path::new(words.next()?).file_name()? != "klamm" || words.peek() != Some(&"server") {
         return None;
     }
-    let server = Running::try_parse_from(words).ok()?.server;
+    let server = Running::try_parse_from(words)
+        .ok()
+        .filter(|it| !it.server.check)?
+        .server;
     let environment = read("environ")?;
     let variables = environment.split('\0').filter_map(|entry| entry.split_once('='));
     let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));

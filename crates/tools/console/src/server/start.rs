@@ -1,6 +1,6 @@
 //! Starts a console on threads of its own. In a node, its pages therefore never delay a client's request.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,17 +33,24 @@ pub struct Console {
 }
 
 impl Console {
+    /// Checks the settings of a console at `address`, without starting it.
+    ///
+    /// # Errors
+    /// Those of [`Self::start`].
+    pub fn check(address: IpAddr, settings: &ConsoleSettings) -> Result<()> {
+        protection(address, settings).map(drop)
+    }
+
     /// Serves the console on `socket`. It sends no request to the cluster until it has a visitor.
     ///
     /// # Errors
     /// The settings are too open for the socket's address, or the certificate can't be used.
     pub fn start(socket: TcpListener, settings: ConsoleSettings) -> Result<Self> {
         let address = socket.local_addr()?;
-        settings.check_exposure(address.ip())?;
+        let tls = protection(address.ip(), &settings)?;
         if let Some(reason) = settings.missing_protection().filter(|_| !address.ip().is_loopback()) {
             tracing::warn!(%address, reason, "the console is open beyond loopback");
         }
-        let tls = settings.tls.as_ref().map(tls::Server::new).transpose()?;
         socket.set_nonblocking(true)?;
         let runtime = Builder::new_multi_thread()
             .enable_all()
@@ -87,6 +94,12 @@ impl Drop for Console {
             runtime.shutdown_background();
         }
     }
+}
+
+/// Refuses settings that are too open for `address`, and loads the certificate.
+fn protection(address: IpAddr, settings: &ConsoleSettings) -> Result<Option<Arc<tls::Server>>> {
+    settings.check_exposure(address)?;
+    Ok(settings.tls.as_ref().map(tls::Server::new).transpose()?)
 }
 
 fn link(address: SocketAddr, site: &Site) -> String {

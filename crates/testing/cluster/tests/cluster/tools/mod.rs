@@ -12,6 +12,7 @@ mod image;
 pub(crate) mod metrics;
 mod queue_commands;
 mod reassign_tool;
+mod settings_check;
 mod stopped_consumers;
 mod transaction_tools;
 mod verify;
