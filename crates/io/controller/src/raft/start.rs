@@ -292,7 +292,7 @@ impl Node {
             let own = id == self.raft_id();
             let matched_index = match &metrics.replication {
                 Some(_) if own => Some(last_index),
-                Some(all) => Some(all.get(&id).copied().flatten().map_or(0, |matched| matched.index)),
+                Some(all) => all.get(&id).copied().flatten().map(|matched| matched.index),
                 None => None,
             };
             super::ReplicaStatus {
@@ -301,7 +301,10 @@ impl Node {
                 node_id: member.node_id,
                 directory_id: member.directory_id,
                 matched_index,
-                lag: matched_index.map(|matched| last_index.saturating_sub(matched)),
+                lag: metrics
+                    .replication
+                    .is_some()
+                    .then(|| last_index.saturating_sub(matched_index.unwrap_or(0))),
                 last_caught_up: match &metrics.replication {
                     Some(_) if own => Some(Duration::ZERO),
                     Some(_) => self.wire.peers.since_caught_up(id),

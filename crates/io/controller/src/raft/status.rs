@@ -44,9 +44,10 @@ pub struct ReplicaStatus {
     pub node_id: BrokerId,
     /// The id of the member's metadata log directory.
     pub directory_id: DirectoryId,
-    /// Index up to which the member's log equals the leader's. `None` unless this node is the leader.
+    /// Index up to which the member's log equals the leader's. `None` unless this node is the leader, and the member has
+    /// answered it.
     pub matched_index: Option<u64>,
-    /// Number of the leader's entries that the member lacks. `None` unless this node is the leader.
+    /// Number of the leader's entries that the member may lack. `None` unless this node is the leader.
     pub lag: Option<u64>,
     /// Time since the member was last caught up. `None` if this node isn't the leader, or if the member has never
     /// caught up with this leader. Zero for the leader itself.

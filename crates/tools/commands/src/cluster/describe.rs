@@ -132,7 +132,7 @@ fn nodes(cluster: &ClusterDescription) -> String {
             or_dash(node.rack.as_ref()),
             broker_state(node, &cluster.quorum).to_owned(),
             or_dash(quorum.map(|quorum| quorum.role)),
-            or_dash(quorum.map(|quorum| quorum.log_end_offset)),
+            or_dash(quorum.map(|quorum| quorum.log_end_offset).filter(|end| *end >= 0)),
             or_dash(quorum.and_then(|quorum| quorum.lag)),
             or_dash(quorum.and_then(|quorum| quorum.lag_ms).map(|lag| format!("{lag} ms"))),
         ]

@@ -21,7 +21,7 @@ async fn three_blank_nodes_found_one_cluster_and_agree() {
         status
             .voters
             .iter()
-            .all(|voter| voter.matched_index.is_some() && voter.last_contact.is_some())
+            .all(|voter| voter.lag.is_some() && voter.last_contact.is_some())
     );
 }
 
@@ -306,4 +306,16 @@ async fn a_start_can_be_cancelled_in_an_async_task() {
     cluster.change = |config| config.threads = super::RaftThreads::Own;
     // The first poll creates Raft's runtime. Then the start is dropped, as after a stop signal.
     drop(futures::FutureExt::now_or_never(cluster.start(1)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_doesnt_know_the_log_end_of_a_dead_voter() {
+    let mut cluster = Cluster::started(3).await;
+    cluster.write("a").await;
+    let dead = cluster.active().await.node_id();
+    cluster.kill(dead.0).await;
+    cluster.write("b").await;
+    let status = cluster.active().await.status();
+    let voter = status.voters.iter().find(|voter| voter.node_id == dead).unwrap();
+    assert_eq!((voter.matched_index, voter.lag), (None, Some(status.last_index)));
 }
