@@ -97,6 +97,8 @@ pub enum CareKind {
     VoterBehind,
     /// The quorum has an even number of voters.
     VotersEven,
+    /// The quorum would survive more losses if its running observers were voters.
+    ControllersWithoutVote,
     /// Partitions have replicas outside the ISR.
     PartitionsUnderReplicated,
 }
@@ -124,7 +126,8 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
     care.extend(care_for_set_aside(cluster, bootstrap));
     if let QuorumState::Led { voters, observers } = &cluster.quorum {
         care.extend(advisor.voters(voters));
-        care.extend(advisor.even_voters(voters, observers));
+        let even = advisor.even_voters(voters, observers);
+        care.extend(even.or_else(|| advisor.without_vote(voters.len(), observers)));
     }
     care.extend(advisor.under_replicated());
     care.extend(advisor.stuck_drain());
@@ -372,6 +375,24 @@ impl Advisor<'_> {
             }
         }
         care
+    }
+
+    /// A single observer is a spare: with its vote, an odd number of voters would survive no more losses.
+    fn without_vote(&self, voters: usize, observers: &[i32]) -> Option<Care> {
+        let survived = |voters: usize| voters.saturating_sub(1) / 2;
+        let (now, possible) = (survived(voters), survived(voters + observers.len()));
+        let additions = observers.iter().map(|id| self.command(&format!("quorum add {id}")));
+        (possible > now).then(|| Care {
+            kind: CareKind::ControllersWithoutVote,
+            problem: format!(
+                "controllers {} run without a vote: the metadata quorum survives the loss of {now}, not {possible}",
+                join_ids(observers)
+            ),
+            next: format!(
+                "stop them if they are leaving; otherwise {}",
+                additions.collect::<Vec<_>>().join(", then ")
+            ),
+        })
     }
 
     fn even_voters(&self, voters: &[QuorumReplica], observers: &[i32]) -> Option<Care> {

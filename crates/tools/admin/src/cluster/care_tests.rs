@@ -1,5 +1,7 @@
 use super::*;
+use crate::cluster::View;
 use crate::cluster::description::{LogDirHealth, NodeDescription};
+use crate::quorum::QuorumDescription;
 
 /// Three healthy brokers, which are also the voters.
 fn whole() -> ClusterDescription {
@@ -207,6 +209,34 @@ fn an_even_number_of_voters_is_completed_by_a_controller_without_a_vote() {
     };
     let even = only(&cluster);
     assert!(even.next.ends_with("`klamm quorum add 3 -b h1:9092`"), "{}", even.next);
+}
+
+#[test]
+fn running_observers_are_named_if_their_votes_would_help() {
+    let with_observers = |silences: [i64; 2]| {
+        let voters = (1..=3).map(|id| voter(id, Some(20), Some(20)));
+        let observers = (4..).zip(silences).map(|(id, silence)| QuorumReplica {
+            role: QuorumRole::Observer,
+            address: Some(format!("h{id}:9093")),
+            ..voter(id, Some(silence), Some(silence))
+        });
+        let mut cluster = whole();
+        cluster.add_quorum(QuorumDescription {
+            leader: Some(1),
+            epoch: 1,
+            high_watermark: 23,
+            replicas: voters.chain(observers).collect(),
+            view: View::default(),
+        });
+        cluster
+    };
+    let care = only(&with_observers([20, 20]));
+    assert_eq!(
+        care.problem,
+        "controllers 4,5 run without a vote: the metadata quorum survives the loss of 1, not 2"
+    );
+    assert!(care.next.ends_with("`klamm quorum add 5 -b h1:9092`"), "{care:?}");
+    assert_eq!(kinds(&with_observers([20, 9_000])), []);
 }
 
 #[test]

@@ -298,10 +298,11 @@ impl ClusterDescription {
         }
         self.nodes.sort_unstable_by_key(|node| node.id);
         let (voters, others): (Vec<_>, Vec<_>) = quorum.replicas.into_iter().partition(|replica| replica.role.votes());
-        // List the controllers that are observers. Brokers are left out, because they have no address in the quorum. A
+        // List the running controllers that are observers. Brokers are left out, because they have no address in the quorum. A
         // node with a wiped disk is also left out while its old directory id is still a voter.
         let observers = others
             .iter()
+            .filter(|other| other.as_voter().answers)
             .filter(|other| other.address.is_some() && voters.iter().all(|voter| voter.node != other.node));
         self.quorum = QuorumState::Led {
             observers: observers.map(|observer| observer.node).collect(),

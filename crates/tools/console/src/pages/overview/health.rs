@@ -177,6 +177,7 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::VoterSilent
         | CareKind::VoterBehind
         | CareKind::VotersEven
+        | CareKind::ControllersWithoutVote
         | CareKind::PartitionsUnderReplicated => Tone::Warning,
     }
 }
