@@ -9,6 +9,7 @@ use super::describe::DescribeArgs;
 use super::elect::ElectArgs;
 use super::jobs::{BalanceArgs, BrokerArgs, DrainArgs, MaintenanceArgs, ReplaceArgs};
 use super::reassign::ReassignArgs;
+use super::safe_to_remove::SafeToRemoveArgs;
 use super::safe_to_stop::SafeToStopArgs;
 use super::upgrade::UpgradeCommand;
 use super::versions::VersionsArgs;
@@ -21,6 +22,8 @@ pub enum ClusterCommand {
     /// Check whether a node can be stopped without losing a partition or the majority of the controllers. Exits with 0
     /// if so.
     SafeToStop(SafeToStopArgs),
+    /// Check that nodes can leave for good: they are drained, and have no vote. Exits with 0 if so.
+    SafeToRemove(SafeToRemoveArgs),
     /// Move partitions to other brokers, list running moves, or cancel them.
     Reassign(ReassignArgs),
     /// Run a preferred or an unclean leader election. An unclean election may lose records.
@@ -50,6 +53,7 @@ impl ClusterCommand {
         match self {
             Self::Describe(args) => runtime.block_on(args.run()),
             Self::SafeToStop(args) => runtime.block_on(args.run()),
+            Self::SafeToRemove(args) => runtime.block_on(args.run()),
             Self::Reassign(args) => runtime.block_on(args.run()),
             Self::Elect(args) => runtime.block_on(args.run()),
             Self::Cordon(args) => runtime.block_on(args.run(Job::Cordon)),

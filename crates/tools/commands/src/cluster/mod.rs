@@ -6,6 +6,7 @@ mod drain;
 mod elect;
 mod jobs;
 mod reassign;
+mod safe_to_remove;
 mod safe_to_stop;
 mod upgrade;
 mod versions;

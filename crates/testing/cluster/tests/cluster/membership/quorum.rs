@@ -179,6 +179,22 @@ fn voters_are_removed_and_added_one_by_one_and_the_majority_is_never_given_away(
     verify(&cluster, load);
 }
 
+#[test]
+fn a_node_is_safe_to_remove_after_its_drain_and_without_its_vote() {
+    let cluster = Cluster::start(3).unwrap();
+    let node = (cluster.active_controller().unwrap() % 3 + 1).to_string();
+    let check = ["cluster", "safe-to-remove", node.as_str(), "9"];
+    refused(&cluster, &check, &["it can still get replicas", "it has a vote"]);
+    cluster.create_topic(&TopicSpec::new(TOPIC, 3, 2)).unwrap();
+    refused(&cluster, &check, &["replica(s): run `klamm cluster drain"]);
+    run(&cluster, &["cluster", "drain", &node, "--remove", "--yes"]);
+    refused(&cluster, &check, &["it has a vote"]);
+    run(&cluster, &["quorum", "remove", &node]);
+    let expected = format!("node {node} is safe to remove\nnode 9 isn't in the cluster\n");
+    let text = run(&cluster, &check);
+    assert!(text.starts_with(&expected), "{text}");
+}
+
 /// Adds a voter. The command is repeated, because a node that has just started may not be an observer yet.
 fn add(cluster: &Cluster, node: i32) {
     wait_until(&format!("node {node} as a voter"), 60, || {
