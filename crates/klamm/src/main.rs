@@ -12,6 +12,7 @@ mod data_threads;
 mod dev;
 mod error_text;
 mod first_users_file;
+mod first_version_file;
 mod http;
 mod kafka_format;
 mod leading_options;

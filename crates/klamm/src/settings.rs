@@ -11,8 +11,8 @@ use config::{
     resolve_providers,
 };
 
-use crate::first_users_file;
 use crate::kafka_format::KafkaFormat;
+use crate::{first_users_file, first_version_file};
 
 /// Environment variables that name a file whose content is the value of a configuration key. Containers get their
 /// secrets as such files.
@@ -157,6 +157,7 @@ impl Settings {
         config
             .security
             .add_first_users(first_users_file::read(&config.metadata_log_dir)?);
+        config.quorum.first_features = first_version_file::read(&config.metadata_log_dir)?;
         if config.roles.controller
             && let Some(format) = KafkaFormat::read(&config.metadata_log_dir)?
         {

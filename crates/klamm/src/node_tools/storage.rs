@@ -1,7 +1,7 @@
 //! `kafka-storage`: `random-uuid`, `format` and `info`.
 //!
-//! A Klamm node starts without formatted directories. `format` only stores the cluster id and the initial SCRAM users
-//! of a new cluster.
+//! A Klamm node starts without formatted directories. `format` only stores the cluster id, the initial SCRAM users
+//! and the `metadata.version` of a new cluster.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -11,14 +11,14 @@ use std::process::ExitCode;
 use admin::output::{note, write_line};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{Args, Parser};
-use config::ServerConfig;
 use config::security::FirstUser;
+use config::{ServerConfig, metadata_version};
 use storage::{MetaProperties, RealFileSystem, create_dir_durably, write_file_atomically};
 use types::{DirectoryId, random_uuid};
 
-use crate::first_users_file;
 use crate::kafka_format::KafkaFormat;
 use crate::settings::Settings;
+use crate::{first_users_file, first_version_file};
 
 /// Formats a node's log directories, or shows their ids.
 #[derive(Parser)]
@@ -49,10 +49,10 @@ struct Format {
     /// A SCRAM user to create with the new cluster, as in `SCRAM-SHA-512=[name=alice,password=secret]`
     #[arg(long, short = 'S')]
     add_scram: Vec<String>,
-    /// No effect: a new cluster has the newest feature levels
+    /// The metadata.version that a new cluster reports, as in 4.3 or 4.3-IV0
     #[arg(long, short)]
     release_version: Option<String>,
-    /// No effect: a new cluster has the newest feature levels
+    /// metadata.version=LEVEL does the same. A new cluster has the newest levels of the other features
     #[arg(long, short)]
     feature: Vec<String>,
     /// No effect: the initial voters come from the configuration
@@ -89,7 +89,7 @@ impl Format {
         let config = Settings::without_security(&self.config)?;
         self.check_options(&config)?;
         let blank = self.blank_directories(&config)?;
-        self.store_users(&config.metadata_log_dir, blank.contains(&&config.metadata_log_dir))?;
+        self.store_first_metadata(&config.metadata_log_dir, blank.contains(&&config.metadata_log_dir))?;
         if blank.is_empty() {
             return write_line("All of the log directories are already formatted.");
         }
@@ -113,7 +113,7 @@ impl Format {
         Ok(())
     }
 
-    fn store_users(&self, directory: &Path, is_blank: bool) -> Result<()> {
+    fn store_first_metadata(&self, directory: &Path, is_blank: bool) -> Result<()> {
         let users =
             FirstUser::parse_list(&self.add_scram.join("\n")).map_err(|mistake| anyhow!("--add-scram: {mistake}"))?;
         if is_blank {
@@ -121,6 +121,7 @@ impl Format {
                 .with_context(|| format!("can't write {}", directory.display()))?;
             KafkaFormat::remove(directory)?;
             first_users_file::write(directory, &users)?;
+            first_version_file::write(directory, self.first_version())?;
         }
         match users.len() {
             0 => {}
@@ -128,6 +129,25 @@ impl Format {
             _ => note("--add-scram has no effect: the metadata directory is already formatted."),
         }
         Ok(())
+    }
+
+    /// The level of `metadata.version` that the options name. It is only a label, so an unknown one stops no script.
+    fn first_version(&self) -> Option<u16> {
+        let (text, level) = match &self.release_version {
+            Some(release) => (release.as_str(), metadata_version::level_of_release(release)),
+            None => {
+                let text = self.feature.iter().map(String::as_str).find_map(metadata_level)?;
+                (text, text.parse::<u16>().ok())
+            }
+        };
+        let level = level.filter(|level| metadata_version::name_of(*level).is_some());
+        if level.is_none() {
+            let default = metadata_version::name_of(metadata_version::DEFAULT)?;
+            note(&format!(
+                "warning: the metadata.version {text} is unknown, so a new cluster reports {default}."
+            ));
+        }
+        level
     }
 
     fn check_options(&self, config: &ServerConfig) -> Result<()> {
@@ -139,8 +159,8 @@ impl Format {
         if let Some(configured) = config.cluster_id.as_ref().filter(|configured| configured.0 != *id) {
             bail!("{} sets cluster.id to {configured}, not to {id}", self.config.display());
         }
-        if self.release_version.is_some() || !self.feature.is_empty() {
-            note("--release-version and --feature have no effect: a new cluster has the newest feature levels.");
+        if self.feature.iter().any(|text| metadata_level(text).is_none()) {
+            note("--feature sets only metadata.version: a new cluster has the newest levels of the other features.");
         }
         if self.standalone || self.no_initial_controllers || self.initial_controllers.is_some() {
             note(
@@ -178,6 +198,12 @@ impl Format {
         }
         Ok(blank)
     }
+}
+
+/// The level in a value of `--feature`, if that is for `metadata.version`.
+fn metadata_level(assignment: &str) -> Option<&str> {
+    let (name, level) = assignment.split_once('=')?;
+    (name.trim() == metadata_version::FEATURE).then_some(level.trim())
 }
 
 fn info(config: &ServerConfig) -> Result<ExitCode> {
@@ -295,6 +321,28 @@ mod tests {
         assert_eq!(users.len(), 1);
         let keys = users[0].credential(&[]);
         assert_eq!(keys, FirstUser::parse_list(entry).unwrap()[0].credential(&keys.salt));
+    }
+
+    #[test]
+    fn the_node_gets_the_metadata_version_of_the_first_format_and_no_other_level() {
+        for (option, expected) in [
+            ("-r 4.3", Some(30)),
+            ("-f metadata.version=33", Some(33)),
+            ("-r 9.9", None),
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            tool(folder.path(), &format!("format -t id {option}")).unwrap();
+            tool(folder.path(), "format -g -t id -r 4.1").unwrap();
+            let file = folder.path().join("server.properties");
+            let source = SettingsSource {
+                file: Some(&file),
+                ..SettingsSource::default()
+            };
+            let formatted = Settings::read(&source, []).config.unwrap().quorum.first_features;
+            let records = formatted.iter().flat_map(metadata::features::first_levels);
+            let levels: Vec<i32> = records.map(|record| record.level).collect();
+            assert_eq!(levels, expected.as_slice(), "{option}");
+        }
     }
 
     #[test]

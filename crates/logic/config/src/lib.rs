@@ -24,6 +24,7 @@ pub mod group_keys;
 mod host_limits;
 mod key;
 mod listeners;
+pub mod metadata_version;
 mod nearest;
 mod pattern;
 mod quorum;

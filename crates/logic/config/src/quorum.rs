@@ -33,8 +33,7 @@ pub struct QuorumConfig {
     pub auto_join: bool,
     /// A metadata snapshot is written after this many bytes of new metadata records.
     pub snapshot_after_bytes: u64,
-    /// The feature levels of a new cluster, if Apache Kafka's tool has formatted the metadata directory. No key sets
-    /// them.
+    /// The feature levels of a new cluster, if `kafka-storage format` has stored some. No key sets them.
     pub first_features: Option<BTreeMap<String, u16>>,
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use config::StreamsConfig;
+use config::{StreamsConfig, metadata_version};
 
 use crate::image::MetadataImage;
 use crate::levels::Level;
@@ -58,13 +58,12 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
         settable: false,
         since: Level::FIRST,
     },
-    // Level 33 is Kafka's 4.4-IV2. Klamm's own metadata records have a separate version, which isn't visible to
-    // clients.
+    // Only a label. Klamm's own metadata records have a separate version, which isn't visible to clients.
     KafkaFeature {
-        name: "metadata.version",
-        min: 7,
-        max: 33,
-        settable: false,
+        name: metadata_version::FEATURE,
+        min: metadata_version::LOWEST,
+        max: metadata_version::HIGHEST,
+        settable: true,
         since: Level::FIRST,
     },
     KafkaFeature {
@@ -118,19 +117,23 @@ fn level_of(name: &str, image: &MetadataImage) -> u16 {
     KafkaFeature::named(name).map_or(0, |feature| feature.level(image))
 }
 
-/// The levels of a new cluster whose directory Kafka's tool has formatted with the levels `formatted`. That tool leaves
-/// out features with level 0. A feature at its highest level needs no record, and one with a fixed level gets none.
+/// The levels of a new cluster whose directory was formatted with the levels `formatted`. Kafka's tool leaves
+/// out features with level 0. A feature at its default level needs no record, and one with a fixed level gets none.
 #[must_use]
 pub fn first_levels(formatted: &BTreeMap<String, u16>) -> Vec<FeatureLevel> {
     let settable = KAFKA_FEATURES.iter().filter(|feature| feature.settable);
-    let lowered = settable.filter_map(|feature| {
-        let level = formatted.get(feature.name).copied().unwrap_or(0);
-        (level < feature.max).then(|| FeatureLevel {
+    let changed = settable.filter_map(|feature| {
+        let level = formatted
+            .get(feature.name)
+            .copied()
+            .unwrap_or(0)
+            .clamp(feature.min, feature.max);
+        (level != feature.default_level()).then(|| FeatureLevel {
             name: feature.name.to_owned(),
             level: level.into(),
         })
     });
-    lowered.collect()
+    changed.collect()
 }
 
 impl KafkaFeature {
@@ -140,14 +143,26 @@ impl KafkaFeature {
         KAFKA_FEATURES.iter().find(|feature| feature.name == name)
     }
 
+    /// The level that applies while the metadata log has none for this feature.
+    #[must_use]
+    pub fn default_level(&self) -> u16 {
+        if self.name == metadata_version::FEATURE {
+            metadata_version::DEFAULT
+        } else {
+            self.max
+        }
+    }
+
     /// The feature's level in this cluster; 0 means disabled.
     #[must_use]
     pub fn level(&self, image: &MetadataImage) -> u16 {
         if image.level() < self.since {
             0
         } else if self.settable {
-            // If the metadata log has no level for this feature, as in older clusters, the highest level applies.
-            image.finalized_level(self.name).unwrap_or(self.max).min(self.max)
+            image
+                .finalized_level(self.name)
+                .unwrap_or_else(|| self.default_level())
+                .min(self.max)
         } else {
             self.max
         }

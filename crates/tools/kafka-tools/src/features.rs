@@ -9,6 +9,7 @@ use admin::error_advice::{accepted, refusal};
 use admin::message_fields::str_bytes;
 use admin::output::{or_dash, write_line};
 use anyhow::{Result, bail};
+use config::metadata_version;
 use wire::messages::update_features_request::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, UpdateFeaturesRequest};
 use wire::protocol::StrBytes;
@@ -201,40 +202,11 @@ fn outcome(command: &str, feature: &str, level: i16, dry_run: bool, error: Optio
 
 /// Formats a feature level: a name such as `3.3-IV3` for `metadata.version`, and the plain number for other features.
 fn level_name(feature: &str, level: i16) -> String {
-    if feature != "metadata.version" {
+    if feature != metadata_version::FEATURE {
         return level.to_string();
     }
-    let name = match level {
-        7 => "3.3-IV3",
-        8 => "3.4-IV0",
-        9 => "3.5-IV0",
-        10 => "3.5-IV1",
-        11 => "3.5-IV2",
-        12 => "3.6-IV0",
-        13 => "3.6-IV1",
-        14 => "3.6-IV2",
-        15 => "3.7-IV0",
-        16 => "3.7-IV1",
-        17 => "3.7-IV2",
-        18 => "3.7-IV3",
-        19 => "3.7-IV4",
-        20 => "3.8-IV0",
-        21 => "3.9-IV0",
-        22 => "4.0-IV0",
-        23 => "4.0-IV1",
-        24 => "4.0-IV2",
-        25 => "4.0-IV3",
-        26 => "4.1-IV0",
-        27 => "4.1-IV1",
-        28 => "4.2-IV0",
-        29 => "4.2-IV1",
-        30 => "4.3-IV0",
-        31 => "4.4-IV0",
-        32 => "4.4-IV1",
-        33 => "4.4-IV2",
-        unknown => return format!("UNKNOWN {unknown}"),
-    };
-    name.to_owned()
+    let name = u16::try_from(level).ok().and_then(metadata_version::name_of);
+    name.map_or_else(|| format!("UNKNOWN {level}"), str::to_owned)
 }
 
 #[cfg(test)]

@@ -73,6 +73,22 @@ fn features_that_cannot_be_disabled_stay_at_their_level() {
 }
 
 #[test]
+fn the_metadata_version_is_a_label_that_goes_up_and_down() {
+    let mut cluster = Cluster::at(Level::NEWEST, 1);
+    let label = KafkaFeature::named("metadata.version").unwrap();
+    assert_eq!(label.level(&cluster.image), 25);
+    assert_ne!(update(&mut cluster, label.name, 34, UpgradeType::Upgrade), 0);
+    for (level, kind) in [(33_u16, UpgradeType::Upgrade), (7, UpgradeType::SafeDowngrade)] {
+        assert_eq!(update(&mut cluster, label.name, level.into(), kind), 0);
+        assert_eq!(label.level(&cluster.image), level);
+        assert_eq!(
+            (cluster.image.level(), served(&cluster.image)),
+            (Level::NEWEST, [true; 3])
+        );
+    }
+}
+
+#[test]
 fn one_invalid_update_leaves_all_features_unchanged() {
     let mut cluster = Cluster::with_brokers(1, 1);
     let down = |name: &str| FeatureUpdate {

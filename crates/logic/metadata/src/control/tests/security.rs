@@ -196,7 +196,7 @@ fn a_new_cluster_gets_the_formatted_levels_of_the_features_that_can_be_set() {
     let level = |name| KafkaFeature::named(name).unwrap().level(&cluster.image);
     assert_eq!(
         [GROUP_VERSION, TRANSACTION_VERSION, "metadata.version"].map(level),
-        [0, 1, 33]
+        [0, 1, 30]
     );
 }
 
