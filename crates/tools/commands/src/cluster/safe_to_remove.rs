@@ -17,6 +17,9 @@ pub struct SafeToRemoveArgs {
     /// The nodes. One that the cluster doesn't have is safe to remove
     #[arg(required = true)]
     nodes: Vec<i32>,
+    /// The nodes only give up their broker role, and stay as controllers
+    #[arg(long)]
+    keep_vote: bool,
     #[command(flatten)]
     connection: Connection,
     #[command(flatten)]
@@ -50,7 +53,11 @@ struct Duties {
 impl SafeToRemoveArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let duties = self.ask().await?;
-        let removals: Vec<Removal> = self.nodes.iter().map(|node| duties.removal(*node)).collect();
+        let removals: Vec<Removal> = self
+            .nodes
+            .iter()
+            .map(|node| duties.removal(*node, self.keep_vote))
+            .collect();
         self.output
             .write(&removals, |all| all.iter().map(render).collect::<Vec<_>>().join("\n"))?;
         let mut all = Check::default();
@@ -83,7 +90,7 @@ impl SafeToRemoveArgs {
 }
 
 impl Duties {
-    fn removal(&self, node: i32) -> Removal {
+    fn removal(&self, node: i32, keeps_vote: bool) -> Removal {
         let mut check = self.view.clone();
         let partitions = self.topics.iter().flat_map(|topic| &topic.partitions);
         let replicas = partitions.filter(|it| it.replicas.contains(&node)).count();
@@ -99,7 +106,7 @@ impl Duties {
             check_left_behind(broker, &mut check);
         }
         let places: Vec<&QuorumReplica> = self.quorum.iter().filter(|place| place.node == node).collect();
-        if places.iter().any(|place| place.role.votes()) {
+        if !keeps_vote && places.iter().any(|place| place.role.votes()) {
             check.fail(format!("it has a vote: run `klamm quorum remove {node}`"));
         }
         Removal {

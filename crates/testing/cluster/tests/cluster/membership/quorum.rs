@@ -189,6 +189,7 @@ fn a_node_is_safe_to_remove_after_its_drain_and_without_its_vote() {
     refused(&cluster, &check, &["replica(s): run `klamm cluster drain"]);
     run(&cluster, &["cluster", "drain", &node, "--remove", "--yes"]);
     refused(&cluster, &check, &["it has a vote"]);
+    run(&cluster, &["cluster", "safe-to-remove", &node, "--keep-vote"]);
     run(&cluster, &["quorum", "remove", &node]);
     let expected = format!("node {node} is safe to remove\nnode 9 isn't in the cluster\n");
     let text = run(&cluster, &check);
