@@ -15,6 +15,7 @@ use std::sync::{Arc, OnceLock};
 use config::security::{FirstPassword, FirstUser, Secret};
 use metadata::MetadataImage;
 use parking_lot::Mutex;
+use sasl::SaslError;
 use sasl::scram::{ITERATIONS, ScramCredential, ScramMechanism, token_password};
 
 use crate::failure::Failure;
@@ -36,6 +37,10 @@ pub(crate) struct ScramCredentials {
     pub(crate) token_key: Option<Secret>,
     pub(crate) derived_own: tokio::sync::Mutex<Option<ScramCredential>>,
     pub(crate) derived_tokens: Mutex<HashMap<(String, ScramMechanism), ScramCredential>>,
+    /// The mechanisms whose stored users may also log in with PLAIN.
+    pub(crate) for_plain: Vec<ScramMechanism>,
+    /// Held while a PLAIN password is hashed. So strangers who guess passwords keep at most one core busy (LOGIN-2).
+    pub(crate) hashing: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl ScramCredentials {
@@ -60,6 +65,31 @@ impl ScramCredentials {
             .into_iter()
             .find(|other| image.scram_credential(user, *other).is_some());
         Err(other.map_or(Failure::UnknownUser, |other| Failure::OtherScram(other.name())))
+    }
+
+    /// Checks a PLAIN password against the user's stored credentials, and returns the mechanism of the one that fits.
+    pub(crate) async fn check_plain(
+        &self,
+        images: &Images,
+        user: &str,
+        password: &Secret,
+    ) -> Result<ScramMechanism, Failure> {
+        let mut failure = Failure::UnknownUser;
+        for &mechanism in &self.for_plain {
+            let Some(stored) = images().scram_credential(user, mechanism).cloned() else {
+                continue;
+            };
+            let (turn, password) = (Arc::clone(&self.hashing).lock_owned().await, password.clone());
+            let fits = tokio::task::spawn_blocking(move || {
+                let _turn = turn;
+                stored.has_password(mechanism, &password)
+            });
+            if fits.await.map_err(io::Error::from)? {
+                return Ok(mechanism);
+            }
+            failure = SaslError::WrongPassword.into();
+        }
+        Err(failure)
     }
 
     /// Whether this user's login is valid only until the node has metadata. That is the case if the login relies on the

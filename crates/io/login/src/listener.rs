@@ -214,6 +214,7 @@ impl SecuredListener {
             images: Arc::clone(images),
             mechanism: offer.mechanism(),
             user: proof.user,
+            scram: proof.scram,
             token_id: proof.token_id,
             is_provisional: proof.is_provisional,
             ends_at: lifetime.and_then(|lifetime| Instant::now().checked_add(lifetime)),

@@ -34,6 +34,8 @@ enum Check {
 pub(crate) struct Proof {
     /// The name of the client's principal.
     pub(crate) user: String,
+    /// The mechanism of the SCRAM credential that the client was checked against, if any.
+    pub(crate) scram: Option<ScramMechanism>,
     /// The id of the delegation token, if the client has logged in with one.
     pub(crate) token_id: Option<String>,
     /// Whether the user was checked against the configured users of a new cluster, because the node had no metadata.
@@ -80,11 +82,14 @@ impl SecuredListener {
             Check::Plain(passwords) => {
                 let (user, password) = plain::parse(&message)?;
                 attempt.user = Some(shortened(user));
-                if *passwords.get(user).ok_or(Failure::UnknownUser)? != password {
-                    return Err(SaslError::WrongPassword.into());
-                }
+                let scram = match passwords.get(user) {
+                    Some(listed) if *listed == password => None,
+                    Some(_) => return Err(SaslError::WrongPassword.into()),
+                    None => Some(self.scram.check_plain(images, user, &password).await?),
+                };
                 Ok(Proof {
                     user: user.to_owned(),
+                    scram,
                     ..Proof::default()
                 })
             }
@@ -131,6 +136,7 @@ impl SecuredListener {
             verdict = first.challenge(mechanism, &own, &nonce).verify(&message);
         }
         proof.last_message = verdict?;
+        proof.scram = Some(mechanism);
         Ok(proof)
     }
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use access::StandardAuthorizer;
 use client::Connector;
-use config::security::{ClusterSecret, ListenerSecurity, SaslLogin};
+use config::security::{ClusterSecret, ListenerSecurity, SaslLogin, Verifier};
 use config::{ConfigErrors, ServerConfig};
 use parking_lot::Mutex;
 use rpc::{GrpcNetwork, NodeLogin};
@@ -144,7 +144,7 @@ impl NodeSecurity {
             tls,
             replacements,
             offers,
-            scram: scram_credentials(config, name),
+            scram: scram_credentials(config, name, settings),
             login_max_bytes: settings.login_max_bytes,
             failure_delay: settings.failure_delay,
             pending: PendingLogins::new(),
@@ -156,14 +156,19 @@ impl NodeSecurity {
     }
 }
 
-fn scram_credentials(config: &ServerConfig, listener: &str) -> ScramCredentials {
+fn scram_credentials(config: &ServerConfig, listener: &str, settings: &ListenerSecurity) -> ScramCredentials {
     let security = &config.security;
     let (own, first_users) = if config.listeners.controller_names.iter().any(|name| name == listener) {
         (&security.to_controllers, security.first_users.as_slice())
     } else {
         (&security.to_brokers, [].as_slice())
     };
+    let for_plain = settings.mechanisms.iter().filter_map(|enabled| match enabled.verifier {
+        Verifier::Scram(mechanism) if security.plain_from_scram => Some(mechanism),
+        _ => None,
+    });
     ScramCredentials {
+        for_plain: for_plain.collect(),
         first_users: first_users.iter().map(|user| (user.clone(), OnceLock::new())).collect(),
         own_user: match &own.sasl {
             Some(SaslLogin::Scram { user, .. }) => Some(user.clone()),

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sasl::Mechanism;
+use sasl::scram::ScramMechanism;
 use tls::panics::contain;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, timeout};
@@ -27,6 +28,8 @@ pub struct Session {
     pub(crate) images: Images,
     pub(crate) mechanism: Mechanism,
     pub(crate) user: String,
+    /// The mechanism of the SCRAM credential that the session depends on. A PLAIN login may have one, too.
+    pub(crate) scram: Option<ScramMechanism>,
     pub(crate) token_id: Option<String>,
     /// Whether the login happened before the node had metadata. Such a session ends when the metadata arrives, because
     /// the metadata may hold a different password for the user.
@@ -81,7 +84,7 @@ impl Session {
 
     /// Whether the session's SCRAM user or delegation token was deleted. A new password doesn't end a session.
     pub(crate) fn is_revoked(&self) -> bool {
-        let Mechanism::Scram(mechanism) = self.mechanism else {
+        let Some(mechanism) = self.scram else {
             return false;
         };
         let image = (self.images)();

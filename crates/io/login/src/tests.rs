@@ -208,6 +208,34 @@ async fn a_session_survives_a_new_password_but_not_the_deletion_of_its_user() {
 }
 
 #[tokio::test]
+async fn on_request_a_listeners_scram_users_log_in_with_plain_until_they_are_deleted() {
+    let plain = |user: &str, password: &str| {
+        let (user, password) = (user.to_owned(), Secret::new(password));
+        let sasl = Some(SaslLogin::Plain { user, password });
+        Connector::new(&ClientSecurity { tls: None, sasl }).unwrap()
+    };
+    let settings = "listener.name.b.sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\n\
+        listener.name.b.plain.sasl.jaas.config=\
+        org.apache.kafka.common.security.plain.PlainLoginModule required user_bob=listed;";
+    let node = Node::blank(settings).await.in_cluster();
+    assert!(node.log_in("B", &plain("alice", "secret")).await.is_err());
+
+    let settings = format!("{settings}\nklamm.sasl.plain.from.scram=true");
+    let node = Node::blank(&settings).await.in_cluster();
+    for (name, password) in [("alice", "guess"), ("bob", "secret"), ("nobody", "secret")] {
+        let refusal = node.log_in("B", &plain(name, password)).await.unwrap_err();
+        assert!(refusal.contains("Invalid username or password"), "{refusal}");
+    }
+    for (name, password, is_stored) in [("alice", "secret", true), ("bob", "listed", false)] {
+        let (_, peer) = node.log_in("B", &plain(name, password)).await.unwrap();
+        let session = peer.session.unwrap();
+        assert_eq!(session.check(), Ok(()));
+        node.delete(name);
+        assert_eq!(session.check().is_err(), is_stored, "{name}");
+    }
+}
+
+#[tokio::test]
 async fn an_expired_session_is_renewed_only_by_the_same_user() {
     let node = Node::blank("").await.in_cluster();
     let mut pair = node.log_in("B", &user("alice")).await.unwrap();

@@ -113,6 +113,7 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.http.listener",
     "klamm.log.scrub.bytes.per.second",
     "klamm.log.scrub.interval.ms",
+    "klamm.sasl.plain.from.scram",
     "klamm.slow.round.trip.ms",
     "klamm.suspend.idle.threads.enable",
 ];

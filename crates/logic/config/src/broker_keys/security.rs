@@ -22,6 +22,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "A password with which nodes log in to each other; the same on all nodes. KLAMM_CLUSTER_SECRET_FILE names a file with the value.";
     "klamm.cluster.secret.required": Boolean = "false", Any; ReadOnly Acts;
         "Whether nodes without klamm.cluster.secret are refused. Set it after all nodes have the secret.";
+    "klamm.sasl.plain.from.scram": Boolean = "false", Any; ReadOnly Acts;
+        "Whether a listener's SCRAM users may also log in with PLAIN, unless its JAAS entry lists the name.";
     "principal.builder.class": Class = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", Any; PerBroker Acts;
         "The Java class that derives a connection's principal. Only Kafka's own classes are accepted.";
     "sasl.client.callback.handler.class": Class = null, Any; ReadOnly Acts;

@@ -26,6 +26,8 @@ pub struct SecurityConfig {
     /// The SCRAM users that are created together with a new cluster, including those as which this node logs in. Each
     /// pair of name and mechanism occurs once.
     pub first_users: Vec<FirstUser>,
+    /// `klamm.sasl.plain.from.scram`: whether a listener's SCRAM users may also log in with PLAIN.
+    pub plain_from_scram: bool,
     /// The console's listener, and how it lets users in. `None` if the node serves no console.
     pub console: Option<Box<ConsoleConfig>>,
 }

@@ -26,6 +26,7 @@ impl SecurityConfig {
             authorizer: authorizer(view),
             tokens: tokens(view),
             cluster_secret: cluster_secret(view),
+            plain_from_scram: view.get("klamm.sasl.plain.from.scram", Reader::boolean),
             ..Self::default()
         };
         for listener in listeners.broker.iter().chain(&listeners.controller) {

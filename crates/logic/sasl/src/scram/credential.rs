@@ -7,6 +7,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hmac::{Hmac, KeyInit, Mac};
 use pbkdf2::pbkdf2_hmac_array;
 use sha2::{Digest as _, Sha256, Sha512};
+use subtle::ConstantTimeEq as _;
 
 use crate::Secret;
 
@@ -112,6 +113,13 @@ impl ScramCredential {
             salt,
             iterations,
         )
+    }
+
+    /// Whether the keys were derived from this password. As slow as [`ScramMechanism::salted_password`].
+    #[must_use]
+    pub fn has_password(&self, mechanism: ScramMechanism, password: &Secret) -> bool {
+        let derived = Self::from_password(mechanism, password, &self.salt, self.iterations);
+        derived.stored_key.as_slice().ct_eq(self.stored_key.as_slice()).into()
     }
 
     /// Derives the keys from a salted password, as AlterUserScramCredentials sends it.
