@@ -12,15 +12,18 @@ use wire::protocol::Request;
 
 use super::broker_choice::connect_to_any;
 use super::connection::{CLIENT_ID, Cluster, Connection, host_port};
+use super::controllers::{USE_A_BROKER, call_error, find_active};
 use super::error_advice::accepted;
 
-/// The brokers of a cluster. A connection is opened when it is first used.
+/// The brokers of a cluster, or its controllers with `--bootstrap-controller`. A connection is opened when it is first used.
 #[derive(Debug)]
 pub struct Brokers {
     addresses: BTreeMap<i32, String>,
     clients: BTreeMap<i32, Client>,
     timeout: Duration,
     connector: Connector,
+    /// If the nodes are controllers: the one that gets the requests which name no node.
+    active_controller: Option<i32>,
 }
 
 impl Brokers {
@@ -31,6 +34,16 @@ impl Brokers {
 
     /// Discovers the cluster's brokers, without requesting any topics.
     pub async fn reach(connection: &Connection) -> Result<Self> {
+        if connection.is_to_controllers() {
+            let active = find_active(connection).await?;
+            return Ok(Self {
+                addresses: active.addresses,
+                clients: BTreeMap::from([(active.id, active.client)]),
+                timeout: connection.timeout(),
+                connector: connection.connector(),
+                active_controller: Some(active.id),
+            });
+        }
         let (brokers, _) = Self::asking(connection, Some(&[])).await?;
         Ok(brokers)
     }
@@ -42,6 +55,7 @@ impl Brokers {
             clients: BTreeMap::new(),
             timeout: connection.timeout(),
             connector: connection.connector(),
+            active_controller: None,
         };
         Ok((brokers, metadata))
     }
@@ -78,6 +92,7 @@ impl Brokers {
             clients: std::mem::take(&mut self.clients),
             timeout: self.timeout,
             connector: self.connector.clone(),
+            active_controller: self.active_controller,
         }
     }
 
@@ -91,6 +106,11 @@ impl Brokers {
     /// The command's timeout.
     pub(crate) fn timeout(&self) -> Duration {
         self.timeout
+    }
+
+    /// Whether the nodes are the controllers.
+    pub fn are_controllers(&self) -> bool {
+        self.active_controller.is_some()
     }
 
     /// The brokers' ids.
@@ -131,7 +151,7 @@ impl Brokers {
         if answer.is_err() {
             self.clients.remove(&broker);
         }
-        Ok(answer?)
+        answer.map_err(|error| call_error(error, self.are_controllers()))
     }
 
     /// The API versions that the broker supports.
@@ -148,6 +168,9 @@ impl Brokers {
     /// failed connection attempt is retried on another broker. A failed request isn't, because it may have taken effect.
     pub(crate) fn first_reachable(&mut self) -> BoxFuture<'_, Result<i32>> {
         Box::pin(async move {
+            if let Some(active) = self.active_controller {
+                return Ok(active);
+            }
             self.clients.retain(|_, client| client.is_usable());
             if let Some((broker, _)) = self.clients.iter().find(|(_, client)| !client.is_cut_off()) {
                 return Ok(*broker);
@@ -166,7 +189,10 @@ impl Brokers {
             if !self.clients.get_mut(&broker).is_some_and(Client::is_usable) {
                 self.clients.remove(&broker);
                 let address = self.addresses.get(&broker);
-                let address = address.with_context(|| format!("broker {broker} is not in the cluster"))?;
+                let address = address.with_context(|| match self.active_controller {
+                    Some(_) => format!("node {broker} is not a controller; {USE_A_BROKER}"),
+                    None => format!("broker {broker} is not in the cluster"),
+                })?;
                 let client = Client::connect_with(&self.connector, address, CLIENT_ID, self.timeout).await?;
                 self.clients.insert(broker, client);
             }
@@ -192,12 +218,13 @@ pub async fn unfenced_brokers(connection: &Connection) -> Result<Vec<i32>> {
     Ok(cluster.brokers.iter().map(|broker| broker.broker_id.0).collect())
 }
 
-/// The cluster's id and its brokers. `with_fenced` also asks for fenced brokers.
+/// The cluster's id and its brokers. A controller lists the controllers. `with_fenced` also asks for fenced brokers.
 pub async fn describe_cluster(cluster: &mut Cluster, with_fenced: bool) -> Result<DescribeClusterResponse> {
     /// The endpoint type of brokers.
     const BROKERS: i8 = 1;
+    const CONTROLLERS: i8 = 2;
     let request = DescribeClusterRequest::default()
-        .with_endpoint_type(BROKERS)
+        .with_endpoint_type(if cluster.is_controller() { CONTROLLERS } else { BROKERS })
         .with_include_fenced_brokers(with_fenced);
     let response = cluster.call(&request).await?;
     let what = "describing the cluster";

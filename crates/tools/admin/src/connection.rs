@@ -11,11 +11,13 @@ use config::security::ClientSecurity;
 use futures::future::BoxFuture;
 use rdkafka::{ClientConfig, ClientContext};
 use tokio::task::JoinSet;
+use wire::ApiKey;
 use wire::protocol::Request;
 
 use super::bootstrap_servers::addresses;
 use super::broker_choice::leave_if_cut_off;
 use super::command_config::{self, CommandConfig};
+use super::controllers::{USE_A_BROKER, call_error, find_active};
 use super::error_advice::CONNECT_ADVICE;
 use super::relay::{self, LibrdkafkaClient, OnRefusal};
 
@@ -43,6 +45,7 @@ pub struct Connection {
     pub(crate) has_named_profile: bool,
     /// Whether the command stays with a bootstrap server that is cut off from the active controller.
     pub(crate) is_pinned: bool,
+    pub(crate) is_to_controllers: bool,
 }
 
 impl Connection {
@@ -55,6 +58,7 @@ impl Connection {
             on_refusal: OnRefusal::default(),
             has_named_profile: false,
             is_pinned: false,
+            is_to_controllers: false,
         }
     }
 
@@ -132,6 +136,19 @@ impl Connection {
         }
     }
 
+    /// Treats the bootstrap servers as controllers (KIP-919).
+    pub fn via_controllers(self) -> Self {
+        Self {
+            is_to_controllers: true,
+            ..self
+        }
+    }
+
+    /// Whether the requests go to the active controller instead of a broker.
+    pub fn is_to_controllers(&self) -> bool {
+        self.is_to_controllers
+    }
+
     /// A separate, pinned connection for each bootstrap server.
     pub fn each(&self) -> Vec<Self> {
         let addresses = addresses(&self.bootstrap()).into_iter();
@@ -174,22 +191,31 @@ impl Connection {
     /// doesn't delay the command. If that server is cut off from the active controller, another broker replaces it.
     pub fn connect(&self) -> BoxFuture<'_, Result<Cluster>> {
         Box::pin(async move {
+            if self.is_to_controllers {
+                return Ok(Cluster::new(find_active(self).await?.client, self.timeout()));
+            }
             let addresses = addresses(&self.bootstrap());
             let timeout = self.timeout();
             let mut attempts = JoinSet::new();
             for address in addresses {
                 let connector = self.connector();
-                attempts.spawn(async move { Client::connect_with(&connector, &address, CLIENT_ID, timeout).await });
+                attempts.spawn(async move {
+                    let client = Client::connect_with(&connector, &address, CLIENT_ID, timeout).await;
+                    client.map(|client| (Cluster { client, timeout }, address))
+                });
             }
             let mut failures = Vec::new();
             let mut advice = format!("\n{CONNECT_ADVICE}");
             while let Some(attempt) = attempts.join_next().await {
                 match attempt {
-                    Ok(Ok(client)) => {
+                    Ok(Ok((cluster, address))) if cluster.is_controller() => {
+                        advice = format!("\n{USE_A_BROKER}, or use --bootstrap-controller if this command has it");
+                        failures.push(format!("{address} is a controller's listener"));
+                    }
+                    Ok(Ok((mut cluster, _))) => {
                         // Cancel the other connection attempts now. One of them may hold the lock on the OAuth token,
                         // and couldn't release it while the caller blocks this runtime.
                         attempts.shutdown().await;
-                        let mut cluster = Cluster { client, timeout };
                         if !self.is_pinned {
                             leave_if_cut_off(self, &mut cluster).await;
                         }
@@ -239,7 +265,7 @@ pub fn host_port(host: &str, port: i32) -> String {
     }
 }
 
-/// A connection to one broker of the cluster.
+/// A connection to one broker or controller of the cluster.
 #[derive(Debug)]
 pub struct Cluster {
     client: Client,
@@ -254,7 +280,18 @@ impl Cluster {
 
     /// Sends one request. The caller checks the response for errors.
     pub async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response> {
-        Ok(self.client.call(request, self.timeout).await?)
+        let answer = self.client.call(request, self.timeout).await;
+        answer.map_err(|error| call_error(error, self.is_controller()))
+    }
+
+    /// Whether the listener is a controller's. Every broker serves Metadata, and no controller does.
+    pub(crate) fn is_controller(&self) -> bool {
+        let serves = |api: ApiKey| self.client.ranges().iter().any(|range| range.key == api as i16);
+        !serves(ApiKey::Metadata) && serves(ApiKey::DescribeQuorum)
+    }
+
+    pub(crate) fn into_client(self) -> Client {
+        self.client
     }
 
     /// Whether the broker has reported that it has no active controller.

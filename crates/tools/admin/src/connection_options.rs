@@ -6,10 +6,11 @@
 //! password never goes to another cluster, and a script with `-b` does the same for every user.
 
 use std::env::var_os;
+use std::ops::Deref;
 
 use anyhow::{Context as _, Result};
 use clap::error::ErrorKind;
-use clap::{ArgMatches, Args, Command, FromArgMatches};
+use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 
 use crate::command_config::{self, CommandConfig};
 use crate::connection::{BOOTSTRAP_VARIABLE, Connection};
@@ -37,6 +38,12 @@ struct ConnectionOptions {
 }
 
 impl ConnectionOptions {
+    fn connection(self) -> Result<Connection, clap::Error> {
+        let variable = var_os(BOOTSTRAP_VARIABLE).and_then(|text| text.into_string().ok());
+        self.resolve(variable.as_deref(), Profiles::of_user)
+            .map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, explain(&error)))
+    }
+
     /// `variable` is the value of `KLAMM_BOOTSTRAP`. `profiles` is called only if a profile may apply.
     fn resolve(self, variable: Option<&str>, profiles: impl FnOnce() -> Result<Profiles>) -> Result<Connection> {
         let in_file = self.command_config.as_ref().and_then(|file| file.bootstrap.as_deref());
@@ -60,6 +67,7 @@ impl ConnectionOptions {
             on_refusal: OnRefusal::default(),
             has_named_profile,
             is_pinned: false,
+            is_to_controllers: false,
         };
         let Some((profiles, name)) = selected else {
             return Ok(connection);
@@ -104,10 +112,7 @@ impl Connection {
 
 impl FromArgMatches for Connection {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let variable = var_os(BOOTSTRAP_VARIABLE).and_then(|text| text.into_string().ok());
-        ConnectionOptions::from_arg_matches(matches)?
-            .resolve(variable.as_deref(), Profiles::of_user)
-            .map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, explain(&error)))
+        ConnectionOptions::from_arg_matches(matches)?.connection()
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -123,6 +128,63 @@ impl Args for Connection {
 
     fn augment_args_for_update(command: Command) -> Command {
         ConnectionOptions::augment_args_for_update(command)
+    }
+}
+
+/// The connection of a command that also has `--bootstrap-controller`.
+#[derive(Debug)]
+pub struct BrokerOrController(Connection);
+
+impl BrokerOrController {
+    const OPTION: &str = "bootstrap-controller";
+
+    fn option() -> Arg {
+        Arg::new(Self::OPTION)
+            .long(Self::OPTION)
+            .value_name("HOST:PORT,…")
+            .conflicts_with("bootstrap_server")
+            .help("Controllers to ask instead of brokers, separated by commas")
+    }
+}
+
+impl Deref for BrokerOrController {
+    type Target = Connection;
+
+    fn deref(&self) -> &Connection {
+        &self.0
+    }
+}
+
+impl FromArgMatches for BrokerOrController {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let mut options = ConnectionOptions::from_arg_matches(matches)?;
+        let Some(controllers) = matches.get_one::<String>(Self::OPTION) else {
+            return options.connection().map(Self);
+        };
+        // A blank address would fall back to the default, which is a broker's.
+        if controllers.trim().is_empty() {
+            return Err(clap::Error::raw(
+                ErrorKind::InvalidValue,
+                "no address in --bootstrap-controller",
+            ));
+        }
+        options.bootstrap_server = Some(controllers.clone());
+        Ok(Self(options.connection()?.via_controllers()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl Args for BrokerOrController {
+    fn augment_args(command: Command) -> Command {
+        Connection::augment_args(command.arg(Self::option()))
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Connection::augment_args_for_update(command.arg(Self::option()))
     }
 }
 

@@ -1,6 +1,6 @@
 //! The admin client that all tools share. It sends admin requests to any Kafka cluster and prints the results.
 //!
-//! * `connection`, `brokers`, `broker_choice`, `error_advice`: connect to brokers, send requests, explain errors.
+//! * `connection`, `brokers`, `broker_choice`, `controllers`, `error_advice`: connect, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`, `quotas`,
 //!   `transactions`, `mirrors`, `balance`: requests by subject.
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
@@ -27,7 +27,8 @@ pub mod cluster_state;
 pub mod command_config;
 pub mod configs;
 pub mod connection;
-mod connection_options;
+pub mod connection_options;
+pub mod controllers;
 pub mod duration;
 pub mod error_advice;
 pub mod explain;

@@ -40,8 +40,12 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
         }
         "list-endpoints" => {
             let fenced = options.has("include-fenced-brokers");
+            let of_controllers = options.has(BOOTSTRAP_CONTROLLER.name);
+            if fenced && of_controllers {
+                bail!("The option --include-fenced-brokers is only supported with --bootstrap-server option");
+            }
             let cluster = describe(options, fenced).await?;
-            write_line(&table(&cluster.brokers))?;
+            write_line(&table(&cluster.brokers, of_controllers))?;
         }
         "unregister" => unregister(options).await?,
         other => {
@@ -60,12 +64,19 @@ async fn describe(options: &Options, fenced: bool) -> Result<DescribeClusterResp
     Ok(response)
 }
 
-fn table(brokers: &[DescribeClusterBroker]) -> String {
+fn table(brokers: &[DescribeClusterBroker], of_controllers: bool) -> String {
+    const STATE_COLUMN: usize = 4;
     let longest = |texts: Vec<&str>, without: usize| if texts.is_empty() { without } else { width(0, texts) };
     let hosts = longest(brokers.iter().map(|broker| broker.host.as_str()).collect(), 100);
     let racks = longest(brokers.iter().filter_map(|broker| broker.rack.as_deref()).collect(), 10);
     let widths = [10, hosts, 10, racks, 10, 15];
-    let line = |cells: [&str; 6]| padded(cells.into_iter().zip(widths));
+    let line = |cells: [&str; 6]| {
+        let mut columns = Vec::from_iter(cells.into_iter().zip(widths));
+        if of_controllers {
+            columns.remove(STATE_COLUMN);
+        }
+        padded(columns)
+    };
     let mut lines = vec![line(["ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"])];
     for broker in brokers {
         lines.push(line([
@@ -74,7 +85,7 @@ fn table(brokers: &[DescribeClusterBroker]) -> String {
             &broker.port.to_string(),
             broker.rack.as_deref().unwrap_or("null"),
             if broker.is_fenced { "fenced" } else { "unfenced" },
-            "broker",
+            if of_controllers { "controller" } else { "broker" },
         ]));
     }
     lines.join("\n")
@@ -108,7 +119,7 @@ mod tests {
             .with_port(9092)
             .with_rack(Some(StrBytes::from_static_str("r1")));
         assert_eq!(
-            table(&[broker]),
+            table(&[broker], false),
             "ID         HOST    PORT       RACK STATE      ENDPOINT_TYPE  \
              \n1          kafka-1 9092       r1 unfenced   broker         "
         );

@@ -106,6 +106,10 @@ impl Survey {
 /// doesn't reach it.
 pub async fn reach_quorum(connection: &Connection) -> Result<(Cluster, QuorumDescription)> {
     let mut cluster = connection.connect().await?;
+    if connection.is_to_controllers() {
+        let quorum = describe_quorum(&mut cluster).await?;
+        return Ok((cluster, quorum));
+    }
     let (survey, quorum) = Survey::around(connection, &mut cluster).await?;
     let quorum = quorum?;
     for broker in survey.cut_off {

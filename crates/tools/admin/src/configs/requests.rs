@@ -187,7 +187,7 @@ pub async fn alter_configs(
     validate_only: bool,
 ) -> Result<()> {
     // As in Kafka's admin client, changes to one broker's configuration are sent to that broker. Changes to other
-    // resources can be sent to any broker.
+    // resources can be sent to any broker. The active controller takes all of them.
     for (resource, changes) in resources {
         let asked = AlterConfigsResource::default()
             .with_resource_type(resource.code())
@@ -196,7 +196,7 @@ pub async fn alter_configs(
         let request = IncrementalAlterConfigsRequest::default()
             .with_resources(vec![asked])
             .with_validate_only(validate_only);
-        let response = match resource.broker() {
+        let response = match resource.broker().filter(|_| !brokers.are_controllers()) {
             Some(broker) => brokers.call(broker, &request).await?,
             None => brokers.call_any(&request).await?,
         };

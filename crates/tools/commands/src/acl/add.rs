@@ -2,7 +2,7 @@
 
 use access::{Operation, Permission, WILDCARD};
 use admin::acls::{Grant, Roles, create_acls, parse_operation};
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::output::Output;
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -30,7 +30,7 @@ pub struct AddArgs {
     #[arg(long, default_value = WILDCARD)]
     host: String,
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
     #[command(flatten)]
     output: Output,
 }

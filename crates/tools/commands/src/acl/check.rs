@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use access::{Action, Operation, PatternType, Resource};
 use admin::acls::{Decision, Question, describe_acls, parse_operation, principal};
 use admin::cluster::View;
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::output::Output;
 use admin::printable::printable;
 use anyhow::{Result, bail, ensure};
@@ -27,7 +27,7 @@ pub struct CheckArgs {
     #[arg(long)]
     host: Option<IpAddr>,
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
     #[command(flatten)]
     output: Output,
 }

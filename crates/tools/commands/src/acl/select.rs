@@ -2,7 +2,7 @@
 
 use access::{AclFilter, Operation, PatternFilter, Permission};
 use admin::acls::{delete_acls, describe_acls, parse_operation, principal};
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::output::{Output, note};
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -30,7 +30,7 @@ pub struct Selection {
     #[arg(long)]
     deny: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
     #[command(flatten)]
     output: Output,
 }

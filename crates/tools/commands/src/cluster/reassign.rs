@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use admin::balance::{describe_request, status_in};
 use admin::brokers::Brokers;
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
+use admin::controllers::USE_A_BROKER;
 use admin::duration::{deadline_in, parse_duration};
 use admin::groups::TopicPartition;
 use admin::output::{Output, join_ids, note, table};
@@ -49,7 +50,7 @@ pub struct ReassignArgs {
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     within: Option<Duration>,
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
     #[command(flatten)]
     output: Output,
 }
@@ -75,6 +76,11 @@ impl ReassignArgs {
         if let Some(places) = &self.cancel {
             return self.cancel_moves(&mut brokers, places).await;
         }
+        // The checks before and after a move read the partitions, which a controller doesn't describe.
+        ensure!(
+            !brokers.are_controllers(),
+            "--bootstrap-controller works only with --list and --cancel; {USE_A_BROKER}"
+        );
         let plan = match &self.file {
             Some(file) => read_plan_file(file)?,
             None => self.moves.clone(),

@@ -5,7 +5,7 @@ use std::io;
 
 use admin::brokers::Brokers;
 use admin::cluster::Versions;
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::error_advice::accepted;
 use admin::output::{note, write_line};
 use anyhow::{Result, ensure};
@@ -29,7 +29,7 @@ pub struct FinishArgs {
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
 }
 
 impl FinishArgs {

@@ -2,7 +2,7 @@
 
 use admin::brokers::Brokers;
 use admin::cluster::Versions;
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::output::{Output, or_dash, table};
 use anyhow::Result;
 use clap::Args;
@@ -11,7 +11,7 @@ use clap::Args;
 #[derive(Debug, Args)]
 pub struct VersionsArgs {
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
     #[command(flatten)]
     output: Output,
 }

@@ -2,7 +2,7 @@
 
 use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigOperation, ResourceType, alter_configs};
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::output::Output;
 use admin::pair::parse_config;
 use admin::printable::printable;
@@ -33,7 +33,7 @@ pub struct AlterArgs {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
     #[command(flatten)]
     output: Output,
 }

@@ -5,11 +5,13 @@ use std::collections::BTreeSet;
 use admin::brokers::Brokers;
 use admin::configs::{ConfigEntry, ConfigResource, ResourceType, config_resources, describe_each};
 use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::groups::listed_groups;
 use admin::output::{Output, table};
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
+use wire::messages::MetadataResponse;
 
 use super::config_command::Subject;
 
@@ -22,7 +24,7 @@ pub struct DescribeArgs {
     #[arg(short, long)]
     all: bool,
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
     #[command(flatten)]
     output: Output,
 }
@@ -60,7 +62,11 @@ impl DescribeArgs {
 
 /// The names of all resources of a type. That includes groups that don't exist but still have configurations.
 async fn names(connection: &Connection, kind: ResourceType) -> Result<(Brokers, Vec<String>)> {
-    let (mut brokers, metadata) = Brokers::of(connection).await?;
+    let (mut brokers, metadata) = if kind == ResourceType::Broker {
+        (Brokers::reach(connection).await?, MetadataResponse::default())
+    } else {
+        Brokers::of(connection).await?
+    };
     let names: BTreeSet<String> = match kind {
         ResourceType::Topic => {
             let topics = metadata.topics.into_iter().filter_map(|topic| topic.name);

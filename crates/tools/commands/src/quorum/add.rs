@@ -1,6 +1,6 @@
 //! `klamm quorum add`: AddRaftVoter (KIP-853).
 
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::error_advice::accepted;
 use admin::message_fields::str_bytes;
 use admin::output::Output;
@@ -32,7 +32,7 @@ pub struct AddArgs {
     #[arg(long, value_name = "HOST:PORT", requires = "directory_id")]
     controller_address: Option<String>,
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
     #[command(flatten)]
     output: Output,
 }

@@ -1,7 +1,7 @@
 //! `klamm quorum describe`.
 
 use admin::cluster::reach_quorum;
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::output::{Output, or_dash, table};
 use admin::quorum::{QuorumDescription, QuorumReplica};
 use anyhow::Result;
@@ -11,7 +11,7 @@ use clap::Args;
 #[derive(Debug, Args)]
 pub struct DescribeArgs {
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
     #[command(flatten)]
     output: Output,
 }

@@ -1,6 +1,6 @@
 //! `klamm quorum remove`: RemoveRaftVoter (KIP-853).
 
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::error_advice::accepted;
 use admin::output::Output;
 use admin::quorum::{describe_quorum, directory_of};
@@ -19,7 +19,7 @@ pub struct RemoveArgs {
     #[arg(long, value_name = "ID")]
     directory_id: Option<String>,
     #[command(flatten)]
-    connection: Connection,
+    connection: BrokerOrController,
     #[command(flatten)]
     output: Output,
 }

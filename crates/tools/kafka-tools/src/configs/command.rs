@@ -11,6 +11,7 @@ use anyhow::{Result, bail};
 use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::exception_of;
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
+use admin::controllers::USE_A_BROKER;
 use admin::error_advice::Refusal;
 use admin::output::{note, write_line};
 use admin::printable::printable;
@@ -90,6 +91,12 @@ fn check(options: &Options) -> Result<Entities> {
 async fn execute(options: &Options, entities: &Entities) -> Result<()> {
     let connection = connection(options)?;
     let kind = entities.first();
+    if connection.is_to_controllers() && kind.resource_type().is_none() {
+        bail!(
+            "--bootstrap-controller doesn't work for {}; {USE_A_BROKER}",
+            kind.name()
+        );
+    }
     if options.has("describe") {
         return match kind.resource_type() {
             Some(resource_type) => resources::describe(resource_type, entities, options.has("all"), &connection).await,

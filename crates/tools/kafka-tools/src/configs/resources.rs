@@ -11,6 +11,7 @@ use admin::groups::listed_groups;
 use admin::output::write_line;
 use admin::printable::printable;
 use anyhow::Result;
+use wire::messages::MetadataResponse;
 
 use super::entities::Entities;
 
@@ -22,9 +23,16 @@ pub(super) async fn describe(
 ) -> Result<()> {
     let (kind, name) = (entities.first(), entities.name());
     let singular = kind.singular();
-    let (mut brokers, metadata) = Brokers::of(connection).await?;
+    // A controller can describe a named resource, but can't list the others.
+    let skips_list = connection.is_to_controllers() && name.is_some();
+    let (mut brokers, metadata) = if skips_list || resource_type == ResourceType::Broker {
+        (Brokers::reach(connection).await?, MetadataResponse::default())
+    } else {
+        Brokers::of(connection).await?
+    };
     let topics = metadata.topics.into_iter().filter_map(|topic| topic.name);
     let known: Option<BTreeSet<String>> = match resource_type {
+        _ if skips_list => None,
         ResourceType::Topic => Some(topics.map(|name| name.to_string()).collect()),
         ResourceType::Broker => Some(brokers.ids().iter().map(ToString::to_string).collect()),
         ResourceType::ClientMetrics | ResourceType::Group if all && name.is_some() => None,

@@ -83,7 +83,12 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
 
 async fn execute(options: &Options) -> Result<()> {
     let connection = connection(options)?;
-    let (brokers, metadata) = Brokers::of(&connection).await?;
+    // Only `--list` and `--cancel` take `--bootstrap-controller`, and they read no topics.
+    let (brokers, metadata) = if connection.is_to_controllers() {
+        (Brokers::reach(&connection).await?, MetadataResponse::default())
+    } else {
+        Brokers::of(&connection).await?
+    };
     let mut state = ClusterState {
         brokers,
         metadata,

@@ -42,11 +42,12 @@ pub(super) async fn clear(state: &mut ClusterState, plan: &[PlannedReplicas]) ->
     alter_each(state, ResourceType::Topic, names, &changes).await
 }
 
-/// Leaves out dead brokers, because a change of a broker's configuration must go to that broker.
+/// Leaves out dead brokers, because a change of a broker's configuration must go to that broker. The active
+/// controller takes the changes of all brokers.
 async fn alive(state: &mut ClusterState, brokers: impl IntoIterator<Item = i32>) -> Vec<i32> {
     let mut alive = Vec::new();
     for broker in brokers {
-        if state.is_alive(broker).await {
+        if state.brokers.are_controllers() || state.is_alive(broker).await {
             alive.push(broker);
         }
     }

@@ -1,4 +1,4 @@
-//! Makes a connection from `--bootstrap-server` and `--command-config`.
+//! Makes a connection from `--bootstrap-server` or `--bootstrap-controller`, and `--command-config`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use admin::command_config;
 use admin::connection::Connection;
 use admin::output::note;
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use config::Properties;
 
 use super::options::{OptionSpec, Options, UsageError, value};
@@ -21,11 +21,11 @@ pub(crate) const BOOTSTRAP_SERVER: OptionSpec = value(
     "The brokers to connect to: HOST1:PORT1,HOST2:PORT2.",
 );
 
-/// The option `--bootstrap-controller`. It is refused, because Klamm's controllers don't serve Kafka's protocol.
+/// The option `--bootstrap-controller`, which gives the addresses of controllers.
 pub(crate) const BOOTSTRAP_CONTROLLER: OptionSpec = value(
     "bootstrap-controller",
     "controller to connect to",
-    "Not supported: brokers forward requests to the controllers.",
+    "The controllers to connect to, instead of brokers: HOST1:PORT1,HOST2:PORT2.",
 );
 
 /// The option `--command-config`, which names a file of client properties.
@@ -47,19 +47,29 @@ pub(crate) fn connection(options: &Options) -> Result<Connection> {
 
 /// Like `connection`, for a tool that also accepts `old_names` as deprecated names of `--command-config`.
 pub(crate) fn connection_with(options: &Options, old_names: &[&str]) -> Result<Connection> {
-    if options.has(BOOTSTRAP_CONTROLLER.name) {
-        bail!(
-            "--bootstrap-controller is not supported by klamm: give --bootstrap-server, because brokers forward requests to the controllers"
-        );
+    let to_controllers = options.has(BOOTSTRAP_CONTROLLER.name);
+    if to_controllers && options.has(BOOTSTRAP_SERVER.name) {
+        return Err(UsageError::of(
+            "Only one of --bootstrap-server or --bootstrap-controller can be specified",
+        ));
     }
-    options.require(&[BOOTSTRAP_SERVER.name])?;
-    let bootstrap = options.value(BOOTSTRAP_SERVER.name)?.unwrap_or_default();
+    let name = if to_controllers {
+        BOOTSTRAP_CONTROLLER.name
+    } else {
+        BOOTSTRAP_SERVER.name
+    };
+    let bootstrap = options.value(name)?.unwrap_or_default();
     if bootstrap.trim().is_empty() {
-        return Err(UsageError::of("Missing required argument \"[bootstrap-server]\""));
+        return Err(UsageError::of(format!("Missing required argument \"[{name}]\"")));
     }
     let file = options.value(options.given(old_names).next().unwrap_or(COMMAND_CONFIG.name))?;
     let properties = command_config::read(file.map(Path::new))?;
-    Connection::to(bootstrap.to_owned(), timeout_of(&properties)?).with_security(&properties)
+    let connection = Connection::to(bootstrap.to_owned(), timeout_of(&properties)?).with_security(&properties)?;
+    Ok(if to_controllers {
+        connection.via_controllers()
+    } else {
+        connection
+    })
 }
 
 /// Reads the request timeout. Apart from TLS and SASL, it is the only supported property of Kafka's admin client.

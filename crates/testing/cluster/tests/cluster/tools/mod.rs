@@ -2,6 +2,7 @@
 
 mod balance_commands;
 mod bench;
+mod bootstrap_controller;
 mod careful_commands;
 mod console_changes;
 mod console_messages;
