@@ -214,6 +214,11 @@ impl ControllerService for Controller {
         if let Some(Request::UpdateFeatures(update)) = &mut request.request {
             update.controllers = self.member_releases().await;
         }
+        if let Some(Request::AlterConfigs(change)) = &mut request.request {
+            let status = self.quorum.status();
+            let members = status.voters.iter().chain(&status.learners);
+            change.controller_ids = members.map(|member| member.node_id.0).collect();
+        }
         let outcome = match self.submit(request).await {
             Ok(mut response) => {
                 if let Some(call) = &balance {

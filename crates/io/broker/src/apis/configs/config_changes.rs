@@ -147,6 +147,7 @@ async fn decide(
     let asked = Request::AlterConfigs(AlterConfigsRequest {
         resources,
         validate_only,
+        controller_ids: Vec::new(),
     });
     let Response::AlterConfigs(answer) = ask_controller(broker, client, asked, DEFAULT_TIMEOUT_MS).await? else {
         return Err(mismatched());

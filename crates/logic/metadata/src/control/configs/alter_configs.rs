@@ -57,7 +57,7 @@ pub fn alter_configs(
     let mut seen = BTreeSet::new();
     for item in &request.resources {
         let decided = if seen.insert((item.resource_type, item.resource_name.clone())) {
-            alter(&so_far, item, context)
+            check_node(image, item, &request.controller_ids).and_then(|()| alter(&so_far, item, context))
         } else {
             Err(AlterConfigsError::Invalid("the resource is named twice".to_owned()))
         };
@@ -81,6 +81,16 @@ pub fn alter_configs(
     Decision {
         records,
         response: AlterConfigsResponse { resources },
+    }
+}
+
+/// Refuses the settings of a node that is neither a registered broker nor a member of the quorum.
+fn check_node(image: &MetadataImage, item: &AlterConfigsItem, controllers: &[i32]) -> Result<(), AlterConfigsError> {
+    match ConfigResource::from_wire(item.resource_type(), &item.resource_name) {
+        Some(ConfigResource::Broker(id)) if image.broker(id).is_none() && !controllers.contains(&id.0) => {
+            Err(AlterConfigsError::UnknownBroker(id))
+        }
+        _ => Ok(()),
     }
 }
 
@@ -154,7 +164,6 @@ fn resource_of(image: &MetadataImage, item: &AlterConfigsItem) -> Result<ConfigR
             Ok(()) => AlterConfigsError::UnknownTopic(name.as_str().to_owned()),
             Err(error) => AlterConfigsError::InvalidTopic(error),
         }),
-        ConfigResource::Broker(id) if image.broker(*id).is_none() => Err(AlterConfigsError::UnknownBroker(*id)),
         ConfigResource::Group(name) | ConfigResource::ClientMetrics(name) if name.is_empty() => {
             Err(AlterConfigsError::UnknownResource)
         }

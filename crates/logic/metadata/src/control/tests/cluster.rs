@@ -336,6 +336,7 @@ impl Cluster {
         let request = proto::AlterConfigsRequest {
             resources: vec![item],
             validate_only: false,
+            controller_ids: Vec::new(),
         };
         match self.request(Request::AlterConfigs(request)).response {
             Some(Response::AlterConfigs(answer)) => code(answer.resources[0].error_code),

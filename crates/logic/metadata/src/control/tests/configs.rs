@@ -27,6 +27,7 @@ fn alter(cluster: &mut Cluster, alterations: &[(&str, ConfigOperation, &str)], r
     let request = proto::AlterConfigsRequest {
         resources: vec![item],
         validate_only: false,
+        controller_ids: Vec::new(),
     };
     match cluster.request(Request::AlterConfigs(request)).response {
         Some(Response::AlterConfigs(answer)) => code(answer.resources[0].error_code),
@@ -87,7 +88,7 @@ fn unknown_resources_and_min_isr_for_a_single_broker_are_refused() {
     );
     assert_eq!(
         cluster.set_config(broker, "9", "a", Some("1")),
-        ErrorCode::InvalidRequest
+        ErrorCode::BrokerIdNotRegistered
     );
     assert_eq!(
         cluster.set_config(broker, "x", "a", Some("1")),

@@ -90,6 +90,7 @@ fn alter(
     let request = proto::AlterConfigsRequest {
         resources: vec![item],
         validate_only: false,
+        controller_ids: Vec::new(),
     };
     let Some(Response::AlterConfigs(answer)) = cluster.request(Request::AlterConfigs(request)).response else {
         panic!("another response");

@@ -121,6 +121,7 @@ fn alter(cluster: &mut Cluster, kind: ConfigResourceType, key: &str, value: &str
     let request = proto::AlterConfigsRequest {
         resources: vec![item],
         validate_only: true,
+        controller_ids: Vec::new(),
     };
     match cluster.request(Request::AlterConfigs(request)).response {
         Some(Response::AlterConfigs(answer)) => code(answer.resources[0].error_code),

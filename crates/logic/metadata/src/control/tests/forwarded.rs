@@ -82,6 +82,7 @@ fn set(entries: &[(ConfigResourceType, &str, &str, &str)]) -> Request {
     Request::AlterConfigs(AlterConfigsRequest {
         resources: resources.collect(),
         validate_only: false,
+        controller_ids: Vec::new(),
     })
 }
 

@@ -260,6 +260,7 @@ fn requests_records_and_the_image_hide_their_secrets() {
     let configure = Request::AlterConfigs(AlterConfigsRequest {
         resources: vec![item],
         validate_only: false,
+        controller_ids: Vec::new(),
     });
     let requests = [configure, alter_users(&[], vec![user("ann", 1, 4096)])].map(ControlRequest::from);
     cluster.request_all(&requests);
