@@ -1,15 +1,23 @@
-//! Accepts connections on a controller listener. That listener serves only other nodes, not Kafka clients.
+//! Accepts connections on a controller listener. The first byte after the login separates nodes from Kafka clients.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
-use login::{Authenticated, Images, NodeSecurity};
+use login::{Authenticated, Images, NodeSecurity, begins_like_a_node};
 use rpc::{ConnectionLimits, ConnectionSlot, GrpcServer, SocketBudget, SocketPlace};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::time::timeout;
+
+use crate::controller_admins::ControllerAdmins;
+
+/// How long a peer may be silent after its login. Until it speaks, it takes one of the connections for nodes.
+const SILENCE: Duration = Duration::from_secs(6);
 
 pub(crate) struct ControllerListener {
     pub(crate) name: String,
     pub(crate) server: GrpcServer,
+    pub(crate) admins: Arc<ControllerAdmins>,
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) images: Images,
     pub(crate) budget: Arc<SocketBudget>,
@@ -40,16 +48,22 @@ impl ControllerListener {
         if !place.admits(&tcp).await {
             return None;
         }
-        let peer = match self.security.listener(&self.name) {
-            // The last argument of `accept` answers ApiVersions requests during the login. It returns `None` here,
-            // because Klamm nodes never send that request.
-            Some(secured) => {
-                secured
-                    .accept(tcp, address, &self.images, &|_, _| Box::pin(async { None }))
-                    .await?
-            }
+        let api_versions = |header, body| self.admins.clients.api_versions(&self.name, address, header, body);
+        let mut peer = match self.security.listener(&self.name) {
+            Some(secured) => secured.accept(tcp, address, &self.images, &api_versions).await?,
             None => Authenticated::anonymous(tcp),
         };
+        let first_byte = timeout(SILENCE, peer.stream.peek_byte()).await.ok()?.ok()??;
+        if !begins_like_a_node(first_byte) {
+            let has_caught_up = self.admins.has_caught_up();
+            let admitted = self
+                .security
+                .admit_controller_client(&peer, address.ip(), &self.images, has_caught_up);
+            if let Err(reason) = admitted.and_then(|()| self.admins.serve(peer, &self.name, address, place)) {
+                tracing::info!(%address, listener = %self.name, reason, "refused a Kafka client of the controller");
+            }
+            return Some(());
+        }
         let (stream, permission) = self
             .security
             .admit_node(peer, &self.name, address, &self.images)

@@ -7,6 +7,7 @@ mod command;
 #[cfg(test)]
 mod commands_page;
 mod container;
+mod controller_admins;
 mod controller_listener;
 mod data_threads;
 mod dev;

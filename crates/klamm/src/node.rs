@@ -60,6 +60,7 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
         security,
         shares,
         console,
+        runtime: tokio::runtime::Handle::current(),
     });
     Node::start(config, environment, sockets).await.map_err(advised)
 }

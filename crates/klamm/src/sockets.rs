@@ -11,7 +11,9 @@ use controller::Controller;
 use login::{Images, NodeSecurity};
 use rpc::{ConnectionLimits, GrpcServer, Services, SocketBudget};
 use tokio::net::TcpListener;
+use tokio::runtime::Handle;
 
+use crate::controller_admins::ControllerAdmins;
 use crate::controller_listener::ControllerListener;
 use crate::http::NodeHealth;
 use crate::listening::bind;
@@ -26,6 +28,8 @@ pub(crate) struct Sockets {
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) shares: FileShares,
     pub(crate) console: Option<Console>,
+    /// The runtime that serves clients. The metadata quorum has another.
+    pub(crate) runtime: Handle,
 }
 
 impl Sockets {
@@ -72,7 +76,9 @@ impl Ports for Sockets {
         // As in Kafka, the controller's listeners have their own connection limits. So clients of the broker can't use
         // up the connections that the quorum needs.
         let names = bound.iter().map(|(name, _)| name.as_str());
-        let connections = ConnectionLimits::new(connection_limits(&self.config.defaults, names));
+        let limits = connection_limits(&self.config.defaults, names);
+        let admins = ControllerAdmins::start(self, controller, limits.clone());
+        let connections = ConnectionLimits::new(limits);
         let budget = SocketBudget::new(self.shares.nodes, self.shares.nodes);
         let server = GrpcServer::start(services);
         let applied = controller.quorum().images();
@@ -83,6 +89,7 @@ impl Ports for Sockets {
             let served = ControllerListener {
                 name,
                 server: server.clone(),
+                admins: Arc::clone(&admins),
                 security: Arc::clone(&self.security),
                 images: Arc::clone(&images),
                 budget: Arc::clone(&budget),

@@ -19,9 +19,9 @@ use tiering::{Points, Tier};
 use tokio::sync::watch;
 use types::{BootId, BrokerEpoch, ClusterId};
 
-use crate::apis::ApiState;
+use crate::apis::{ApiState, AuditLog};
 use crate::clients::{ClientQuotas, ClientTelemetry, Departures};
-use crate::context::BrokerContext;
+use crate::context::{BrokerContext, NodeContext, Role};
 use crate::environment::BrokerEnvironment;
 use crate::metrics::BrokerMetrics;
 use crate::recovery::open_logs;
@@ -132,7 +132,7 @@ impl Broker {
         let replication = Arc::new(ReplicationServer::new(Arc::clone(&replicas), identity.clone()));
         let push_bytes = config.network.telemetry_max_bytes as usize;
         let telemetry = ClientTelemetry::new(push_bytes, Arc::clone(&shared.steady), replicas.pool().clone());
-        let context = Arc::new(BrokerContext {
+        let node = Arc::new(NodeContext {
             config: Arc::clone(config),
             shared,
             metrics,
@@ -141,8 +141,16 @@ impl Broker {
                 .authorizer
                 .as_ref()
                 .map(|settings| StandardAuthorizer::new(settings.super_users.clone(), settings.allows_without_acl)),
-            replicas,
             controllers,
+            security: Arc::clone(&environment.security),
+            role: Role::Broker(session.state()),
+            applied: publisher.subscribe(),
+            pool: replicas.pool().clone(),
+            audit_log: AuditLog::default(),
+        });
+        let context = Arc::new(BrokerContext {
+            node,
+            replicas,
             publisher,
             session: session.state(),
             apis: ApiState::new(&config.network),
@@ -159,7 +167,6 @@ impl Broker {
             tier,
             reader,
             new_uuid: Arc::clone(new_uuid),
-            security: Arc::clone(&environment.security),
             faults,
         });
         let broker = Self {
@@ -197,8 +204,8 @@ impl Broker {
 
     /// Mutable access to the context, to replace a part of it before the broker serves.
     #[cfg(test)]
-    pub(crate) fn context_mut(&mut self) -> Option<&mut BrokerContext> {
-        Arc::get_mut(&mut self.context)
+    pub(crate) fn context_mut(&mut self) -> Option<&mut NodeContext> {
+        Arc::get_mut(&mut Arc::get_mut(&mut self.context)?.node)
     }
 
     /// The service for followers' replication streams.

@@ -1,39 +1,93 @@
 //! The input of every API handler: the broker's state and the request.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
 use access::StandardAuthorizer;
 use bytes::Bytes;
-use config::ServerConfig;
+use config::{BrokerDefaults, ServerConfig};
 use coordinators::{GroupCoordinator, TransactionCalls};
 use login::{Images, NodeSecurity};
+use metadata::MetadataImage;
 use mirroring::Mirrors;
 use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
-use replicas::{BrokerShared, ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager, SessionState};
+use replicas::{
+    BlockingPool, BrokerShared, ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager, SessionState,
+};
+use rpc::proto::QuorumStatusReply;
 use tiering::Tier;
 use tokio::sync::watch;
-use types::NewUuid;
+use types::{MetadataOffset, NewUuid};
 use wire::RequestHeader;
 
-use crate::apis::ApiState;
+use crate::apis::{ApiState, AuditLog};
 use crate::clients::{ClientConnection, ClientQuotas, ClientTelemetry, Departures};
 use crate::metrics::BrokerMetrics;
 
-/// The parts of a running broker that API handlers use.
+/// What a handler may use if both brokers and controllers serve its API. A node with both roles has one for each.
 #[derive(Debug)]
-pub struct BrokerContext {
+pub struct NodeContext {
     /// The node's configuration.
     pub config: Arc<ServerConfig>,
-    /// The broker's identity, clock and metadata image.
+    /// The node's identity and clock, and the role's metadata image.
     pub shared: Arc<BrokerShared>,
-    /// The broker's metrics.
+    /// The role's metrics.
     pub metrics: Arc<BrokerMetrics>,
     /// Decides what clients may do. `None`: every client may do everything.
     pub authorizer: Option<StandardAuthorizer>,
-    /// The replicas on this broker.
-    pub replicas: Arc<ReplicaManager>,
     /// Sends requests to the active controller.
     pub controllers: Arc<ControllerClient>,
+    /// The keystores, truststores and login mechanisms, loaded from `config.security`.
+    pub security: Arc<NodeSecurity>,
+    pub(crate) role: Role,
+    /// The offset of the metadata that the role has applied.
+    pub(crate) applied: watch::Receiver<MetadataOffset>,
+    pub(crate) pool: BlockingPool,
+    pub(crate) audit_log: AuditLog,
+}
+
+/// The role whose listener has received a request.
+#[derive(Debug)]
+pub(crate) enum Role {
+    /// A broker, with the state of its session.
+    Broker(watch::Receiver<SessionState>),
+    Controller(Arc<dyn QuorumMember>),
+}
+
+/// What a controller knows without asking another node.
+pub trait QuorumMember: std::fmt::Debug + Send + Sync {
+    /// The metadata that it has applied.
+    fn image(&self) -> Arc<MetadataImage>;
+    /// The members of the quorum, and the leader.
+    fn status(&self) -> QuorumStatusReply;
+}
+
+impl NodeContext {
+    /// The node's settings, with the dynamic ones of `image`.
+    pub(crate) fn configs(&self, image: &MetadataImage) -> BrokerDefaults {
+        let own = image.broker_config(Some(self.shared.local));
+        self.config.defaults.with_dynamic(image.broker_config(None), own)
+    }
+
+    /// The quorum as this controller sees it. `None` for a broker.
+    pub(crate) fn own_quorum_status(&self) -> Option<QuorumStatusReply> {
+        match &self.role {
+            Role::Broker(_) => None,
+            Role::Controller(member) => Some(member.status()),
+        }
+    }
+
+    pub(crate) fn is_controller(&self) -> bool {
+        matches!(self.role, Role::Controller(_))
+    }
+}
+
+/// The parts of a running broker that API handlers use. It dereferences to those that a controller has, too.
+#[derive(Debug)]
+pub struct BrokerContext {
+    pub(crate) node: Arc<NodeContext>,
+    /// The replicas on this broker.
+    pub replicas: Arc<ReplicaManager>,
     /// Applies metadata, and knows the applied offset.
     pub publisher: Arc<MetadataPublisher>,
     /// The state of the session with the controller.
@@ -58,8 +112,6 @@ pub struct BrokerContext {
     pub(crate) tier: Option<Arc<Tier>>,
     /// Reads records for clients, from the local logs and from the bucket.
     pub(crate) reader: Arc<LogReader>,
-    /// The keystores, truststores and login mechanisms, loaded from `config.security`.
-    pub security: Arc<NodeSecurity>,
     /// Takes faults that must end the process.
     pub(crate) faults: FaultSink,
     /// The clients' quotas.
@@ -70,6 +122,15 @@ pub struct BrokerContext {
     pub(crate) departures: Arc<Departures>,
     /// The source of random ids, for example for group members.
     pub new_uuid: Arc<dyn NewUuid>,
+}
+
+impl Deref for BrokerContext {
+    type Target = NodeContext;
+
+    #[inline]
+    fn deref(&self) -> &NodeContext {
+        &self.node
+    }
 }
 
 impl BrokerContext {

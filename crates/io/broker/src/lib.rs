@@ -19,11 +19,11 @@ pub use apis::ApiState;
 pub use broker::Broker;
 pub use client::{Dialer, TcpDialer};
 pub use clients::{ClientConnection, ClientSoftware, ClientTelemetry};
-pub use context::{ApiRequest, BrokerContext};
+pub use context::{ApiRequest, BrokerContext, NodeContext, QuorumMember};
 pub use environment::BrokerEnvironment;
 pub use metrics::{ApiLabels, BrokerMetrics, RequestTimes, TimeCounts};
 pub use mirroring::{MirrorSnapshot, MirrorTopicSnapshot};
-pub use network::{ClientStreams, connection_limits};
+pub use network::{ClientStreams, ControllerClients, connection_limits};
 pub use queues::ShareCounts;
 pub use scrape::{
     BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, SharePartitionValue, VolumeSnapshot,

@@ -91,6 +91,12 @@ impl Controller {
         &self.quorum
     }
 
+    /// This node's identity in messages to other nodes.
+    #[must_use]
+    pub fn identity(&self) -> &PeerIdentity {
+        &self.identity
+    }
+
     /// The node's wall clock.
     #[must_use]
     pub fn clock(&self) -> &Arc<dyn types::Clock> {

@@ -24,7 +24,8 @@ const MAX_HOST_BYTES: usize = 255;
 impl Controller {
     /// The state of the quorum, as known by this node. Only the active controller knows the log end offsets of the
     /// other members.
-    pub(crate) fn describe_quorum(&self) -> QuorumStatusReply {
+    #[must_use]
+    pub fn describe_quorum(&self) -> QuorumStatusReply {
         let status = self.quorum.status();
         let mut observers: Vec<QuorumReplica> = status.learners.iter().map(member).collect();
         let members: BTreeSet<BrokerId> = status

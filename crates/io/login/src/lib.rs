@@ -14,6 +14,7 @@
 //! - LOGIN-4: no request is served after the session has ended, or after its SCRAM user or token was deleted.
 //! - LOGIN-5: a panic during a login closes only its connection.
 
+mod controller_clients;
 mod credentials;
 mod exchange;
 mod expiry;
@@ -43,4 +44,5 @@ pub use metrics::LoginMetrics;
 pub use node_security::{NodeSecurity, SecurityError};
 pub use nodes::begins_like_a_node;
 pub use panics::set_panic_hook;
+pub use reload::AcceptedWith;
 pub use session::Session;

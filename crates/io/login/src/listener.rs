@@ -49,7 +49,7 @@ pub struct Authenticated {
     /// The peer's identity.
     pub principal: Principal,
     /// The stores of the handshake. `None` without TLS.
-    pub(crate) stores: Option<AcceptedWith>,
+    pub stores: Option<AcceptedWith>,
     /// The session of the SASL login. `None` without SASL.
     pub session: Option<Box<Session>>,
     /// `Ok` if the peer announced itself as a cluster node and its TLS certificate is trusted. `Err(Some(_))` has the

@@ -140,7 +140,7 @@ impl NodeRules {
 }
 
 /// Whether the peer is a super user or has `ClusterAction` (NODE-1). Always true without an authorizer.
-fn has_cluster_action(
+pub(crate) fn has_cluster_action(
     authorizer: Option<&StandardAuthorizer>,
     principal: &Principal,
     host: IpAddr,

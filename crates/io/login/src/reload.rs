@@ -52,7 +52,7 @@ pub(crate) struct Followed {
 
 /// The stores with which a listener has accepted a connection.
 #[derive(Debug)]
-pub(crate) struct AcceptedWith {
+pub struct AcceptedWith {
     replacements: Arc<AtomicU64>,
     seen: u64,
 }
@@ -67,7 +67,8 @@ impl AcceptedWith {
     }
 
     /// Whether the connection must be closed (STORES-1).
-    pub(crate) fn is_outdated(&self) -> bool {
+    #[must_use]
+    pub fn is_outdated(&self) -> bool {
         self.replacements.load(Ordering::SeqCst) != self.seen
     }
 }

@@ -101,7 +101,7 @@ enum BrokerState {
 }
 
 fn broker_state(broker: Option<&Arc<BrokerContext>>) -> BrokerState {
-    let Some(BrokerContext { shared, .. }) = broker.map(Arc::as_ref) else {
+    let Some(shared) = broker.map(|broker| &broker.shared) else {
         return BrokerState::Starting;
     };
     let image = shared.image.load();

@@ -16,7 +16,7 @@ use super::audit_log::{AuditEntry, Purpose};
 use super::controller_call::ApiError;
 use super::table::rules;
 use crate::clients::ClientConnection;
-use crate::context::BrokerContext;
+use crate::context::NodeContext;
 
 /// The value of the authorized operations field if the request didn't ask for it.
 pub(crate) const OPERATIONS_NOT_REQUESTED: i32 = i32::MIN;
@@ -24,18 +24,14 @@ pub(crate) const OPERATIONS_NOT_REQUESTED: i32 = i32::MIN;
 /// Checks the permissions of the client that sent one request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RequestAccess<'a> {
-    broker: &'a BrokerContext,
+    node: &'a NodeContext,
     client: &'a ClientConnection,
     api_key: i16,
 }
 
 impl<'a> RequestAccess<'a> {
-    pub(crate) fn new(broker: &'a BrokerContext, client: &'a ClientConnection, api_key: i16) -> Self {
-        Self {
-            broker,
-            client,
-            api_key,
-        }
+    pub(crate) fn new(node: &'a NodeContext, client: &'a ClientConnection, api_key: i16) -> Self {
+        Self { node, client, api_key }
     }
 
     /// Checks an operation on a resource that the request names. A refusal is written to the audit log.
@@ -58,13 +54,13 @@ impl<'a> RequestAccess<'a> {
 
     /// Whether the client may perform the operation on at least one resource of the type.
     pub(crate) fn permits_any(&self, operation: Operation, resource_type: ResourceType) -> bool {
-        let Some(authorizer) = &self.broker.authorizer else {
+        let Some(authorizer) = &self.node.authorizer else {
             return true;
         };
         let Some(rule) = self.rule(operation, resource_type) else {
             return false;
         };
-        let (image, requester) = (self.broker.shared.image.load(), self.client.requester());
+        let (image, requester) = (self.node.shared.image.load(), self.client.requester());
         authorizer.authorize_any(image.acls(), requester, operation, resource_type)
             || on_cluster(rule).is_some_and(|action| {
                 self.record(
@@ -93,10 +89,10 @@ impl<'a> RequestAccess<'a> {
     /// The operations that the client may perform on a resource, as a bit field (KIP-430).
     pub(crate) fn authorized_operations(&self, resource: Resource<'_>) -> i32 {
         let operations = resource.resource_type.operations().iter().copied();
-        let Some(authorizer) = &self.broker.authorizer else {
+        let Some(authorizer) = &self.node.authorizer else {
             return operations.map(Operation::bit).sum();
         };
-        let (image, requester) = (self.broker.shared.image.load(), self.client.requester());
+        let (image, requester) = (self.node.shared.image.load(), self.client.requester());
         operations
             .filter(|&operation| {
                 authorizer
@@ -117,7 +113,7 @@ impl<'a> RequestAccess<'a> {
 
     #[inline]
     fn permits(&self, action: Action<'_>, purpose: Purpose) -> bool {
-        let authorizer = self.broker.authorizer.as_ref();
+        let authorizer = self.node.authorizer.as_ref();
         authorizer.is_none_or(|authorizer| self.decide(authorizer, action, purpose))
     }
 
@@ -125,7 +121,7 @@ impl<'a> RequestAccess<'a> {
         let Some(rule) = self.rule(action.operation, action.resource.resource_type) else {
             return false;
         };
-        let image = self.broker.shared.image.load();
+        let image = self.node.shared.image.load();
         let decide = |action| (action, authorizer.decide(image.acls(), self.client.requester(), action));
         let by_cluster = on_cluster(rule).map(decide).filter(|(_, verdict)| verdict.is_allowed());
         let (action, verdict) = by_cluster.unwrap_or_else(|| decide(action));
@@ -140,7 +136,7 @@ impl<'a> RequestAccess<'a> {
             action,
             verdict,
         };
-        self.broker.apis.audit_log.record(self.broker, &entry, purpose);
+        self.node.audit_log.record(self.node, &entry, purpose);
         verdict.is_allowed()
     }
 

@@ -6,6 +6,7 @@ use types::ErrorCode;
 use wire::messages::*;
 use wire::protocol::{Decodable, Encodable, Message, Request, StrBytes};
 
+use super::controller_tests::ask_controller;
 use super::*;
 use crate::apis::exchange::text;
 use crate::apis::fixture::LoneBroker;
@@ -40,6 +41,10 @@ impl Refusals {
         let response = self.lone.ask(version, &request).await;
         assert_eq!(ErrorCode::from_code(code(&response)), error, "{}", api_name(T::KEY));
         self.keys.insert(T::KEY);
+        if is_served_by_controllers(T::KEY) {
+            let response = ask_controller(&self.lone, version, &request).await;
+            assert_eq!(ErrorCode::from_code(code(&response)), error, "{}", api_name(T::KEY));
+        }
         // Every version of the response must be able to encode the refusal. If encoding fails, the broker closes the
         // connection.
         let api = served_api(T::KEY).unwrap();

@@ -12,7 +12,7 @@ use access::{Action, NAME_BYTES_MAX, Requester, Verdict};
 use parking_lot::Mutex;
 
 use super::table::api_name;
-use crate::context::BrokerContext;
+use crate::context::NodeContext;
 
 const TARGET: &str = "kafka.authorizer.logger";
 /// Maximum number of refusals that are logged per second. The metric still counts every refusal.
@@ -37,16 +37,16 @@ pub(super) struct AuditEntry<'a> {
 
 /// The refusals logged in the current second, as hashes, so that repeated ones can be skipped.
 #[derive(Debug, Default)]
-pub(super) struct AuditLog(Mutex<(i64, HashSet<u64>)>);
+pub(crate) struct AuditLog(Mutex<(i64, HashSet<u64>)>);
 
 impl AuditLog {
-    pub(super) fn record(&self, broker: &BrokerContext, entry: &AuditEntry<'_>, purpose: Purpose) {
+    pub(super) fn record(&self, node: &NodeContext, entry: &AuditEntry<'_>, purpose: Purpose) {
         match purpose {
             Purpose::Filter => tracing::trace!(target: TARGET, "{entry}"),
             Purpose::Named if entry.verdict.is_allowed() => tracing::debug!(target: TARGET, "{entry}"),
             Purpose::Named => {
-                broker.metrics.authorization_refusals.inc();
-                let Some(lines) = self.admit(entry, broker.shared.clock.now().0 / 1_000) else {
+                node.metrics.authorization_refusals.inc();
+                let Some(lines) = self.admit(entry, node.shared.clock.now().0 / 1_000) else {
                     return;
                 };
                 tracing::info!(target: TARGET, "{entry}");

@@ -12,7 +12,7 @@ use wire::protocol::StrBytes;
 
 use super::exchange::{text, timeout};
 use crate::clients::ClientConnection;
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
 /// Minimum wait for the controller, even if the client's timeout is shorter. A shorter wait could end before a
 /// controller election does.
@@ -58,12 +58,12 @@ impl From<ControllerError> for ApiError {
 /// # Errors
 /// The request failed as a whole, or the controller didn't respond.
 pub(super) async fn ask_controller(
-    broker: &BrokerContext,
+    node: &NodeContext,
     client: &ClientConnection,
     request: Request,
     timeout_ms: i32,
 ) -> Result<Response, ApiError> {
-    let (answer, _) = ask(broker, forwarded(client, request), wait(timeout_ms)).await?;
+    let (answer, _) = ask(node, forwarded(client, request), wait(timeout_ms)).await?;
     Ok(answer)
 }
 
@@ -82,7 +82,7 @@ pub(super) fn forwarded(client: &ClientConnection, request: Request) -> ControlR
 /// # Errors
 /// As [`ask_controller`].
 pub(super) async fn ask_controller_for(
-    broker: &BrokerContext,
+    node: &NodeContext,
     ApiRequest { header, client, .. }: &ApiRequest,
     strict_since: i16,
     request: Request,
@@ -93,7 +93,7 @@ pub(super) async fn ask_controller_for(
         client: Some(account_of(client, header.client_id.as_deref(), strict)),
         ..forwarded(client, request)
     };
-    let (answer, wait_ms) = ask(broker, request, wait(timeout_ms)).await?;
+    let (answer, wait_ms) = ask(node, request, wait(timeout_ms)).await?;
     client.mute(timeout(wait_ms));
     Ok((answer, wait_ms))
 }
@@ -118,11 +118,11 @@ pub(super) fn wait(timeout_ms: i32) -> Duration {
 /// # Errors
 /// The whole request is refused, or no response came within `wait`.
 pub(super) async fn ask(
-    broker: &BrokerContext,
+    node: &NodeContext,
     request: ControlRequest,
     wait: Duration,
 ) -> Result<(Response, i32), ApiError> {
-    let response = broker.controllers.request(request, wait).await?;
+    let response = node.controllers.request(request, wait).await?;
     let code = error_code(response.error_code);
     let Some(answer) = response.response else {
         let code = if code.is_none() {
@@ -135,7 +135,7 @@ pub(super) async fn ask(
     // The controller has waited only for unfenced brokers to apply the change. If this broker is fenced, it waits here
     // for the remaining time, so that the client can read its own write.
     let left = Duration::from_millis(response.apply_wait_left_ms.into());
-    let mut applied = broker.publisher.subscribe();
+    let mut applied = node.applied.clone();
     let reached = applied.wait_for(|applied| *applied >= MetadataOffset(response.metadata_offset));
     let _ = tokio::time::timeout(left, reached).await;
     Ok((answer, response.throttle_time_ms))

@@ -35,6 +35,9 @@ pub(crate) enum ApiFault {
     /// A response could acknowledge something that the last restore point lacks.
     #[error("the broker stops, and its last restore point has begun")]
     Closed,
+    /// The client's certificate may no longer be trusted (STORES-1).
+    #[error("the listener's stores were replaced after the handshake")]
+    OutdatedStores,
 }
 
 pub(crate) fn decode<T: Request>(header: &RequestHeader, body: Bytes) -> Result<T, ApiFault> {

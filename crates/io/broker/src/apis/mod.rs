@@ -35,7 +35,8 @@ mod permission_tests;
 #[cfg(test)]
 pub(crate) mod secured_fixture;
 
+pub(crate) use audit_log::AuditLog;
 pub(crate) use exchange::{ApiFault, Handled, Handling};
 pub(crate) use replicas::is_internal;
 pub use state::ApiState;
-pub(crate) use table::{api_name, dispatch};
+pub(crate) use table::{api_name, dispatch, dispatch_on_controller};

@@ -36,11 +36,10 @@ impl LoneBroker {
     /// A broker with an authorizer. The client is user `ann`, who has no permissions. `root` is a super user.
     pub(crate) async fn secured(topics: &[&str]) -> Self {
         let mut lone = Self::with_topics(topics).await;
+        let publisher = Arc::clone(&lone.context().publisher);
         let context = lone.broker.context_mut().unwrap();
         context.controllers = Arc::new(ControllerClient::new(
-            Arc::new(NoNetwork(Some(Box::new(LocalController(Arc::clone(
-                &context.publisher,
-            )))))),
+            Arc::new(NoNetwork(Some(Box::new(LocalController(publisher))))),
             PeerIdentity::new(context.shared.local, None),
             Arc::clone(&context.shared),
             vec![PeerAddress::new("controller", 1)],

@@ -3,7 +3,6 @@
 use config::NetworkConfig;
 use logging::RepeatedWarnings;
 
-use crate::apis::audit_log::AuditLog;
 use crate::apis::records::check_threads::CheckThreads;
 use crate::apis::records::fetch_session_cache::FetchSessionCache;
 use crate::apis::records::producer_ids::ProducerIdAllocator;
@@ -16,7 +15,6 @@ pub struct ApiState {
     pub(super) producer_ids: ProducerIdAllocator,
     pub(super) check_threads: CheckThreads,
     pub(super) creation_warnings: RepeatedWarnings,
-    pub(super) audit_log: AuditLog,
     pub(super) metadata: MetadataCache,
 }
 
@@ -29,7 +27,6 @@ impl ApiState {
             producer_ids: ProducerIdAllocator::default(),
             check_threads: CheckThreads::default(),
             creation_warnings: RepeatedWarnings::default(),
-            audit_log: AuditLog::default(),
             metadata: MetadataCache::default(),
         }
     }

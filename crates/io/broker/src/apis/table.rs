@@ -15,9 +15,17 @@ use super::access::{RequestAccess, denied};
 use super::controller_call::ApiError;
 use super::exchange::{ApiFault, Handled, Handling};
 use super::{configs, groups, node, records, security, share, share_groups, streams, topics, transactions};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, BrokerContext, NodeContext};
 
-type Handler = fn(Arc<BrokerContext>, ApiRequest) -> Handling;
+type Handler<Context> = fn(Arc<Context>, ApiRequest) -> Handling;
+
+/// The roles that serve an API, with their handlers.
+#[derive(Debug, Clone, Copy)]
+enum Handlers {
+    Broker(Handler<BrokerContext>),
+    Both(Handler<NodeContext>),
+    Each(Handler<BrokerContext>, Handler<NodeContext>),
+}
 
 /// A function that builds an API's error response for a client that lacks the permission.
 type Refuse = fn(&ApiRequest, &ApiError) -> Handled;
@@ -29,7 +37,7 @@ pub(super) struct ApiRow {
     pub(super) key: ApiKey,
     /// Kafka's name of the API, for metrics and logs.
     pub(super) name: &'static str,
-    handler: Handler,
+    handlers: Handlers,
     access: Access,
 }
 
@@ -73,17 +81,33 @@ macro_rules! access {
     };
 }
 
+macro_rules! handlers {
+    ($family:ident::$module:ident) => {
+        Handlers::Broker(|context, request| Box::pin($family::$module::handle(context, request)))
+    };
+    ($family:ident::$module:ident both) => {
+        Handlers::Both(|context, request| Box::pin($family::$module::handle(context, request)))
+    };
+    ($family:ident::$module:ident $of_controller:ident) => {
+        Handlers::Each(
+            |context, request| Box::pin($family::$module::handle(context, request)),
+            |context, request| Box::pin($family::$of_controller::handle(context, request)),
+        )
+    };
+}
+
 macro_rules! rows {
-    ($($key:ident => $family:ident::$module:ident ($($access:tt)+),)+) => {
+    ($($key:ident => $family:ident::$module:ident ($($access:tt)+) $([$controller:tt])?,)+) => {
         &[$(ApiRow {
             key: ApiKey::$key,
             name: stringify!($key),
-            handler: |broker, request| Box::pin($family::$module::handle(broker, request)),
+            handlers: handlers!($family::$module $($controller)?),
             access: access!($family::$module $($access)+),
         }),+]
     };
 }
 
+/// Controllers serve the rows with brackets (KIP-919): `[both]` with the broker's handler, `[module]` with their own.
 static TABLE: &[ApiRow] = rows! {
     Produce => records::produce (Write on Topic, Write on TransactionalId),
     Fetch => records::fetch (Read on Topic, ClusterAction on Cluster),
@@ -99,8 +123,8 @@ static TABLE: &[ApiRow] = rows! {
     SyncGroup => groups::sync_group (Read on Group),
     DescribeGroups => groups::describe_groups (Describe on Group),
     ListGroups => groups::list_groups (Describe on Group or Describe on Cluster),
-    SaslHandshake => security::sasl_handshake (everyone),
-    ApiVersions => node::api_versions (everyone),
+    SaslHandshake => security::sasl_handshake (everyone) [both],
+    ApiVersions => node::api_versions (everyone) [both],
     CreateTopics => topics::create_topics (Create on Topic or Create on Cluster, DescribeConfigs on Topic),
     DeleteTopics => topics::delete_topics (Delete on Cluster, Delete on Topic, Describe on Topic),
     DeleteRecords => records::delete_records (Delete on Topic),
@@ -113,16 +137,16 @@ static TABLE: &[ApiRow] = rows! {
     EndTxn => transactions::end_txn (Write on TransactionalId),
     WriteTxnMarkers => transactions::write_txn_markers (Alter on Cluster or ClusterAction on Cluster),
     TxnOffsetCommit => groups::txn_offset_commit (Write on TransactionalId, Read on Group, Read on Topic),
-    DescribeAcls => security::describe_acls (cluster Describe),
-    CreateAcls => security::create_acls (cluster Alter),
-    DeleteAcls => security::delete_acls (cluster Alter),
+    DescribeAcls => security::describe_acls (cluster Describe) [both],
+    CreateAcls => security::create_acls (cluster Alter) [both],
+    DeleteAcls => security::delete_acls (cluster Alter) [both],
     DescribeConfigs => configs::describe_configs
-        (DescribeConfigs on Topic, DescribeConfigs on Group, DescribeConfigs on Cluster),
+        (DescribeConfigs on Topic, DescribeConfigs on Group, DescribeConfigs on Cluster) [both],
     AlterConfigs => configs::alter_configs
-        (AlterConfigs on Topic, AlterConfigs on Group, AlterConfigs on Cluster),
+        (AlterConfigs on Topic, AlterConfigs on Group, AlterConfigs on Cluster) [both],
     AlterReplicaLogDirs => node::alter_replica_log_dirs (cluster Alter),
     DescribeLogDirs => node::describe_log_dirs (cluster Describe),
-    SaslAuthenticate => security::sasl_authenticate (everyone),
+    SaslAuthenticate => security::sasl_authenticate (everyone) [both],
     CreatePartitions => topics::create_partitions (Alter on Topic),
     CreateDelegationToken => security::create_delegation_token (CreateTokens on User),
     RenewDelegationToken => security::renew_delegation_token (everyone),
@@ -132,19 +156,20 @@ static TABLE: &[ApiRow] = rows! {
     DeleteGroups => groups::delete_groups (Delete on Group),
     ElectLeaders => topics::elect_leaders (cluster Alter),
     IncrementalAlterConfigs => configs::incremental_alter_configs
-        (AlterConfigs on Topic, AlterConfigs on Group, AlterConfigs on Cluster),
-    AlterPartitionReassignments => topics::alter_partition_reassignments (cluster Alter),
-    ListPartitionReassignments => topics::list_partition_reassignments (cluster Describe),
+        (AlterConfigs on Topic, AlterConfigs on Group, AlterConfigs on Cluster) [both],
+    AlterPartitionReassignments => topics::alter_partition_reassignments (cluster Alter) [both],
+    ListPartitionReassignments => topics::list_partition_reassignments (cluster Describe) [both],
     OffsetDelete => groups::offset_delete (Delete on Group, Read on Topic),
     DescribeClientQuotas => configs::describe_client_quotas (cluster DescribeConfigs),
     AlterClientQuotas => configs::alter_client_quotas (cluster AlterConfigs),
     DescribeUserScramCredentials => security::describe_user_scram_credentials (cluster Describe),
     AlterUserScramCredentials => security::alter_user_scram_credentials (cluster Alter),
-    DescribeQuorum => node::describe_quorum (cluster Describe),
-    UpdateFeatures => node::update_features (cluster Alter),
-    DescribeCluster => node::describe_cluster (Describe on Cluster, Alter on Cluster, ClusterAction on Cluster, Describe on Topic),
+    DescribeQuorum => node::describe_quorum (cluster Describe) [both],
+    UpdateFeatures => node::update_features (cluster Alter) [both],
+    DescribeCluster => node::describe_cluster
+        (Describe on Cluster, Alter on Cluster, ClusterAction on Cluster, Describe on Topic) [describe_controllers],
     DescribeProducers => records::describe_producers (Read on Topic),
-    UnregisterBroker => node::unregister_broker (cluster Alter),
+    UnregisterBroker => node::unregister_broker (cluster Alter) [both],
     DescribeTransactions => transactions::describe_transactions (Describe on TransactionalId, Describe on Topic),
     ListTransactions => transactions::list_transactions (Describe on TransactionalId),
     ConsumerGroupHeartbeat => groups::consumer_group_heartbeat (Read on Group, Describe on Topic),
@@ -157,8 +182,8 @@ static TABLE: &[ApiRow] = rows! {
     ShareGroupDescribe => share_groups::share_group_describe (Describe on Group, Describe on Topic),
     ShareFetch => share::share_fetch (Read on Group, Read on Topic),
     ShareAcknowledge => share::share_acknowledge (Read on Group, Read on Topic),
-    AddRaftVoter => node::add_raft_voter (cluster Alter),
-    RemoveRaftVoter => node::remove_raft_voter (cluster Alter),
+    AddRaftVoter => node::add_raft_voter (cluster Alter) [both],
+    RemoveRaftVoter => node::remove_raft_voter (cluster Alter) [both],
     StreamsGroupHeartbeat => streams::streams_group_heartbeat (Read on Group, Describe on Topic, Create on Topic or Create on Cluster),
     StreamsGroupDescribe => streams::streams_group_describe (Describe on Group, Describe on Topic),
     DescribeShareGroupOffsets => share_groups::describe_share_group_offsets (Describe on Group, Describe on Topic),
@@ -169,11 +194,11 @@ static TABLE: &[ApiRow] = rows! {
 
 impl ApiRow {
     /// Returns the error response if this API needs a permission on the cluster and the client lacks that permission.
-    fn refusal(&self, broker: &BrokerContext, request: &ApiRequest) -> Option<Handled> {
+    fn refusal(&self, node: &NodeContext, request: &ApiRequest) -> Option<Handled> {
         let Access::Cluster { rule, refuse } = self.access else {
             return None;
         };
-        let access = RequestAccess::new(broker, &request.client, request.header.api_key);
+        let access = RequestAccess::new(node, &request.client, request.header.api_key);
         access.check(rule.operation, Resource::CLUSTER).err()?;
         Some(refuse(request, &denied(ResourceType::Cluster)))
     }
@@ -187,6 +212,10 @@ fn row(api_key: i16) -> Option<&'static ApiRow> {
 /// The APIs for ApiVersions, with the versions that `wire` decodes, ascending by key.
 pub(super) fn served() -> impl Iterator<Item = ServedApi> {
     TABLE.iter().filter_map(|row| served_api(row.key as i16))
+}
+
+pub(super) fn is_served_by_controllers(api_key: i16) -> bool {
+    row(api_key).is_some_and(|row| !matches!(row.handlers, Handlers::Broker(_)))
 }
 
 /// The access rules of an API.
@@ -223,9 +252,36 @@ pub(crate) fn dispatch(broker: &Arc<BrokerContext>, request: ApiRequest) -> Hand
 }
 
 fn start(broker: &Arc<BrokerContext>, request: ApiRequest) -> Handling {
-    match admit(request.header.api_key, request.header.api_version) {
-        Ok(row) => match row.refusal(broker, &request) {
-            None => (row.handler)(Arc::clone(broker), request),
+    let admitted = admit(request.header.api_key, request.header.api_version);
+    let admitted = admitted.map(|row| (row, row.handlers));
+    if_permitted(broker, request, admitted, |handlers, request| match handlers {
+        Handlers::Broker(handler) | Handlers::Each(handler, _) => handler(Arc::clone(broker), request),
+        Handlers::Both(handler) => handler(Arc::clone(&broker.node), request),
+    })
+}
+
+/// Like [`dispatch`], for a request to a controller's listener.
+pub(crate) fn dispatch_on_controller(node: &Arc<NodeContext>, request: ApiRequest) -> Handling {
+    let api_key = request.header.api_key;
+    let admitted = admit(api_key, request.header.api_version).and_then(|row| match row.handlers {
+        Handlers::Both(handler) | Handlers::Each(_, handler) => Ok((row, handler)),
+        Handlers::Broker(_) => Err(DecodeError::UnknownApi { api_key }),
+    });
+    if_permitted(node, request, admitted, |handler, request| {
+        handler(Arc::clone(node), request)
+    })
+}
+
+/// Runs the handler of an admitted request, unless the client lacks the row's permission on the cluster.
+fn if_permitted<H>(
+    node: &NodeContext,
+    request: ApiRequest,
+    admitted: Result<(&ApiRow, H), DecodeError>,
+    run: impl FnOnce(H, ApiRequest) -> Handling,
+) -> Handling {
+    match admitted {
+        Ok((row, handler)) => match row.refusal(node, &request) {
+            None => run(handler, request),
             Some(refused) => Box::pin(ready(refused)),
         },
         Err(_) if request.header.api_key == ApiKey::ApiVersions as i16 => {
@@ -247,6 +303,10 @@ fn admit(api_key: i16, version: i16) -> Result<&'static ApiRow, DecodeError> {
 #[cfg(test)]
 #[path = "access_tests.rs"]
 mod access_tests;
+
+#[cfg(test)]
+#[path = "controller_tests.rs"]
+mod controller_tests;
 
 #[cfg(test)]
 mod tests {

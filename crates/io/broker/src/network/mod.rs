@@ -5,6 +5,7 @@
 mod client_streams;
 mod connection;
 mod connection_limits;
+mod controller_clients;
 mod dispatcher;
 mod in_flight;
 mod limits;
@@ -12,4 +13,5 @@ mod listener;
 
 pub use client_streams::ClientStreams;
 pub use connection_limits::connection_limits;
+pub use controller_clients::ControllerClients;
 pub(crate) use listener::{KafkaServer, ListenerSocket};

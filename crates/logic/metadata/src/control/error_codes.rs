@@ -20,7 +20,8 @@ impl AlterConfigsError {
     #[must_use]
     pub fn code(&self) -> ErrorCode {
         match self {
-            Self::UnknownResource | Self::UnknownBroker(_) | Self::Invalid(_) => ErrorCode::InvalidRequest,
+            Self::UnknownResource | Self::Invalid(_) => ErrorCode::InvalidRequest,
+            Self::UnknownBroker(_) => ErrorCode::BrokerIdNotRegistered,
             Self::UnknownTopic(_) => ErrorCode::UnknownTopicOrPartition,
             Self::InvalidTopic(_) => ErrorCode::InvalidTopicException,
             Self::InvalidConfig(_) => ErrorCode::InvalidConfig,

@@ -11,12 +11,12 @@ use wire::messages::{AlterConfigsRequest, AlterConfigsResponse};
 use super::config_changes::alter;
 use crate::apis::controller_call::code_and_message;
 use crate::apis::exchange::{Handled, decode, respond};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let body: AlterConfigsRequest = decode(&request.header, request.body.clone())?;
     let items = body.resources.iter().map(item).collect();
-    let outcomes = alter(&broker, &request, items, body.validate_only).await;
+    let outcomes = alter(&node, &request, items, body.validate_only).await;
     let responses = body.resources.into_iter().zip(outcomes).map(|(resource, outcome)| {
         let (code, message) = code_and_message(&outcome);
         AlterConfigsResourceResponse::default()

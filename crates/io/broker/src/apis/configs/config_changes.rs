@@ -12,7 +12,7 @@ use metadata::ConfigResource;
 use metadata::control::{KafkaConfigRules, altered};
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
-use metadata::proto::{AlterConfigsItem, AlterConfigsRequest, ConfigResourceType};
+use metadata::proto::{AlterConfigsItem, AlterConfigsRequest, ConfigOperation, ConfigResourceType};
 use types::ErrorCode;
 
 use crate::apis::access::RequestAccess;
@@ -20,19 +20,19 @@ use crate::apis::controller_call::{
     ApiError, DEFAULT_TIMEOUT_MS, Outcome, ask_controller, merge_outcomes, mismatched, outcome_of,
 };
 use crate::clients::ClientConnection;
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
 /// Applies the changes. Returns one outcome per item, in the same order.
 ///
 /// If the request lists a resource twice, both items are refused. As in Kafka, the broker looks for duplicates before
 /// it checks permissions. The controller can't find all duplicates, because unauthorized items aren't forwarded to it.
 pub(crate) async fn alter(
-    broker: &BrokerContext,
+    node: &NodeContext,
     request: &ApiRequest,
     items: Vec<AlterConfigsItem>,
     validate_only: bool,
 ) -> Vec<Outcome> {
-    let access = RequestAccess::new(broker, &request.client, request.header.api_key);
+    let access = RequestAccess::new(node, &request.client, request.header.api_key);
     let key = |item: &AlterConfigsItem| (item.resource_type, item.resource_name.clone());
     let mut seen = HashSet::new();
     let twice: HashSet<_> = items.iter().map(key).filter(|key| !seen.insert(key.clone())).collect();
@@ -44,7 +44,7 @@ pub(crate) async fn alter(
                 "Each resource must appear at most once.",
             ))
         } else {
-            check(broker, &access, &item).await
+            check(node, &access, &item).await
         };
         if outcome.is_ok() {
             resources.push(item);
@@ -52,13 +52,11 @@ pub(crate) async fn alter(
         checked.push(outcome);
     }
     let reloads = !validate_only && resources.iter().any(changes_stores);
-    let decided = decide(broker, &request.client, resources, validate_only).await;
+    let decided = decide(node, &request.client, resources, validate_only).await;
     if reloads {
-        let image = broker.shared.image.load_full();
-        let (security, config) = (Arc::clone(&broker.security), Arc::clone(&broker.config));
-        broker
-            .replicas
-            .pool()
+        let image = node.shared.image.load_full();
+        let (security, config) = (Arc::clone(&node.security), Arc::clone(&node.config));
+        node.pool
             .run(move || security.reload_stores_at_once(&config, &image))
             .await;
     }
@@ -67,51 +65,62 @@ pub(crate) async fn alter(
 
 /// Checks the client's permission. A change to the broker configuration is also validated against this broker's current
 /// values, keystores and truststores.
-async fn check(broker: &BrokerContext, access: &RequestAccess<'_>, item: &AlterConfigsItem) -> Outcome {
+async fn check(node: &NodeContext, access: &RequestAccess<'_>, item: &AlterConfigsItem) -> Outcome {
     access.check_config(Operation::AlterConfigs, item.resource_type, &item.resource_name)?;
     if item.resource_type() != ConfigResourceType::Broker {
-        return check_mirrored(broker, item);
+        return check_mirrored(node, item);
     }
-    let local = broker.shared.local;
-    let image = broker.shared.image.load_full();
+    let local = node.shared.local;
+    let image = node.shared.image.load_full();
     let resource = ConfigResource::from_wire(ConfigResourceType::Broker, &item.resource_name);
     if let Some(ConfigResource::Broker(id)) = resource
         && id != local
     {
+        if node.is_controller() {
+            return check_for_other_node(item);
+        }
         let message = format!("Unexpected broker id, expected {local}, but received {id}");
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
-    let rules = KafkaConfigRules::for_own(broker.replicas.configs(&image));
+    let rules = KafkaConfigRules::for_own(node.configs(&image));
     let (_, own) = altered(&image, item, &rules).map_err(|error| ApiError::new(error.code(), error.to_string()))?;
     if !changes_stores(item) {
         return Ok(());
     }
-    let configs = broker.config.defaults.with_dynamic(image.broker_config(None), &own);
-    let (security, config) = (Arc::clone(&broker.security), Arc::clone(&broker.config));
-    let checked = broker
-        .replicas
-        .pool()
-        .run(move || security.check_stores(&config, &configs))
-        .await;
+    let configs = node.config.defaults.with_dynamic(image.broker_config(None), &own);
+    let (security, config) = (Arc::clone(&node.security), Arc::clone(&node.config));
+    let checked = node.pool.run(move || security.check_stores(&config, &configs)).await;
     checked
         .transpose()
         .map(drop)
         .map_err(|error| ApiError::new(ErrorCode::InvalidRequest, error.to_string()))
 }
 
+/// Clients of controllers send the changes of all nodes to the active one. It can't load another node's stores, and a
+/// broker doesn't start with a store that it can't load. So these keys can only be deleted.
+fn check_for_other_node(item: &AlterConfigsItem) -> Outcome {
+    let mut changes = item.alterations.iter();
+    let Some(change) = changes.find(|it| is_store_key(&it.key) && it.operation() != ConfigOperation::Delete) else {
+        return Ok(());
+    };
+    let (id, key) = (&item.resource_name, &change.key);
+    let message = format!("only node {id} can check {key:.200}: send the change to that node, or set it in its file");
+    Err(ApiError::new(ErrorCode::InvalidRequest, message))
+}
+
+fn is_store_key(key: &str) -> bool {
+    key.contains(".ssl.") || key.starts_with("config.providers")
+}
+
 /// Refuses a change of a mirrored topic that the mirror would undo.
-fn check_mirrored(broker: &BrokerContext, item: &AlterConfigsItem) -> Outcome {
-    let image = broker.shared.image.load_full();
+fn check_mirrored(node: &NodeContext, item: &AlterConfigsItem) -> Outcome {
+    let image = node.shared.image.load_full();
     // The controller refuses an invalid change with its own error.
     if item.resource_type() == ConfigResourceType::Topic
         && let Some(topic) = image.topic(&item.resource_name)
         && let Some(state) = image.mirror_topic(topic.id).filter(|state| !state.is_stopped())
         && let Some(record) = image.mirror(&state.mirror)
-        && let Ok((resource, after)) = altered(
-            &image,
-            item,
-            &KafkaConfigRules::for_own(broker.replicas.configs(&image)),
-        )
+        && let Ok((resource, after)) = altered(&image, item, &KafkaConfigRules::for_own(node.configs(&image)))
         && let Some(key) = mirror::undone_key(record, image.config(&resource), &after)
     {
         let message = format!(
@@ -127,16 +136,12 @@ fn check_mirrored(broker: &BrokerContext, item: &AlterConfigsItem) -> Outcome {
 /// Whether the item may change a keystore or a truststore of one broker. Setting the same location again reloads the
 /// file.
 fn changes_stores(item: &AlterConfigsItem) -> bool {
-    let names_tls = item.replace_all
-        || item
-            .alterations
-            .iter()
-            .any(|alteration| alteration.key.contains(".ssl.") || alteration.key.starts_with("config.providers"));
+    let names_tls = item.replace_all || item.alterations.iter().any(|alteration| is_store_key(&alteration.key));
     item.resource_type() == ConfigResourceType::Broker && !item.resource_name.is_empty() && names_tls
 }
 
 async fn decide(
-    broker: &BrokerContext,
+    node: &NodeContext,
     client: &ClientConnection,
     resources: Vec<AlterConfigsItem>,
     validate_only: bool,
@@ -149,7 +154,7 @@ async fn decide(
         validate_only,
         controller_ids: Vec::new(),
     });
-    let Response::AlterConfigs(answer) = ask_controller(broker, client, asked, DEFAULT_TIMEOUT_MS).await? else {
+    let Response::AlterConfigs(answer) = ask_controller(node, client, asked, DEFAULT_TIMEOUT_MS).await? else {
         return Err(mismatched());
     };
     let results = answer.resources.iter();

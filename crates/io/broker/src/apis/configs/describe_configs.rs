@@ -19,10 +19,13 @@ use wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
 /// The configuration source of client metrics subscriptions (KIP-714).
 const CLIENT_METRICS_SOURCE: i8 = 7;
+/// A controller refuses the remaining resources of a request after this many keys, which 2,000 topics don't reach. A few
+/// bytes of a request can ask for hundreds of keys.
+const CONTROLLER_KEYS_MAX: usize = 100_000;
 
 /// Whether the client requested each key's synonyms and documentation.
 #[derive(Debug, Clone, Copy)]
@@ -31,20 +34,26 @@ struct Detail {
     documentation: bool,
 }
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let header = request.header;
-    let access = RequestAccess::new(&broker, &request.client, header.api_key);
+    let access = RequestAccess::new(&node, &request.client, header.api_key);
     let body: DescribeConfigsRequest = decode(&header, request.body)?;
     let detail = Detail {
         synonyms: body.include_synonyms,
         documentation: body.include_documentation,
     };
+    let mut key_count = 0;
     let results = body.resources.iter().map(|resource| {
         let result = DescribeConfigsResult::default()
             .with_resource_type(resource.resource_type)
             .with_resource_name(resource.resource_name.clone());
         let (kind, name) = (i32::from(resource.resource_type), resource.resource_name.as_str());
-        let permitted = access.check_config(Operation::DescribeConfigs, kind, name);
+        let permitted = if key_count >= CONTROLLER_KEYS_MAX && node.is_controller() {
+            let message = format!("a controller describes at most {CONTROLLER_KEYS_MAX} keys at a time");
+            Err(ApiError::new(ErrorCode::InvalidRequest, message))
+        } else {
+            access.check_config(Operation::DescribeConfigs, kind, name)
+        };
         let wanted: HashSet<&str> = resource
             .configuration_keys
             .iter()
@@ -52,8 +61,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .map(|key| key.as_str())
             .collect();
         let is_wanted = |key: &str| wanted.is_empty() || wanted.contains(key);
-        match permitted.and_then(|()| describe(&broker, resource, is_wanted, detail)) {
+        match permitted.and_then(|()| describe(&node, resource, is_wanted, detail)) {
             Ok(mut configs) => {
+                key_count += configs.len();
                 configs.retain(|config| is_wanted(&config.name));
                 result.with_configs(configs)
             }
@@ -67,12 +77,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 }
 
 fn describe(
-    broker: &BrokerContext,
+    node: &NodeContext,
     resource: &DescribeConfigsResource,
     is_wanted: impl Fn(&str) -> bool,
     detail: Detail,
 ) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
-    let image = broker.shared.image.load();
+    let image = node.shared.image.load();
     let name = resource.resource_name.as_str();
     let kind = ConfigResourceType::try_from(i32::from(resource.resource_type)).ok();
     let wanted = kind
@@ -87,19 +97,19 @@ fn describe(
     let entries = match &wanted {
         ConfigResource::Topic(topic) => {
             check_topic(&image, topic)?;
-            describe_topic(image.topic_config(topic), is_wanted, &broker.replicas.configs(&image))
+            describe_topic(image.topic_config(topic), is_wanted, &node.configs(&image))
         }
-        ConfigResource::DefaultBroker => describe_cluster_default(&broker.replicas.configs(&image)),
+        ConfigResource::DefaultBroker => describe_cluster_default(&node.configs(&image)),
         ConfigResource::Broker(id) => {
-            check_broker(broker.shared.local, *id)?;
-            describe_broker(&broker.replicas.configs(&image))
+            check_broker(node.shared.local, *id)?;
+            describe_broker(&node.configs(&image))
         }
         ConfigResource::Group(group) if group.is_empty() => {
             return Err(ApiError::new(ErrorCode::InvalidRequest, "Group name must not be empty"));
         }
         ConfigResource::Group(_) => {
             let own = image.config(&wanted);
-            describe_group(|key| own.get(key).map(String::as_str), &broker.replicas.configs(&image))
+            describe_group(|key| own.get(key).map(String::as_str), &node.configs(&image))
         }
         ConfigResource::ClientMetrics(name) if name.is_empty() => {
             let message = "Client metrics subscription name must not be empty";

@@ -8,13 +8,13 @@ use wire::messages::{AddRaftVoterRequest, AddRaftVoterResponse};
 use super::change_voters::change_voters;
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
 /// Maximum number of listeners that are passed to the controller. Further listeners are dropped, but no real node has
 /// this many.
 const MAX_LISTENERS: usize = 64;
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let body: AddRaftVoterRequest = decode(&request.header, request.body.clone())?;
     let listeners = body
         .listeners
@@ -37,7 +37,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         origin: Some(request.client.origin()),
         ..ChangeVotersCall::default()
     };
-    match change_voters(&broker, body.cluster_id.as_deref(), change, body.timeout_ms).await {
+    match change_voters(&node, body.cluster_id.as_deref(), change, body.timeout_ms).await {
         Ok(()) => respond(&request.header, &AddRaftVoterResponse::default()),
         Err(refused) => refuse(&request, &refused),
     }

@@ -20,16 +20,16 @@ use wire::{CUT_OFF_TAG, advertised_min_version, expected_node};
 
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::table;
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext, Role};
 
 const FIRST_VERSION_WITH_FEATURES: i16 = 3;
 /// Clients of earlier versions treat a minimum feature level of 0 as an error (KAFKA-17011).
 const FIRST_VERSION_WITH_ZERO: i16 = 4;
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let body: ApiVersionsRequest = decode(&header, request.body.clone())?;
-    if let Err(error) = check_meant(&broker, expected_node(header.api_version, &request.body)) {
+    if let Err(error) = check_meant(&node, expected_node(header.api_version, &request.body)) {
         return respond(&header, &ApiVersionsResponse::default().with_error_code(error.code()));
     }
     let named = header.api_version < 3
@@ -38,12 +38,18 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let response = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
         return respond(&header, &response);
     }
-    let mut response = response(&broker.shared.image.load(), header.api_version);
+    let mut response = response(&node.shared.image.load(), header.api_version);
+    if node.is_controller() {
+        response
+            .api_keys
+            .retain(|api| table::is_served_by_controllers(api.api_key));
+    }
     // Before the login, a request comes without the connection's software. So strangers don't learn the broker's state.
     let is_own_tool = request.client.software.get().is_some_and(|it| it.name == SOFTWARE_NAME);
     if is_own_tool
         && header.api_version >= FIRST_VERSION_WITH_FEATURES
-        && (!broker.session.borrow().open || broker.shared.lease.is_over())
+        && let Role::Broker(session) = &node.role
+        && (!session.borrow().open || node.shared.lease.is_over())
     {
         response.unknown_tagged_fields.insert(CUT_OFF_TAG, Bytes::new());
     }
@@ -53,14 +59,14 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 /// Checks the cluster id and node id that the client expects at this address (KIP-1242). If the address now belongs to
 /// a different node, the client must bootstrap again instead of using outdated metadata. A request must set both ids or
 /// neither.
-fn check_meant(broker: &BrokerContext, meant: (Option<String>, i32)) -> Result<(), ErrorCode> {
+fn check_meant(node: &NodeContext, meant: (Option<String>, i32)) -> Result<(), ErrorCode> {
     match meant {
         (None, ..0) => Ok(()),
         (Some(_), ..0) | (None, 0..) => Err(ErrorCode::InvalidRequest),
-        (Some(cluster), node) => {
-            let image = broker.shared.image.load();
+        (Some(cluster), id) => {
+            let image = node.shared.image.load();
             let ours = image.cluster_id().is_none_or(|ours| ours.0 == cluster);
-            if ours && node == broker.shared.local.0 {
+            if ours && id == node.shared.local.0 {
                 Ok(())
             } else {
                 Err(ErrorCode::RebootstrapRequired)

@@ -7,7 +7,7 @@ use rpc::proto::ChangeVotersCall;
 use types::ErrorCode;
 
 use crate::apis::controller_call::{ApiError, outcome_of, wait};
-use crate::context::BrokerContext;
+use crate::context::NodeContext;
 
 /// The broker waits this much longer than the controller's deadline. So the client gets the controller's error rather
 /// than a timeout from the broker.
@@ -18,12 +18,12 @@ const GRACE: Duration = Duration::from_secs(2);
 /// # Errors
 /// The voters weren't changed, or the outcome is unknown.
 pub(crate) async fn change_voters(
-    broker: &BrokerContext,
+    node: &NodeContext,
     cluster: Option<&str>,
     change: ChangeVotersCall,
     timeout_ms: i32,
 ) -> Result<(), ApiError> {
-    let image = broker.shared.image.load();
+    let image = node.shared.image.load();
     if let (Some(asked), Some(ours)) = (cluster, image.cluster_id())
         && asked != ours.0
     {
@@ -35,6 +35,6 @@ pub(crate) async fn change_voters(
         deadline_ms: u32::try_from(wait.as_millis()).unwrap_or(u32::MAX),
         ..change
     };
-    let reply = broker.controllers.change_voters(change, wait + GRACE).await?;
+    let reply = node.controllers.change_voters(change, wait + GRACE).await?;
     outcome_of(reply.error_code, &reply.error_message)
 }

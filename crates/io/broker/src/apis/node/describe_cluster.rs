@@ -17,7 +17,7 @@ use crate::context::{ApiRequest, BrokerContext};
 
 /// The endpoint type for brokers (KIP-919).
 const BROKERS: i8 = 1;
-const CONTROLLERS: i8 = 2;
+pub(super) const CONTROLLERS: i8 = 2;
 const FIRST_VERSION_WITH_FENCED: i16 = 2;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -35,20 +35,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         return respond(&header, &response);
     }
     if body.endpoint_type != BROKERS {
-        let (code, message) = if body.endpoint_type == CONTROLLERS {
-            let message =
-                "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER";
-            (ErrorCode::MismatchedEndpointType, message.to_owned())
-        } else {
-            (
-                ErrorCode::UnsupportedEndpointType,
-                format!("Unsupported endpoint type {}", body.endpoint_type),
-            )
-        };
-        let response = DescribeClusterResponse::default()
-            .with_error_code(code.code())
-            .with_error_message(Some(text(&message)));
-        return respond(&header, &response);
+        return respond(&header, &wrong_endpoint(body.endpoint_type, header.api_version));
     }
     let image = broker.shared.image.load();
     let fenced_too = header.api_version >= FIRST_VERSION_WITH_FENCED && body.include_fenced_brokers;
@@ -90,4 +77,26 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .with_brokers(brokers)
         .with_cluster_authorized_operations(operations);
     respond(&header, &response)
+}
+
+/// The response to a request for an endpoint type that isn't the listener's.
+pub(super) fn wrong_endpoint(wanted: i8, version: i16) -> DescribeClusterResponse {
+    let mismatch = |own: &str, other: &str| {
+        let message =
+            format!("The request was sent to an endpoint of type {own}, but we wanted an endpoint of type {other}");
+        (ErrorCode::MismatchedEndpointType, message)
+    };
+    let (code, message) = match wanted {
+        BROKERS => mismatch("CONTROLLER", "BROKER"),
+        CONTROLLERS => mismatch("BROKER", "CONTROLLER"),
+        _ => (
+            ErrorCode::UnsupportedEndpointType,
+            format!("Unsupported endpoint type {wanted}"),
+        ),
+    };
+    // Version 0 is older than these error codes.
+    let code = if version == 0 { ErrorCode::InvalidRequest } else { code };
+    DescribeClusterResponse::default()
+        .with_error_code(code.code())
+        .with_error_message(Some(text(&message)))
 }

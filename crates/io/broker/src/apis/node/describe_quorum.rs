@@ -17,7 +17,7 @@ use wire::{HIDDEN_TOPICS_TAG, STALE_VIEW_TAG, VERSIONS_TAG};
 use crate::apis::access::RequestAccess;
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
 const FIRST_VERSION_WITH_TIMES: i16 = 1;
 const FIRST_VERSION_WITH_NODES: i16 = 2;
@@ -25,7 +25,7 @@ const FIRST_VERSION_WITH_NODES: i16 = 2;
 /// has the error NOT_CONTROLLER.
 const WAIT: Duration = Duration::from_secs(2);
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let header = &request.header;
     let version = header.api_version;
     let body: DescribeQuorumRequest = decode(header, request.body.clone())?;
@@ -33,11 +33,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let response = DescribeQuorumResponse::default().with_topics(unknown(&body.topics));
         return respond(header, &response);
     }
-    let status = match broker.controllers.quorum_status(WAIT).await {
+    let status = match node.own_quorum_status().filter(|own| own.not_active.is_none()) {
+        Some(own) => Ok(own),
+        None => node.controllers.quorum_status(WAIT).await,
+    };
+    let status = match status {
         Ok(status) => status,
         Err(error) => return refuse(&request, &error.into()),
     };
-    let now = broker.shared.clock.now();
+    let now = node.shared.clock.now();
     let replicas = |replicas: &[QuorumReplica]| {
         replicas
             .iter()
@@ -55,22 +59,22 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .with_partitions(vec![partition]);
     let mut response = DescribeQuorumResponse::default().with_topics(vec![topic]);
     if version >= FIRST_VERSION_WITH_NODES {
-        response.nodes = nodes(&status, broker.controllers.listener_name());
+        response.nodes = nodes(&status, node.controllers.listener_name());
     }
     if body.unknown_tagged_fields.contains_key(&STALE_VIEW_TAG) {
-        if !broker.catches_up_with(&status).await {
+        if !node.catches_up_with(&status).await {
             response.unknown_tagged_fields.insert(STALE_VIEW_TAG, "".into());
         }
         // An API may check only the permissions of its row in the table, and this is about what Metadata shows.
-        let access = RequestAccess::new(&broker, &request.client, wire::messages::ApiKey::Metadata as i16);
-        let image = broker.shared.image.load_full();
+        let access = RequestAccess::new(&node, &request.client, wire::messages::ApiKey::Metadata as i16);
+        let image = node.shared.image.load_full();
         let may_see = |topic: &str| access.may_see(Operation::Describe, Resource::topic(topic));
         if !image.topics().all(|topic| may_see(topic.name.as_str())) {
             response.unknown_tagged_fields.insert(HIDDEN_TOPICS_TAG, "".into());
         }
     }
     if body.unknown_tagged_fields.contains_key(&VERSIONS_TAG) {
-        let versions = broker.controllers.versions(&status).await.encode_to_vec();
+        let versions = node.controllers.versions(&status).await.encode_to_vec();
         response.unknown_tagged_fields.insert(VERSIONS_TAG, versions.into());
     }
     respond(header, &response)

@@ -5,6 +5,7 @@ pub(super) mod alter_replica_log_dirs;
 pub(super) mod api_versions;
 mod change_voters;
 pub(super) mod describe_cluster;
+pub(super) mod describe_controllers;
 pub(super) mod describe_log_dirs;
 pub(super) mod describe_quorum;
 pub(super) mod get_telemetry_subscriptions;

@@ -8,9 +8,9 @@ use wire::messages::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 use super::change_voters::change_voters;
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS};
 use crate::apis::exchange::{Handled, decode, respond};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let body: RemoveRaftVoterRequest = decode(&request.header, request.body.clone())?;
     let change = ChangeVotersCall {
         node_id: body.voter_id,
@@ -19,7 +19,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         origin: Some(request.client.origin()),
         ..ChangeVotersCall::default()
     };
-    match change_voters(&broker, body.cluster_id.as_deref(), change, DEFAULT_TIMEOUT_MS).await {
+    match change_voters(&node, body.cluster_id.as_deref(), change, DEFAULT_TIMEOUT_MS).await {
         Ok(()) => respond(&request.header, &RemoveRaftVoterResponse::default()),
         Err(refused) => refuse(&request, &refused),
     }

@@ -9,15 +9,15 @@ use wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller, error_of};
 use crate::apis::exchange::{Handled, decode, respond};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let body: UnregisterBrokerRequest = decode(&request.header, request.body.clone())?;
     let asked = proto::UnregisterBrokerRequest {
         broker_id: body.broker_id.0,
     };
     match ask_controller(
-        &broker,
+        &node,
         &request.client,
         Request::UnregisterBroker(asked),
         DEFAULT_TIMEOUT_MS,

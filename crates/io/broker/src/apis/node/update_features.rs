@@ -12,14 +12,14 @@ use wire::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
 use crate::apis::controller_call::{ApiError, ask_controller, error_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
 /// Before this version, every update is treated as an upgrade. As in Kafka 4, the `allow_downgrade` field is ignored.
 const FIRST_VERSION_WITH_TYPE: i16 = 1;
 /// From this version on, the response has one error for all features.
 const FIRST_VERSION_WITHOUT_RESULTS: i16 = 2;
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let header = &request.header;
     let body: UpdateFeaturesRequest = decode(header, request.body.clone())?;
     let updates = body.feature_updates.iter().map(|update| FeatureUpdate {
@@ -36,14 +36,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         validate_only: body.validate_only,
         controllers: Vec::new(),
     };
-    match ask_controller(
-        &broker,
-        &request.client,
-        Request::UpdateFeatures(asked),
-        body.timeout_ms,
-    )
-    .await
-    {
+    match ask_controller(&node, &request.client, Request::UpdateFeatures(asked), body.timeout_ms).await {
         Ok(Response::UpdateFeatures(_)) => {}
         other => return refuse(&request, &error_of(other)),
     }

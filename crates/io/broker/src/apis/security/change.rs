@@ -7,23 +7,23 @@ use types::ErrorCode;
 
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller};
 use crate::clients::ClientConnection;
-use crate::context::BrokerContext;
+use crate::context::NodeContext;
 
 /// Maximum size of a request to the controller. Without this check, an oversized message would fail at the controller
 /// like a broken connection, and the broker would resend it.
 const REQUEST_BYTES_MAX: usize = 16 << 20;
 
 pub(super) async fn change(
-    broker: &BrokerContext,
+    node: &NodeContext,
     client: &ClientConnection,
     request: Request,
 ) -> Result<Response, ApiError> {
-    check_security_level(&broker.shared.image.load()).map_err(|error| ApiError::new(error.code, error.message))?;
+    check_security_level(&node.shared.image.load()).map_err(|error| ApiError::new(error.code, error.message))?;
     if request.encoded_len() > REQUEST_BYTES_MAX {
         return Err(ApiError::new(
             ErrorCode::PolicyViolation,
             format!("the request exceeds the limit of {REQUEST_BYTES_MAX} bytes"),
         ));
     }
-    ask_controller(broker, client, request, DEFAULT_TIMEOUT_MS).await
+    ask_controller(node, client, request, DEFAULT_TIMEOUT_MS).await
 }

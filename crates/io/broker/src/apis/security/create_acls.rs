@@ -12,10 +12,10 @@ use super::change::change;
 use super::describe_acls::no_authorizer;
 use crate::apis::controller_call::{ApiError, error_code, error_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    if broker.authorizer.is_none() {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
+    if node.authorizer.is_none() {
         return refuse(&request, &no_authorizer());
     }
     let body: CreateAclsRequest = decode(&request.header, request.body.clone())?;
@@ -29,7 +29,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         permission_type: acl.permission_type.into(),
     });
     let asked = proto::CreateAclsRequest { acls: acls.collect() };
-    let answer = match change(&broker, &request.client, Request::CreateAcls(asked)).await {
+    let answer = match change(&node, &request.client, Request::CreateAcls(asked)).await {
         Ok(Response::CreateAcls(answer)) => answer,
         other => return refuse(&request, &error_of(other)),
     };

@@ -12,10 +12,10 @@ use super::change::change;
 use super::describe_acls::no_authorizer;
 use crate::apis::controller_call::{ApiError, error_code, error_of, message_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    if broker.authorizer.is_none() {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
+    if node.authorizer.is_none() {
         return refuse(&request, &no_authorizer());
     }
     let body: DeleteAclsRequest = decode(&request.header, request.body.clone())?;
@@ -31,7 +31,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let asked = proto::DeleteAclsRequest {
         filters: filters.collect(),
     };
-    let answer = match change(&broker, &request.client, Request::DeleteAcls(asked)).await {
+    let answer = match change(&node, &request.client, Request::DeleteAcls(asked)).await {
         Ok(Response::DeleteAcls(answer)) => answer,
         other => return refuse(&request, &error_of(other)),
     };

@@ -10,10 +10,10 @@ use wire::messages::{DescribeAclsRequest, DescribeAclsResponse};
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    if broker.authorizer.is_none() {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
+    if node.authorizer.is_none() {
         return refuse(&request, &no_authorizer());
     }
     let body: DescribeAclsRequest = decode(&request.header, request.body.clone())?;
@@ -26,7 +26,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         operation: body.operation.into(),
         permission_type: body.permission_type.into(),
     };
-    let image = broker.shared.image.load();
+    let image = node.shared.image.load();
     // As in Kafka, a filter with an unknown code matches nothing.
     let acls: Vec<&Acl> = AclFilter::try_from(&filter)
         .map(|filter| image.acls().matching(&filter).collect())

@@ -14,13 +14,13 @@ use wire::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignm
 
 use crate::apis::controller_call::{ApiError, ask_controller, error_code, error_of, message_of};
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
 /// Kafka's `MAX_RECORDS_PER_USER_OP`. A larger request would block the controller for too long, and is probably a
 /// mistake.
 const PARTITIONS_MAX: usize = 10_000;
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let body: AlterPartitionReassignmentsRequest = decode(&header, request.body)?;
     let count: usize = body.topics.iter().map(|topic| topic.partitions.len()).sum();
@@ -29,7 +29,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         Err(ApiError::new(ErrorCode::PolicyViolation, message))
     } else {
         let asked = Request::AlterPartitionReassignments(to_control_request(&body));
-        match ask_controller(&broker, &request.client, asked, body.timeout_ms).await {
+        match ask_controller(&node, &request.client, asked, body.timeout_ms).await {
             Ok(Response::AlterPartitionReassignments(answer)) => Ok(answer.partitions),
             other => Err(error_of(other)),
         }

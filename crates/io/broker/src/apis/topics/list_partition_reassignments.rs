@@ -9,12 +9,12 @@ use wire::messages::{BrokerId, ListPartitionReassignmentsRequest, ListPartitionR
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, wire_topic};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, NodeContext};
 
-pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let body: ListPartitionReassignmentsRequest = decode(&header, request.body)?;
-    let image = broker.shared.image.load();
+    let image = node.shared.image.load();
     let topics: Vec<OngoingTopicReassignment> = match &body.topics {
         None => image
             .topics()

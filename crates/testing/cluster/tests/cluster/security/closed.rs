@@ -12,6 +12,8 @@ use super::secured::Secured;
 const METADATA: i16 = 3;
 const SASL_HANDSHAKE: i16 = 17;
 const SASL_AUTHENTICATE: i16 = 36;
+const API_VERSIONS: i16 = 18;
+const DESCRIBE_CLUSTER: i16 = 60;
 const PLAIN: &[u8] = b"\0\x05PLAIN";
 /// The first bytes of a gRPC connection: the HTTP/2 preface and an empty SETTINGS frame.
 const GRPC: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
@@ -31,6 +33,11 @@ fn frame(message: &[u8]) -> Vec<u8> {
 
 fn request(key: i16, version: i16, body: &[u8]) -> Vec<u8> {
     frame(&[&key.to_be_bytes(), &version.to_be_bytes(), &[0; 6][..], body].concat())
+}
+
+/// Asks for the controllers. The header's and the body's empty tagged fields surround the two fields.
+fn describe_controllers() -> Vec<u8> {
+    request(DESCRIBE_CLUSTER, 1, &[0, 0, 2, 0])
 }
 
 impl Peer {
@@ -112,11 +119,12 @@ fn nothing_is_served_before_the_login_and_only_nodes_reach_grpc() {
     let ports = node.ports();
     for port in [ports.client, ports.controller] {
         let sizes = [0, -1, 512 * 1024 + 1, i32::MAX].map(i32::to_be_bytes);
-        for early in sizes
-            .iter()
-            .map(|size| &size[..])
-            .chain([&metadata, GRPC, b"NODE\0\0\0\x01+"])
-        {
+        for early in sizes.iter().map(|size| &size[..]).chain([
+            &metadata[..],
+            &describe_controllers()[..],
+            GRPC,
+            b"NODE\0\0\0\x01+",
+        ]) {
             assert!(!Peer::to(port).gets_answer(early), "{early:?}");
         }
         let mut halfway = Peer::to(port);
@@ -128,6 +136,13 @@ fn nothing_is_served_before_the_login_and_only_nodes_reach_grpc() {
         assert_eq!(Peer::to(port).call(SASL_HANDSHAKE, 1, b"\0\x06GSSAPI"), 33);
         assert!(!Peer::logged_in(port, "alice").gets_answer(GRPC));
         assert!(Peer::logged_in(port, "node").gets_answer(GRPC));
+    }
+
+    for (user, error) in [("alice", 31), ("node", 0)] {
+        let mut client = Peer::to(ports.controller);
+        assert_eq!(client.call(API_VERSIONS, 0, b""), 0);
+        assert_eq!(client.log_in(user, "sesame"), 0);
+        assert_eq!(client.exchange(&describe_controllers())[9..11], [0, error]);
     }
 
     // After SaslHandshake v0, SASL messages have no Kafka header. The first request may follow in the same write.
@@ -152,6 +167,47 @@ fn nothing_is_served_before_the_login_and_only_nodes_reach_grpc() {
     let metrics = node.http_get("metrics").unwrap().1;
     assert!(metrics.contains(r#"logins_total{listener="PLAINTEXT",mechanism="node",result="failure"} 1"#));
     assert!(!(node.log() + &metrics).contains("sesame"));
+}
+
+#[test]
+fn clients_of_a_controller_leave_room_for_nodes_and_hostile_frames_end_only_their_connection() {
+    let mut cluster = ClusterBuilder::new(1)
+        .property("listener.name.controller.max.connections", "12")
+        .start()
+        .unwrap();
+    let port = cluster.nodes()[0].ports().controller;
+    let describe = describe_controllers();
+    let connect = |_| {
+        let mut client = Peer::to(port);
+        assert_eq!(client.exchange(&describe)[9..11], [0, 0]);
+        client
+    };
+    let mut clients: Vec<Peer> = (0..12).map(connect).collect();
+    assert!(!Peer::to(port).gets_answer(&describe));
+    assert!(Peer::to(port).gets_answer(GRPC));
+
+    let sizes = [0, -1, (1 << 20) + 1, i32::MAX].map(|size| size.to_be_bytes().to_vec());
+    let requests = [
+        request(METADATA, 1, &[0; 4]),
+        request(999, 0, b""),
+        request(DESCRIBE_CLUSTER, 99, &[0, 0, 2, 0]),
+        request(DESCRIBE_CLUSTER, 1, &[0, 0, 2, 0xff, 0xff, 0xff, 0x7f]),
+        GRPC.to_vec(),
+    ];
+    for hostile in sizes.iter().chain(&requests) {
+        assert!(!clients.pop().unwrap().gets_answer(hostile), "{hostile:?}");
+    }
+    assert!(clients.pop().unwrap().gets_answer(&describe));
+
+    // The secret is all that protects this listener, and a Kafka client can't prove it (ADMIN-1).
+    let node = cluster.node(1).unwrap();
+    node.kill9().unwrap();
+    node.set_property("klamm.cluster.secret", &"sesame".repeat(8)).unwrap();
+    node.set_property("klamm.cluster.secret.required", "true").unwrap();
+    node.start().unwrap();
+    node.wait_until_ready(60).unwrap();
+    assert!(!Peer::to(port).gets_answer(&describe));
+    node.wait_for_log("klamm.cluster.secret is required", 30).unwrap();
 }
 
 #[test]
