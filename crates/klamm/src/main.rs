@@ -26,6 +26,7 @@ mod node;
 mod node_console;
 mod node_tools;
 mod open_files;
+mod pod_secrets;
 mod quorum_command;
 mod recover;
 mod server;

@@ -12,6 +12,7 @@ use config::{
 };
 
 use crate::kafka_format::KafkaFormat;
+use crate::pod_secrets::PodSources;
 use crate::{first_users_file, first_version_file};
 
 /// Environment variables that name a file whose content is the value of a configuration key. Containers get their
@@ -117,7 +118,7 @@ impl Settings {
         self.add_http_default(&variables);
         let doubtful = self.gathered.warnings().to_vec();
         self.warn(&doubtful);
-        let resolved = resolve_providers(self.gathered.properties(), &Machine);
+        let resolved = resolve_providers(self.gathered.properties(), &PodSources::default());
         let (properties, warnings) = resolved.map_err(|errors| self.explain(&errors))?;
         self.warn(&warnings);
         Ok(properties)

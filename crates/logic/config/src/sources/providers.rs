@@ -4,6 +4,7 @@
 //! Klamm implements Kafka's `EnvVarConfigProvider`, `FileConfigProvider` and `DirectoryConfigProvider`, with the rules
 //! of Kafka's `ConfigTransformer` and `AbstractConfig`. A `${...}` variable that can't be resolved is left unchanged,
 //! as in Kafka, and causes a warning. The caller reads the environment and the files.
+//! Strimzi's `KubernetesSecretConfigProvider` is built in, too.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ use crate::value;
 
 const PROVIDERS: &str = "config.providers";
 const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
+const KUBERNETES_SECRETS: &str = "io.strimzi.kafka.KubernetesSecretConfigProvider";
 
 /// Access to the environment and to files.
 pub trait ProviderSources {
@@ -29,6 +31,13 @@ pub trait ProviderSources {
     /// # Errors
     /// The file can't be read. The error gives the reason, but not the path.
     fn text(&self, path: &Path) -> Result<String, String>;
+    /// The entries of the Kubernetes Secret `NAMESPACE/NAME` or `NAME`.
+    ///
+    /// # Errors
+    /// The Secret can't be read. The error gives the reason.
+    fn kubernetes_secret(&self, _name: &str) -> Result<BTreeMap<String, String>, String> {
+        Err("only the settings with which a node starts can name a Secret".to_owned())
+    }
 }
 
 /// A `ProviderSources` that has no environment variables and no files.
@@ -167,6 +176,8 @@ enum Provider {
     File(AllowedPaths),
     /// `DirectoryConfigProvider`.
     Directory(AllowedPaths),
+    /// `KubernetesSecretConfigProvider`.
+    KubernetesSecret { separator: String },
     /// A custom provider class, which Klamm can't load. That is an error only if a variable refers to this provider.
     Foreign { key: String, class: String },
 }
@@ -197,6 +208,11 @@ impl<'a> Providers<'a> {
                 Some("DirectoryConfigProvider") => {
                     AllowedPaths::read(parameter("allowed.paths"), sources).map(Provider::Directory)
                 }
+                None if class == KUBERNETES_SECRETS => {
+                    let separator = properties.get(&format!("{PROVIDERS}.{name}.param.separator"));
+                    let separator = separator.unwrap_or("\n").to_owned();
+                    Ok(Provider::KubernetesSecret { separator })
+                }
                 Some(_) | None => Ok(Provider::Foreign {
                     key,
                     class: class.to_owned(),
@@ -225,6 +241,7 @@ impl<'a> Providers<'a> {
                  FileConfigProvider or DirectoryConfigProvider"
             ))),
             Some(Provider::Environment(pattern)) => self.variable(pattern.as_ref(), path, key),
+            Some(Provider::KubernetesSecret { separator }) => self.secret(path, key, separator),
             Some(Provider::File(allowed)) => {
                 let path = allowed.check(path, self.sources)?;
                 let text = self.text(&path)?;
@@ -256,6 +273,19 @@ impl<'a> Providers<'a> {
         }
         let missing = || Unresolved::Warns(format!("the environment has no variable {name}"));
         self.sources.variable(name).ok_or_else(missing)
+    }
+
+    /// Joins the entries of a Secret that match `key`, in the order of their names. `*` and `?` are wildcards.
+    fn secret(&self, name: &str, key: &str, separator: &str) -> Result<String, Unresolved> {
+        let unreadable = |reason: String| Unresolved::Fails(format!("can't read the Secret {name}: {reason}"));
+        let mut entries = self.sources.kubernetes_secret(name).map_err(unreadable)?;
+        let pattern = regex::escape(key).replace(r"\*", ".*").replace(r"\?", ".");
+        let pattern = crate::compile_whole_match(&pattern);
+        entries.retain(|entry, _| pattern.as_ref().is_ok_and(|pattern| pattern.is_match(entry)));
+        if entries.is_empty() {
+            return Err(Unresolved::Fails(format!("the Secret {name} has no key {key}")));
+        }
+        Ok(entries.into_values().collect::<Vec<_>>().join(separator))
     }
 
     fn text(&self, path: &Path) -> Result<String, Unresolved> {
@@ -334,6 +364,13 @@ mod tests {
                 .map(|(_, text)| (*text).to_owned())
                 .ok_or_else(|| "No such file".to_owned())
         }
+        fn kubernetes_secret(&self, name: &str) -> Result<BTreeMap<String, String>, String> {
+            if name != "shop/ca" {
+                return Err("forbidden".to_owned());
+            }
+            let entries = [("a.crt", "A"), ("b.crt", "B"), ("a-crt", "C")];
+            Ok(entries.map(|(key, value)| (key.to_owned(), value.to_owned())).into())
+        }
     }
 
     const SOURCES: TestSources = TestSources(&[
@@ -342,7 +379,8 @@ mod tests {
         ("/etc/x", "y=1"),
     ]);
 
-    const SETUP: &str = "config.providers=env, file,dir,vault,none
+    const SETUP: &str = "config.providers=env, file,dir,vault,none,pod
+config.providers.pod.class=io.strimzi.kafka.KubernetesSecretConfigProvider
 config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
 config.providers.env.param.allowlist.pattern=MY_.*
 config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider
@@ -369,6 +407,8 @@ config.providers.vault.class=com.example.Vault
             ("${env:MY_RACK}", "az-7"),
             ("a-${env:MY_RACK}-${file:/secrets/a.properties:rack}.", "a-az-7-r1."),
             ("${dir:/secrets:rack}", "r2\n"),
+            ("${pod:shop/ca:a.crt}", "A"),
+            ("${pod:shop/ca:*.cr?}", "A\nB"),
             ("${plain} ${env:MY_RACK} $${env:MY_RACK", "${plain} az-7 $${env:MY_RACK"),
         ] {
             assert_eq!(resolved(value), Ok((expected.to_owned(), String::new())), "{value}");
@@ -400,6 +440,8 @@ config.providers.vault.class=com.example.Vault
     fn a_variable_that_keeps_kafka_from_starting_is_an_error() {
         for (value, reason) in [
             ("${vault:a:b}", "com.example.Vault is a Java class"),
+            ("${pod:shop/ca:c.crt}", "the Secret shop/ca has no key c.crt"),
+            ("${pod:other:a.crt}", "can't read the Secret other: forbidden"),
             ("${env:path:MY_RACK}", "takes no path"),
             ("${file:/secrets/b:rack}", "allowed.paths"),
         ] {
