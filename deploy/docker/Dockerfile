@@ -38,7 +38,8 @@ RUN groupadd -g 10001 klamm && useradd -u 10001 -g 10001 -M -s /usr/sbin/nologin
     && for link in /entrypoint.sh /opt/bitnami/scripts/kafka/entrypoint.sh /__cacert_entrypoint.sh; do \
          ln -s /etc/kafka/docker/entrypoint "$link" || exit; \
        done
-USER klamm
+# Kubernetes accepts only a number as proof for runAsNonRoot.
+USER 10001
 # The last dot of KAFKA_LOG_DIRS marks the value as the image's default: see crates/klamm/src/container/data_directory.rs.
 # The HTTP listener serves /metrics, /healthz and /readyz. Any value of klamm.http.listener wins over this default.
 ENV KAFKA_LOG_DIRS=/var/lib/kafka/data/. KLAMM_DEFAULT_HTTP_LISTENER=0.0.0.0:9644 LOG_DIR=/opt/kafka/logs

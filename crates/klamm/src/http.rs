@@ -71,8 +71,14 @@ impl NodeHealth {
         let _ = self.controller.set(controller);
     }
 
+    /// Whether one of the node's roles still opens and recovers its logs.
+    pub(crate) fn is_opening_logs(&self) -> bool {
+        let roles = &self.config.roles;
+        (roles.broker && self.broker.get().is_none()) || (roles.controller && self.controller.get().is_none())
+    }
+
     /// The reasons why the node isn't ready. Empty if it is.
-    async fn not_ready(&self) -> Vec<String> {
+    pub(crate) async fn not_ready(&self) -> Vec<String> {
         let mut reasons = Vec::new();
         if self.config.roles.broker {
             match self.broker.get() {

@@ -33,6 +33,7 @@ mod server;
 mod settings;
 mod sockets;
 mod static_resolver;
+mod strimzi;
 mod systemd;
 
 use std::process::ExitCode;

@@ -19,14 +19,18 @@ use crate::listening::bind;
 use crate::node_console;
 use crate::open_files::FileShares;
 use crate::sockets::Sockets;
+use crate::strimzi::AgentPorts;
 
 /// Starts the node's roles (broker, controller or both). The HTTP endpoints start first, so that `/readyz` can report
 /// the reason if a role has to wait for other nodes.
-pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>> {
+pub(crate) async fn start(config: ServerConfig, agent: Option<&AgentPorts>) -> anyhow::Result<Node<Sockets>> {
     let config = Arc::new(config);
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let security = Arc::new(NodeSecurity::start(&config, &clock).await?);
     let health = NodeHealth::new(Arc::clone(&config), Arc::clone(&security));
+    if let Some(agent) = agent {
+        agent.serve(&config, Arc::clone(&health)).await?;
+    }
     let shares = FileShares::of_process();
     if let Some(endpoint) = &config.http_listener {
         let bound = bind(endpoint, &config.listeners, config.network.listen_backlog).await;

@@ -20,6 +20,7 @@ use crate::error_text::SettingError;
 use crate::logging::{self, LogFormat};
 use crate::node;
 use crate::settings::{Settings, SettingsSource};
+use crate::strimzi::{self, AgentPorts};
 use crate::systemd::report_start;
 
 /// The default log filter. It silences libraries whose warnings an operator can't act on.
@@ -69,6 +70,11 @@ pub(crate) struct ServerArguments {
     /// For the container image: the broker's first listener also accepts clients on port 9092.
     #[arg(long, hide = true)]
     keep_default_port: bool,
+    /// For the container image: Strimzi's Cluster Operator runs this node.
+    #[arg(long, hide = true)]
+    strimzi: bool,
+    #[command(flatten)]
+    agent: AgentPorts,
 }
 
 impl ServerArguments {
@@ -130,6 +136,10 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
         listener.endpoint.port = 9092;
         config.listeners.broker.push(listener);
     }
+    if arguments.strimzi {
+        strimzi::prepare(&config)?;
+    }
+    let agent = arguments.strimzi.then_some(&arguments.agent);
     raise_file_limit();
     // Start one worker thread per core, plus spare ones. A write to a stalled disk blocks its thread, and the spare
     // threads keep the node running meanwhile (promise DISK in `docs/reference/promises.md`).
@@ -147,7 +157,7 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     let outcome = runtime.block_on(async {
         let mut stop = StopSignals::new()?;
         let node = tokio::select! {
-            node = report_start(node::start(config)) => node.map_err(|error| located(error, &settings.gathered))?,
+            node = report_start(node::start(config, agent)) => node.map_err(|error| located(error, &settings.gathered))?,
             () = stop.received() => return Ok(()),
         };
         tokio::select! {

@@ -15,5 +15,6 @@ mod queue_commands;
 mod reassign_tool;
 mod settings_check;
 mod stopped_consumers;
+mod strimzi;
 mod transaction_tools;
 mod verify;
