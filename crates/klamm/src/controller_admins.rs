@@ -9,11 +9,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use broker::{ControllerClients, QuorumMember};
 use controller::Controller;
-use login::Authenticated;
+use login::{Authenticated, NodeSecurity};
 use metadata::MetadataImage;
 use rpc::proto::QuorumStatusReply;
 use rpc::{ConnectionLimits, Limits, SocketPlace};
 use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 
 use crate::sockets::Sockets;
 
@@ -24,6 +25,9 @@ pub(crate) struct ControllerAdmins {
     pub(crate) clients: Arc<ControllerClients>,
     controller: Arc<Controller>,
     connections: Arc<ConnectionLimits>,
+    security: Arc<NodeSecurity>,
+    /// Half of the connections. Users that ACLs limit get no more, so they can't lock out the super users.
+    limited_users: Arc<Semaphore>,
     runtime: Handle,
     has_caught_up: AtomicBool,
 }
@@ -50,6 +54,8 @@ impl ControllerAdmins {
         let admins = Arc::new(Self {
             clients: ControllerClients::new(&sockets.config, &sockets.security, identity, clock, member),
             controller: Arc::clone(controller),
+            security: Arc::clone(&sockets.security),
+            limited_users: Arc::new(Semaphore::new(limits.max.div_ceil(2))),
             connections: ConnectionLimits::new(limits),
             runtime: sockets.runtime.clone(),
             has_caught_up: AtomicBool::new(false),
@@ -93,12 +99,20 @@ impl ControllerAdmins {
         if place.is_spare() {
             return Err("the remaining open files are kept for nodes");
         }
+        let limiting = self
+            .security
+            .authorizer()
+            .filter(|it| !it.is_super_user(&peer.principal));
+        let share = limiting.map(|_| Arc::clone(&self.limited_users).try_acquire_owned());
+        let share = share
+            .transpose()
+            .map_err(|_| "the remaining connections are kept for super users")?;
         let slot = self.connections.open(listener, address.ip());
         let slot = slot.map_err(|_| "too many clients are connected")?.with_place(place);
         let serving = self.clients.serve(peer, listener, address);
         self.runtime.spawn(async move {
             serving.await;
-            drop(slot);
+            drop((slot, share));
         });
         Ok(())
     }

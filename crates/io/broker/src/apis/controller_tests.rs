@@ -1,6 +1,7 @@
 //! Requests to a controller's listener. `access_tests` has those of clients without permissions.
 
 use metadata::MetadataImage;
+use metadata::proto::Config;
 use rpc::proto::{ControllerListener, QuorumReplica, QuorumStatusReply};
 use types::ErrorCode;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
@@ -125,7 +126,15 @@ async fn the_settings_of_another_node_change_but_its_stores_can_only_be_deleted(
     let mut lone = LoneBroker::secured(&[]).await;
     lone.log_in("root");
     let store = "listener.name.a.ssl.keystore.location";
+    let stored = Config {
+        resource_type: 4,
+        resource_name: "2".to_owned(),
+        key: store.to_owned(),
+        value: Some("/store".to_owned()),
+    };
+    lone.replay(stored.into()).await;
     for (id, key, value, error) in [
+        ("2", "listener.name.a.ssl.key.password", None, ErrorCode::InvalidRequest),
         ("2", "log.retention.ms", Some("5000"), ErrorCode::None),
         ("77", "log.retention.ms", Some("5000"), ErrorCode::BrokerIdNotRegistered),
         ("2", store, Some("/absent"), ErrorCode::InvalidRequest),

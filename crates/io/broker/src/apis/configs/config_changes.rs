@@ -8,11 +8,11 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use access::Operation;
-use metadata::ConfigResource;
 use metadata::control::{KafkaConfigRules, altered};
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{AlterConfigsItem, AlterConfigsRequest, ConfigOperation, ConfigResourceType};
+use metadata::{ConfigMap, ConfigResource};
 use types::ErrorCode;
 
 use crate::apis::access::RequestAccess;
@@ -77,7 +77,7 @@ async fn check(node: &NodeContext, access: &RequestAccess<'_>, item: &AlterConfi
         && id != local
     {
         if node.is_controller() {
-            return check_for_other_node(item);
+            return check_for_other_node(item, image.broker_config(Some(id)));
         }
         let message = format!("Unexpected broker id, expected {local}, but received {id}");
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
@@ -97,14 +97,17 @@ async fn check(node: &NodeContext, access: &RequestAccess<'_>, item: &AlterConfi
 }
 
 /// Clients of controllers send the changes of all nodes to the active one. It can't load another node's stores, and a
-/// broker doesn't start with a store that it can't load. So these keys can only be deleted.
-fn check_for_other_node(item: &AlterConfigsItem) -> Outcome {
-    let mut changes = item.alterations.iter();
-    let Some(change) = changes.find(|it| is_store_key(&it.key) && it.operation() != ConfigOperation::Delete) else {
+/// broker doesn't start with a store that it can't load. So these keys can only be deleted, and only all together.
+fn check_for_other_node(item: &AlterConfigsItem, before: &ConfigMap) -> Outcome {
+    let changes = || item.alterations.iter().filter(|change| is_store_key(&change.key));
+    let is_kept = |key: &String| is_store_key(key) && changes().all(|change| change.key != *key);
+    let deletes_all =
+        changes().all(|change| change.operation() == ConfigOperation::Delete) && !before.keys().any(is_kept);
+    if changes().next().is_none() || deletes_all {
         return Ok(());
-    };
-    let (id, key) = (&item.resource_name, &change.key);
-    let message = format!("only node {id} can check {key:.200}: send the change to that node, or set it in its file");
+    }
+    let message = "only the node itself can check its keystores and truststores: send the change to it, or delete all \
+                   its dynamic keys for SSL and config providers at once";
     Err(ApiError::new(ErrorCode::InvalidRequest, message))
 }
 

@@ -23,9 +23,9 @@ use crate::context::{ApiRequest, NodeContext};
 
 /// The configuration source of client metrics subscriptions (KIP-714).
 const CLIENT_METRICS_SOURCE: i8 = 7;
-/// A controller refuses the remaining resources of a request after this many keys, which 2,000 topics don't reach. A few
+/// A controller refuses the remaining resources of a request after this many keys, which 400 topics don't reach. A few
 /// bytes of a request can ask for hundreds of keys.
-const CONTROLLER_KEYS_MAX: usize = 100_000;
+const CONTROLLER_KEYS_MAX: usize = 20_000;
 
 /// Whether the client requested each key's synonyms and documentation.
 #[derive(Debug, Clone, Copy)]

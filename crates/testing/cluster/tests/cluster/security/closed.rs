@@ -145,6 +145,17 @@ fn nothing_is_served_before_the_login_and_only_nodes_reach_grpc() {
         assert_eq!(client.exchange(&describe_controllers())[9..11], [0, error]);
     }
 
+    // A user without permissions can't take all connections for clients.
+    let ask = |_| {
+        let client = Peer::logged_in(ports.controller, "alice");
+        Peer(client.0.try_clone().unwrap())
+            .gets_answer(&describe_controllers())
+            .then_some(client)
+    };
+    let held: Vec<Peer> = (0..33).map_while(ask).collect();
+    assert!((1..=32).contains(&held.len()));
+    assert!(Peer::logged_in(ports.controller, "node").gets_answer(&describe_controllers()));
+
     // After SaslHandshake v0, SASL messages have no Kafka header. The first request may follow in the same write.
     let mut old = Peer::to(ports.client);
     assert_eq!(old.call(SASL_HANDSHAKE, 0, PLAIN), 0);
