@@ -3,7 +3,7 @@
 use admin::balance::{BalanceStatus, NoBalancer, describe_request, status_in};
 use admin::cluster::{LeftBehind, NodeDescription, ask_findings, reach_quorum};
 use admin::connection::Connection;
-use admin::output::{Output, note};
+use admin::output::Output;
 use admin::quorum::QuorumReplica;
 use admin::topics::{TopicDescription, describe_topics};
 use anyhow::Result;
@@ -34,6 +34,8 @@ struct Removal {
     /// Whether the cluster has this node.
     known: bool,
     obstacles: Vec<String>,
+    /// Why the disks of a dead broker may still be needed.
+    warning: Option<String>,
     #[serde(flatten)]
     check: Check,
 }
@@ -91,7 +93,7 @@ impl SafeToRemoveArgs {
 
 impl Duties {
     fn removal(&self, node: i32, keeps_vote: bool) -> Removal {
-        let mut check = self.view.clone();
+        let (mut check, mut warning) = (self.view.clone(), None);
         let partitions = self.topics.iter().flat_map(|topic| &topic.partitions);
         let replicas = partitions.filter(|it| it.replicas.contains(&node)).count();
         let broker = self.brokers.iter().find(|broker| broker.id == node);
@@ -103,7 +105,7 @@ impl Duties {
         } else if mode.is_some_and(|it| it.is_alive && !it.is_draining() && !it.is_cordoned) {
             check.fail(format!("it can still get replicas: {drain}"));
         } else if let Some(broker) = broker {
-            check_left_behind(broker, &mut check);
+            warning = check_left_behind(broker, &mut check);
         }
         let places: Vec<&QuorumReplica> = self.quorum.iter().filter(|place| place.node == node).collect();
         if !keeps_vote && places.iter().any(|place| place.role.votes()) {
@@ -113,13 +115,14 @@ impl Duties {
             node,
             known: replicas > 0 || broker.is_some() || !places.is_empty(),
             obstacles: check.faults().to_vec(),
+            warning,
             check,
         }
     }
 }
 
-/// A broker without replicas may still have the last good copy of some records.
-fn check_left_behind(broker: &NodeDescription, check: &mut Check) {
+/// A broker without replicas may still have the last good copy of some records. Returns the warning for a dead one.
+fn check_left_behind(broker: &NodeDescription, check: &mut Check) -> Option<String> {
     let left = LeftBehind::of(broker.id, std::slice::from_ref(broker));
     if let Some(obstacle) = left.obstacle() {
         check.fail(obstacle);
@@ -128,17 +131,20 @@ fn check_left_behind(broker: &NodeDescription, check: &mut Check) {
     } else if let Some(warning) = left.warning() {
         // A broker that is down already takes nothing more from the cluster when it leaves.
         if broker.fenced == Some(true) {
-            note(&format!("warning: {warning}"));
-        } else {
-            check.miss(format!("the logs of broker {}", broker.id), warning);
+            return Some(warning);
         }
+        check.miss(format!("the logs of broker {}", broker.id), warning);
     }
+    None
 }
 
 fn render(removal: &Removal) -> String {
     let node = removal.node;
     match removal.check.answer() {
-        Answer::Yes if removal.known => format!("node {node} is safe to remove"),
+        Answer::Yes if removal.known => match &removal.warning {
+            Some(warning) => format!("node {node} is down, and has no replicas. {warning}"),
+            None => format!("node {node} is safe to remove"),
+        },
         Answer::Yes => format!("node {node} isn't in the cluster"),
         Answer::Unchecked => format!("node {node} may not be safe to remove: {}", removal.check),
         Answer::No => format!(
