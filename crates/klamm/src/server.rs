@@ -124,6 +124,9 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
         tracing::warn!("{warning}");
     }
     let mut config = settings.config?;
+    if arguments.strimzi {
+        strimzi::check(&config)?;
+    }
     if arguments.check {
         return check(&config).map_err(|error| located(error, &settings.gathered));
     }
