@@ -8,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use ::node::METADATA_LOG;
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, anyhow};
 use storage::{FileSystem as _, MetaProperties, RealFileSystem};
 use types::{DirectoryId, random_uuid};
 
@@ -19,13 +19,15 @@ const PARTIAL: &str = "klamm.metadata.partial";
 
 /// Brings the metadata log from one of `directories` to `wanted`.
 pub(super) fn follow(directories: &[PathBuf], wanted: &Path) -> Result<()> {
-    if let Some(old) = holder(directories, METADATA_LOG)?.filter(|old| *old != wanted) {
-        leave(old).with_context(|| format!("can't move the metadata log out of {}", old.display()))?;
-    }
+    let failed = |old: &Path| format!("can't move the metadata log out of {}", old.display());
     if let Some(old) = holder(directories, LEAVING)? {
-        let (from, to) = (old.display(), wanted.display());
-        arrive(old, wanted).with_context(|| format!("can't move the metadata log from {from} to {to}"))?;
-        tracing::info!(%from, %to, "moved the metadata log");
+        let new = holder(directories, METADATA_LOG)?.unwrap_or(wanted);
+        arrive(old, new).with_context(|| failed(old))?;
+    }
+    if let Some(old) = holder(directories, METADATA_LOG)?.filter(|old| *old != wanted) {
+        leave(old)
+            .and_then(|()| arrive(old, wanted))
+            .with_context(|| failed(old))?;
     }
     for directory in directories {
         remove_partial(directory).with_context(|| format!("can't delete {PARTIAL} in {}", directory.display()))?;
@@ -35,15 +37,21 @@ pub(super) fn follow(directories: &[PathBuf], wanted: &Path) -> Result<()> {
 
 /// The directory that has a log under this name. Kafka's logs lack the file `identity`, and the node refuses them later.
 fn holder<'a>(directories: &'a [PathBuf], name: &str) -> Result<Option<&'a Path>> {
-    let mut holders = directories.iter().filter(|it| it.join(name).join("identity").exists());
-    match (holders.next(), holders.next()) {
-        (Some(one), Some(other)) => bail!(
-            "both {} and {} hold {name}: remove the volume with the older one from the KafkaNodePool",
-            one.display(),
-            other.display()
-        ),
-        (one, _) => Ok(one.map(PathBuf::as_path)),
+    let mut found: Option<&Path> = None;
+    for directory in directories {
+        let holds = directory.join(name).join("identity").try_exists();
+        if holds.with_context(|| format!("can't read {}", directory.display()))?
+            && let Some(other) = found.replace(directory.as_path())
+        {
+            return Err(two_logs(other, directory));
+        }
     }
+    Ok(found)
+}
+
+fn two_logs(one: &Path, other: &Path) -> anyhow::Error {
+    let (one, other) = (one.display(), other.display());
+    anyhow!("both {one} and {other} hold a metadata log: remove the volume with the older one from the KafkaNodePool")
 }
 
 fn leave(old: &Path) -> Result<()> {
@@ -59,14 +67,21 @@ fn leave(old: &Path) -> Result<()> {
     Ok(rename(old, METADATA_LOG, LEAVING)?)
 }
 
-fn arrive(old: &Path, wanted: &Path) -> io::Result<()> {
-    if !wanted.join(METADATA_LOG).join("identity").try_exists()? {
-        remove_partial(wanted)?;
-        copy(&old.join(LEAVING), &wanted.join(PARTIAL))?;
-        rename(wanted, PARTIAL, METADATA_LOG)?;
+fn arrive(old: &Path, new: &Path) -> Result<()> {
+    let identity = new.join(METADATA_LOG).join("identity");
+    if !identity.try_exists()? {
+        remove_partial(new)?;
+        copy(&old.join(LEAVING), &new.join(PARTIAL))?;
+        rename(new, PARTIAL, METADATA_LOG)?;
+    }
+    // A start without the old volume has made a new log, which is no copy (promise KEEP).
+    if fs::read(identity)? != fs::read(old.join(LEAVING).join("identity"))? {
+        return Err(two_logs(old, new));
     }
     remove_partial(old)?;
-    rename(old, LEAVING, PARTIAL)
+    rename(old, LEAVING, PARTIAL)?;
+    tracing::info!(from = %old.display(), to = %new.display(), "moved the metadata log");
+    Ok(())
 }
 
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
@@ -112,7 +127,7 @@ mod tests {
         for (volume, name, content) in logs {
             let log = volumes[*volume].join(name);
             fs::create_dir_all(log.join("inner")).unwrap();
-            fs::write(log.join("identity"), "").unwrap();
+            fs::write(log.join("identity"), content).unwrap();
             fs::write(log.join("inner/records"), content).unwrap();
         }
         (folder, volumes)
@@ -142,13 +157,12 @@ mod tests {
 
     #[test]
     fn of_two_logs_none_is_chosen() {
-        let (_folder, volumes) = volumes(&[(0, METADATA_LOG, "one"), (1, METADATA_LOG, "other")]);
-        assert!(
-            follow(&volumes, &volumes[1])
-                .unwrap_err()
-                .to_string()
-                .starts_with("both")
-        );
-        assert_eq!([records(&volumes[0]), records(&volumes[1])], ["one", "other"]);
+        for name in [METADATA_LOG, LEAVING] {
+            let (_folder, volumes) = volumes(&[(0, name, "one"), (1, METADATA_LOG, "other")]);
+            let error = follow(&volumes, &volumes[1]).unwrap_err();
+            assert!(error.root_cause().to_string().starts_with("both"), "{error:#}");
+            assert!(volumes[0].join(name).exists());
+            assert_eq!(records(&volumes[1]), "other");
+        }
     }
 }
