@@ -54,7 +54,7 @@ section_tests() {
   cargo xtask test
 }
 
-# 193 seeds of the simulation, and its deliberate bugs. Then the cluster tests of faults, mirrors, the bucket and `klamm verify`.
+# 123 seeds of the simulation, and its deliberate bugs. Then the cluster tests of faults, mirrors, the bucket and `klamm verify`.
 section_long() {
   install_compiler
   install_faults
