@@ -1,5 +1,6 @@
 //! DescribeConfigs (32): every key of a topic or broker with its value, source, synonyms, type and documentation.
 
+use std::cell::LazyCell;
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -23,9 +24,11 @@ use crate::context::{ApiRequest, NodeContext};
 
 /// The configuration source of client metrics subscriptions (KIP-714).
 const CLIENT_METRICS_SOURCE: i8 = 7;
-/// A controller refuses the remaining resources of a request after this many keys, which 400 topics don't reach. A few
-/// bytes of a request can ask for hundreds of keys.
-const CONTROLLER_KEYS_MAX: usize = 20_000;
+/// More keys than a topic or a group has.
+const KEYS_PER_RESOURCE: usize = 50;
+/// The groups that one request may describe beside all topics.
+const BROKER_GROUPS: usize = 10_000;
+const CONTROLLER_GROUPS: usize = 400;
 
 /// Whether the client requested each key's synonyms and documentation.
 #[derive(Debug, Clone, Copy)]
@@ -42,14 +45,15 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
         synonyms: body.include_synonyms,
         documentation: body.include_documentation,
     };
-    let mut key_count = 0;
+    // Only a large request pays for counting the topics.
+    let (mut key_count, limit) = (0, LazyCell::new(|| keys_max(&node)));
     let results = body.resources.iter().map(|resource| {
         let result = DescribeConfigsResult::default()
             .with_resource_type(resource.resource_type)
             .with_resource_name(resource.resource_name.clone());
         let (kind, name) = (i32::from(resource.resource_type), resource.resource_name.as_str());
-        let permitted = if key_count >= CONTROLLER_KEYS_MAX && node.is_controller() {
-            let message = format!("a controller describes at most {CONTROLLER_KEYS_MAX} keys at a time");
+        let permitted = if key_count >= CONTROLLER_GROUPS * KEYS_PER_RESOURCE && key_count >= *limit {
+            let message = format!("this node describes at most {} keys at a time", *limit);
             Err(ApiError::new(ErrorCode::InvalidRequest, message))
         } else {
             access.check_config(Operation::DescribeConfigs, kind, name)
@@ -74,6 +78,17 @@ pub(crate) async fn handle(node: Arc<NodeContext>, request: ApiRequest) -> Handl
     });
     let response = DescribeConfigsResponse::default().with_results(results.collect());
     respond(&header, &response)
+}
+
+/// The number of keys after which a request's remaining resources are refused. A few bytes of a request can ask for
+/// hundreds of keys.
+fn keys_max(node: &NodeContext) -> usize {
+    let others = if node.is_controller() {
+        CONTROLLER_GROUPS
+    } else {
+        BROKER_GROUPS
+    };
+    (node.shared.image.load().topics().count() + others) * KEYS_PER_RESOURCE
 }
 
 fn describe(
@@ -181,4 +196,25 @@ fn subscription_entries(own: &ConfigMap, detail: Detail) -> Vec<DescribeConfigsR
             .with_documentation(None)
     });
     entries.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::apis::fixture::LoneBroker;
+
+    /// `controller_tests` has a request that exceeds the limit.
+    #[tokio::test]
+    async fn all_topics_and_ten_thousand_groups_are_within_the_limit() {
+        let lone = LoneBroker::with_topics(&["a", "b"]).await;
+        assert_eq!(keys_max(lone.context()), 10_002 * KEYS_PER_RESOURCE);
+        for kind in [ConfigResourceType::Topic, ConfigResourceType::Group] {
+            let resource = DescribeConfigsResource::default()
+                .with_resource_type(kind as i8)
+                .with_resource_name(text("a"));
+            let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+            let count = lone.ask(4, &request).await.results[0].configs.len();
+            assert!((1..KEYS_PER_RESOURCE).contains(&count), "{kind:?} has {count} keys");
+        }
+    }
 }
