@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use admin::connection::Connection;
+use admin::connection_options::BrokerOrController;
 use admin::output::Output;
 use clap::{Arg, Args as _, Command, CommandFactory as _};
 
@@ -19,7 +19,7 @@ const HEAD: &str = "| argument | meaning |\n| --- | --- |\n";
 pub(crate) fn page() -> String {
     let mut program = crate::Arguments::command();
     program.build();
-    let mut shared = Output::augment_args(Connection::augment_args(Command::new("shared")));
+    let mut shared = Output::augment_args(BrokerOrController::augment_args(Command::new("shared")));
     shared.build();
     let shared: Vec<String> = arguments(&shared).map(row).collect();
     let mut page = format!("{INTRODUCTION}\n| command | purpose |\n| --- | --- |\n");

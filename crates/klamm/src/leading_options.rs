@@ -7,7 +7,13 @@ use std::ffi::OsString;
 use clap::Command;
 
 /// The options that may come first. Each has a value.
-const OPTIONS: [&str; 4] = ["--bootstrap-server", "--timeout", "--command-config", "--profile"];
+const OPTIONS: [&str; 5] = [
+    "--bootstrap-server",
+    "--bootstrap-controller",
+    "--timeout",
+    "--command-config",
+    "--profile",
+];
 
 /// Moves such options behind the name of the command. `program` is clap's definition of the command line.
 pub(crate) fn move_behind_command(words: Vec<OsString>, program: &Command) -> Vec<OsString> {
