@@ -16,7 +16,9 @@
   {{- $authority = genCA (print $name "-ca") $days }}
 {{- end }}
 {{- if not $leaf }}{{ $leaf = genSignedCert $name $hosts.addresses $hosts.names $days $authority }}{{ end }}
-{{ include "klamm.secret" (dict "root" . "suffix" "-tls-ca" "data" (dict "tls.crt" $authority.Cert "tls.key" $authority.Key)) }}
+{{- /* Clients trust this authority, so it outlives `helm uninstall`, like the volumes. */}}
+{{- $keep := dict "helm.sh/resource-policy" "keep" }}
+{{ include "klamm.secret" (dict "root" . "suffix" "-tls-ca" "data" (dict "tls.crt" $authority.Cert "tls.key" $authority.Key) "annotations" $keep) }}
 {{- $data := dict "ca.crt" $authority.Cert "tls.crt" $leaf.Cert "tls.key" $leaf.Key }}
 {{ include "klamm.secret" (dict "root" . "suffix" "-tls" "data" $data "annotations" (dict "checksum/names" $checksum)) }}
 {{- else }}
