@@ -171,7 +171,7 @@ controller: &nodes
   startupProbe: {enabled: false}
   livenessProbe: {enabled: true, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
   readinessProbe: {enabled: true, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 5}
-  # minAvailable replaces maxUnavailable if it is set.
+  # minAvailable replaces maxUnavailable if it is set. The controller and broker pods share one budget, with the stricter of their limits.
   pdb: {create: true, maxUnavailable: 1, minAvailable: ""}
   persistence:
     enabled: true

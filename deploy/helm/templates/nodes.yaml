@@ -55,20 +55,6 @@ spec:
     {{- range list "client" "interbroker" "controller" }}
     - {name: tcp-{{ . }}, port: {{ (index $.Values.listeners .).containerPort }}}
     {{- end }}
-{{- if $nodes.pdb.create }}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-{{ $metadata }}
-spec:
-  {{- if $nodes.pdb.minAvailable }}
-  minAvailable: {{ $nodes.pdb.minAvailable }}
-  {{- else }}
-  maxUnavailable: {{ toString $nodes.pdb.maxUnavailable | default 1 }}
-  {{- end }}
-  selector:
-    matchLabels: {{ toJson $selector }}
-{{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
