@@ -152,9 +152,9 @@ controller: &nodes
   priorityClassName: ""
   terminationGracePeriodSeconds: 60
   updateStrategy: {type: RollingUpdate}
-  # A new pod has a new IP address, and CoreDNS may return the old one for 30 s. A rolling update waits this long before the next pod
-  # stops and moves its partitions to the new pod. Below Kubernetes 1.34, the readiness probe waits instead.
-  minReadySeconds: 40
+  # A rolling update waits this long before it stops the next pod. Below Kubernetes 1.34, the readiness probe waits instead.
+  # "" means 0 with podServices, and else 40.
+  minReadySeconds: ""
   podSecurityContext:
     enabled: true
     fsGroup: 10001
@@ -196,6 +196,11 @@ service:
   nodePorts: {client: ""}
   loadBalancerSourceRanges: []
   annotations: {}
+
+# Each pod advertises a service of its own, POD.NAMESPACE.svc.DOMAIN, whose IP address never changes. With false, it advertises its name in
+# the headless service. DNS may then return a replaced pod's old address for 30 s, and evictions stall writes for that long.
+# "" means on, except with tls.existingSecret or cert-manager. Set it to true once your certificates have these names.
+podServices: {enabled: ""}
 
 serviceAccount:
   create: true

@@ -103,7 +103,7 @@ node_settings() {
 {{- range $group := list "controller" "broker" -}}
   {{- $nodes := index $.Values $group -}}
   {{- range until (empty $nodes.controllerOnly | ternary (min 3 $nodes.replicaCount) 0 | int) -}}
-    {{- $hosts = append $hosts (printf "%s-%s-%d.%s:%v" (include "klamm.name" $) $group . (include "klamm.domain" (list $ $group)) $.Values.listeners.interbroker.containerPort) -}}
+    {{- $hosts = append $hosts (printf "%s:%v" (include "klamm.host" (list $ $group .)) $.Values.listeners.interbroker.containerPort) -}}
   {{- end -}}
 {{- end -}}
 {{ ternary (join "," $hosts) (include "klamm.bootstrap" .) .Klamm.secured }}

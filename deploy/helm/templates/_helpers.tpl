@@ -26,6 +26,13 @@ metadata:
 {{ include "klamm.name" $root }}-{{ last . }}-headless.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
 {{- end -}}
 
+{{/* The host name that a pod advertises. Takes a list of the root, the group's name and the pod's index. */}}
+{{- define "klamm.host" -}}
+{{- $root := first . }}{{ $group := index . 1 -}}
+{{- $services := printf "%s.svc.%s" $root.Release.Namespace $root.Values.clusterDomain -}}
+{{ include "klamm.name" $root }}-{{ $group }}-{{ last . }}.{{ ternary $services (include "klamm.domain" (list $root $group)) $root.Klamm.usesPodServices }}
+{{- end -}}
+
 {{- define "klamm.bootstrap" -}}
 {{ include "klamm.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.service.ports.client }}
 {{- end -}}

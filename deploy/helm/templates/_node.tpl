@@ -14,7 +14,7 @@
   {{- if has $kind $used }}{{ $listeners = append $listeners (printf "%s://:%v" .name .containerPort) }}{{ end -}}
 {{- end -}}
 {{- range until (int $values.controller.replicaCount) -}}
-  {{- $host := printf "%s-controller-%d.%s" (include "klamm.name" $root) . (include "klamm.domain" (list $root "controller")) -}}
+  {{- $host := include "klamm.host" (list $root "controller" .) -}}
   {{- $voters = append $voters (printf "%d@%s:%v" (add $values.controller.minId .) $host $values.listeners.controller.containerPort) -}}
 {{- end -}}
 {{- $replicas := min 3 (include "klamm.brokerCount" $root) -}}
@@ -91,7 +91,7 @@ for name in "${!KAFKA_CFG_@}"; do
   unset "$name"
 done
 index=${POD_NAME##*-}
-host=$POD_NAME.{{ include "klamm.domain" (list $root $group) }}
+host={{ include "klamm.host" (list $root $group "$index") }}
 advertised=
 {{- if or (eq $group "broker") (not $values.controller.controllerOnly) }}
 {{- range list $listeners.client $listeners.interbroker }}

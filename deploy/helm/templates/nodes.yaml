@@ -31,6 +31,7 @@
 {{- if $.Klamm.secured }}{{ $inputs = concat $inputs (list $credentials $.Values.sasl $.Values.tls) }}{{ end }}
 {{- if $.Klamm.tls }}{{ $inputs = append $inputs (include "klamm.certificateNames" $) }}{{ end }}
 {{- $volume := $nodes.persistence }}
+{{- $pause := toString $nodes.minReadySeconds | default (ternary 0 40 $.Klamm.usesPodServices) | int }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -65,7 +66,7 @@ spec:
   # No node gets ready without a quorum, so all must start together.
   podManagementPolicy: Parallel
   updateStrategy: {{ toJson $nodes.updateStrategy }}
-  minReadySeconds: {{ int $nodes.minReadySeconds }}
+  minReadySeconds: {{ $pause }}
   selector:
     matchLabels: {{ toJson $selector }}
   template:
@@ -125,7 +126,7 @@ spec:
           {{- $fields := set (omit (index $nodes $probe) "enabled") "httpGet" (dict "path" $path "port" "http") }}
           {{- /* Before 1.34, a rolling update of parallel pods ignores minReadySeconds (kubernetes/kubernetes#119234). */}}
           {{- if and (eq $probe "readinessProbe") (semverCompare "<1.34.0-0" $.Capabilities.KubeVersion.Version) }}
-            {{- $_ := set $fields "initialDelaySeconds" (max $fields.initialDelaySeconds $nodes.minReadySeconds) }}
+            {{- $_ := set $fields "initialDelaySeconds" (max $fields.initialDelaySeconds $pause) }}
           {{- end }}
           {{ $probe }}: {{ toJson $fields }}
           {{- end }}
