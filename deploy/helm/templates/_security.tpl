@@ -50,6 +50,9 @@ ssl.endpoint.identification.algorithm={{ $values.tls.endpointIdentificationAlgor
 {{- if $state.sasl }}
 sasl.enabled.mechanisms={{ join "," $state.mechanisms }}
 {{- end }}
+{{- if and $state.hasUsers $state.scramMechanisms (has "PLAIN" $state.mechanisms) }}
+klamm.sasl.plain.from.scram=true
+{{- end }}
 {{- range $kind, $protocol := $state.protocols }}
 {{- $listener := index $values.listeners $kind }}{{ $prefix := print "listener.name." (lower $listener.name) }}
 {{- $isInternal := has $kind (list "controller" "interbroker") }}

@@ -26,10 +26,7 @@
 {{- $start := include "klamm.start" (list $ $group $secrets) }}
 {{- $credentials := include "klamm.credentials" $ }}
 {{- $isAssembled := or $.Klamm.secured $secrets }}
-{{- /* A change of these needs new pods. */}}
-{{- $inputs := list $properties $own $start }}
-{{- if $.Klamm.secured }}{{ $inputs = concat $inputs (list $credentials $.Values.sasl $.Values.tls) }}{{ end }}
-{{- if $.Klamm.tls }}{{ $inputs = append $inputs (include "klamm.certificateNames" $) }}{{ end }}
+{{- $restarts := include "klamm.restarts" (list $ $group (print $properties $own "\n" $start "\n" $credentials)) | fromJson }}
 {{- $volume := $nodes.persistence }}
 {{- $pause := toString $nodes.minReadySeconds | default (ternary 0 40 $.Klamm.usesPodServices) | int }}
 ---
@@ -43,6 +40,7 @@ data:
   # The next upgrade compares its values with these.
   between-nodes: {{ quote $.Klamm.betweenNodes }}
   scram-users: {{ join "," $.Klamm.scramUsers | quote }}
+  {{- toYaml $restarts | nindent 2 }}
 ---
 apiVersion: v1
 kind: Service
@@ -72,7 +70,7 @@ spec:
   template:
     metadata:
       labels: {{ merge (dict "klamm/broker" (toString (not $nodes.controllerOnly))) $selector $nodes.podLabels $.Values.commonLabels | toJson }}
-      annotations: {{ merge (dict "checksum/configuration" (toJson $inputs | sha256sum)) $nodes.podAnnotations | toJson }}
+      annotations: {{ merge (dict "checksum/configuration" $restarts.checksum) $nodes.podAnnotations | toJson }}
     spec:
       {{- include "klamm.pod" $ | nindent 6 }}
       {{- include "klamm.securityContext" $nodes.podSecurityContext | nindent 6 }}
