@@ -40,6 +40,9 @@ extraEnvVarsCM: ""
 extraEnvVarsSecret: ""
 extraDeploy: []
 
+# For `klamm quorum recover`. Running pods go on. Each pod that is deleted meanwhile returns with its volume, but starts no node.
+diagnosticMode: {enabled: false}
+
 # The protocols are PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL. An empty one is SASL_PLAINTEXT if any value asks for TLS, SASL or ACLs,
 # and else PLAINTEXT. A listener that is reachable from outside Kubernetes must name its protocol.
 # sslClientAuth is none, requested or required. Its default is none for SASL_SSL, and required for SSL between nodes.

@@ -4,7 +4,6 @@ global.security.allowInsecureImages: true
 global.compatibility.openshift.adaptSecurityContext: disabled
 image.debug: false
 usePasswordFiles: true
-diagnosticMode.enabled: false
 serviceBindings.enabled: false
 kraft.enabled: true
 zookeeper.enabled: false

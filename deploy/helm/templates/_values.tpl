@@ -39,7 +39,7 @@ through the link defaults.yaml.
 {{- $open := list "updateStrategy" "podSecurityContext" "containerSecurityContext" "startupProbe" "livenessProbe" "readinessProbe" -}}
 {{- /* `helm upgrade --reuse-values` keeps the defaults of the old chart, which may lack these parts. */ -}}
 {{- range $key, $default := .known -}}
-  {{- if and (not (hasKey $.given $key)) (regexMatch `^(sasl|tls|networkPolicy|brokerRackAwareness|podServices)\b` (print $.path $key)) -}}
+  {{- if and (not (hasKey $.given $key)) (regexMatch `^(sasl|tls|networkPolicy|brokerRackAwareness|podServices|diagnosticMode)\b` (print $.path $key)) -}}
     {{- $_ := set $.given $key $default -}}
   {{- end -}}
 {{- end -}}

@@ -28,6 +28,7 @@
 {{- $isAssembled := or $.Klamm.secured $secrets }}
 {{- $restarts := include "klamm.restarts" (list $ $group (print $properties $own "\n" $start "\n" $credentials)) | fromJson }}
 {{- $volume := $nodes.persistence }}
+{{- $isHeld := not (empty $.Values.diagnosticMode.enabled) }}
 {{- $pause := toString $nodes.minReadySeconds | default (ternary 0 40 $.Klamm.usesPodServices) | int }}
 ---
 apiVersion: v1
@@ -63,7 +64,7 @@ spec:
   serviceName: {{ $name }}-headless
   # No node gets ready without a quorum, so all must start together.
   podManagementPolicy: Parallel
-  updateStrategy: {{ toJson $nodes.updateStrategy }}
+  updateStrategy: {{ ternary (dict "type" "OnDelete") $nodes.updateStrategy $isHeld | toJson }}
   minReadySeconds: {{ $pause }}
   selector:
     matchLabels: {{ toJson $selector }}
@@ -94,7 +95,11 @@ spec:
         - name: kafka
           {{- include "klamm.image" $ | nindent 10 }}
           {{- include "klamm.securityContext" $nodes.containerSecurityContext | nindent 10 }}
+          {{- if $isHeld }}
+          command: [bash, -c, "trap exit TERM; echo 'diagnosticMode holds this pod: its node is stopped'; sleep infinity & wait"]
+          {{- else }}
           command: [bash, /etc/klamm/start.sh]
+          {{- end }}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
@@ -120,7 +125,7 @@ spec:
             {{- end }}
           # A node without a quorum is alive. A node is ready when its replicas are in sync, so a rolling update waits for them.
           {{- range $probe, $path := dict "startupProbe" "/healthz" "livenessProbe" "/healthz" "readinessProbe" "/readyz?in-sync" }}
-          {{- if (index $nodes $probe).enabled }}
+          {{- if and (index $nodes $probe).enabled (or (not $isHeld) (eq $probe "readinessProbe")) }}
           {{- $fields := set (omit (index $nodes $probe) "enabled") "httpGet" (dict "path" $path "port" "http") }}
           {{- /* Before 1.34, a rolling update of parallel pods ignores minReadySeconds (kubernetes/kubernetes#119234). */}}
           {{- if and (eq $probe "readinessProbe") (semverCompare "<1.34.0-0" $.Capabilities.KubeVersion.Version) }}

@@ -12,7 +12,7 @@
 {{- range get ($state.installed | default dict) "scram-users" | splitList "," | compact }}
   {{- if not (has . $state.scramUsers) }}{{ $removed = append $removed . }}{{ end }}
 {{- end }}
-{{- if or $topics $scripts $state.scramUsers $removed }}
+{{- if and (or $topics $scripts $state.scramUsers $removed) (not .Values.diagnosticMode.enabled) }}
 {{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $hasFiles := or $state.secured $scripts }}
 {{- $secrets := include "klamm.credentialSecrets" . | fromJson }}
