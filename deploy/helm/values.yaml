@@ -40,6 +40,11 @@ extraEnvVarsCM: ""
 extraEnvVarsSecret: ""
 extraDeploy: []
 
+# Before an upgrade changes anything, a job checks each pod's new settings with the new image, and that no leaving node has a replica or a vote.
+upgradeCheck:
+  enabled: true
+  resources: {}
+
 # For `klamm quorum recover`. Running pods go on. Each pod that is deleted meanwhile returns with its volume, but starts no node.
 diagnosticMode: {enabled: false}
 
@@ -103,7 +108,7 @@ tls:
   # For client and external listeners with the protocol SSL.
   sslClientAuth: required
 
-# Only the nodes and the provisioning job reach the controller and inter-broker ports.
+# Only the nodes and the chart's jobs reach the controller and inter-broker ports.
 networkPolicy:
   # "" means on if any value asks for TLS, SASL or ACLs, or if a value below is changed.
   enabled: ""

@@ -134,7 +134,7 @@ source /etc/klamm/credentials.sh
 } >/shared/server.properties
 {{- end }}
 {{- if $state.tls }}
-if [ "$type" = PEM ]; then follow_pem "$key" "$certificate" & fi
+if [ "$type" = PEM ] && [ "${1:-}" != --check ]; then follow_pem "$key" "$certificate" & fi
 {{- end }}
 {{- if has "OAUTHBEARER" $state.mechanisms }}
 export KAFKA_OPTS=-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={{ squote $values.sasl.oauthbearer.jwksEndpointUrl }}" ${KAFKA_OPTS:-}"
@@ -147,5 +147,5 @@ exec klamm server {{ if $isAssembled }}/shared{{ else }}/etc/klamm{{ end }}/serv
   --override "node.id=$(({{ int (index $values $group).minId }} + index))" \
   --override "advertised.listeners=${advertised#,}" \
   --override log.dirs=/var/lib/kafka/data/data \
-  --override klamm.http.listener=:9644
+  --override klamm.http.listener=:9644 "$@"
 {{- end -}}

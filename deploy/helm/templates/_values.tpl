@@ -20,6 +20,7 @@ through the link defaults.yaml.
   {{- include "klamm.report" $state -}}
   {{- include "klamm.checks" . -}}
   {{- include "klamm.securityChecks" . -}}
+  {{- include "klamm.upgradeChecks" . -}}
 {{- end -}}
 {{- end -}}
 
@@ -39,7 +40,7 @@ through the link defaults.yaml.
 {{- $open := list "updateStrategy" "podSecurityContext" "containerSecurityContext" "startupProbe" "livenessProbe" "readinessProbe" -}}
 {{- /* `helm upgrade --reuse-values` keeps the defaults of the old chart, which may lack these parts. */ -}}
 {{- range $key, $default := .known -}}
-  {{- if and (not (hasKey $.given $key)) (regexMatch `^(sasl|tls|networkPolicy|brokerRackAwareness|podServices|diagnosticMode)\b` (print $.path $key)) -}}
+  {{- if and (not (hasKey $.given $key)) (regexMatch `^(sasl|tls|networkPolicy|brokerRackAwareness|podServices|diagnosticMode|upgradeCheck)\b` (print $.path $key)) -}}
     {{- $_ := set $.given $key $default -}}
   {{- end -}}
 {{- end -}}

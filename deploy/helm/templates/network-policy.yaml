@@ -11,7 +11,7 @@ spec:
   podSelector: {{ toJson $nodes }}
   policyTypes: [Ingress{{ if not $policy.allowExternalEgress }}, Egress{{ end }}]
   ingress:
-    # The nodes and the provisioning job reach all ports.
+    # The nodes and the chart's jobs reach all ports.
     - from:
         - podSelector: {{ toJson $nodes }}
         - podSelector: {matchLabels: {klamm/provisioning: {{ quote $name }}}}

@@ -40,6 +40,7 @@ data:
   credentials.sh: | {{- $credentials | nindent 4 }}
   # The next upgrade compares its values with these.
   between-nodes: {{ quote $.Klamm.betweenNodes }}
+  bootstrap: {{ include "klamm.adminBootstrap" $ | quote }}
   scram-users: {{ join "," $.Klamm.scramUsers | quote }}
   {{- toYaml $restarts | nindent 2 }}
 ---
