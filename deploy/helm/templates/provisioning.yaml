@@ -12,7 +12,14 @@
 {{- range get ($state.installed | default dict) "scram-users" | splitList "," | compact }}
   {{- if not (has . $state.scramUsers) }}{{ $removed = append $removed . }}{{ end }}
 {{- end }}
-{{- if and (or $topics $scripts $state.scramUsers $removed) (not .Values.diagnosticMode.enabled) }}
+{{- /* A controller whose vote was removed doesn't take it back by itself when it returns with its old volume. */}}
+{{- $returning := list }}{{ $count := int .Values.controller.replicaCount }}
+{{- range untilStep (dig "controller" $count $state.oldCounts) $count 1 }}
+  {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-controller-%d" $name .) }}
+    {{- $returning = append $returning (add $.Values.controller.minId .) }}
+  {{- end }}
+{{- end }}
+{{- if and (or $topics $scripts $state.scramUsers $removed $returning) (not .Values.diagnosticMode.enabled) }}
 {{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $hasFiles := or $state.secured $scripts }}
 {{- $secrets := include "klamm.credentialSecrets" . | fromJson }}
@@ -62,6 +69,17 @@ spec:
               pod={{ empty .Values.controller.controllerOnly | ternary "controller" "broker" }}-0
               source /etc/klamm/credentials.sh
               export KAFKA_SERVICE=$KLAMM_BOOTSTRAP CLIENT_CONF=$KLAMM_COMMAND_CONFIG
+              {{- end }}
+              {{- if $returning }}
+              add_voter() {
+                local said
+                said=$(klamm quorum add "$1" 2>&1) || [[ $said =~ "a voter already"|"already a voter" ]] || { echo "$said" && false; }
+              }
+              {{- range $returning }}
+              retry add_voter {{ . }}
+              {{- end }}
+              {{- end }}
+              {{- if $hasFiles }}
               retry klamm cluster describe
               {{- end }}
               {{- if $state.scramUsers }}
