@@ -46,6 +46,10 @@ def first(manifests: list[Manifest], kind: str) -> Manifest:
     return next(iter(of_kind(manifests, kind).values()))
 
 
+def template(manifests: list[Manifest], kind: str = "StatefulSet") -> Manifest:
+    return dict(first(manifests, kind)["spec"]["template"])
+
+
 class ValuesTest(unittest.TestCase):
     def test_values_reach_the_manifests(self) -> None:
         manifests = render("shop")
@@ -101,6 +105,7 @@ class ValuesTest(unittest.TestCase):
         }
         manifests = render("shop", json.dumps(values), files=SECURE)
         self.assertNotIn("hush", json.dumps(manifests))
+        self.assertNotIn("hush", json.dumps(render("shop", json.dumps(values), files=SECURE, check=True)))
         hidden = str([secret(manifests, name) for name in of_kind(manifests, "Secret")])
         for number in range(1, 7):
             self.assertIn(f"hush{number}", hidden)
@@ -122,6 +127,55 @@ class ValuesTest(unittest.TestCase):
                 render("shop", "sasl.controller.password=new", files=SECURE, installed=old)
             render("shop", "sasl.controller.password=new", "controller.updateStrategy.type=OnDelete", files=SECURE, installed=old)
 
+    def test_only_changes_of_running_pods_restart_them(self) -> None:
+        users = "sasl.client.users={a,b},sasl.client.passwords={x,y},controller.racks={r,s,t}"
+        more = "sasl.client.users={c,a,b},sasl.client.passwords={z,x,y}"
+        old = render("shop", users, files=())
+        for change, restarts in {
+            more: False,
+            "controller.replicaCount=5,controller.racks={r,s,t,u,v}": False,
+            "controller.racks={r,s,u}": True,
+            "sasl.client.passwords={x,z}": True,
+            "sasl.client.users={a},sasl.client.passwords={x}": True,
+            "extraConfig=num.partitions=2": True,
+        }.items():
+            with self.subTest(change):
+                self.assertEqual(template(render("shop", users, change, files=(), installed=old)) != template(old), restarts)
+        added = render("shop", users, more, files=(), installed=old)
+        self.assertNotEqual(template(render("shop", users, files=(), installed=added)), template(added))
+        only_plain = f"{users},sasl.enabledMechanisms=PLAIN"
+        old = render("shop", only_plain, files=())
+        self.assertNotEqual(template(render("shop", only_plain, more, files=(), installed=old)), template(old))
+
+    def test_changes_that_installed_nodes_cant_follow_are_refused(self) -> None:
+        old = render("shop")
+        render("shop", "controller.persistence.size=20480Mi", installed=old)
+        for value, message in {
+            "controller.persistence.size=0.5Ti": "--cascade=orphan",
+            "controller.persistence.size=21G": "can't shrink",
+            "controller.minId=1": "must stay 0",
+            "listeners.interbroker.name=OTHER": "a rolling update can't",
+        }.items():
+            with self.subTest(value), self.assertRaisesRegex(ValueError, message):
+                render("shop", value, installed=old)
+
+    def test_both_groups_share_the_stricter_budget(self) -> None:
+        for value, limit in {"maxUnavailable=3": 2, "maxUnavailable=0": 0, "minAvailable=60%": 1, "create=false": 2}.items():
+            manifests = render("shop", f"controller.pdb.maxUnavailable=2,broker.replicaCount=4,broker.pdb.{value}", files=())
+            self.assertEqual([it["spec"]["maxUnavailable"] for it in of_kind(manifests, "PodDisruptionBudget").values()], [limit])
+
+    def test_own_certificates_keep_the_headless_names(self) -> None:
+        for enabled, domain, pause in ("", "shop-klamm-controller-headless.default", 40), ("true", "default", 0):
+            manifests = render("shop", f"{TLS},tls.existingSecret=own,podServices.enabled={enabled}", files=())
+            self.assertIn(f"$index.{domain}.svc", first(manifests, "ConfigMap")["data"]["start.sh"])
+            self.assertEqual(first(manifests, "StatefulSet")["spec"]["minReadySeconds"], pause)
+
+    def test_the_check_mounts_no_data_and_gets_no_traffic(self) -> None:
+        values = "controller.replicaCount=1,controller.persistence.existingClaim=own"
+        pod = template(render("shop", values, files=(), check=True), "Job")
+        self.assertNotIn("persistentVolumeClaim", json.dumps(pod))
+        self.assertEqual(pod["metadata"]["labels"], {"klamm/provisioning": "shop-klamm"})
+
     def test_network_policy(self) -> None:
         self.assertFalse(of_kind(render("shop"), "NetworkPolicy"))
         self.assertFalse(of_kind(render("shop", "networkPolicy.enabled=false", files=SECURE), "NetworkPolicy"))
@@ -138,7 +192,7 @@ class ValuesTest(unittest.TestCase):
 
     def test_older_versions_of_kubernetes(self) -> None:
         for version, delay in {"1.33.5-eks-1": 40, "1.34.0-gke.1": None}.items():
-            [container] = first(render("shop", kubernetes=version), "StatefulSet")["spec"]["template"]["spec"]["containers"]
+            [container] = template(render("shop", "podServices.enabled=false", kubernetes=version))["spec"]["containers"]
             self.assertEqual(container["readinessProbe"].get("initialDelaySeconds"), delay)
         with self.assertRaisesRegex(ValueError, "use controller.racks"):
             render("shop", "brokerRackAssignment=aws-az", kubernetes="1.34.0")

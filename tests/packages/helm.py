@@ -15,7 +15,7 @@ from pods import Manifest
 PLAIN = ("values.yaml",)
 SECURE = ("values.yaml", "secure-values.yaml")
 KINDS = {
-    "v1": "ConfigMap Secret Service ServiceAccount",
+    "v1": "ConfigMap PersistentVolumeClaim Secret Service ServiceAccount",
     "apps/v1": "StatefulSet",
     "batch/v1": "Job",
     "monitoring.coreos.com/v1": "ServiceMonitor",
@@ -25,9 +25,17 @@ KINDS = {
 
 
 def render(
-    release: str, *values: str, files: Sequence[str] = PLAIN, kubernetes: str = "1.35.0", installed: list[Manifest] | None = None
+    release: str,
+    *values: str,
+    files: Sequence[str] = PLAIN,
+    kubernetes: str = "1.35.0",
+    installed: list[Manifest] | None = None,
+    check: bool = False,
 ) -> list[Manifest]:
-    """Each value is an argument of --set, or of --set-json if it is a JSON object. The chart's lookups find `installed`."""
+    """Each value is an argument of --set, or of --set-json if it is a JSON object. The chart's lookups find `installed`.
+
+    With `check`, it returns only the hooks that run before an upgrade, and else all other manifests.
+    """
     options = [f"--values={Path(__file__).with_name(file)}" for file in files]
     for value in values:
         if value.startswith("{"):
@@ -39,7 +47,8 @@ def render(
         helm = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
     if helm.returncode:
         raise ValueError(helm.stderr)
-    return [manifest for manifest in yaml.safe_load_all(helm.stdout) if manifest]
+    manifests = filter(None, yaml.safe_load_all(helm.stdout))
+    return [it for it in manifests if (it["metadata"]["annotations"].get("helm.sh/hook") == "pre-upgrade") == check]
 
 
 @contextmanager
@@ -57,11 +66,9 @@ def api_server(installed: list[Manifest] | None) -> Iterator[list[str]]:
         if group:
             groups.append({"name": group, "versions": [{"groupVersion": version, "version": number}]})
     answers["/apis"] = {"groups": groups}
-    answers |= {
-        f"/api/v1/namespaces/default/{it['kind'].lower()}s/{it['metadata']['name']}": it
-        for it in installed
-        if it["kind"] in ("ConfigMap", "Secret")
-    }
+    for it in installed:
+        prefix = "/api/v1" if it["apiVersion"] == "v1" else f"/apis/{it['apiVersion']}"
+        answers[f"{prefix}/namespaces/default/{it['kind'].lower()}s/{it['metadata']['name']}"] = it
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:

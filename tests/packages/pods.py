@@ -51,8 +51,9 @@ class Pod:
         self.fill_volumes(manifests)
 
     def _publish(self, manifests: list[Manifest], subdomain: str) -> None:
+        labels = self.template["metadata"]["labels"] | {"statefulset.kubernetes.io/pod-name": self.name}
         for name, service in of_kind(manifests, "Service").items():
-            if service["spec"]["selector"].items() <= self.template["metadata"]["labels"].items():
+            if service["spec"]["selector"].items() <= labels.items():
                 host = f"{self.name}.{name}" if name == subdomain else name
                 shell(f"echo {self.address} {host}.{DOMAIN} >>/etc/hosts")
 
