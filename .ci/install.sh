@@ -116,6 +116,23 @@ install_cross_compilers() {
   PATH=$tools/zig/bin:$PATH
 }
 
+# For tests/kubernetes.
+install_kubernetes() {
+  install ip iproute2
+  install openssl openssl
+  install shellcheck shellcheck
+  install_python
+  export KUBE_TOOLS=$tools/kubernetes
+  [ -d "$KUBE_TOOLS/conda/bin" ] || micromamba create -q -y -p "$KUBE_TOOLS/conda" -c conda-forge \
+    kubernetes-{server,node,client}=1.34.3 kubernetes-helm=4.2.0 cni-plugins=1.3.0 coredns=1.8.4 runc=1.4.1
+  # Only unpacked, because an installation would start a service.
+  if [ ! -x "$KUBE_TOOLS/debian/usr/bin/etcd" ]; then
+    (cd "$logs" && apt-get update -qq && apt-get -qq download etcd-server && dpkg-deb -x etcd-server_*.deb "$KUBE_TOOLS/debian")
+  fi
+  [ -x "$KUBE_TOOLS/venv/bin/pip" ] || python3 -m venv "$KUBE_TOOLS/venv"
+  "$KUBE_TOOLS/venv/bin/pip" install --quiet -r examples/requirements.txt -r tests/examples/requirements.txt
+}
+
 start_docker() {
   install kcat kcat
   install dockerd docker.io iptables

@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues mirror bucket stores trust balance scale hosts growth clients console image packages upgrade ports)
+sections=(build logic processes queues mirror bucket stores trust balance scale hosts growth clients console image packages kubernetes upgrade ports)
 
 use_shipped_binary() {
   install_compiler
@@ -182,6 +182,15 @@ section_packages() {
   use_shipped_binary
   step packages bash tests/packages/run.sh
   step examples bash tests/examples/run.sh
+}
+
+# The chart in a real Kubernetes, under load. It builds the last release once, and needs cgroup v1.
+section_kubernetes() {
+  start_docker
+  install_kubernetes
+  use_shipped_binary
+  check 'ruff, mypy and shellcheck' bash tests/kubernetes/run.sh lint
+  step stories bash tests/kubernetes/run.sh
 }
 
 # Nodes of earlier releases and of this commit in one cluster, up and down under load. It builds each release once.

@@ -31,7 +31,8 @@ jobs:
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - id: plan
         run: |
-          sections=$(sed -n 's/^sections=(\(.*\))$/\1/p' .ci/release.sh | jq -Rc 'split(" ")')
+          # The section `kubernetes` needs cgroup v1, which GitHub's runners lack.
+          sections=$(sed -n 's/^sections=(\(.*\))$/\1/p' .ci/release.sh | jq -Rc 'split(" ") - ["kubernetes"]')
           echo "sections=$sections" >>"$GITHUB_OUTPUT"
           echo "image=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
 

@@ -1,0 +1,182 @@
+"""What users do with the chart, as docs/guide/kubernetes.md describes it. run.sh starts this on the node."""
+
+import json
+import shlex
+import sys
+import time
+import traceback
+from functools import partial
+from typing import Any
+
+from application import Application
+from release import Release, pod, run, until
+
+NODE = "198.18.0.1"
+RETENTION = r"overrideConfiguration.log\.retention\.hours"
+
+
+def secure_values() -> dict[str, Any]:
+    acls = ["klamm acl allow app write --topic orders", "klamm acl allow app read --topic orders --group app"]
+    return {
+        "listeners": {kind: {"protocol": "SASL_SSL"} for kind in ("client", "controller", "interbroker")},
+        "sasl": {"client": {"users": ["app"]}},
+        "overrideConfiguration": {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
+        "provisioning": {"enabled": True, "extraProvisioningCommands": acls},
+    }
+
+
+def evict_each(release: Release, app: Application) -> None:
+    with app.writing("three evictions"):
+        for index in range(3):
+            until("the budget allows an eviction", partial(release.evict, pod(index)))
+        release.wait_until_healthy()
+
+
+def restarts(release: Release) -> None:
+    release.install()
+    app, before = Application(release), release.pods()
+    with app.writing("rolling update"):
+        release.apply(f"{RETENTION}=100")
+        release.wait_until_healthy()
+    assert not before & release.pods()
+    evict_each(release, app)
+    with app.writing("a lost volume"):
+        release.lose_volumes(0)
+        release.wait_until_healthy()
+    with app.writing("all pods deleted", may_stall=True):
+        release.kubectl("delete", "pods", "--all")
+        release.wait_until_healthy()
+
+
+def refusals(release: Release) -> None:
+    release.values = {"broker": {"replicaCount": 1}}
+    release.install()
+    for setting, reason in {
+        f"{RETENTION}=7d": "log.retention.hours",
+        "broker.extraEnvVars[0].name=KAFKA_CFG_NUM_PARTITIONS,broker.extraEnvVars[0].value=many": "num.partitions",
+        "existingSecretConfig=mistyped": "doesn't exist",
+        "broker.replicaCount=0": "drain 100",
+        "controller.controllerOnly=true": "drain 0",
+        "clusterId=MkU3OEVBNTcwNTJENDM2Qg": "clusterId must be",
+        "nameOverride=kafka": "an empty one",
+    }.items():
+        assert reason in release.refusal(setting)
+
+    before = release.pods()
+    for line in release.refusal("controller.persistence.size=16Gi").splitlines():
+        if line.startswith("  kubectl"):
+            run(*shlex.split(line))
+    release.apply("controller.persistence.size=16Gi")
+    release.wait_until_healthy()
+    assert release.pods() == before
+
+    # The evicted pod can't return while the node is cordoned.
+    run("kubectl", "cordon", "localhost")
+    try:
+        until("the budget allows an eviction", partial(release.evict, pod(2)))
+        assert not release.evict("events-klamm-broker-0")
+    finally:
+        run("kubectl", "uncordon", "localhost")
+
+
+def scaling(release: Release) -> None:
+    def scale(count: int) -> None:
+        release.apply(f"controller.replicaCount={count}")
+        release.wait_until_healthy()
+        assert release.voters() == list(range(count))
+
+    release.install()
+    before = release.pods()
+    with Application(release).writing("from 3 nodes to 5, 3 and 5"):
+        scale(5)
+        release.klamm("cluster balance --yes --within 3m")
+        assert "drain 4" in release.refusal("controller.replicaCount=3")
+        for node in 4, 3:
+            release.klamm(f"cluster drain {node} --remove --yes --within 3m")
+        assert "quorum remove 4" in release.refusal("controller.replicaCount=3")
+        for node in 4, 3:
+            release.klamm(f"quorum remove {node}")
+        scale(3)
+        scale(5)
+    assert before < release.pods()
+
+
+def lost_majority(release: Release) -> None:
+    release.install()
+    app = Application(release)
+    with app.writing("before the loss"):
+        release.apply()
+    release.lose_volumes(1, 2)
+    release.apply("diagnosticMode.enabled=true")
+    release.kubectl("delete", "pod", pod(0))
+    until("the pod is held", lambda: "diagnosticMode" in release.kubectl("logs", pod(0)))
+    print(release.klamm("quorum recover --data /var/lib/kafka/data/data --accept-metadata-loss"))
+    release.apply()
+    release.kubectl("delete", "pod", pod(0))
+    release.wait_until_healthy()
+    assert release.voters() == [0, 1, 2]
+    app.check_records()
+
+
+def security(release: Release) -> None:
+    service = {"type": "NodePort", "nodePorts": [31001, 31002, 31003], "domain": NODE}
+    release.values = secure_values() | {"externalAccess": {"enabled": True, "controller": {"service": service}}}
+    release.values["listeners"]["external"] = {"protocol": "SASL_SSL"}
+    release.install()
+    app, before = Application(release, "app"), release.pods()
+    with app.writing("a new user and a new broker"):
+        release.values["sasl"]["client"]["users"].append("second")
+        release.values["broker"] = {"replicaCount": 1}
+        release.values["externalAccess"]["broker"] = {"service": service | {"nodePorts": [31004]}}
+        release.apply()
+        release.wait_until_healthy()
+    assert before < release.pods()
+    assert "drain 100" in release.refusal("broker.replicaCount=0")
+
+    script = "import confluent_kafka, json; confluent_kafka.Producer(json.loads(input())).list_topics(timeout=30)"
+    for mechanism in "PLAIN", "SCRAM-SHA-512":
+        settings = Application(release, "second", mechanism).settings | {"bootstrap.servers": f"{NODE}:31001"}
+        run("nsenter", "--net=/run/netns/outside", sys.executable, "-c", script, text=json.dumps(settings))
+
+    release.helm("uninstall", "events")
+    until("the pods have ended", lambda: not release.pods())
+    release.install()
+    app.check_records()
+
+
+def upgrade(release: Release, user: str = "") -> None:
+    release.install(version="old")
+    app = Application(release, user)
+    with app.writing("upgrade from 0.3"):
+        release.apply()
+        release.wait_until_healthy()
+    evict_each(release, app)
+    domain = f"events-klamm-controller-headless.{release.namespace}.svc.cluster.local"
+    app.settings["bootstrap.servers"] = f"{pod(0)}.{domain}:9092"
+    app.check_records()
+
+
+def upgrade_with_tls(release: Release) -> None:
+    release.values = secure_values()
+    upgrade(release, "app")
+
+
+def main() -> None:
+    stories = {it.__name__: it for it in (restarts, refusals, scaling, lost_majority, security, upgrade, upgrade_with_tls)}
+    names, failed = sys.argv[1:] or list(stories), 0
+    for name in names:
+        start, release = time.monotonic(), Release(name.replace("_", "-"))
+        try:
+            stories[name](release)
+            print(f"ok {name} ({time.monotonic() - start:.0f} s)")
+        except Exception:
+            failed += 1
+            print(f"FAIL {name}\n{traceback.format_exc()}{release.kubectl('get', 'pods')}")
+            print(release.kubectl("logs", "--selector=klamm/broker", "--prefix", "--tail=20", "--ignore-errors"))
+        run("kubectl", "delete", "namespace", release.namespace)
+    print(f"{len(names) - failed} passed, {failed} failed")
+    sys.exit(bool(failed))
+
+
+if __name__ == "__main__":
+    main()
