@@ -146,5 +146,14 @@ start_docker() {
   bash deploy/docker/import-base-images.sh
 }
 
+# Debian has Compose 1.29. This gives the section a Docker configuration of its own, with v2 as a plugin.
+use_compose_v2() {
+  from_conda compose docker-compose=2.40.1
+  export DOCKER_CONFIG=$logs/docker
+  mkdir -p "$DOCKER_CONFIG/cli-plugins"
+  ln -sf "$tools/compose/bin/docker-compose" "$DOCKER_CONFIG/cli-plugins"
+  docker compose version
+}
+
 # Stops dockerd only if this script started it.
 stop_docker() { [ ! -f "$logs/dockerd.pid" ] || kill "$(cat "$logs/dockerd.pid")" 2>/dev/null || true; }

@@ -152,11 +152,12 @@ section_console() {
   step 'stories against Apache Kafka' bash tests/console/run.sh kafka
 }
 
-# The compose cluster, and the image in place of Kafka's images, also under Testcontainers.
+# The compose cluster under Compose v2, and the image in place of Kafka's images, also under Testcontainers.
 section_image() {
   start_docker
   install_clients
   use_shipped_binary
+  use_compose_v2
   step compose bash tests/compat/compose.sh
   step "the image's contract" bash tests/compat/image/contract.sh
   from_conda node-22 'nodejs>=22.22'

@@ -46,7 +46,8 @@ result() {
   exit
 }
 
-container() { "${compose[@]}" ps -q "$1"; }
+# Compose v2 lists a killed container only with -a.
+container() { "${compose[@]}" ps -aq "$1"; }
 health() { docker inspect -f '{{.State.Health.Status}}' "$(container "$1")"; }
 
 healthy() { # healthy NODE..: within a minute
