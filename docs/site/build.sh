@@ -27,6 +27,6 @@ while read -r page; do
   while read -r file; do copy "$file"; done < <(links "$page")
 done < <(links docs/SUMMARY.md)
 sed 's|](|](docs/|; s|](docs/\.\./|](|' "$root/docs/SUMMARY.md" >"$book/src/SUMMARY.md"
-cp "$root/docs/site/book.toml" "$book"
+cp "$root"/docs/site/{book.toml,tables.css} "$book"
 mdbook build "$book" --dest-dir "$site"
 echo "open $site/index.html"
