@@ -80,7 +80,9 @@ spec:
               {{- end }}
               {{- end }}
               {{- if $hasFiles }}
-              retry klamm cluster describe
+              # A lasting finding, such as a certificate that expires soon, must not fail the release.
+              until klamm cluster describe || [ "$SECONDS" -ge 120 ]; do sleep 1; done
+              retry klamm topic list >/dev/null
               {{- end }}
               {{- if $state.scramUsers }}
               set_password() {
