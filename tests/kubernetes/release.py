@@ -64,20 +64,23 @@ class Release:
         self.klamm("topic create --if-not-exists orders --partitions 12")
 
     def refusal(self, *settings: str) -> str:
-        """The output of an upgrade that must fail, and change nothing."""
+        return self.refusal_of(lambda: self.apply(*settings))
+
+    def refusal_of(self, command: Callable[[], object]) -> str:
+        """The output of a command of Helm that must fail, and change nothing."""
 
         def state() -> object:
             return [it.get("spec") or it["data"] for it in self.get("statefulsets,configmaps")["items"]], self.pods()
 
         before = state()
         try:
-            self.apply(*settings)
+            command()
         except CommandError as error:
             assert state() == before, f"the refused upgrade changed something: {error}"
             output = str(error).partition("\n")[2]
             print(output)
             return output
-        raise AssertionError(f"Helm accepted {settings}")
+        raise AssertionError("Helm accepted the change")
 
     def klamm(self, command: str) -> str:
         login = ["--command-config=/shared/client.properties"] if "sasl" in self.values else []

@@ -58,6 +58,7 @@ def refusals(release: Release) -> None:
         "broker.replicaCount=0": "drain 100",
         "controller.controllerOnly=true": "drain 0",
         "clusterId=MkU3OEVBNTcwNTJENDM2Qg": "clusterId must be",
+        "clusterDomain=mistyped.local": "clusterDomain",
         "nameOverride=kafka": "an empty one",
     }.items():
         assert reason in release.refusal(setting)
@@ -131,7 +132,12 @@ def security(release: Release) -> None:
         release.apply()
         release.wait_until_healthy()
     assert before < release.pods()
-    assert "drain 100" in release.refusal("broker.replicaCount=0")
+    assert "drain 100" in release.refusal_of(lambda: release.helm("rollback", "events", "1"))
+    # Helm leaves a refused rollback pending.
+    release.kubectl("delete", "secret", "-l", "name=events,status=pending-rollback")
+    passwords = ("client-passwords=a,b", "inter-broker-password=c", "controller-password=d")
+    release.kubectl("create", "secret", "generic", "other", *(f"--from-literal={it}" for it in passwords))
+    assert "couldn't log in" in release.refusal("sasl.existingSecret=other")
 
     script = "import confluent_kafka, json; confluent_kafka.Producer(json.loads(input())).list_topics(timeout=30)"
     for mechanism in "PLAIN", "SCRAM-SHA-512":

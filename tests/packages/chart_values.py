@@ -37,6 +37,7 @@ REFUSED = {
     "service.type=LoadBalancer": "set listeners.client.protocol",
     f"{NODE_PORTS},listeners.external.protocol=PLAINTEXT,controller.replicaCount=5": "needs 5 nodePorts",
     "controller.controllerOnly=true": "needs a broker.replicaCount",
+    "broker.replicaCount=1,broker.minId=2": "the same id",
     "console.write=true": "it needs console.enabled",
     "controller.racks={a,b}": "needs 3 entries",
 }
@@ -153,6 +154,9 @@ class ValuesTest(unittest.TestCase):
         for value, message in {
             "controller.persistence.size=0.5Ti": "--cascade=orphan",
             "controller.persistence.size=21G": "can't shrink",
+            "controller.persistence.enabled=false": "other volumes",
+            "global.storageClass=slow": "other volumes",
+            "nameOverride=other,fullnameOverride=shop-kafka": "select no pod",
             "controller.minId=1": "must stay 0",
             "listeners.interbroker.name=OTHER": "a rolling update can't",
         }.items():

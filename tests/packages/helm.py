@@ -48,7 +48,7 @@ def render(
     if helm.returncode:
         raise ValueError(helm.stderr)
     manifests = filter(None, yaml.safe_load_all(helm.stdout))
-    return [it for it in manifests if (it["metadata"]["annotations"].get("helm.sh/hook") == "pre-upgrade") == check]
+    return [it for it in manifests if ("pre-upgrade" in it["metadata"]["annotations"].get("helm.sh/hook", "")) == check]
 
 
 @contextmanager

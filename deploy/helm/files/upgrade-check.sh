@@ -25,7 +25,7 @@ check_settings() {
   for ((index = 0; index < $2; index++)); do
     status=0
     said=$(check_pod "$1-$index" 2>&1) || status=$?
-    echo "$said"
+    [ "$status" -eq 0 ] || echo "$said"
     if [[ $status -ne 0 && $3 == false && $said =~ $missing ]]; then
       echo "$1-$index is not fully checked: this upgrade or its pod may still create the file."
     elif [ "$status" -ne 0 ]; then
@@ -35,10 +35,10 @@ check_settings() {
 }
 
 # ids_from INDEX OLD_COUNT MIN_ID STATEFULSET DOMAIN: prints the node ids of the installed pods from this index on.
-# `helm template` and Argo CD don't know OLD_COUNT, so DNS shows which pods exist.
+# Rollbacks, `helm template` and Argo CD don't know OLD_COUNT, so DNS also shows which pods exist.
 ids_from() {
   local index=$1
-  while if [ -n "$2" ]; then [ "$index" -lt "$2" ]; else getent hosts "$4-$index.$5" >/dev/null; fi; do
+  while [ "$index" -lt "$2" ] || getent hosts "$4-$index.$5" >/dev/null; do
     echo $(($3 + index++))
   done
 }
@@ -51,6 +51,12 @@ check_leaving() {
 # check_controllers_only ID..
 check_controllers_only() {
   klamm cluster safe-to-remove --keep-vote "$@" || refuse "drain the nodes $* before you set controllerOnly."
+}
+
+# check_login CHANGE: logs in to a running node as a new pod would.
+check_login() {
+  [ ! -f /shared/client.properties ] || klamm topic list >/dev/null ||
+    refuse "with $1, a new pod couldn't log in to the running nodes. To restart all at once, use --no-hooks and updateStrategy.type=OnDelete."
 }
 
 # check_cluster_id ID: passes if the cluster doesn't answer, because the upgrade may correct a wrong id.

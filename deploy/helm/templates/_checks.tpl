@@ -4,6 +4,8 @@
 {{- if contains "bitnami" $values.image.repository }}{{ fail "image.repository must name an image of Klamm." }}{{ end -}}
 {{- if lt (int $values.controller.replicaCount) 1 }}{{ fail "controller.replicaCount must be at least 1." }}{{ end -}}
 {{- if eq (include "klamm.brokerCount" .) "0" }}{{ fail "controller.controllerOnly needs a broker.replicaCount of at least 1." }}{{ end -}}
+{{- $end := min (add $values.controller.minId $values.controller.replicaCount) (add $values.broker.minId $values.broker.replicaCount) -}}
+{{- if lt (max $values.controller.minId $values.broker.minId) $end }}{{ fail "controller.minId and broker.minId give two nodes the same id." }}{{ end -}}
 {{- include "klamm.oneOf" (list "brokerRackAwareness.cloudProvider" $values.brokerRackAwareness.cloudProvider "" "aws-az" "azure") -}}
 {{- include "klamm.oneOf" (list "brokerRackAssignment" $values.brokerRackAssignment "" "aws-az" "azure") -}}
 {{- if and .Klamm.hasZones (semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version) -}}

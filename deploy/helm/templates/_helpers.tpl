@@ -72,12 +72,15 @@ securityContext: {{ ternary (omit . "enabled") (dict) .enabled | toJson }}
 
 {{/* A Secret as a document of its own. Takes data, which is a map of texts, and the arguments of klamm.metadata. */}}
 {{- define "klamm.secret" -}}
+{{- /* upgrade-check.yaml renders the Secrets a second time, and must get the same generated passwords and keys. */ -}}
+{{- $entry := print "secret " (.name | default .suffix) -}}
+{{- if not (hasKey .root.Klamm $entry) }}{{ $_ := set .root.Klamm $entry .data }}{{ end -}}
 ---
 apiVersion: v1
 kind: Secret
 {{ include "klamm.metadata" . }}
 data:
-  {{- range $key, $text := .data }}
+  {{- range $key, $text := get .root.Klamm $entry }}
   {{ quote $key }}: {{ b64enc $text | quote }}
   {{- end }}
 {{- end -}}

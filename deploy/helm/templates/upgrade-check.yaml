@@ -1,5 +1,5 @@
 {{- /*
-A job for each group, which runs before an upgrade. Its pod is derived from the group's new StatefulSet. The new ConfigMap and Secrets
+A job for each group, which runs before an upgrade or a rollback. Its pod is derived from the group's new StatefulSet. The new ConfigMap and Secrets
 don't exist yet, and running pods must not see them unchecked. So the job mounts copies from a Secret of its own.
 */}}
 {{- include "klamm.prepare" . }}
@@ -45,7 +45,7 @@ don't exist yet, and running pods must not see them unchecked. So the job mounts
   {{- end }}
 {{- end }}
 
-{{- $hook := dict "helm.sh/hook" "pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{ include "klamm.secret" (dict "root" $ "name" $job "data" $copies "annotations" (merge (dict "helm.sh/hook-weight" "-1") $hook)) }}
 ---
 apiVersion: batch/v1
@@ -87,12 +87,28 @@ spec:
               {{- end }}
               check_leaving $(
                 {{- range list "controller" "broker" }}
-                ids_from {{ int (index $.Values .).replicaCount }} '{{ get $state.oldCounts . }}' {{ int (index $.Values .).minId }} {{ $name }}-{{ . }} {{ include "klamm.domain" (list $ .) }}
+                ids_from {{ int (index $.Values .).replicaCount }} {{ get $state.oldCounts . | int }} {{ int (index $.Values .).minId }} {{ $name }}-{{ . }} {{ include "klamm.domain" (list $ .) }}
                 {{- end }}
               )
               {{- $before := get $installed "server.properties" }}
               {{- if and $nodes.controllerOnly (contains "process.roles=broker" $before) }}
               check_controllers_only {{- range until (int $nodes.replicaCount) }} {{ add $nodes.minId . }}{{ end }}
+              {{- end }}
+              {{- if and $installed (not (contains (printf ".svc.%s:" $.Values.clusterDomain) $before)) }}
+              getent hosts kubernetes.default.svc.{{ $.Values.clusterDomain }} || refuse "DNS doesn't know this clusterDomain."
+              {{- end }}
+              {{- if and $installed $state.secured (ne (toString .spec.updateStrategy.type) "OnDelete") }}
+              {{- $running := lookup "apps/v1" "StatefulSet" $.Release.Namespace .metadata.name }}
+              {{- $secrets := include "klamm.credentialSecrets" $ | fromJson }}
+              {{- range dig "spec" "template" "spec" "volumes" list $running }}
+              {{- $secret := get $secrets (trimPrefix "klamm-" .name) }}
+              {{- if and $secret .secret (ne $secret .secret.secretName) }}
+              check_login "the Secret {{ $secret }}"
+              {{- end }}
+              {{- end }}
+              {{- if and $state.usesPodServices $.Values.tls.existingSecret (contains "-headless." (get $installed "bootstrap")) }}
+              KLAMM_BOOTSTRAP={{ include "klamm.adminBootstrap" $ }} check_login podServices
+              {{- end }}
               {{- end }}
               {{- $id := $.Values.clusterId | default ($.Values.kraft).clusterId }}
               {{- if and $id (ne $id (include "klamm.lastValue" (list $before "cluster.id"))) }}
