@@ -54,7 +54,7 @@ fn settings_are_checked_without_ports_or_data() {
         for (changes, expected, reason) in [
             (&[][..], 0, "the settings of node 1 are valid"),
             (&unit[..], 1, "invalid value 7d"),
-            (&console[..], 1, "Beyond loopback it needs TLS"),
+            (&console[..], 1, "beyond loopback the console needs TLS"),
             (&keystore[..], 1, "/missing/node.pem"),
         ] {
             let (code, text) = check(words, changes);
