@@ -13,12 +13,8 @@ const CLASS_KEYS: [(&str, &str); 4] = [
     ("replica.selector.class", "spec.kafka.config"),
 ];
 
-/// The packages whose classes Klamm replaces: `/metrics` stands for the reporters.
-const REPLACED: [&str; 3] = [
-    "io.strimzi.kafka.metrics.",
-    "org.apache.kafka.common.metrics.",
-    "org.apache.kafka.common.replica.",
-];
+/// The packages whose classes Klamm replaces: `/metrics` stands for the JMX reporter.
+const REPLACED: [&str; 2] = ["org.apache.kafka.common.metrics.", "org.apache.kafka.common.replica."];
 
 /// Why a node with these settings must not start. Each line names the field to change.
 pub(super) fn refusals(settings: &Properties, has_bucket: bool, has_jmx: bool) -> Vec<String> {
@@ -29,6 +25,11 @@ pub(super) fn refusals(settings: &Properties, has_bucket: bool, has_jmx: bool) -
                 let line = "Cruise Control needs a Java class in each broker: remove spec.cruiseControl, and use \
                             `klamm cluster balance`";
                 lines.push(line.to_owned());
+            } else if class.starts_with("io.strimzi.kafka.metrics.") {
+                // The operator would fail to set the reporter's allowlist, and restart all brokers at each reconciliation.
+                lines.push(format!(
+                    "Klamm can't load {class}: set spec.kafka.metricsConfig.type to jmxPrometheusExporter"
+                ));
             } else if !class.is_empty() && !REPLACED.iter().any(|package| class.starts_with(package)) {
                 lines.push(format!(
                     "{key} names the Java class {class}, which Klamm can't load: change {field}"
@@ -63,7 +64,7 @@ mod tests {
                 "spec.cruiseControl",
             ),
             (
-                "metric.reporters=io.strimzi.kafka.metrics.A, a.B",
+                "metric.reporters=org.apache.kafka.common.metrics.A, a.B",
                 false,
                 "spec.kafka.config",
             ),
@@ -73,6 +74,7 @@ mod tests {
                 false,
                 "spec.kafka.tieredStorage",
             ),
+            ("metric.reporters=io.strimzi.kafka.metrics.A", false, "metricsConfig"),
             ("", true, "spec.kafka.jmxOptions"),
         ] {
             let lines = refusals(&Properties::parse(settings), false, has_jmx);
