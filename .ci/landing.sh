@@ -34,7 +34,8 @@ section_build() {
   # A section that lacks a download tries it again, and reports the failure.
   wait "$downloads" || cat "$logs/download"
   install_linters
-  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh tests/bucket/*.sh tests/ports/*.sh
+  check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh tests/bucket/*.sh tests/ports/*.sh \
+    tests/compat/java/controllers.sh deploy/docker/root/opt/kafka/*.sh
   check actionlint actionlint
 }
 
