@@ -21,8 +21,8 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * <pre>
  * klamm, kafka    the bootstrap servers
  * only            the beginning of the names of the chosen scenarios
- * part            `secured`, `tiered` or nothing
- * users           the users of the secured node
+ * part            `secured`, `tiered`, `controllers` or nothing
+ * users           the users who can log in
  * recordings      the folder of {@link Recordings}
  * kafka.version, node.properties, sources    for {@link Fingerprint}
  * </pre>
@@ -30,7 +30,7 @@ import org.apache.kafka.common.protocol.ApiKeys;
 public final class Differ {
     private static final String ONLY = System.getProperty("only", "");
     private static final String PART = (" " + System.getProperty("part", "")).stripTrailing();
-    private static final boolean SECURED = System.getProperty("users") != null;
+    private static final boolean SECURED = PART.equals(" secured");
 
     private final Map<Path, List<Scenario>> files = new LinkedHashMap<>();
     private final Settings settings = new Settings();

@@ -21,7 +21,8 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * The client id is `differ-$v`.
  * NODE: a broker's number, `leader(TOPIC,PARTITION)`, `coordinator(GROUP)`, `transaction(ID)` for the coordinator of a transactional id,
  * or `controller`, with `#x` for another connection. In secured/ also `listener(NAME)` without a login, `user(NAME)` after a login,
- * and `users`, which sends the request as each user, with the name as $u.
+ * and `users`, which sends the request as each user, with the name as $u. In controllers/ also `port(WHICH)` for a controller listener,
+ * `port(WHICH,NAME)` after a login, and `port(WHICH,users)`. WHICH is `active`, `standby` or a node's number.
  * WORD: `quiet` (not compared), `async`, `silent` (has no response), `let x=PATH`, `until PATH=VALUE` (repeated until then),
  * `vary` (sent unchanged, and once for each field with an extreme value), `leave PATH` (except for this field),
  * `settings TYPE:NAME` or `settings KEY,KEY` (sent for each configuration of the resource, as $key, with each of many values, as $value),

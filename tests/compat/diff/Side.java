@@ -35,6 +35,7 @@ final class Side {
     private Normalizer normalizer;
     private Map<String, Object> waiting = new HashMap<>();
     private final Settling settling;
+    private final ControllerPorts controllers;
     private final Map<String, String> listeners = new HashMap<>();
     private final Settings settings;
 
@@ -48,6 +49,7 @@ final class Side {
         this.bootstrap = bootstrap.split(",");
         this.settling = new Settling(nodes);
         Ready.await(this.bootstrap);
+        this.controllers = new ControllerPorts(this.bootstrap[0], this.bootstrap.length);
         try (Node node = connect(this.bootstrap[0])) {
             Object answer = node.call(ApiKeys.API_VERSIONS, (short) 3, Tree.parse("{client_software_name:differ,client_software_version:1}"));
             for (Object key : (List<?>) Tree.at(answer, "api_keys")) {
@@ -72,6 +74,7 @@ final class Side {
         this.settings = settings;
         this.bootstrap = other.bootstrap;
         this.settling = other.settling;
+        this.controllers = other.controllers;
         nodes.putAll(other.nodes);
     }
 
@@ -114,7 +117,7 @@ final class Side {
     List<Answer> run(Scenario scenario, short version, String called, Versions common) throws Exception {
         variables = new HashMap<>(Map.of("v", called));
         subject = called;
-        normalizer = new Normalizer(called, nodes.keySet());
+        normalizer = new Normalizer(called, controllers.ids());
         waiting = new HashMap<>();
         List<Answer> answers = new ArrayList<>();
         for (Scenario.Step step : scenario.steps()) {
@@ -145,7 +148,7 @@ final class Side {
             settings(step, api, served, answers);
             return;
         }
-        if (step.node().equals("users")) {
+        if (step.node().equals("users") || step.node().endsWith(",users)")) {
             asEachUser(step, served, answers);
             return;
         }
@@ -191,7 +194,7 @@ final class Side {
     private void asEachUser(Scenario.Step step, short served, List<Answer> answers) throws IOException {
         for (String user : USERS) {
             variables.put("u", user);
-            String connection = "user(" + user + ")";
+            String connection = step.node().equals("users") ? "user(" + user + ")" : step.node().replace("users", user);
             Object answer = connection(connection).call(step.api(), served, Tree.parse(fill(step.body())));
             if (answer instanceof String) {
                 connections.remove(connection).close();
@@ -279,7 +282,8 @@ final class Side {
                 case "coordinator" -> nodes.get(coordinator(GROUP, where[1]));
                 case "transaction" -> nodes.get(coordinator(TRANSACTION, where[1]));
                 case "leader" -> nodes.get(leader(where[1].split(",")[0], Long.parseLong(where[1].split(",")[1])));
-                case "controller" -> nodes.get(controller());
+                case "controller" -> nodes.get(controllers.active());
+                case "port" -> controllers.address(where[1].split(",")[0]);
                 case "listener" -> listener(where[1]);
                 case "user" -> listener("SASL");
                 default -> nodes.get(Integer.parseInt(where[0]));
@@ -288,6 +292,8 @@ final class Side {
             connections.put(node, open);
             if (where[0].equals("user")) {
                 Login.plain(open, where[1]);
+            } else if (where[0].equals("port") && where[1].contains(",")) {
+                Login.plain(open, where[1].split(",")[1]);
             }
         }
         return open;
@@ -343,14 +349,6 @@ final class Side {
             }
         }
         throw new IllegalStateException("no leader of " + topic + "-" + partition);
-    }
-
-    private int controller() throws IOException {
-        try (Node node = connect(bootstrap[0])) {
-            Object answer = node.call(ApiKeys.DESCRIBE_QUORUM, (short) 1,
-                Tree.parse("{topics:[{topic_name:__cluster_metadata,partitions:[{partition_index:0}]}]}"));
-            return ((Long) Tree.at(answer, "topics.0.partitions.0.leader_id")).intValue();
-        }
     }
 
     void close() throws IOException {

@@ -102,3 +102,28 @@ rsm.config.dir=$2-bucket
 klamm.bucket.url=file://$2-bucket
 X
 }
+
+controllers_properties() { # controllers_properties NODE LOG_DIR PORT.. : one port for clients, then two for controllers
+  local ports=("${@:3}") roles=controller listeners='' user
+  local plain='org.apache.kafka.common.security.plain.PlainLoginModule required username="root" password="root-secret"'
+  for user in root $users; do plain+=" user_$user=\"$user-secret\""; done
+  [ "$1" != 1 ] || roles=broker,controller listeners=PLAINTEXT://127.0.0.1:$3,
+  cat <<X
+process.roles=$roles
+node.id=$1
+controller.quorum.voters=1@127.0.0.1:$4,2@127.0.0.1:$5
+listeners=${listeners}CONTROLLER://127.0.0.1:${ports[$1]}
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT
+controller.listener.names=CONTROLLER
+log.dirs=$2
+log.retention.hours=100
+controller.quorum.append.linger.ms=0
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS;User:root
+delegation.token.secret.key=key-of-the-tokens
+connection.failed.authentication.delay.ms=0
+sasl.enabled.mechanisms=PLAIN
+sasl.mechanism.controller.protocol=PLAIN
+listener.name.controller.plain.sasl.jaas.config=$plain;
+X
+}

@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
 # run.sh [MODE] [PART] [SCENARIO]      compares Klamm's responses with those of Apache Kafka, field by field. Both have the same
 #                                      server.properties. scenarios/ runs on three nodes, secured/ on one node with SASL and an authorizer,
-#                                      and tiered/ on one node with tiered storage in a directory.
+#                                      tiered/ on one node with tiered storage in a directory, and controllers/ on the controller
+#                                      listeners of two nodes, one of which is no broker.
 #
 # no MODE     starts only Klamm, and compares with Kafka's recorded responses. Fails if a recording is stale.
 # --live      also starts Apache Kafka, and sends it the same requests. Needs 4 GB of memory.
 # --record    like --live, and writes the recordings/ of each part, if its scenarios have passed.
 # --prepare   only downloads the jars that a run without MODE needs.
 #
-# PART        only `secured` or `tiered`.
+# PART        only `secured`, `tiered` or `controllers`.
 # SCENARIO    only the scenarios whose names begin with it, by default of scenarios/. Responses can show the state that earlier scenarios
 #             have left. So a run without MODE first sends those without comparing them, and --record records all files up to the
 #             scenario's.
@@ -26,9 +27,9 @@ KLAMM_BIN=${KLAMM_BIN:-${CARGO_TARGET_DIR:-$here/../../../target}/debug/klamm}
 . "$here/../java/jars.sh"
 . "$here/properties.sh"
 
-mode=recorded parts=(secured tiered plain)
+mode=recorded parts=(secured tiered controllers plain)
 case ${1:-} in --live | --record | --prepare) mode=${1#--} && shift ;; esac
-if [[ ${1:-} = secured || ${1:-} = tiered ]]; then
+if [[ ${1:-} = secured || ${1:-} = tiered || ${1:-} = controllers ]]; then
   parts=("$1") && shift
 elif [ -n "${1:-}" ]; then
   parts=(plain)
@@ -55,18 +56,20 @@ trap finish EXIT
 quick=-XX:TieredStopAtLevel=1
 declare -A servers
 # One call for all clusters, because two calls could return the same port.
-read -ra unused_ports < <(free_ports 36)
+read -ra unused_ports < <(free_ports 48)
 
 start_nodes() { # start_nodes PART klamm|kafka
   local ports=("${unused_ports[@]:0:6}") nodes=(1) node name
   unused_ports=("${unused_ports[@]:6}")
   [ "$1" != plain ] || nodes=(1 2 3)
+  [ "$1" != controllers ] || nodes=(1 2)
   for node in "${nodes[@]}"; do
     name=$WORK/$1-$2-$node
     "$1_properties" "$node" "$name" "${ports[@]}" >"$name.properties"
     [ "$1" != tiered ] || mkdir "$name-bucket"
     "run_$2" "$name" >"$name.out" 2>&1 </dev/null &
     node_pids+=($!)
+    grep -q '^process.roles=broker' "$name.properties" || continue
     servers[$1-$2]+=${servers[$1-$2]:+,}127.0.0.1:${ports[node - 1]}
   done
 }
@@ -87,6 +90,9 @@ start_differ() { # start_differ PART
   elif [ "$1" = tiered ]; then
     options=("-Drecordings=$here/tiered/recordings")
     files=("$here"/tiered/{differences,settings,records}.txt)
+  elif [ "$1" = controllers ]; then
+    options=("-Drecordings=$here/controllers/recordings" "-Dusers=$users")
+    files=("$here"/controllers/{differences,admin}.txt)
   fi
   "$1_properties" 1 LOG_DIR PORT{1..6} >"$WORK/$1.properties"
   timeout 1500 java "$quick" -XX:+UseSerialGC -Xmx512m -Dfile.encoding=UTF-8 -cp "$WORK/classes:$clients/*" "${options[@]}" "-Donly=$only" \
