@@ -32,7 +32,7 @@ for part in "$@"; do
       [ -n "${QUICK:-}" ] || { step clients node/run.sh && step clients rust/run.sh && step apache_kafka; }
       ;;&
     security | dev) step clients python/run.sh && step clients go/run.sh ;;&
-    tools | side-by-side | streams | connect | dump | security | dev) step tools ;;
+    tools | side-by-side | controllers | streams | connect | dump | security | dev) step tools ;;
   esac
 done
 exit $result

@@ -12,6 +12,7 @@
 #   old       kcat's checks with librdkafka 1.9.2          rust     rskafka
 #             java, go and python include the share consumers; java also runs those of 4.1 to 4.3
 # * side-by-side  Kafka's tools and Klamm's of the same names, with the same arguments: the same output
+# * controllers  Java's Admin with bootstrap.controllers; without --quick also the tools with --bootstrap-controller
 # * dump      kafka.tools.DumpLogSegments checks every segment, index and snapshot that the earlier parts wrote
 # * log-dirs  replicas move between log directories, on a cluster of their own
 # * security  the clients and tools with TLS, SASL and ACLs, on a cluster of their own; Apache Kafka starts with the same files
@@ -39,12 +40,12 @@ refuse() { echo "$1" >&2 && exit 2; }
 
 # Lanes run at the same time, because most parts mostly wait. The parts of a lane run one after the other, on one cluster. Some checks of
 # side-by-side list the topics and groups of the parts before it. The last lane starts when all others have ended.
-lanes=('kcat old python java tools side-by-side' 'streams connect go node rust' 'security log-dirs dev dead-machine' dump)
+lanes=('kcat old python java tools side-by-side controllers' 'streams connect go node rust' 'security log-dirs dev dead-machine' dump)
 only_prepare=false asked=()
 for argument in "$@"; do
   case $TOOLS_MODE/$argument in
     record/--quick | replay/--record) refuse '--quick and --record exclude each other' ;;
-    */--quick) QUICK=1 TOOLS_MODE=replay lanes=('kcat side-by-side go' java 'streams python' 'security log-dirs dev' dump) ;;
+    */--quick) QUICK=1 TOOLS_MODE=replay lanes=('kcat side-by-side go controllers' java 'streams python' 'security log-dirs dev' dump) ;;
     */--record) QUICK=1 TOOLS_MODE=record lanes=(side-by-side security '') ;;
     */--prepare) only_prepare=true ;;
     */-*) refuse "no option $argument" ;;
