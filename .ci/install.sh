@@ -110,6 +110,7 @@ install_cross_compilers() {
   install_python
   install jq jq
   install aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+  install mold mold
   rustup target add aarch64-unknown-linux-gnu aarch64-apple-darwin
   [ -x "$tools/zig/bin/pip" ] || python3 -m venv "$tools/zig"
   "$tools/zig/bin/pip" install --quiet cargo-zigbuild==0.24.1 ziglang==0.15.2

@@ -54,7 +54,7 @@ jobs:
     needs: plan
     strategy:
       matrix:
-        runner: [ubuntu-22.04, ubuntu-22.04-arm, macos-15]
+        runner: [ubuntu-22.04, ubuntu-24.04-arm, macos-15]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     steps:
@@ -62,6 +62,8 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - if: runner.os == 'Linux' && runner.arch == 'ARM64'
+        run: sudo apt-get update && sudo apt-get install -y mold
       - if: runner.os == 'Linux'
         run: cp "$(cargo xtask static-binary)" klamm
       - if: runner.os == 'macOS'

@@ -29,6 +29,8 @@ export HOST_CC=cc HOST_CXX=c++ HOST_AR=ar PKG_CONFIG_LIBDIR=/nonexistent GNUMAKE
 case ${1:-} in
   arm64)
     cargo=cargo target=aarch64-unknown-linux-gnu flags=(-C target-feature=+crt-static)
+    # As in xtask/src/klamm_binary.rs. A cross compiler finds mold only by its folder.
+    flags+=(-C 'link-args=-B/usr/libexec/mold -Wl,-static')
     export CC=aarch64-linux-gnu-gcc AR=aarch64-linux-gnu-ar
     export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=$CC
     ;;

@@ -8,6 +8,14 @@ use serde_json::Value;
 
 use crate::cargo::cargo;
 
+/// On ARM64, a static glibc reaches only 4,096 entries of the global offset table. GNU ld can need more, and mold makes
+/// about 300. Without the final `-static`, mold's binary crashes at its start.
+const STATIC_LINKER: &str = if cfg!(all(target_os = "linux", target_arch = "aarch64")) {
+    " -C link-arg=-fuse-ld=mold -C link-arg=-Wl,-static"
+} else {
+    ""
+};
+
 /// How the binary is built.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Profile {
@@ -30,7 +38,7 @@ pub(crate) fn klamm_binary(root: &Path, profile: Profile) -> anyhow::Result<Path
         Profile::Dev => format!("build {common} --profile test --workspace"),
         Profile::Release => format!("build {common} --release"),
         Profile::Static => {
-            format!("rustc {common} --package klamm --profile packages -- -C target-feature=+crt-static")
+            format!("rustc {common} --package klamm --profile packages -- -C target-feature=+crt-static{STATIC_LINKER}")
         }
     };
     let output = cargo(root, &arguments)
