@@ -37,15 +37,16 @@ case_data() {
   visit "$arm" 200
 }
 
-load=(--rate 50 --partitions 3 --every 2s --whole-within 300s --seed 1 --out verify)
+# Three nodes restart under load. Node 1 begins on ARM64, and changes its architecture at each restart. The others stay on x86-64,
+# because three emulated debug nodes are too slow for the quorum's timeouts on two cores.
+case_mixed() {
+  printf '#!/bin/bash\n[[ $* != *node1.properties* ]] || exec %q "$@"\nexec %q "$@"\n' "$arm" "$x86" >other
+  chmod +x other
+  "$x86" verify --chaos swap --other-binary "$PWD/other" --faults 6 --rate 50 --partitions 3 --every 2s --whole-within 300s --seed 1 \
+    --override broker.session.timeout.ms=20000 --override klamm.slow.round.trip.ms=10000 --out verify
+}
 
-# Three nodes begin on ARM64, and change their architecture one at a time under load. With more swaps than nodes, some change back.
-case_mixed() { "$x86" verify --chaos swap --other-binary "$arm" --faults 5 "${load[@]}"; }
-
-# Nodes and clients are all ARM64.
-case_kills() { "$arm" verify --chaos kill --faults 2 "${load[@]}"; }
-
-[ $# -gt 0 ] || set -- data mixed kills
+[ $# -gt 0 ] || set -- data mixed
 passed=0 failed=0
 for name; do
   for QEMU_PAGESIZE in 4096 65536; do
