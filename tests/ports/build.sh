@@ -41,7 +41,10 @@ case ${1:-} in
     frameworks=$(jq -r .target_directory <<<"$metadata")/frameworks
     framework Security security-framework-sys
     framework CoreFoundation core-foundation-sys
-    flags=(-L "framework=$frameworks")
+    # Zig's linker crashes on this program, so lld links it, with Zig's list of the system's symbols. Klamm uses nothing of iconv.
+    zig=$(python3 -c 'import ziglang; print(ziglang.__path__[0])')
+    for name in System c m iconv; do cp "$zig/lib/libc/darwin/libSystem.tbd" "$frameworks/lib$name.tbd"; done
+    flags=(-L "framework=$frameworks" -L "native=$frameworks" -C linker=rust-lld -C linker-flavor=ld64.lld)
     ;;
   *) echo 'usage: build.sh arm64|macos [CARGO_OPTION..]' >&2 && exit 2 ;;
 esac
