@@ -1,0 +1,88 @@
+//! The formats, and the way from a text to a [`Schema`].
+
+use std::sync::Arc;
+
+use crate::limits::{IMPORT_BYTES_MAX, IMPORTS_MAX, SCHEMA_BYTES_MAX};
+use crate::{InvalidSchema, Schema};
+
+/// The language of a schema.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Format {
+    /// Apache Avro, which the registry assumes where no type is named.
+    #[default]
+    Avro,
+    /// Protocol Buffers.
+    Protobuf,
+    /// JSON Schema.
+    Json,
+}
+
+impl Format {
+    /// All formats.
+    pub const ALL: [Self; 3] = [Self::Json, Self::Protobuf, Self::Avro];
+
+    /// The value of `schemaType` in the registry's API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Avro => "AVRO",
+            Self::Protobuf => "PROTOBUF",
+            Self::Json => "JSON",
+        }
+    }
+
+    /// The format with this [`Format::name`].
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|format| format.name() == name)
+    }
+}
+
+/// A schema that another one refers to.
+#[derive(Clone, Copy, Debug)]
+pub struct Import<'a> {
+    /// The reference's name: Avro's full name, Protobuf's import path, or the URI of a `$ref`.
+    pub name: &'a str,
+    /// The schema's text.
+    pub text: &'a str,
+}
+
+/// Where a text comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// A client wants to register it. All rules of the format apply.
+    New,
+    /// A registry has accepted it, perhaps by looser rules. It needs only what reading its records needs.
+    Stored,
+}
+
+/// Parses a schema. `imports` has all schemas that it refers to, also indirectly, each after those that it needs.
+pub fn parse(
+    format: Format,
+    text: &str,
+    imports: &[Import<'_>],
+    origin: Origin,
+) -> Result<Arc<dyn Schema>, InvalidSchema> {
+    let bytes_max = if origin == Origin::New {
+        SCHEMA_BYTES_MAX
+    } else {
+        IMPORT_BYTES_MAX
+    };
+    let import_bytes = imports.iter().map(|import| import.text.len()).sum();
+    for (count, limit, unit) in [
+        (text.len(), bytes_max, "bytes"),
+        (imports.len(), IMPORTS_MAX, "references"),
+        (import_bytes, IMPORT_BYTES_MAX, "bytes in its references"),
+    ] {
+        if count > limit {
+            return Err(InvalidSchema(format!(
+                "the schema has {count} {unit}, and the limit is {limit}"
+            )));
+        }
+    }
+    match format {
+        Format::Avro => Err(InvalidSchema("Avro isn't supported".to_owned())),
+
+        Format::Protobuf => Err(InvalidSchema("Protobuf isn't supported".to_owned())),
+
+        Format::Json => Err(InvalidSchema("JSON Schema isn't supported".to_owned())),
+    }
+}
