@@ -150,6 +150,12 @@ pub enum Bug {
     BalanceForgetsDrain,
     /// A stopped broker is unregistered before its drain has ended.
     BalanceRemovesBrokerEarly,
+    /// The registry takes its highest id from the schemas in its log, which lacks deleted ones after compaction.
+    SchemaIdFromLiveSchemas,
+    /// A registration is answered before its records are committed.
+    SchemaAnsweredBeforeCommit,
+    /// A broker remembers for good that an id names no schema.
+    SchemaMissIsCached,
 }
 
 impl Bug {
