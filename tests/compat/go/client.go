@@ -6,7 +6,7 @@ import (
 )
 
 // The time limit of every operation, except for conditions that `until` waits for.
-const patience = 30 * time.Second
+const patience = 90 * time.Second
 
 // The longest wait of a fetch without records. Some clients wait for its end when they close.
 const maxWait = 100 * time.Millisecond

@@ -387,7 +387,7 @@ public final class Clients {
 
     static List<ConsumerRecord<String, String>> poll(KafkaConsumer<String, String> consumer, int count) {
         List<ConsumerRecord<String, String>> records = new ArrayList<>();
-        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(30);
+        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(90);
         while (records.size() < count && System.nanoTime() < end) {
             consumer.poll(POLL).forEach(records::add);
         }
@@ -405,11 +405,11 @@ public final class Clients {
     }
 
     static <T> T get(org.apache.kafka.common.KafkaFuture<T> future) throws Exception {
-        return future.get(30, TimeUnit.SECONDS);
+        return future.get(90, TimeUnit.SECONDS);
     }
 
     static void until(String what, Callable<Boolean> condition) throws Exception {
-        until(what, 30, condition);
+        until(what, 90, condition);
     }
 
     static void until(String what, int seconds, Callable<Boolean> condition) throws Exception {

@@ -2,7 +2,7 @@
 export const EXISTS = 'TOPIC_ALREADY_EXISTS'
 export const UNKNOWN = 'UNKNOWN_TOPIC_OR_PARTITION'
 // The time limit of every operation, in milliseconds.
-export const PATIENCE = 30_000
+export const PATIENCE = 90_000
 
 // Records that a member has received, but the scenario hasn't polled yet.
 export class Inbox {

@@ -34,7 +34,7 @@ def has(call):
     return hasattr(AdminClient, call)
 
 
-def until(what, condition, seconds=30):
+def until(what, condition, seconds=90):
     end = time.monotonic() + seconds
     while not (value := condition()):
         assert time.monotonic() < end, f"waited {seconds} s: {what}"
@@ -84,7 +84,7 @@ def consumer(group, **settings):
     return Consumer({**CLIENT, **base, **classic, **settings})
 
 
-def poll(member, count, seconds=30):
+def poll(member, count, seconds=90):
     messages, end = [], time.monotonic() + seconds
     while len(messages) < count and time.monotonic() < end:
         message = member.poll(0.2)

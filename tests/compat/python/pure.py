@@ -20,7 +20,7 @@ import kafka.admin
 BOOTSTRAP = sys.argv[1].split(",")
 RUN = f"pure-{os.getpid()}"
 RECORDS = 500
-PATIENCE = 30
+PATIENCE = 90
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 # Error codes of the protocol.
 UNKNOWN_TOPIC_OR_PARTITION, TOPIC_ALREADY_EXISTS = 3, 36

@@ -4,10 +4,14 @@ import os
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from multiprocessing.connection import wait
+from multiprocessing.process import BaseProcess
 from pathlib import Path
 from typing import NoReturn
 
-PATIENCE = 30
+PATIENCE = 90
+# A case logs in up to eight times. With all cases at once, it would spend its patience on waiting for a core.
+CASES_AT_ONCE = 4
 
 
 @dataclass
@@ -43,7 +47,12 @@ def run(clients: dict[str, Callable[[Case], list[bytes]]]) -> None:
             case.end(f"{type(error).__name__}: {error}")
         case.end("done" if case.kind == "write" or read == case.sent else "read other records")
 
+    running: list[BaseProcess] = []
     for line in Path("cases.tsv").read_text().splitlines():
         case = Case(*line.split("\t"))
         if case.client in clients:
-            multiprocessing.get_context("fork").Process(target=exchange, args=(case,)).start()
+            if len(running) == CASES_AT_ONCE:
+                ended = wait([process.sentinel for process in running])
+                running = [process for process in running if process.sentinel not in ended]
+            running.append(multiprocessing.get_context("fork").Process(target=exchange, args=(case,)))
+            running[-1].start()

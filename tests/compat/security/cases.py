@@ -3,7 +3,7 @@
 cases.py write                    writes cases.tsv, with the fields of Case as columns
 cases.py run LANGUAGE COMMAND..   runs the program of a language, and prints an 'ok' or 'FAIL' line for each of its cases
 
-A program runs all cases of its clients at the same time. For each it prints the topic, a tab, and 'done' or the client's error. The value
+A program runs several cases of its clients at the same time. For each it prints the topic, a tab, and 'done' or the client's error. The value
 of record N is the number N, 20,000 times, which needs more than one TLS record. The kinds of cases:
 
 read     writes a record and reads it
