@@ -39,6 +39,9 @@ section_logic() {
   check '3,000 seeds' cargo xtask sim --release --ordinary --seeds 3000
   check '3,000 seeds with damage and administration' cargo xtask sim --release --keeping --seeds 3000
   check '400 seeds with transactions' cargo xtask sim --release --transactions --seeds 400
+  local seed=$RANDOM
+  check "property tests with the seed $seed" env PROPTEST_RNG_SEED=$seed cargo xtask test logic
+  check '3,000 cases of groups' env PROPTEST_RNG_SEED=$seed PROPTEST_CASES=3000 cargo xtask test logic group::tests::random_
   check 'all fuzzing' env KLAMM_FUZZ_INPUTS=2000000 cargo test --locked --package wire --test fuzz
   # With the features of the whole workspace, the crates of the landing check aren't compiled again.
   check 'fuzzing before a login' env KLAMM_FUZZ_INPUTS=100000 cargo test --locked --workspace --test fuzz
