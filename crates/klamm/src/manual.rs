@@ -11,6 +11,7 @@ use config::broker_keys::BROKER_TABLES;
 use config::group_keys::GROUP_KEYS;
 use config::security::needs_restart;
 use config::topic_keys::{TOPIC_KEYS, broker_synonyms};
+use config::topic_schema::SCHEMA_KEYS;
 use config::{ConfigKey, ConfigType, DefaultValue, Support, UpdateMode, without_effect};
 
 use crate::metrics::{MetricEntry, Origin, catalog};
@@ -134,7 +135,7 @@ fn topics(page: &mut String) {
         "\n## Topics\n\nSet them with `klamm topic create --config` or `klamm config alter topic`. A topic without a value of its own has \
          that of the broker key.\n\n| key | default | allowed | broker key | meaning |\n| --- | --- | --- | --- | --- |\n",
     );
-    for key in acting(TOPIC_KEYS) {
+    for key in acting(TOPIC_KEYS).chain(SCHEMA_KEYS) {
         let broker: Vec<String> = broker_synonyms(key.name)
             .iter()
             .map(|synonym| format!("`{}`", synonym.name))

@@ -15,6 +15,7 @@ use crate::security::is_security_key;
 use crate::sources::providers::is_of_provider;
 use crate::topic::validate_topic_config;
 use crate::topic_keys::{BrokerSynonym, TOPIC_KEYS, broker_synonyms};
+use crate::topic_schema::SCHEMA_KEYS;
 use crate::value;
 
 /// Where a configuration value comes from. The variants that apply to broker keys are declared in order of precedence.
@@ -131,6 +132,7 @@ where
         .collect();
     TOPIC_KEYS
         .iter()
+        .chain(SCHEMA_KEYS.iter().filter(|row| own.contains_key(row.name)))
         .filter(|row| is_wanted(row.name))
         .map(|row| {
             let set = own

@@ -40,6 +40,7 @@ mod throttled_replicas;
 mod tight_limits;
 pub mod topic;
 pub mod topic_keys;
+pub mod topic_schema;
 mod topic_tier;
 mod validator;
 mod value;

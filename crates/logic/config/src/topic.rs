@@ -9,6 +9,7 @@ use crate::error::ConfigError;
 use crate::sources::properties::Properties;
 use crate::throttled_replicas::ThrottledReplicas;
 use crate::topic_keys::{TOPIC_KEYS, topic_key};
+use crate::topic_schema::{SCHEMA_KEYS, SchemaSettings};
 use crate::topic_tier::{self, TierSettings};
 use crate::value;
 
@@ -19,7 +20,7 @@ use crate::value;
 pub fn validate_topic_config(key: &str, value: &str) -> Result<(), ConfigError> {
     match topic_key(key) {
         Some(row) => row.validate(value),
-        None => Err(ConfigError::unknown(key, TOPIC_KEYS)),
+        None => Err(ConfigError::unknown(key, TOPIC_KEYS.iter().chain(SCHEMA_KEYS))),
     }
 }
 
@@ -146,6 +147,8 @@ pub struct TopicSettings {
     pub min_cleanable_dirty_ratio: f64,
     /// The settings of tiered storage.
     pub tier: TierSettings,
+    /// The check of records against the schema registry, if it is on.
+    pub schemas: Option<SchemaSettings>,
     /// The replicas to which the leader's replication quota applies.
     pub leader_throttled_replicas: ThrottledReplicas,
     /// The replicas to which the follower's replication quota applies.
@@ -177,7 +180,7 @@ impl Default for TopicSettings {
 }
 
 pub(crate) struct Resolver<'a> {
-    overrides: Properties,
+    pub(crate) overrides: Properties,
     pub(crate) broker: &'a BrokerDefaults,
 }
 
@@ -221,6 +224,7 @@ impl Resolver<'_> {
             max_compaction_lag_ms: self.long("max.compaction.lag.ms"),
             min_cleanable_dirty_ratio: self.typed("min.cleanable.dirty.ratio", value::double).unwrap_or(0.5),
             tier,
+            schemas: SchemaSettings::resolve(self),
             leader_throttled_replicas: self.throttled_replicas("leader.replication.throttled.replicas"),
             follower_throttled_replicas: self.throttled_replicas("follower.replication.throttled.replicas"),
         }
@@ -252,7 +256,7 @@ impl Resolver<'_> {
         self.typed(key, value::boolean).unwrap_or_default()
     }
 
-    fn text(&self, key: &str) -> String {
+    pub(crate) fn text(&self, key: &str) -> String {
         self.typed(key, |text| Ok(text.trim().to_owned())).unwrap_or_default()
     }
 

@@ -6,6 +6,7 @@
 
 use crate::key::ConfigKey;
 use crate::table::{find, keys};
+use crate::topic_schema::SCHEMA_KEYS;
 use crate::validator::Validator::{Any, AtLeast, Between, BetweenReal, GzipLevel, ListOf, OneOf, ThrottledReplicas};
 
 /// The values of `compression.type`.
@@ -144,7 +145,7 @@ const fn hours(name: &'static str) -> BrokerSynonym {
 /// The definition of a topic key. Kafka's internal keys are found, too.
 #[must_use]
 pub fn topic_key(name: &str) -> Option<&'static ConfigKey> {
-    find([TOPIC_KEYS, INTERNAL_TOPIC_KEYS], name)
+    find([TOPIC_KEYS, INTERNAL_TOPIC_KEYS, SCHEMA_KEYS], name)
 }
 
 /// The broker keys that set the default of a topic configuration, in order of precedence. Empty if the topic key has

@@ -24,6 +24,7 @@ pub mod proto;
 pub mod record;
 pub mod rescue_plan;
 mod safe_to_stop;
+pub mod schemas;
 
 pub use advertised::{AdvertisedAddress, SharedAddress, addresses_to_try, shared_addresses};
 pub use aside_log::{AsideLog, LEADER_LACKED, MOVE_UNCHECKED, TOPIC_REPLACED};

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use config::topic_schema::SchemaSettings;
 use config::{CompressionType, ThrottledReplicas, TierSettings};
 use records::{Compression, CompressionLevels};
 use storage::{CompactionConfig, LogConfig};
@@ -31,6 +32,8 @@ pub struct PartitionSettings {
     pub compacted: bool,
     /// `remote.storage.enable` and the keys that go with it.
     pub tier: TierSettings,
+    /// `klamm.schema.value` and the keys that go with it. `None` if records aren't checked against schemas.
+    pub schemas: Option<SchemaSettings>,
     /// `leader.replication.throttled.replicas`.
     pub leader_throttled_replicas: Arc<ThrottledReplicas>,
     /// `follower.replication.throttled.replicas`.
@@ -89,6 +92,7 @@ pub(crate) fn resolve(overrides: &metadata::ConfigMap, defaults: &config::Broker
         timestamp_after_max_ms: topic.timestamp_after_max_ms,
         compacted: policy.compact,
         tier: topic.tier,
+        schemas: topic.schemas,
         leader_throttled_replicas: Arc::new(topic.leader_throttled_replicas),
         follower_throttled_replicas: Arc::new(topic.follower_throttled_replicas),
     }

@@ -112,7 +112,7 @@ mod tests {
             .iter()
             .chain(INTERNAL_TABLES)
             .copied()
-            .chain([TOPIC_KEYS, INTERNAL_TOPIC_KEYS])
+            .chain([TOPIC_KEYS, INTERNAL_TOPIC_KEYS, crate::topic_schema::SCHEMA_KEYS])
             .flatten()
     }
 

@@ -67,6 +67,7 @@ impl CreatePartitionsError {
     pub fn code(&self) -> ErrorCode {
         match self {
             Self::UnknownTopic => ErrorCode::UnknownTopicOrPartition,
+            Self::Registry => ErrorCode::PolicyViolation,
             Self::Duplicate | Self::CoordinatorTopic(_) => ErrorCode::InvalidRequest,
             Self::Assignment(_) | Self::NoAssignments | Self::WrongAssignments { .. } => {
                 ErrorCode::InvalidReplicaAssignment
@@ -115,6 +116,7 @@ impl DeleteTopicError {
         match self {
             Self::UnknownName => ErrorCode::UnknownTopicOrPartition,
             Self::UnknownId => ErrorCode::UnknownTopicId,
+            Self::Registry => ErrorCode::PolicyViolation,
             Self::Invalid(_) => ErrorCode::InvalidRequest,
             Self::QuotaUsedUp(_) => ErrorCode::ThrottlingQuotaExceeded,
         }

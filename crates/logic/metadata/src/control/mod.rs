@@ -51,6 +51,7 @@ pub use configs::alter_configs::{AlterConfigsError, alter_configs, altered};
 pub use configs::config_rules::{AnyConfig, ConfigRules};
 pub use configs::kafka_config_rules::{KafkaConfigRules, stored_value_error};
 pub use configs::tiered_topics::bucket_feature;
+pub(crate) use configs::tiered_topics::is_true;
 pub use decision::{ApiError, BrokerEpochError, ControlContext, ControlDefaults, Decision};
 pub use mark_history::mark_history;
 pub use mirrors::{SOURCE_EPOCH_MAX, check_new_mirror, has_epoch_jumped, has_epoch_margin};

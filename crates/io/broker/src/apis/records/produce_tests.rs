@@ -19,6 +19,7 @@ fn settings() -> PartitionSettings {
         timestamp_before_max_ms: i64::MAX,
         timestamp_after_max_ms: 3_600_000,
         compacted: false,
+        schemas: None,
         tier: config::TierSettings::default(),
         leader_throttled_replicas: Arc::default(),
         follower_throttled_replicas: Arc::default(),

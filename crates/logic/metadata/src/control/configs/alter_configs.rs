@@ -15,6 +15,7 @@ use crate::proto::{
     AlterConfigsItem, AlterConfigsRequest, AlterConfigsResponse, AlterConfigsResult, ConfigAlteration, ConfigOperation,
     MetadataRecord,
 };
+use crate::schemas;
 
 /// The maximum length of a configuration value, in bytes, as in Kafka's records.
 const MAX_VALUE_BYTES: usize = 32_767;
@@ -147,6 +148,7 @@ pub fn altered(
     tiered_topics::check_change(image, &resource, &judged).map_err(AlterConfigsError::InvalidConfig)?;
     check_min_isr(&resource, before, &mut after, item.replace_all)?;
     if let ConfigResource::Topic(name) = &resource {
+        schemas::check_configs(image, name, &after).map_err(AlterConfigsError::InvalidConfig)?;
         keep_state(name.as_str(), before, &mut after).map_err(AlterConfigsError::InvalidConfig)?;
     }
     if let ConfigResource::Broker(id) = resource {

@@ -123,7 +123,7 @@ pub(crate) fn has_bucket(features: &[SupportedFeature]) -> bool {
     features.iter().any(|feature| feature.name == BUCKET_FEATURE)
 }
 
-fn is_true(configs: &ConfigMap, key: &str) -> bool {
+pub(crate) fn is_true(configs: &ConfigMap, key: &str) -> bool {
     configs
         .get(key)
         .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))

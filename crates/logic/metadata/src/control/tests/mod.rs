@@ -26,6 +26,7 @@ mod reachability;
 mod reassignments;
 mod reports;
 mod restore;
+mod schemas;
 mod security;
 mod service;
 mod tier_marks;

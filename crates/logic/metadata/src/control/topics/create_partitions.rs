@@ -16,6 +16,7 @@ use crate::image::{MetadataImage, broker_ids};
 use crate::proto::{
     CreatePartitionsItem, CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsResult, MetadataRecord,
 };
+use crate::schemas::{PROTECTED, is_registrys};
 
 /// Why a topic gets no new partitions.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -32,6 +33,9 @@ pub enum CreatePartitionsError {
          their offsets and transactions would no longer be found"
     )]
     CoordinatorTopic(String),
+    /// The topic is the schema registry's.
+    #[error("{}", PROTECTED)]
+    Registry,
     /// The topic gets its partitions from another cluster.
     #[error("the topic is mirrored: add the partitions on the source, or run `klamm mirror stop` first")]
     Mirrored,
@@ -141,6 +145,9 @@ fn grow(
     let added = added.filter(|added| *added > 0).ok_or(no_increase)?;
     if is_coordinator_topic(&item.name) {
         return Err(CreatePartitionsError::CoordinatorTopic(item.name.clone()));
+    }
+    if is_registrys(image, &item.name) {
+        return Err(CreatePartitionsError::Registry);
     }
     if image.is_mirrored(topic.id) {
         return Err(CreatePartitionsError::Mirrored);

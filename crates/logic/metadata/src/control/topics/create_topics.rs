@@ -16,6 +16,7 @@ use crate::control::{ControlContext, Decision, QuotaUsedUp};
 use crate::image::{ConfigMap, ConfigResource, MetadataImage, broker_ids, config_record};
 use crate::proto::{ConfigEntry, CreateTopicItem, CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, Topic};
 use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes};
+use crate::schemas;
 
 /// Why a topic isn't created.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -261,6 +262,7 @@ pub(super) fn topic_configs(
         .config_rules
         .validate(&resource, &configs)
         .map_err(|error| CreateTopicError::InvalidConfig(error.to_string()))?;
+    schemas::check_configs(image, name, &configs).map_err(CreateTopicError::InvalidConfig)?;
     tiered_topics::check_new(image, name, &configs).map_err(CreateTopicError::InvalidConfig)?;
     Ok(configs)
 }

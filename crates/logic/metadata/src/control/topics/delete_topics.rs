@@ -10,6 +10,7 @@ use crate::control::{ControlContext, Decision, QuotaUsedUp};
 use crate::image::{MetadataImage, TopicImage};
 use crate::proto::{DeleteTopicItem, DeleteTopicResult, DeleteTopicsRequest, DeleteTopicsResponse, RemoveTopic};
 use crate::record::{uuid_bytes, uuid_from};
+use crate::schemas::{PROTECTED, is_registrys};
 
 /// Why a topic isn't deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -23,6 +24,9 @@ pub enum DeleteTopicError {
     /// The request gives neither a name nor an id, gives both, or names the same topic twice.
     #[error("{0}")]
     Invalid(&'static str),
+    /// The topic is the schema registry's.
+    #[error("{}", PROTECTED)]
+    Registry,
     /// The client has exceeded its `controller_mutation_rate` quota.
     #[error(transparent)]
     QuotaUsedUp(#[from] QuotaUsedUp),
@@ -48,6 +52,9 @@ pub fn delete_topics(
             if times.get(&topic.id).is_some_and(|times| *times > 1) {
                 let message = "The provided topic name maps to an ID that was already supplied.";
                 return Err(DeleteTopicError::Invalid(message));
+            }
+            if is_registrys(image, topic.name.as_str()) {
+                return Err(DeleteTopicError::Registry);
             }
             context.charge(image, usize::try_from(topic.partition_count()).unwrap_or(0))?;
             Ok(())

@@ -1,0 +1,82 @@
+//! What the metadata says about the schema registry: which brokers serve it, and whose topic `_schemas` is.
+//!
+//! Another registry may use `_schemas` like any client. So the topic is protected only after Klamm's registry has marked
+//! it with [`OWNED_KEY`], and only while a registered broker serves that registry.
+
+pub use config::topic_schema::OWNED_KEY;
+use config::topic_schema::{schema_key, turns_check_on};
+use types::TopicName;
+
+use crate::control::is_true;
+use crate::image::{BrokerRegistration, ConfigMap, MetadataImage};
+use crate::levels::Level;
+use crate::proto::SupportedFeature;
+
+/// The topic that stores the schemas.
+pub const SCHEMAS_TOPIC: &str = "_schemas";
+/// The reason for each refusal that protects the topic.
+pub const PROTECTED: &str = "_schemas belongs to the schema registry, and records can't be read without their schemas. \
+                             To take the topic from the registry, set its klamm.schema.registry.owned=false";
+
+const FEATURE: &str = "klamm.schema.registry";
+const CLEANUP_POLICY: &str = "cleanup.policy";
+
+/// The feature with which a broker registers that it serves the registry.
+#[must_use]
+pub fn registry_feature(port: u16, has_tls: bool) -> SupportedFeature {
+    SupportedFeature {
+        name: FEATURE.to_owned(),
+        min_level: has_tls.into(),
+        max_level: port.into(),
+    }
+}
+
+/// The port on which a broker serves the registry, and whether it has TLS.
+#[must_use]
+pub fn registry_of(broker: &BrokerRegistration) -> Option<(u16, bool)> {
+    let feature = broker.features.iter().find(|feature| feature.name == FEATURE)?;
+    Some((feature.max_level.try_into().ok()?, feature.min_level != 0))
+}
+
+/// Whether a registered broker serves the registry.
+#[must_use]
+pub fn has_registry(image: &MetadataImage) -> bool {
+    image.level() >= Level::HOSTS && image.brokers().any(|broker| registry_of(broker).is_some())
+}
+
+/// Whether this is the topic of Klamm's registry, which clients must not change.
+#[must_use]
+pub fn is_registrys(image: &MetadataImage, topic: &str) -> bool {
+    topic == SCHEMAS_TOPIC && is_true(image.topic_config(&TopicName::new(topic)), OWNED_KEY) && has_registry(image)
+}
+
+/// Checks the configuration that a topic would have after its creation or a change.
+pub(crate) fn check_configs(image: &MetadataImage, name: &TopicName, after: &ConfigMap) -> Result<(), String> {
+    let before = image.topic_config(name);
+    let changed = after.iter().filter(|(key, value)| before.get(*key) != Some(*value));
+    for (key, value) in changed.filter(|(key, _)| schema_key(key).is_some()) {
+        if image.level() < Level::HOSTS {
+            return Err(format!(
+                "{key} needs a finished upgrade: run `klamm cluster upgrade finish`"
+            ));
+        }
+        if key == OWNED_KEY && name.as_str() != SCHEMAS_TOPIC {
+            return Err(format!("{key} is only for the topic {SCHEMAS_TOPIC}"));
+        }
+        if turns_check_on(key, value) && !has_registry(image) {
+            return Err(format!(
+                "{key}={value} needs Klamm's schema registry: start the brokers with klamm.schema.registry.listener"
+            ));
+        }
+    }
+    // The old AlterConfigs removes every key that its caller doesn't repeat.
+    if !after.contains_key(OWNED_KEY) && is_registrys(image, name.as_str()) {
+        return Err(format!("{OWNED_KEY} can't be removed: {PROTECTED}"));
+    }
+    let policy = after.get(CLEANUP_POLICY);
+    let keeps_records = policy == before.get(CLEANUP_POLICY) || policy.is_some_and(|policy| policy.trim() == "compact");
+    if !keeps_records && is_registrys(image, name.as_str()) {
+        return Err(format!("{CLEANUP_POLICY} must stay compact: {PROTECTED}"));
+    }
+    Ok(())
+}
