@@ -13,7 +13,7 @@ use crate::cursor::Cursor;
 use crate::header::{ATTRIBUTES_AT, CRC_AT};
 use crate::pack::{Bounded, pack};
 use crate::unpack::Unpacker;
-use crate::walk::walk;
+use crate::walk::{Visitor, walk};
 use crate::{
     BATCH_HEADER_BYTES, Batch, BatchError, Compression, CompressionLevels, LOG_OVERHEAD_BYTES, MAX_DECOMPRESSED_BYTES,
     Tail, TimestampType, batches, decompression_limit,
@@ -126,16 +126,29 @@ impl Batch {
     /// The first record that can't be decoded, or all records that break a rule of the topic.
     /// [`BatchError::DecompressedTooLarge`] if the allowance is too small.
     pub fn check_records(&self, rules: &AppendRules, allowance: &mut usize) -> Result<CheckedRecords, BatchError> {
+        self.visit_records(rules, allowance, None)
+    }
+
+    /// Like [`Batch::check_records`], and shows each record to `visitor`. That may hold one decompressed record in memory.
+    ///
+    /// # Errors
+    /// As [`Batch::check_records`].
+    pub fn visit_records(
+        &self,
+        rules: &AppendRules,
+        allowance: &mut usize,
+        visitor: Option<Visitor<'_>>,
+    ) -> Result<CheckedRecords, BatchError> {
         let (sent, payload) = (self.header.compression()?, self.payload_bytes());
         let (largest_timestamp, plain_bytes, is_unusual) = match Unpacker::new(sent, payload, *allowance)? {
             None => (
-                walk(&mut Cursor::new(payload), &self.header, rules)?,
+                walk(&mut Cursor::new(payload), &self.header, rules, visitor)?,
                 payload.len(),
                 false,
             ),
             Some(unpacker) => {
                 let mut cursor = Cursor::new(unpacker);
-                let walked = walk(&mut cursor, &self.header, rules);
+                let walked = walk(&mut cursor, &self.header, rules, visitor);
                 *allowance = allowance.saturating_sub(cursor.received_bytes());
                 (walked?, cursor.position(), cursor.pieces.is_unusual())
             }

@@ -82,6 +82,26 @@ impl<P: Pieces> Cursor<P> {
         }
     }
 
+    /// The next `length` bytes. They are copied to `joined` only if they are in several pieces.
+    #[inline]
+    pub(crate) fn slice<'a>(&'a mut self, length: usize, joined: &'a mut Vec<u8>) -> Option<&'a [u8]> {
+        if length <= self.pieces.piece().len() - self.at {
+            self.at += length;
+            return self.pieces.piece().get(self.at - length..self.at);
+        }
+        joined.clear();
+        loop {
+            let rest = self.pieces.piece().get(self.at..)?;
+            let part = rest.get(..length - joined.len()).unwrap_or(rest);
+            joined.extend_from_slice(part);
+            self.at += part.len();
+            if joined.len() == length {
+                return Some(joined.as_slice());
+            }
+            self.advance()?;
+        }
+    }
+
     /// Reads a 32-bit varint. Bits above the 32nd are refused, because Java drops them and librdkafka doesn't.
     #[inline]
     pub(crate) fn varint(&mut self) -> Option<i32> {

@@ -2,6 +2,8 @@
 //!
 //! The walk accepts a record only if the Java consumer and librdkafka read the same from it. `record` has the format.
 
+use std::ops::Range;
+
 use types::TimestampMs;
 
 use crate::cursor::{Cursor, Pieces};
@@ -10,17 +12,52 @@ use crate::{AppendRules, BatchError, BatchHeader, Compression, NO_TIMESTAMP, Rec
 /// The most records that a refusal names. Even a small compressed batch may contain very many faulty records.
 pub const RECORDS_NAMED_MAX: usize = 1000;
 
-/// The fields of a record that a topic's rules concern.
+/// The fields of a record that a topic's rules concern. The numbers are positions of the cursor.
 struct Fields {
     timestamp: TimestampMs,
-    has_key: bool,
+    key: Option<Range<usize>>,
+    value: Option<Range<usize>>,
+    headers_at: usize,
 }
+
+/// A well-formed record, as the walk passes it.
+#[derive(Debug, Clone, Copy)]
+pub struct RecordView<'a> {
+    /// The position in the batch.
+    pub index: usize,
+    /// The key; `None` is null.
+    pub key: Option<&'a [u8]>,
+    /// The value; `None` is a tombstone.
+    pub value: Option<&'a [u8]>,
+    /// The headers, after their count.
+    headers: &'a [u8],
+}
+
+impl<'a> RecordView<'a> {
+    /// The value of the last header with this name, unless it is null.
+    #[inline]
+    #[must_use]
+    pub fn last_header(&self, name: &str) -> Option<&'a [u8]> {
+        let (mut cursor, end, mut found) = (Cursor::new(self.headers), self.headers.len(), None);
+        while cursor.position() < end {
+            let (key, value) = (skip_nullable(&mut cursor, end)??, skip_nullable(&mut cursor, end)?);
+            if self.headers.get(key)? == name.as_bytes() {
+                found = value;
+            }
+        }
+        self.headers.get(found?)
+    }
+}
+
+/// Sees each record of a batch during its check.
+pub type Visitor<'a> = &'a mut dyn FnMut(&RecordView<'_>);
 
 /// Returns the largest timestamp, or [`NO_TIMESTAMP`] if no record has one.
 pub(crate) fn walk<P: Pieces>(
     cursor: &mut Cursor<P>,
     header: &BatchHeader,
     rules: &AppendRules,
+    mut visitor: Option<Visitor<'_>>,
 ) -> Result<TimestampMs, BatchError> {
     let max_record_bytes = match header.compression()? {
         Compression::None => usize::MAX,
@@ -33,8 +70,17 @@ pub(crate) fn walk<P: Pieces>(
     let count = usize::try_from(header.record_count).unwrap_or(0);
     let mut largest = NO_TIMESTAMP;
     let (mut named, mut has_invalid_timestamp) = (Vec::new(), false);
+    let mut joined = Vec::new();
     for index in 0..count {
-        let fields = match record(cursor, header, index, max_record_bytes) {
+        let read = match (record_length(cursor, max_record_bytes), &mut visitor) {
+            (Ok(length), None) => record(cursor, header, index, length),
+            (Ok(length), Some(visitor)) => match cursor.slice(length, &mut joined) {
+                Some(body) => visit(body, header, index, &mut **visitor),
+                None => Err("it is longer than the batch"),
+            },
+            (Err(reason), _) => Err(reason),
+        };
+        let fields = match read {
             Ok(fields) => fields,
             Err(reason) => return Err(invalid(cursor, index, reason)),
         };
@@ -64,17 +110,35 @@ pub(crate) fn walk<P: Pieces>(
 }
 
 #[inline]
-fn record<P: Pieces>(
-    cursor: &mut Cursor<P>,
-    header: &BatchHeader,
-    index: usize,
-    max_bytes: usize,
-) -> Result<Fields, &'static str> {
+fn visit(body: &[u8], header: &BatchHeader, index: usize, visitor: Visitor<'_>) -> Result<Fields, &'static str> {
+    let fields = record(&mut Cursor::new(body), header, index, body.len())?;
+    visitor(&RecordView {
+        index,
+        key: fields.key.clone().and_then(|range| body.get(range)),
+        value: fields.value.clone().and_then(|range| body.get(range)),
+        headers: body.get(fields.headers_at..).unwrap_or_default(),
+    });
+    Ok(fields)
+}
+
+#[inline]
+fn record_length<P: Pieces>(cursor: &mut Cursor<P>, max_bytes: usize) -> Result<usize, &'static str> {
     let length = cursor.varint().ok_or("it is missing, or its length is no varint")?;
     let length = usize::try_from(length).map_err(|_| "its length is negative")?;
     if length > max_bytes {
         return Err("it is larger than max.decompressed.message.bytes");
     }
+    Ok(length)
+}
+
+/// Always inlined, so that a walk without a visitor doesn't compute the positions.
+#[inline(always)]
+fn record<P: Pieces>(
+    cursor: &mut Cursor<P>,
+    header: &BatchHeader,
+    index: usize,
+    length: usize,
+) -> Result<Fields, &'static str> {
     let end = cursor.position().saturating_add(length);
     let _attributes = cursor.byte().ok_or("it has no attributes")?;
     let timestamp = cursor
@@ -85,11 +149,12 @@ fn record<P: Pieces>(
     if usize::try_from(offset_delta) != Ok(index) {
         return Err("its offset delta isn't its position in the batch");
     }
-    let has_key = skip_nullable(cursor, end).ok_or("bad key length")?;
-    skip_nullable(cursor, end).ok_or("bad value length")?;
+    let key = skip_nullable(cursor, end).ok_or("bad key length")?;
+    let value = skip_nullable(cursor, end).ok_or("bad value length")?;
     let headers = cursor.varint().filter(|count| *count >= 0).ok_or("bad header count")?;
+    let headers_at = cursor.position();
     for _ in 0..headers {
-        if !skip_nullable(cursor, end).ok_or("bad header key length")? {
+        if skip_nullable(cursor, end).ok_or("bad header key length")?.is_none() {
             return Err("a header's key is null");
         }
         skip_nullable(cursor, end).ok_or("bad header value length")?;
@@ -99,27 +164,30 @@ fn record<P: Pieces>(
     }
     Ok(Fields {
         timestamp: TimestampMs(timestamp),
-        has_key,
+        key,
+        value,
+        headers_at,
     })
 }
 
-/// Skips a length and that many bytes, which must not pass `end`. Returns false for null. Only -1 is null: Java takes
-/// any negative length for null, but librdkafka fails.
-#[inline]
-fn skip_nullable<P: Pieces>(cursor: &mut Cursor<P>, end: usize) -> Option<bool> {
+/// Skips a length and that many bytes, which must not pass `end`. Returns their positions, unless they are null. Only -1
+/// is null: Java takes any negative length for null, but librdkafka fails.
+#[inline(always)]
+fn skip_nullable<P: Pieces>(cursor: &mut Cursor<P>, end: usize) -> Option<Option<Range<usize>>> {
     let length = cursor.varint()?;
-    let left = end.checked_sub(cursor.position())?;
+    let start = cursor.position();
+    let left = end.checked_sub(start)?;
     if length == -1 {
-        return Some(false);
+        return Some(None);
     }
     cursor.skip(usize::try_from(length).ok().filter(|length| *length <= left)?)?;
-    Some(true)
+    Some(Some(start..cursor.position()))
 }
 
 /// The first rule of the topic that a record breaks, in the order of Kafka's LogValidator.
 #[inline]
 fn fault(fields: &Fields, header: &BatchHeader, rules: &AppendRules) -> Option<RecordFault> {
-    if rules.compacted && !fields.has_key {
+    if rules.compacted && fields.key.is_none() {
         return Some(RecordFault::MissingKey);
     }
     if header.timestamp_type() == TimestampType::LogAppendTime {

@@ -80,8 +80,16 @@ pub(super) fn text(count: usize) -> BatchBuilder {
     builder
 }
 
+/// Also asserts that a visitor doesn't change the verdict.
 pub(super) fn checked(batch: &Batch, rules: &AppendRules) -> Result<CheckedRecords, BatchError> {
-    batch.check_records(rules, &mut { MAX_DECOMPRESSED_BYTES })
+    let checked = batch.check_records(rules, &mut { MAX_DECOMPRESSED_BYTES });
+    let visited = batch.visit_records(
+        rules,
+        &mut { MAX_DECOMPRESSED_BYTES },
+        Some(&mut |_: &RecordView<'_>| {}),
+    );
+    assert_eq!(checked.as_ref().ok(), visited.as_ref().ok());
+    checked
 }
 
 pub(super) fn stored(batch: Batch, rules: &AppendRules) -> Result<Batch, BatchError> {

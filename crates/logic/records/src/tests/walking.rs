@@ -15,6 +15,27 @@ fn in_codec(codec: Compression, plain: &[u8], count: i32) -> Batch {
 }
 
 #[test]
+fn a_visitor_sees_whole_records_across_the_pieces_of_every_codec() {
+    let plain = built(text(2000));
+    let records = read(&plain);
+    for codec in CODECS {
+        let mut seen = 0_usize;
+        let mut visitor = |view: &RecordView<'_>| {
+            let record = &records[view.index];
+            assert_eq!((view.key, view.value), (record.key.as_deref(), record.value.as_deref()));
+            assert_eq!(view.last_header("trace"), Some(seen.to_string().as_bytes()));
+            assert_eq!(view.last_header("other"), None);
+            seen += 1;
+        };
+        let batch = in_codec(codec, &plain.payload(), 2000);
+        batch
+            .visit_records(&rules(), &mut { MAX_DECOMPRESSED_BYTES }, Some(&mut visitor))
+            .unwrap();
+        assert_eq!(seen, 2000);
+    }
+}
+
+#[test]
 fn records_that_a_consumer_cannot_read_are_refused_in_every_codec() {
     let twice = [EMPTY, EMPTY].concat();
     let with_one_more_byte = [&EMPTY[..], &[0]].concat();
