@@ -19,6 +19,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "bucket.proto",
         "mirror_changes.proto",
         "mirror_calls.proto",
+        "misfits.proto",
     ];
     for file in files {
         println!("cargo:rerun-if-changed={}", protos.join(file).display());

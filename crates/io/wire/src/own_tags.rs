@@ -52,6 +52,10 @@ pub const SHARE_WINDOW_TAG: i32 = 10_030;
 /// the `MirrorReply`.
 pub const MIRROR_TAG: i32 = 10_040;
 
+/// In a DescribeCluster request, this tag has a `MisfitsCall` of `proto/misfits.proto`. In the response, its value is the
+/// `MisfitsReply`.
+pub const MISFITS_TAG: i32 = 10_310;
+
 /// In a DescribeCluster request, this tag has a `BalanceCall` of `proto/balance.proto`. In the response, its value is
 /// the `BalanceReply`.
 pub const BALANCE_TAG: i32 = 10_050;
@@ -103,6 +107,7 @@ own_calls! {
     MIRROR_TAG in DescribeClusterRequest: MirrorCall => MirrorReply,
     BALANCE_TAG in DescribeClusterRequest: BalanceCall => BalanceReply,
     POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,
+    MISFITS_TAG in DescribeClusterRequest: MisfitsCall => MisfitsReply,
 }
 
 #[cfg(test)]
