@@ -17,6 +17,7 @@ mod lag;
 mod last_values;
 mod only_aborts;
 mod problem;
+mod schema_keys;
 mod selection;
 mod settings;
 mod source;
@@ -34,6 +35,7 @@ pub use lag::{Unserved, known_lag};
 pub use last_values::LastValues;
 pub use only_aborts::OnlyAborts;
 pub use problem::Problem;
+pub use schema_keys::settle_schema_keys;
 pub use selection::{Filter, Pattern, Rules, Standing};
 pub use settings::{
     KEYS as MIRROR_KEYS, MirrorSettings, SettingsError, altered_settings, is_mirror_key, shown_settings,

@@ -15,8 +15,9 @@ use crate::{Filter, Pattern};
 /// These keys delete records. They are always set on the topic, because each broker may have other defaults.
 const ALWAYS_SET: [&str; 3] = ["cleanup.policy", "retention.bytes", "retention.ms"];
 /// Keys with these beginnings describe the source's brokers, and are never copied.
-const OF_THE_CLUSTER: [&str; 6] = [
+const OF_THE_CLUSTER: [&str; 7] = [
     "follower.replication.",
+    "klamm.schema.registry.",
     "leader.replication.",
     "local.retention.",
     "min.insync.replicas",

@@ -6,13 +6,14 @@ use std::time::Duration;
 use client::EARLIEST;
 use metadata::Mirroring;
 use metadata::proto::{CheckMirror, MirrorFinding, MirrorReply, MirrorSeverity, MirrorState};
+use metadata::schemas::{SCHEMAS_TOPIC, has_registry};
 use mirror::finding::{blocking, note, unchecked, waiting, worst};
 use mirror::{
-    AfterStop, Demand, SourceLeader, SourceMetadata, SourceOffsets, compare_partition, ends_before_stop, late_records,
-    missing_start, records_of_new_topic, skipped_records,
+    AfterStop, Demand, Pattern, SourceLeader, SourceMetadata, SourceOffsets, compare_partition, ends_before_stop,
+    late_records, missing_start, records_of_new_topic, skipped_records,
 };
 use tokio::time::{Instant, sleep};
-use types::{Offset, TopicPartition};
+use types::{Offset, TopicName, TopicPartition};
 
 use super::asked::{Asked, Selected, names};
 use super::describe::{name_of, statuses, without_leader};
@@ -99,15 +100,50 @@ pub(super) async fn compare(asked: &Asked<'_>, setup: &Setup, demand: Demand) ->
     let named: Vec<_> = comparison.topics.iter().map(|(topic, _)| topic.name.clone()).collect();
     let metadata = setup.source.metadata(Some(&named)).await?;
     comparison.list_offsets(asked, &setup.source, &metadata).await;
+    // A schema is registered before its records are produced. So the end of `_schemas` is read after theirs.
+    let of_schemas = Asked {
+        topics: Pattern::parse("--topics", SCHEMAS_TOPIC)?,
+        pattern: SCHEMAS_TOPIC.to_owned(),
+        ..asked.clone()
+    };
+    let mut schemas = schemas_beside(asked, &of_schemas, &setup.source).await?;
+    comparison.findings.append(&mut schemas.findings);
     let deadline = Instant::now() + PATIENCE;
     loop {
-        let findings = comparison.compare_partitions(asked, demand).await;
+        let mut findings = comparison.compare_partitions(asked, demand).await;
+        if !schemas.topics.is_empty() {
+            findings.extend(schemas.compare_partitions(&of_schemas, Demand::Complete).await);
+        }
         if demand == Demand::Final || worst(&findings) != MirrorSeverity::Waiting || Instant::now() >= deadline {
             comparison.findings.extend(findings);
             return Ok(comparison);
         }
         sleep(POLL).await;
     }
+}
+
+/// The registry's topic, if the mirror copies it and the call is about other topics. Their records need its schemas.
+async fn schemas_beside(asked: &Asked<'_>, of_schemas: &Asked<'_>, source: &Source) -> Result<Comparison, Refusal> {
+    let (image, mut schemas, mut topics) = (asked.mirrors.image(), Comparison::default(), of_schemas.selected());
+    topics.retain(|(_, state)| !state.is_stopped());
+    if topics.is_empty() || !has_registry(&image) {
+        return Ok(schemas);
+    }
+    if !asked.topics.matches(SCHEMAS_TOPIC) {
+        let metadata = source.metadata(Some(&[TopicName::new(SCHEMAS_TOPIC)])).await?;
+        schemas.topics = topics;
+        schemas.list_offsets(of_schemas, source, &metadata).await;
+    } else if image
+        .topics_of_mirror(&asked.name)
+        .any(|(topic, state)| !state.is_stopped() && !asked.topics.matches(topic.name.as_str()))
+    {
+        schemas.findings.push(note(
+            format!("topic {SCHEMAS_TOPIC}"),
+            "other topics stay mirrored, and after its stop their new schemas don't arrive",
+            "stop it last, or make the source's registry read-only",
+        ));
+    }
+    Ok(schemas)
 }
 
 /// Names the source's topics that the answer isn't about, although the call and the settings select them.

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use metadata::MetadataImage;
 use metadata::proto::change_mirror_request::Change;
 use metadata::proto::{CopiedTopic, CopyTopics, Mirror, MirrorCut, MirrorFinding, Origin};
+use metadata::schemas::{OWNED_KEY, SCHEMAS_TOPIC, has_registry};
 use mirror::finding::{blocking, note, unchecked};
-use mirror::{Pattern, SourceMetadata, SourceTopic, Standing, config_changes};
+use mirror::{Pattern, SourceMetadata, SourceTopic, Standing, config_changes, settle_schema_keys};
 use types::{ErrorCode, TopicName};
 
 use crate::Mirrors;
@@ -79,7 +80,11 @@ impl TopicPlan {
         }
         let (defaults, names) = (mirrors.replicas.configs(&image), Vec::from_iter(chosen.keys().copied()));
         let mut left_out: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        let described = source.configs(&names, |name, configs| {
+        let schemas = image
+            .topic(SCHEMAS_TOPIC)
+            .and_then(|topic| image.mirror_topic(topic.id));
+        let has_schemas = has_registry(&image) && (chosen.contains_key(SCHEMAS_TOPIC) || schemas.is_some());
+        let described = source.configs(&names, |name, mut configs| {
             let Some((topic, standing)) = chosen.remove(name) else {
                 return;
             };
@@ -90,6 +95,10 @@ impl TopicPlan {
             if standing == Standing::New && tiering.is_some_and(|config| config.value.eq_ignore_ascii_case("true")) {
                 plan.tiered.insert(name.to_owned());
             }
+            let checks = configs
+                .as_mut()
+                .map(|configs| settle_schema_keys(configs, has_schemas))
+                .unwrap_or_default();
             let own = image.topic_config(&TopicName::new(name));
             let changes =
                 match configs.map(|configs| config_changes(configs, own, &defaults, &settings.topic_properties)) {
@@ -104,7 +113,7 @@ impl TopicPlan {
                     }
                     Err(code) => return plan.findings.push(refused(name, code)),
                 };
-            for text in changes.left_out {
+            for text in changes.left_out.into_iter().chain(checks) {
                 left_out.entry(text).or_default().push(name.to_owned());
             }
             let has_grown = image
@@ -197,6 +206,13 @@ fn obstacle(mirror: &str, name: &str, topic: &SourceTopic, standing: &Standing, 
         _ if TopicName::new(name).validate().is_err() => blocking(subject, "its name is invalid", EXCLUDE),
         Standing::Stopped if !adopts => note(subject, "it was stopped, and takes writes here", follow),
         Standing::Related if !adopts => blocking(subject, "it takes writes here", follow),
+        Standing::Unrelated if name == SCHEMAS_TOPIC => blocking(
+            subject,
+            "this cluster has schemas of its own, and the source's records may use the same ids for others",
+            format!(
+                "if no record here needs them, set {OWNED_KEY}=false on the topic, and delete it. Otherwise {EXCLUDE}"
+            ),
+        ),
         Standing::Unrelated => blocking(
             subject,
             "another topic of this name exists here. A client may have created it",
