@@ -6,6 +6,7 @@ use std::sync::Arc;
 use ::tier::points::{JOURNALS, JournalBuilder, LeaderLog};
 use ::tier::proto::{Committed, LastBatch, LedPartition, PointPartition, RoundReply};
 use bucket::Upload;
+use metadata::schemas::SCHEMAS_TOPIC;
 use replicas::{BlockingPool, Partition, ReplicaManager, TierStatus, is_internal};
 use types::{LeaderEpoch, Offset};
 
@@ -63,6 +64,10 @@ impl Led {
             before,
             cut: Range::default(),
         })
+    }
+
+    pub(super) fn has_schemas(&self) -> bool {
+        self.partition.topic().as_str() == SCHEMAS_TOPIC
     }
 
     /// Notes the offsets, without the partition's lock. Returns false if the high watermark isn't known yet (KIP-207).

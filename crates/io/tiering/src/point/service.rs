@@ -6,6 +6,7 @@ use std::time::Duration;
 use ::tier::points::leaders_checksum;
 use ::tier::proto::round_call::Step;
 use ::tier::proto::{NextStep, PrepareRound, RoundCall, RoundReply};
+use metadata::schemas::has_registry;
 use rpc::Link;
 use rpc::proto::{PointCall, PointReply};
 use tokio::time::timeout;
@@ -95,6 +96,10 @@ impl Served<'_> {
         let image = self.tier.image();
         if image.offset() != offset && leaders_checksum(&image) != prepare.leaders {
             return Err(Failure::Changed);
+        }
+        // All brokers have made their cuts by now (POINT-5). A registry uses no transactions, so it needs no pause.
+        if has_registry(&image) {
+            led.retain_mut(|led| !led.has_schemas() || led.cut());
         }
         self.await_step(Step::Write(NextStep {})).await?;
         let writing = write_journal(self.tier, prepare.round, led);

@@ -10,6 +10,8 @@
 //! - POINT-3: a copy never follows a loss. Once a leader lacks records that were committed at an earlier round, no point
 //!   is complete and no object is deleted, until the operator accepts the loss.
 //! - POINT-4: the maker of a complete point has seen each of its journals and manifests in its own bucket.
+//! - POINT-5: the schema registry's topic is cut after all other partitions. A schema is committed before a record names
+//!   it, so a complete point has the schemas of its records.
 
 mod assembly;
 mod chain;
