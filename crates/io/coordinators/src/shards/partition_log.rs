@@ -107,7 +107,9 @@ fn code_of(error: &AppendError) -> ErrorCode {
         }
         AppendError::Refused(AdmissionRefusal::NotEnoughReplicas { .. }) => ErrorCode::NotEnoughReplicas,
         AppendError::Refused(AdmissionRefusal::Sequence(error)) => error.code(),
-        AppendError::Invalid(_) | AppendError::Mirrored | AppendError::MirrorStopping => ErrorCode::UnknownServerError,
+        AppendError::Invalid(_) | AppendError::Mirrored | AppendError::MirrorStopping | AppendError::NoDuplicate => {
+            ErrorCode::UnknownServerError
+        }
         AppendError::DiskFull(_) | AppendError::Log(_) => ErrorCode::KafkaStorageError,
     }
 }

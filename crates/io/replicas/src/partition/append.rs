@@ -63,6 +63,9 @@ pub enum AppendError {
     /// Like `Mirrored`, but the cutover has begun, so the producer should retry.
     #[error("the topic takes writes when `klamm mirror stop` has finished")]
     MirrorStopping,
+    /// The batch may only be answered as a duplicate, and it is new.
+    #[error("the log doesn't have the batch")]
+    NoDuplicate,
     /// The batch is malformed.
     #[error(transparent)]
     Invalid(#[from] BatchError),
@@ -87,6 +90,8 @@ struct Decided {
 pub(super) enum BatchKind<'a> {
     /// Ordinary records. The first batch of a transaction needs a verification guard (KIP-890).
     Records(Option<VerificationGuard>),
+    /// Records that must not be written, but may be in the log already.
+    Unwanted,
     /// A transaction marker. If a producer state is given, the marker is appended only if that state is still current.
     Marker(&'a TransactionMarker, Option<&'a ProducerEntry>),
 }
@@ -105,6 +110,20 @@ impl Partition {
     /// The batch was refused, or the write failed. Nothing was appended.
     pub fn append(&self, batch: Batch, acks: Acks, leader_epoch: Option<LeaderEpoch>) -> Result<Appended, AppendError> {
         self.append_as(BatchKind::Records(None), batch, acks, leader_epoch)
+    }
+
+    /// Gives a retried batch its first answer, and never writes (ADM-3). It is for a batch that has failed a check which
+    /// its first attempt may have passed.
+    ///
+    /// # Errors
+    /// [`AppendError::NoDuplicate`] where [`Partition::append`] would write the batch, and otherwise the same.
+    pub fn find_duplicate(&self, batch: Batch, acks: Acks) -> Result<Appended, AppendError> {
+        self.append_as(BatchKind::Unwanted, batch, acks, None)
+    }
+
+    /// Notes that the caller refuses a batch with a retriable error, so that later batches don't overtake it (ADM-4).
+    pub fn expect_retry(&self) {
+        self.lock().refused_at = Some(self.shared.steady.now());
     }
 
     pub(super) fn append_as(
@@ -134,7 +153,7 @@ impl Partition {
             AppendError::Refused(AdmissionRefusal::Sequence(_)) if self.shared.lease.is_over() => {
                 AppendError::NotLeader
             }
-            AppendError::Mirrored if matches!(kind, BatchKind::Records(_)) && self.is_mirror_stopping() => {
+            AppendError::Mirrored if !matches!(kind, BatchKind::Marker(..)) && self.is_mirror_stopping() => {
                 AppendError::MirrorStopping
             }
             error => error,
@@ -153,7 +172,7 @@ impl Partition {
         // The verification guards (KIP-890) are updated after the write. That way a marker also revokes the guards that
         // were created while the marker was being written.
         match kind {
-            BatchKind::Records(None) => {}
+            BatchKind::Records(None) | BatchKind::Unwanted => {}
             BatchKind::Records(Some(_)) => state.guards.on_append(&header),
             BatchKind::Marker(marker, _) => state.guards.on_marker(marker),
         }
@@ -168,7 +187,7 @@ impl Partition {
     pub(super) fn on_not_written(&self, error: NotWritten) -> AppendError {
         match error {
             NotWritten::Full => {
-                self.lock().refused_at = Some(self.shared.steady.now());
+                self.expect_retry();
                 AppendError::DiskFull(self.health.load().path().to_owned())
             }
             NotWritten::Failed(error) => {
@@ -237,6 +256,10 @@ impl State {
                 }
                 admission
             }
+            BatchKind::Unwanted => match admit(leader, producers, &attempt)? {
+                Admission::Append => return Err(AppendError::NoDuplicate),
+                duplicate => duplicate,
+            },
             BatchKind::Marker(_, Some(expected)) if producers.entry(expected.producer_id) != Some(expected) => {
                 let producer_id = expected.producer_id;
                 return Err(AdmissionRefusal::from(SequenceError::VerificationOutdated { producer_id }).into());
