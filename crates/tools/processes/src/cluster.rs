@@ -18,6 +18,8 @@ const READY_WITHIN: Duration = Duration::from_secs(60);
 const STOP_WITHIN: Duration = Duration::from_secs(30);
 /// The pause between two checks of a node.
 const PAUSE: Duration = Duration::from_millis(10);
+/// An error quotes this many lines of a log. A node that exits gives its reason last.
+const QUOTED_LINES: usize = 10;
 
 /// A running cluster. When this is dropped, the nodes are killed and temporary data is deleted.
 #[derive(Debug)]
@@ -94,6 +96,21 @@ impl LocalCluster {
         self.data.join(format!("node{id}.log"))
     }
 
+    /// The last lines of a node's log, for an error. It names the file only if the file outlives the cluster.
+    fn quote_log(&self, id: usize) -> String {
+        let path = self.log_file(id);
+        let bytes = fs::read(&path).unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        let mut lines: Vec<&str> = text.lines().rev().take(QUOTED_LINES).collect();
+        lines.reverse();
+        let end = lines.join("\n");
+        if self.ephemeral {
+            format!("The end of its log:\n{end}")
+        } else {
+            format!("Its log: {}\n{end}", path.display())
+        }
+    }
+
     /// Waits until each node's HTTP address `is_ready`. If `is_stopping` returns true, the wait ends with an error.
     pub fn wait_until_ready(
         &mut self,
@@ -105,14 +122,14 @@ impl LocalCluster {
             while !self.nodes.get(at).map(NodeProcess::http_address).is_some_and(is_ready) {
                 if let Some((id, status)) = self.ended()? {
                     bail!(
-                        "node {id} exited during its start with {status}. Its log: {}",
-                        self.log_file(id).display()
+                        "node {id} exited during its start with {status}. {}",
+                        self.quote_log(id)
                     );
                 }
                 if is_stopping() || Instant::now() > deadline {
-                    let log = self.log_file(at + 1);
+                    let log = self.quote_log(at + 1);
                     self.stop()?;
-                    bail!("node {} did not become ready. Its log: {}", at + 1, log.display());
+                    bail!("node {} did not become ready. {log}", at + 1);
                 }
                 std::thread::park_timeout(PAUSE);
             }

@@ -73,7 +73,8 @@ impl TestCluster {
         )?;
         cluster
             .wait_until_ready(commands::is_ready, || stop.requested())
-            .inspect_err(|_| cluster.keep())?;
+            .inspect_err(|_| cluster.keep())
+            .with_context(|| format!("the cluster in {} didn't start", data.display()))?;
         Ok(Self {
             cluster: Some(Arc::new(Mutex::new(cluster))),
             network,

@@ -67,3 +67,18 @@ fn killed_nodes_are_started_again_and_a_closed_input_stops_all() {
     assert!(dev.wait().unwrap().success());
     assert!(pids.iter().all(|pid| test_kill_process(*pid).is_err()));
 }
+
+#[test]
+fn a_wrong_setting_is_named_although_the_log_is_deleted() {
+    let arguments = "dev --ephemeral --free-ports --nodes 1 --override num.partitions=many";
+    let done = Command::new(klamm_binary().unwrap())
+        .args(arguments.split(' '))
+        .output()
+        .unwrap();
+    let error = String::from_utf8(done.stderr).unwrap();
+    assert!(!done.status.success());
+    assert!(
+        error.contains("num.partitions") && !error.contains("node1.log"),
+        "{error}"
+    );
+}
