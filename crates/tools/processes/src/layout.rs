@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use serde::{Deserialize, Serialize};
 
-use super::ports::free_ports;
+use super::ports::{claim, free_ports};
 
 /// The file in the cluster's data folder that stores the nodes' ports.
 const FILE: &str = "ports.json";
@@ -118,6 +118,8 @@ impl NodePlace {
 
 fn new_places(count: u16, choice: PortChoice) -> anyhow::Result<Vec<NodePlace>> {
     let wanted = match choice {
+        // A cluster that starts at the same time hasn't bound its ports yet.
+        PortChoice::Preferred(port) if !claim(port) => return free_places(count),
         PortChoice::From(port) | PortChoice::Preferred(port) => port,
         PortChoice::Free => return free_places(count),
     };
@@ -159,4 +161,15 @@ fn free_places(count: u16) -> anyhow::Result<Vec<NodePlace>> {
     Ok(places
         .map(|[client, controller, http]| NodePlace::new(*client, *controller, *http))
         .collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_preferred_port_is_left_to_the_cluster_that_has_claimed_it() {
+        let port = free_ports(3).unwrap().into_iter().find(|port| claim(*port)).unwrap();
+        assert_ne!(new_places(1, PortChoice::Preferred(port)).unwrap()[0].client, port);
+    }
 }

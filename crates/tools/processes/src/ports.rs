@@ -29,6 +29,13 @@ pub fn free_ports(count: usize) -> anyhow::Result<Vec<u16>> {
     ports.with_context(|| format!("fewer than {count} ports are free"))
 }
 
+/// Claims the ports that start at a usual port, such as 9092, until this process ends. Returns false if they are claimed.
+pub(crate) fn claim(first: u16) -> bool {
+    let mut claims = CLAIMS.lock().unwrap_or_else(PoisonError::into_inner);
+    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, first));
+    socket.map(|socket| claims.sockets.push(socket)).is_ok()
+}
+
 /// The blocks of one process.
 struct Claims {
     sockets: Vec<UdpSocket>,
