@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the client settings that `klamm dev --secure` prints, unchanged. Needs KLAMM_BIN, WORK, a JDK, Maven, kcat, Python and Go.
+# Runs the client settings that `klamm dev --secure` prints, unchanged. Needs KLAMM_BIN, WORK, a JDK, Maven, kcat, curl, Python and Go.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/../check.sh"
@@ -30,6 +30,8 @@ with_java() {
 }
 
 with_kcat() { timeout 60 bash -c "$(printed librdkafka) -m 30" | grep 'topic "orders"'; }
+
+with_curl() { [ "$(timeout 60 bash -c "$(printed 'Schema registry') --silent --show-error")" = '[]' ]; }
 
 with_python() { printed Python | bash "$here/../python/run.sh" printed && has_record python; }
 
@@ -69,4 +71,5 @@ check "Kafka's console tools write and read with the printed file" with_java
 check 'kcat lists a topic with the printed command' with_kcat
 check 'confluent-kafka writes with the printed settings' with_python
 check 'franz-go writes with the printed settings' with_go
+check 'curl lists the subjects with the printed command' with_curl
 finish_part

@@ -1,7 +1,7 @@
 //! Defines the options of `klamm dev`, starts its cluster, and prints the startup message.
 
 use std::fs;
-use std::io::{self, Write};
+use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -15,6 +15,7 @@ use clap::Args;
 use console::Console;
 use processes::{Layout, LocalCluster, NodeOptions, PortChoice};
 
+use super::dev_registry::{self, DevRegistry, RegistryArguments};
 use super::supervisor::{ANSWER_WITHIN, Supervisor};
 use super::{dev_bucket, dev_console, secure_clients};
 use crate::server::DEBUG_BUILD;
@@ -60,6 +61,8 @@ pub(crate) struct DevArguments {
     /// console].
     #[arg(long, value_name = "PORT")]
     console_port: Option<u16>,
+    #[command(flatten)]
+    registry: RegistryArguments,
     /// Set a property on every node: --override key=value.
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
@@ -100,7 +103,9 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         None => PortChoice::Preferred(DEFAULT_PORT),
     };
     let layout = Layout::of(&data, arguments.nodes, choice)?;
-    let security = security(arguments, &layout, &data)?;
+    let has_run = data.join("node1.properties").exists();
+    let security = security(arguments, &layout, &data, has_run)?;
+    let registry = DevRegistry::plan(&arguments.registry, &overrides, &layout, arguments.secure)?;
     let mut connection = Connection::to(layout.servers().join(","), ANSWER_WITHIN);
     if let Some(security) = &security {
         connection = security.secure(connection, ADMIN)?;
@@ -110,7 +115,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     if arguments.stop_with_stdin {
         stop.watch_standard_input()?;
     }
-    note_other_port(arguments, &layout, &data);
+    let has_other_port = note_other_port(arguments, &layout, &data);
     let mut cluster = LocalCluster::start(
         &data,
         arguments.ephemeral,
@@ -118,16 +123,30 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         &overrides,
         NodeOptions {
             security: security.as_ref().map(LocalSecurity::node_properties),
+            own_overrides: registry.iter().flat_map(DevRegistry::overrides).collect(),
             ..NodeOptions::default()
         },
     )?;
     cluster.wait_until_ready(commands::is_ready, || stop.requested())?;
-    // The console's port is bound last, so that a free one can't be a port that a node is about to bind.
+    // These ports are bound last, so that a free one can't be a port that a node is about to bind.
     let has_console = !arguments.quiet || arguments.console_port.is_some();
     let console = has_console.then(|| dev_console::start(arguments.console_port, &connection));
     let console = console.transpose()?;
     let link = console.as_ref().map(Console::link);
-    announce(arguments, &cluster, security.as_ref(), link, &data, began.elapsed())?;
+    // Scripts, and users of a cluster from an earlier release, may start their own registry on the usual port next.
+    let is_old = registry.is_some() && has_run && dev_registry::needs_upgrade(&connection)?;
+    // If another cluster has the brokers' usual port, its clients must not find this cluster's registry.
+    let wants_usual_port = !(arguments.quiet || arguments.free_ports || is_old || has_other_port);
+    let registry = registry.map(|it| it.start(wants_usual_port)).transpose()?;
+    announce(
+        arguments,
+        &cluster,
+        security.as_ref(),
+        link,
+        registry.as_deref(),
+        &data,
+        began.elapsed(),
+    )?;
     let mut supervisor = Supervisor::new(connection)?;
     while !stop.requested() {
         supervisor.check(&mut cluster)?;
@@ -141,9 +160,14 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
 
 /// Prepares the certificates and passwords for `--secure`. An existing cluster can't switch that option on or off,
 /// because the initial SCRAM users are created only together with the cluster.
-fn security(arguments: &DevArguments, layout: &Layout, data: &Path) -> anyhow::Result<Option<LocalSecurity>> {
+fn security(
+    arguments: &DevArguments,
+    layout: &Layout,
+    data: &Path,
+    has_run: bool,
+) -> anyhow::Result<Option<LocalSecurity>> {
     let is_secured = data.join(local_security::FOLDER).exists();
-    let is_new = !is_secured && !data.join("node1.properties").exists();
+    let is_new = !is_secured && !has_run;
     let with = if is_secured { "with" } else { "without" };
     ensure!(
         is_new || is_secured == arguments.secure,
@@ -157,8 +181,8 @@ fn security(arguments: &DevArguments, layout: &Layout, data: &Path) -> anyhow::R
 }
 
 /// Prints a note if the first broker's port isn't the requested or default one. Clients that are configured with that
-/// port wouldn't reach this cluster.
-fn note_other_port(arguments: &DevArguments, layout: &Layout, data: &Path) {
+/// port wouldn't reach this cluster. Returns whether the port differs.
+fn note_other_port(arguments: &DevArguments, layout: &Layout, data: &Path) -> bool {
     let expected = arguments.port.unwrap_or(DEFAULT_PORT);
     let first = layout.nodes.first().map_or(expected, |node| node.client);
     if !arguments.free_ports && first != expected {
@@ -168,6 +192,7 @@ fn note_other_port(arguments: &DevArguments, layout: &Layout, data: &Path) {
             data.display()
         ));
     }
+    first != expected
 }
 
 fn announce(
@@ -175,6 +200,7 @@ fn announce(
     cluster: &LocalCluster,
     security: Option<&LocalSecurity>,
     console: Option<&str>,
+    registry: Option<&str>,
     data: &Path,
     took: Duration,
 ) -> io::Result<()> {
@@ -187,7 +213,8 @@ fn announce(
     let servers = layout.servers();
     let bootstrap = servers.join(",");
     let metrics = layout.nodes.first().map_or(0, |node| node.http);
-    let mut out = io::stdout().lock();
+    // All lines are written at once, because a program may close the pipe after the last line that it knows.
+    let mut out = BufWriter::new(io::stdout().lock());
     if arguments.quiet {
         writeln!(out, "bootstrap.servers={bootstrap}")?;
         if let Some(link) = console {
@@ -196,6 +223,10 @@ fn announce(
         writeln!(out, "metrics=http://127.0.0.1:{metrics}/metrics")?;
         if let Some(security) = security {
             writeln!(out, "command.config={}", security.client_properties(ADMIN).display())?;
+        }
+        // New lines go last, because scripts also read them by position.
+        if let Some(url) = registry {
+            writeln!(out, "schema.registry.url={url}")?;
         }
         return out.flush();
     }
@@ -213,6 +244,9 @@ fn announce(
     if let Some(link) = console {
         writeln!(out, "  console            {link}")?;
     }
+    if let Some(url) = registry {
+        writeln!(out, "  schema registry    {url}")?;
+    }
     if let Some(security) = security {
         let file = security.password_file(ADMIN);
         writeln!(
@@ -226,6 +260,9 @@ fn announce(
     writeln!(out)?;
     if let Some(security) = security {
         writeln!(out, "{}", secure_clients::settings(security, first))?;
+        if let Some(url) = registry {
+            writeln!(out, "{}", secure_clients::registry(security, url))?;
+        }
         writeln!(out, "Try:\n{}", secure_clients::commands(security))?;
     } else {
         writeln!(out, "Try:")?;

@@ -3,6 +3,7 @@
 mod dev_bucket;
 mod dev_command;
 mod dev_console;
+mod dev_registry;
 mod secure_clients;
 mod supervisor;
 

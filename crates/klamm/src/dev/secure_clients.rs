@@ -39,6 +39,12 @@ Go (franz-go):
     )
 }
 
+/// A request to the schema registry at `url`, as the admin user.
+pub(super) fn registry(security: &LocalSecurity, url: &str) -> String {
+    let (authority, password) = (word(&security.authority()), word(&security.password_file(ADMIN)));
+    format!("Schema registry:\n  curl --cacert {authority} --user \"{ADMIN}:$(cat {password})\" {url}/subjects\n")
+}
+
 /// Example commands that show a denied operation, and then add the ACL that allows it.
 pub(super) fn commands(security: &LocalSecurity) -> String {
     let [admin, app] = [ADMIN, APP].map(|user| word(&security.client_properties(user)));

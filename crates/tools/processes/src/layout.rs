@@ -1,7 +1,7 @@
 //! The addresses of a cluster's nodes on this machine.
 
 use std::fs;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 
 use anyhow::{Context, bail};
@@ -80,6 +80,18 @@ impl Layout {
             .iter()
             .map(|node| format!("{}:{}", node.host, node.client))
             .collect()
+    }
+
+    /// A free address for one more listener of each node. They aren't stored, so they differ from run to run.
+    pub fn further_addresses(&self) -> anyhow::Result<Vec<SocketAddr>> {
+        // The stored ports of an earlier run are free, too, until the nodes start.
+        let own: Vec<u16> = self.nodes.iter().flat_map(NodePlace::ports).collect();
+        let free = free_ports(own.len() + self.nodes.len())?;
+        let pairs = self
+            .nodes
+            .iter()
+            .zip(free.into_iter().filter(|port| !own.contains(port)));
+        Ok(pairs.map(|(node, port)| SocketAddr::from((node.host, port))).collect())
     }
 
     fn check(&self, data: &Path, count: u16) -> anyhow::Result<()> {

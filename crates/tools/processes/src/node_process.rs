@@ -44,6 +44,8 @@ pub struct NodeOptions {
     pub other_binary: Option<PathBuf>,
     /// A file of properties that secure the listeners `SASL_SSL` and `CONTROLLER`. Without it, the nodes use PLAINTEXT.
     pub security: Option<PathBuf>,
+    /// One more `key=value` for each node, by id from 1. It may be empty.
+    pub own_overrides: Vec<String>,
     /// Records the mounts, processes and networks that are created for these nodes. If this process crashes, a later
     /// run uses the record to remove them.
     pub trail: Trail,
@@ -124,7 +126,11 @@ impl NodeProcess {
             place,
             properties: path,
             log: data.join(format!("node{id}.log")),
-            overrides: overrides.to_vec(),
+            overrides: overrides
+                .iter()
+                .chain(options.own_overrides.get(id - 1))
+                .cloned()
+                .collect(),
             directories,
             log_dirs,
             disks,

@@ -105,6 +105,7 @@ impl ChaosArgs {
             clocks: any(&[FaultKind::Clock]),
             other_binary: self.other_binary.clone(),
             security: security.map(LocalSecurity::node_properties),
+            own_overrides: Vec::new(),
             trail,
         }
     }

@@ -44,6 +44,8 @@ impl<'a> Dev<'a> {
         let [bootstrap, metrics, config] = ["bootstrap.servers=", "metrics=http://", "command.config="]
             .map(|key| lines.next().unwrap().unwrap().strip_prefix(key).unwrap().to_owned());
         assert!(config.ends_with(ADMIN));
+        let registry = lines.next().unwrap().unwrap();
+        assert!(registry.starts_with("schema.registry.url=https://127.0.0.1:"));
         Self {
             folder,
             process,

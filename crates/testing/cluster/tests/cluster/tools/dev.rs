@@ -47,10 +47,13 @@ fn killed_nodes_are_started_again_and_a_closed_input_stops_all() {
     };
     klamm("topic create orders --partitions 1");
     klamm("produce orders first");
+    let mut registry = Visitor::of(&printed("schema registry    http://", 1));
+    let lists_subjects = || Ok(registry.get("/subjects").ok().filter(|reply| reply.body == "[]"));
 
     let mut pids: Vec<Pid> = printed("process ids", 1).split(' ').map(pid).collect();
     kill_process(pids[0], Signal::KILL).unwrap();
     printed("writes stalled for", 1);
+    wait_until("the registry to answer", 60, lists_subjects).unwrap();
     let mut visitor = Visitor::of(&printed("console            http://", 1));
     let shown = || Ok(visitor.get("/topics")?.body.contains("name=orders").then_some(()));
     wait_until("the console to show the topic", 60, shown).unwrap();
