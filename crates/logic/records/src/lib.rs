@@ -49,4 +49,4 @@ pub use header::{BATCH_HEADER_BYTES, BatchHeader, LOG_OVERHEAD_BYTES, MAGIC_V2, 
 pub use pack::CompressionLevels;
 pub use record::{EncodedHeaders, Record, RecordHeader, Records};
 pub use stamp::{stamp, stamp_log_append_time, stamp_max_timestamp};
-pub use walk::{RECORDS_NAMED_MAX, RecordView, Visitor};
+pub use walk::{RECORDS_NAMED_MAX, RecordView, Visitor, any_record};

@@ -52,6 +52,31 @@ impl<'a> RecordView<'a> {
 /// Sees each record of a batch during its check.
 pub type Visitor<'a> = &'a mut dyn FnMut(&RecordView<'_>);
 
+/// Whether a record in these decompressed bytes of a stored batch passes `test`. `None` if they are malformed. A search
+/// uses this to rule out a batch, at a fraction of the cost of [`crate::Records`].
+pub fn any_record(payload: &[u8], mut test: impl FnMut(&RecordView<'_>) -> bool) -> Option<bool> {
+    let (mut cursor, mut index) = (Cursor::new(payload), 0);
+    while cursor.position() < payload.len() {
+        let length = record_length(&mut cursor, payload.len()).ok()?;
+        let end = cursor.position() + length;
+        let (_attributes, _timestamp, _offset) = (cursor.byte()?, cursor.varlong()?, cursor.varint()?);
+        let (key, value) = (skip_nullable(&mut cursor, end)?, skip_nullable(&mut cursor, end)?);
+        let _header_count = cursor.varint()?;
+        let view = RecordView {
+            index,
+            key: key.and_then(|range| payload.get(range)),
+            value: value.and_then(|range| payload.get(range)),
+            headers: payload.get(cursor.position()..end)?,
+        };
+        if test(&view) {
+            return Some(true);
+        }
+        cursor.skip(view.headers.len())?;
+        index += 1;
+    }
+    Some(false)
+}
+
 /// Returns the largest timestamp, or [`NO_TIMESTAMP`] if no record has one.
 pub(crate) fn walk<P: Pieces>(
     cursor: &mut Cursor<P>,

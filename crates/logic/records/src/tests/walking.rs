@@ -36,6 +36,15 @@ fn a_visitor_sees_whole_records_across_the_pieces_of_every_codec() {
 }
 
 #[test]
+fn a_search_sees_the_last_record_of_a_payload() {
+    let payload = built(text(3)).payload();
+    let has =
+        |payload: &[u8], trace: &[u8]| crate::any_record(payload, |view| view.last_header("trace") == Some(trace));
+    assert_eq!((has(&payload, b"2"), has(&payload, b"3")), (Some(true), Some(false)));
+    assert_eq!(has(&payload[..payload.len() - 1], b"3"), None);
+}
+
+#[test]
 fn records_that_a_consumer_cannot_read_are_refused_in_every_codec() {
     let twice = [EMPTY, EMPTY].concat();
     let with_one_more_byte = [&EMPTY[..], &[0]].concat();
@@ -107,7 +116,8 @@ fn the_walk_allocates_nothing_for_each_record() {
     for codec in CODECS {
         let batch = built(text(3000).compression(codec));
         let mut found = None;
-        let used = allocation_counter::measure(|| found = checked(&batch, &rules()).ok());
+        let used =
+            allocation_counter::measure(|| found = batch.check_records(&rules(), &mut { MAX_DECOMPRESSED_BYTES }).ok());
         let found = found.unwrap();
         assert_eq!(
             (found.largest_timestamp, found.recompression),
