@@ -114,6 +114,8 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.log.scrub.bytes.per.second",
     "klamm.log.scrub.interval.ms",
     "klamm.sasl.plain.from.scram",
+    "klamm.schema.registry.client.listener",
+    "klamm.schema.registry.listener",
     "klamm.slow.round.trip.ms",
     "klamm.suspend.idle.threads.enable",
 ];

@@ -70,6 +70,10 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "How fast the scrub reads each log directory to find damaged records. 0 turns the scrub off. Kafka doesn't have this key.";
     "klamm.log.scrub.interval.ms": Long = "30000", AtLeast(1); ReadOnly Acts;
         "The pause before each pass of the scrub over a log directory. Kafka doesn't have this key.";
+    "klamm.schema.registry.client.listener": String = null, Any; ReadOnly Acts;
+        "The name of the listener whose certificate and users the schema registry has. By default the best protected one. Kafka doesn't have this key.";
+    "klamm.schema.registry.listener": String = null, Any; ReadOnly Acts;
+        "The address of the schema registry, as host:port or https://host:port. By default, or with an empty value, there is none. Kafka doesn't have this key.";
     "klamm.slow.round.trip.ms": Int = "150", AtLeast(1); ReadOnly Acts;
         "A node gives up its roles if all its round trips take this long, and three times as long as those between the other nodes. Controllers read it. Kafka doesn't have this key.";
     "klamm.suspend.idle.threads.enable": Boolean = "true", Any; ReadOnly Acts;

@@ -35,14 +35,7 @@ pub struct ConsoleConfig {
 
 impl ConsoleConfig {
     pub(super) fn read(view: &mut View<'_, '_>, node: &ServerConfig, security: &SecurityConfig) -> Option<Self> {
-        let text = view.reader.given(LISTENER)?;
-        let (scheme, address) = text.split_once("://").unwrap_or(("http", text));
-        let endpoint = Endpoint::parse(address.trim_end_matches('/')).filter(|_| matches!(scheme, "http" | "https"));
-        let Some(endpoint) = endpoint else {
-            let expected = "expected host:port or https://host:port, as in 127.0.0.1:9680";
-            view.reader.invalid(LISTENER, text, expected);
-            return None;
-        };
+        let (text, endpoint, has_tls) = view.web_address(LISTENER, "127.0.0.1:9680")?;
         if !node.roles.broker {
             let message = "a node without the broker role serves no console";
             view.reader.doubtful(LISTENER, message);
@@ -65,7 +58,7 @@ impl ConsoleConfig {
         let hosts = view.reader.list("klamm.console.hosts");
         let config = Self {
             endpoint,
-            tls: (scheme == "https").then(|| certificate(view, client_tls)),
+            tls: has_tls.then(|| certificate(view, client_tls)),
             may_write: view.reader.boolean("klamm.console.write"),
             is_insecure: view.reader.boolean("klamm.console.insecure"),
             hosts: hosts.into_iter().map(str::to_owned).collect(),
@@ -79,7 +72,10 @@ impl ConsoleConfig {
             }),
             mechanisms: enabled.map(|enabled| enabled.verifier.mechanism()).collect(),
         };
-        if let Some(refusal) = config.exposure(client).or_else(|| config.clash(node)) {
+        if let Some(refusal) = config
+            .exposure(client)
+            .or_else(|| security.port_clash(&config.endpoint, node))
+        {
             view.reader.invalid(LISTENER, text, refusal);
         }
         Some(config)
@@ -98,41 +94,21 @@ impl ConsoleConfig {
             "beyond loopback the console needs {missing}: or else use 127.0.0.1, or set klamm.console.insecure=true"
         ))
     }
-
-    /// Which other setting has the console's port, if any.
-    fn clash(&self, node: &ServerConfig) -> Option<String> {
-        let listeners = node.listeners.broker.iter().chain(&node.listeners.controller);
-        let listeners = listeners.map(|listener| ("listeners", &listener.endpoint));
-        let mut all = listeners.chain(node.http_listener.iter().map(|http| ("klamm.http.listener", http)));
-        let (key, taken) = all.find(|(_, other)| self.endpoint.excludes(other))?;
-        Some(format!(
-            "{key} has the port {}: choose another port for this key",
-            taken.port
-        ))
-    }
 }
 
 /// The listener to which the console connects. By default it is one on which users sign in. Where no listener has any
 /// security, it is the inter-broker listener, whose advertised addresses every node can reach.
 fn client_listener<'a>(view: &mut View<'_, '_>, listeners: &'a Listeners) -> Option<&'a Listener> {
     let all = &listeners.broker;
-    if let Some(name) = view.reader.given(CLIENT_LISTENER) {
-        let named = all.iter().find(|listener| listener.name.eq_ignore_ascii_case(name));
-        if named.is_none() {
-            let names: Vec<&str> = all.iter().map(|listener| listener.name.as_str()).collect();
-            let expected = format!("must be a listener of the broker: {}", names.join(", "));
-            view.reader.invalid(CLIENT_LISTENER, name, expected);
-        }
-        return named;
-    }
     let is_open = all
         .iter()
         .all(|listener| listener.protocol == SecurityProtocol::Plaintext)
         && view.reader.given("authorizer.class.name").is_none();
-    all.iter().min_by_key(|listener| {
+    let default = all.iter().min_by_key(|listener| {
         let is_inter_broker = listener.name == listeners.inter_broker;
         (!listener.protocol.has_sasl(), is_inter_broker != is_open)
-    })
+    });
+    view.broker_listener(CLIENT_LISTENER, listeners, default)
 }
 
 /// The certificate for browsers: that of `listener.name.console.ssl.*`, of the client listener, or of `ssl.*`.

@@ -20,6 +20,8 @@ mod read_node;
 mod read_oauth;
 mod read_sasl;
 mod read_tls;
+mod read_web;
+mod registry;
 mod review;
 #[cfg(test)]
 mod tests;
@@ -36,5 +38,6 @@ pub use node::{
     TokenConfig, Verifier,
 };
 pub use oauth::{JwksConfig, OAuthLogin, OAuthValidation, TokenSource};
+pub use registry::RegistryConfig;
 pub use sasl::{Mechanism, Secret};
 pub use tls::{ClientAuth, Setting, Store, TlsConfig};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use sasl::scram::{ScramCredential, ScramMechanism};
 use sasl::{Mechanism, Secret};
 
-use super::{ClientSecurity, ConsoleConfig, OAuthValidation, TlsConfig};
+use super::{ClientSecurity, ConsoleConfig, OAuthValidation, RegistryConfig, TlsConfig};
 
 /// The security settings of a node. The default has no TLS, SASL or authorization.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -30,6 +30,8 @@ pub struct SecurityConfig {
     pub plain_from_scram: bool,
     /// The console's listener, and how it lets users in. `None` if the node serves no console.
     pub console: Option<Box<ConsoleConfig>>,
+    /// The schema registry's listener. `None` if the node serves no registry.
+    pub registry: Option<RegistryConfig>,
 }
 
 /// The security of one listener.

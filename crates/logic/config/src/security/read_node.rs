@@ -5,8 +5,8 @@ use super::read_sasl::enabled_mechanisms;
 use super::read_tls::JAVA_TRUSTSTORE;
 use super::view::View;
 use super::{
-    AuthorizerConfig, ClientSecurity, ClusterSecret, ConsoleConfig, ListenerSecurity, SecurityConfig, TlsConfig,
-    TokenConfig, review,
+    AuthorizerConfig, ClientSecurity, ClusterSecret, ConsoleConfig, ListenerSecurity, RegistryConfig, SecurityConfig,
+    TlsConfig, TokenConfig, review,
 };
 use crate::ConfigKey;
 use crate::broker_keys::broker_key;
@@ -57,6 +57,7 @@ impl SecurityConfig {
         }
         config.read_first_users(view);
         config.console = ConsoleConfig::read(view, node, &config).map(Box::new);
+        config.registry = RegistryConfig::read(view, node, &config);
         config.refuse_java_truststore(view);
         if !config.listeners.is_empty() || config.authorizer.is_some() || config.cluster_secret.is_some() {
             refuse_false_protection(view);
