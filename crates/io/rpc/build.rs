@@ -14,6 +14,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "nodes.proto",
         "transactions.proto",
         "shares.proto",
+        "schemas.proto",
         "controller.proto",
         "metadata_records.proto",
     ] {

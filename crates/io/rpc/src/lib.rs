@@ -40,7 +40,7 @@ pub use network::{DialOutcome, Network, NetworkError};
 pub use peer::{Certificates, PeerIdentity, PeerRefusal};
 pub use releases::controller_releases;
 pub use services::{
-    CallRefused, ControllerService, PointService, ProbeService, RaftService, ReplicationService, Services,
-    ShareService, TransactionService,
+    CallRefused, ControllerService, PointService, ProbeService, RaftService, ReplicationService, SchemaService,
+    Services, ShareService, TransactionService,
 };
 pub use socket_budget::{SocketBudget, SocketPlace};

@@ -11,7 +11,8 @@ use crate::link::Link;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
     FollowerToLeader, Lane, LeaderToFollower, PathProbe, PathProbeReply, PointCall, PointReply, QuorumStatusCall,
-    QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    QuorumStatusReply, RaftCall, RaftReply, SchemaCall, SchemaReply, ShareCall, ShareReply, TransactionCall,
+    TransactionReply,
 };
 
 /// Why a call to another node got no response. The peer may still have executed it, unless the variant says otherwise.
@@ -111,6 +112,13 @@ pub trait Network: Debug + Send + Sync + 'static {
 
     /// Opens a stream for calls about share groups. `deadline` only limits the time to open the stream.
     async fn shares(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<ShareCall, ShareReply>, NetworkError>;
+
+    /// Opens a stream for the calls of the schema registry. `deadline` only limits the time to open the stream.
+    async fn schemas(
+        &self,
+        to: &PeerAddress,
+        deadline: Duration,
+    ) -> Result<Link<SchemaCall, SchemaReply>, NetworkError>;
 
     /// Opens a stream for the calls of one restore point. `deadline` only limits the time to open the stream.
     async fn points(&self, to: &PeerAddress, deadline: Duration) -> Result<Link<PointCall, PointReply>, NetworkError>;

@@ -12,7 +12,8 @@ use crate::peer::{PeerIdentity, PeerRefusal};
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
     FollowerToLeader, LeaderToFollower, PathProbe, PathProbeReply, PointCall, PointReply, QuorumStatusCall,
-    QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    QuorumStatusReply, RaftCall, RaftReply, SchemaCall, SchemaReply, ShareCall, ShareReply, TransactionCall,
+    TransactionReply,
 };
 
 /// Why a call was refused. Nothing was done.
@@ -82,6 +83,13 @@ pub trait ShareService: Debug + Send + Sync + 'static {
     async fn calls(&self, link: Link<ShareReply, ShareCall>);
 }
 
+/// Handles the calls between brokers for the schema registry.
+#[async_trait]
+pub trait SchemaService: Debug + Send + Sync + 'static {
+    /// Serves another broker's stream of calls, and returns when the stream ends.
+    async fn calls(&self, link: Link<SchemaReply, SchemaCall>);
+}
+
 /// A broker's part in the restore points.
 #[async_trait]
 pub trait PointService: Debug + Send + Sync + 'static {
@@ -123,6 +131,8 @@ pub struct Services {
     pub transactions: Option<Arc<dyn TransactionService>>,
     /// The service for calls about share groups. Only brokers have it.
     pub shares: Option<Arc<dyn ShareService>>,
+    /// The service for the calls of the schema registry. Only brokers have it.
+    pub schemas: Option<Arc<dyn SchemaService>>,
     /// The service for calls about restore points. Only brokers have it.
     pub points: Option<Arc<dyn PointService>>,
     /// The service for probes. Brokers and controllers have it.

@@ -64,6 +64,9 @@ pub const BALANCE_TAG: i32 = 10_050;
 /// value is the `MakePointResponse`.
 pub const POINT_TAG: i32 = 10_190;
 
+/// In a broker's entry of a DescribeCluster response, this tag has the URL of its schema registry, if it serves one.
+pub const SCHEMA_REGISTRY_TAG: i32 = 10_290;
+
 /// An administration call that travels in a tagged field. Its handler is in the broker's `apis/own_calls`.
 pub trait OwnCall {
     /// The request of Kafka that carries the call.

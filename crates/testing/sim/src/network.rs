@@ -11,7 +11,8 @@ use parking_lot::Mutex;
 use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
     FollowerToLeader, Lane, LeaderToFollower, PathProbe, PathProbeReply, PointCall, PointReply, QuorumStatusCall,
-    QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    QuorumStatusReply, RaftCall, RaftReply, SchemaCall, SchemaReply, ShareCall, ShareReply, TransactionCall,
+    TransactionReply,
 };
 use rpc::{CallRefused, DialOutcome, Link, Network, NetworkError, PeerAddress, Services};
 use tokio::sync::oneshot;
@@ -336,6 +337,19 @@ impl Network for SimNetwork {
         let opened = self.open(to, deadline, move |process, link| {
             let shares = services_at(process, port)?.shares?;
             Some(async move { shares.calls(link).await })
+        });
+        Ok(opened.await?.0)
+    }
+
+    async fn schemas(
+        &self,
+        to: &PeerAddress,
+        deadline: Duration,
+    ) -> Result<Link<SchemaCall, SchemaReply>, NetworkError> {
+        let port = to.port;
+        let opened = self.open(to, deadline, move |process, link| {
+            let schemas = services_at(process, port)?.schemas?;
+            Some(async move { schemas.calls(link).await })
         });
         Ok(opened.await?.0)
     }

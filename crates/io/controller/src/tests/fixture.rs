@@ -66,6 +66,9 @@ impl Network for OpenPorts {
     async fn shares(&self, to: &PeerAddress, _: Duration) -> Called<Link<ShareCall, ShareReply>> {
         nobody(to)
     }
+    async fn schemas(&self, to: &PeerAddress, _: Duration) -> Called<Link<SchemaCall, SchemaReply>> {
+        nobody(to)
+    }
     async fn points(&self, to: &PeerAddress, _: Duration) -> Called<Link<PointCall, PointReply>> {
         nobody(to)
     }

@@ -89,12 +89,22 @@ impl<Call: PeerCall> LeaderCalls<Call> {
     /// # Errors
     /// The leader's error code, or NETWORK_EXCEPTION if it didn't reply. The call may then have taken effect.
     pub async fn call(&self, to: Leadership<'_>, call: Call) -> Result<Call::Reply, ErrorCode> {
-        let address = to.leader.and_then(|leader| self.address(leader));
-        let address = address.ok_or(ErrorCode::NetworkException)?;
+        self.call_during(to, to.leader.ok_or(ErrorCode::NetworkException)?, call)
+            .await
+    }
+
+    /// Like [`Self::call`], but to any broker.
+    pub async fn call_during(
+        &self,
+        leadership: Leadership<'_>,
+        to: BrokerId,
+        call: Call,
+    ) -> Result<Call::Reply, ErrorCode> {
+        let address = self.address(to).ok_or(ErrorCode::NetworkException)?;
         let reply = tokio::select! {
             biased;
             reply = self.streams.call(address, call) => reply,
-            () = self.end_of(to) => None,
+            () = self.end_of(leadership) => None,
         };
         let mut reply = reply.ok_or(ErrorCode::NetworkException)?;
         let code = *Call::reply_envelope(&mut reply).1;
@@ -132,7 +142,7 @@ impl<Call: PeerCall> LeaderCalls<Call> {
     }
 
     /// Waits until the metadata shows another leader or leader epoch for the partition.
-    async fn end_of(&self, leadership: Leadership<'_>) {
+    pub async fn end_of(&self, leadership: Leadership<'_>) {
         let is_over = |(): &()| self.leadership(leadership.topic, leadership.partition) != Some(leadership);
         let _ = self.image_changes().wait_for(is_over).await;
     }

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use rpc::proto::{PeerHeader, ShareCall, ShareReply, TransactionCall, TransactionReply};
+use rpc::proto::{PeerHeader, SchemaCall, SchemaReply, ShareCall, ShareReply, TransactionCall, TransactionReply};
 use rpc::{Link, Network, NetworkError, PeerAddress};
 
 /// A kind of call. Its reply repeats the call's id, and has one of Kafka's error codes.
@@ -57,6 +57,23 @@ impl PeerCall for ShareCall {
     }
 
     fn reply_envelope(reply: &mut ShareReply) -> (&mut u64, &mut i32) {
+        (&mut reply.call_id, &mut reply.error_code)
+    }
+}
+
+impl PeerCall for SchemaCall {
+    type Reply = SchemaReply;
+    const SUBJECT: &'static str = "schemas";
+
+    fn open<'a>(network: &'a dyn Network, to: &'a PeerAddress, deadline: Duration) -> Opening<'a, Self> {
+        network.schemas(to, deadline)
+    }
+
+    fn envelope(&mut self) -> (&mut u64, &mut Option<PeerHeader>) {
+        (&mut self.call_id, &mut self.header)
+    }
+
+    fn reply_envelope(reply: &mut SchemaReply) -> (&mut u64, &mut i32) {
         (&mut reply.call_id, &mut reply.error_code)
     }
 }

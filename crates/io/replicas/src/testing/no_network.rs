@@ -7,7 +7,8 @@ use async_trait::async_trait;
 use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
     FollowerToLeader, Lane, LeaderToFollower, PathProbe, PathProbeReply, PointCall, PointReply, QuorumStatusCall,
-    QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    QuorumStatusReply, RaftCall, RaftReply, SchemaCall, SchemaReply, ShareCall, ShareReply, TransactionCall,
+    TransactionReply,
 };
 use rpc::{DialOutcome, Link, Network, NetworkError, PeerAddress};
 
@@ -80,6 +81,9 @@ impl Network for NoNetwork {
         nobody(to)
     }
     async fn shares(&self, to: &PeerAddress, _: Duration) -> Result<Link<ShareCall, ShareReply>, NetworkError> {
+        nobody(to)
+    }
+    async fn schemas(&self, to: &PeerAddress, _: Duration) -> Result<Link<SchemaCall, SchemaReply>, NetworkError> {
         nobody(to)
     }
     async fn points(&self, to: &PeerAddress, _: Duration) -> Result<Link<PointCall, PointReply>, NetworkError> {

@@ -27,12 +27,14 @@ use crate::proto::controller_client::ControllerClient;
 use crate::proto::points_client::PointsClient;
 use crate::proto::probes_client::ProbesClient;
 use crate::proto::raft_client::RaftClient;
+use crate::proto::schemas_client::SchemasClient;
 use crate::proto::shares_client::SharesClient;
 use crate::proto::transactions_client::TransactionsClient;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
     FollowerToLeader, Lane, LeaderToFollower, PathProbe, PathProbeReply, PointCall, PointReply, QuorumStatusCall,
-    QuorumStatusReply, RaftCall, RaftReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
+    QuorumStatusReply, RaftCall, RaftReply, SchemaCall, SchemaReply, ShareCall, ShareReply, TransactionCall,
+    TransactionReply,
 };
 
 /// The purpose of a connection. There is one connection to each peer for each purpose.
@@ -47,6 +49,8 @@ enum Purpose {
     Replication(Lane, usize),
     /// The calls of transactions and of share groups.
     Calls,
+    /// The calls of the schema registry. Their long replies must not delay a transaction.
+    Schemas,
     Probe {
         of_controller: bool,
         is_padded: bool,
@@ -101,7 +105,9 @@ impl GrpcNetwork {
             | Purpose::Probe {
                 of_controller: true, ..
             } => self.to_controllers.clone(),
-            Purpose::Replication(..) | Purpose::Calls | Purpose::Probe { .. } => self.to_brokers.clone(),
+            Purpose::Replication(..) | Purpose::Calls | Purpose::Schemas | Purpose::Probe { .. } => {
+                self.to_brokers.clone()
+            }
         };
         let channel = endpoint.connect_with_connector_lazy(Dialer {
             to: to.clone(),
@@ -261,6 +267,19 @@ impl Network for GrpcNetwork {
         let (tx, rx) = mpsc::channel(Link::<ShareCall, ()>::DEPTH);
         let call = client.calls(ReceiverStream::new(rx));
         let stream = self.within(to, Purpose::Calls, deadline, call).await?;
+        let rx = LinkReceiver::of_stream(stream.into_inner());
+        Ok(Link { tx, rx })
+    }
+
+    async fn schemas(
+        &self,
+        to: &PeerAddress,
+        deadline: Duration,
+    ) -> Result<Link<SchemaCall, SchemaReply>, NetworkError> {
+        let mut client = sized!(SchemasClient::new(self.channel(to, Purpose::Schemas)?));
+        let (tx, rx) = mpsc::channel(Link::<SchemaCall, ()>::DEPTH);
+        let call = client.calls(ReceiverStream::new(rx));
+        let stream = self.within(to, Purpose::Schemas, deadline, call).await?;
         let rx = LinkReceiver::of_stream(stream.into_inner());
         Ok(Link { tx, rx })
     }

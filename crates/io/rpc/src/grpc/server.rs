@@ -29,15 +29,17 @@ use crate::proto::controller_server::{Controller, ControllerServer};
 use crate::proto::points_server::{Points, PointsServer};
 use crate::proto::probes_server::{Probes, ProbesServer};
 use crate::proto::raft_server::{Raft, RaftServer};
+use crate::proto::schemas_server::{Schemas, SchemasServer};
 use crate::proto::shares_server::{Shares, SharesServer};
 use crate::proto::transactions_server::{Transactions, TransactionsServer};
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker, PathProbe,
-    PathProbeReply, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, ShareCall,
-    ShareReply, TransactionCall, TransactionReply,
+    PathProbeReply, PointCall, PointReply, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, SchemaCall,
+    SchemaReply, ShareCall, ShareReply, TransactionCall, TransactionReply,
 };
 use crate::services::{
-    CallRefused, ControllerService, PointService, ProbeService, RaftService, Services, ShareService, TransactionService,
+    CallRefused, ControllerService, PointService, ProbeService, RaftService, SchemaService, Services, ShareService,
+    TransactionService,
 };
 
 /// Maximum number of accepted connections that can be queued for the gRPC server.
@@ -76,6 +78,9 @@ impl GrpcServer {
         let shares = services
             .shares
             .map(|service| SharesServer::new(ShareShell(service)).max_decoding_message_size(REQUEST_BYTES));
+        let schemas = services
+            .schemas
+            .map(|service| SchemasServer::new(SchemaShell(service)).max_decoding_message_size(REQUEST_BYTES));
         let points = services
             .points
             .map(|service| PointsServer::new(PointShell(service)).max_decoding_message_size(REQUEST_BYTES));
@@ -99,6 +104,7 @@ impl GrpcServer {
                 .add_optional_service(replication)
                 .add_optional_service(transactions)
                 .add_optional_service(shares)
+                .add_optional_service(schemas)
                 .add_optional_service(points)
                 .add_optional_service(probes)
                 .serve_with_incoming(ReceiverStream::new(incoming))
@@ -226,6 +232,7 @@ macro_rules! calls_shell {
 
 calls_shell!(TransactionShell(TransactionService): Transactions, TransactionCall => TransactionReply);
 calls_shell!(ShareShell(ShareService): Shares, ShareCall => ShareReply);
+calls_shell!(SchemaShell(SchemaService): Schemas, SchemaCall => SchemaReply);
 calls_shell!(PointShell(PointService): Points, PointCall => PointReply);
 
 #[cfg(test)]
