@@ -92,6 +92,8 @@ pub(super) enum BatchKind<'a> {
     Records(Option<VerificationGuard>),
     /// Records that must not be written, but may be in the log already.
     Unwanted,
+    /// Records that were decided on the log up to this offset. They are appended only if the log still ends there.
+    RecordsAt(Offset),
     /// A transaction marker. If a producer state is given, the marker is appended only if that state is still current.
     Marker(&'a TransactionMarker, Option<&'a ProducerEntry>),
 }
@@ -124,6 +126,14 @@ impl Partition {
     /// Notes that the caller refuses a batch with a retriable error, so that later batches don't overtake it (ADM-4).
     pub fn expect_retry(&self) {
         self.lock().refused_at = Some(self.shared.steady.now());
+    }
+
+    /// Appends a batch with acks=all, if this replica leads in `leader_epoch` and its log ends at `log_end`.
+    ///
+    /// # Errors
+    /// As [`Self::append`], and [`AppendError::NotLeader`] if another writer was first.
+    pub fn append_at(&self, log_end: Offset, batch: Batch, leader_epoch: LeaderEpoch) -> Result<Appended, AppendError> {
+        self.append_as(BatchKind::RecordsAt(log_end), batch, Acks::All, Some(leader_epoch))
     }
 
     pub(super) fn append_as(
@@ -172,7 +182,7 @@ impl Partition {
         // The verification guards (KIP-890) are updated after the write. That way a marker also revokes the guards that
         // were created while the marker was being written.
         match kind {
-            BatchKind::Records(None) | BatchKind::Unwanted => {}
+            BatchKind::Records(None) | BatchKind::Unwanted | BatchKind::RecordsAt(_) => {}
             BatchKind::Records(Some(_)) => state.guards.on_append(&header),
             BatchKind::Marker(marker, _) => state.guards.on_marker(marker),
         }
@@ -260,6 +270,8 @@ impl State {
                 Admission::Append => return Err(AppendError::NoDuplicate),
                 duplicate => duplicate,
             },
+            BatchKind::RecordsAt(end) if end != self.log.log_end_offset() => return Err(AppendError::NotLeader),
+            BatchKind::RecordsAt(_) => admit(leader, producers, &attempt)?,
             BatchKind::Marker(_, Some(expected)) if producers.entry(expected.producer_id) != Some(expected) => {
                 let producer_id = expected.producer_id;
                 return Err(AdmissionRefusal::from(SequenceError::VerificationOutdated { producer_id }).into());

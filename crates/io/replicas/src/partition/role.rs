@@ -110,6 +110,12 @@ impl Partition {
         }
     }
 
+    /// Whether this replica leads, and has `broker` in its committed or its proposed ISR.
+    #[must_use]
+    pub fn waits_for(&self, broker: BrokerId) -> bool {
+        matches!(&self.lock().role, Role::Leader(leader) if leader.isr().counts(broker))
+    }
+
     /// Increments the ISR shrink or expansion metric if the newly committed `isr` has the change that this leader
     /// proposed. As in Kafka, changes that the controller makes on its own aren't counted.
     fn count_isr_change(&self, role: &Role, isr: &[BrokerId]) {
