@@ -35,10 +35,14 @@ pub enum Reuse {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer(pub IpAddr);
 
+/// The user that the client's certificate names. Each request of such a client has it as an extension.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CertifiedUser(pub String);
+
 /// Who has connected, and what the connection may do.
-#[derive(Clone, Copy)]
 pub(crate) struct Terms {
     pub(crate) peer: Peer,
+    pub(crate) user: Option<CertifiedUser>,
     pub(crate) reuse: Reuse,
     pub(crate) header_wait: Duration,
 }
@@ -48,6 +52,9 @@ pub(crate) async fn answer(stream: impl AsyncRead + AsyncWrite + Unpin, app: Rou
     let app = TowerToHyperService::new(app);
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(terms.peer);
+        if let Some(user) = &terms.user {
+            request.extensions_mut().insert(user.clone());
+        }
         app.call(request)
     });
     let connection = http1::Builder::new()
@@ -88,6 +95,7 @@ mod tests {
             .route("/form", post(async |body: Body| read_body(body, 4).await));
         let terms = Terms {
             peer: Peer(Ipv4Addr::LOCALHOST.into()),
+            user: None,
             reuse,
             header_wait: HEADER_WAIT,
         };

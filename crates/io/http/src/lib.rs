@@ -1,4 +1,4 @@
-//! Serves HTTP/1.1 for the metrics port and for the console. Strangers can reach both.
+//! Serves HTTP/1.1 for the metrics port, the console and the schema registry. Strangers can reach them.
 //!
 //! [`HttpListener`] accepts a connection and runs the TLS handshake. `connection` passes its requests to the routes.
 //!
@@ -10,6 +10,6 @@ mod listener;
 mod write_deadline;
 
 pub use body::read_body;
-pub use connection::{Peer, Reuse};
+pub use connection::{CertifiedUser, Peer, Reuse};
 pub use listener::HttpListener;
 pub use rpc::SocketBudget;

@@ -9,7 +9,7 @@ use tls::Stream;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-use crate::connection::{HEADER_WAIT, Peer, Reuse, Terms, answer};
+use crate::connection::{CertifiedUser, HEADER_WAIT, Peer, Reuse, Terms, answer};
 
 /// The wait for headers while all regular places are taken. It is short, so that slow clients can't keep a health check
 /// out.
@@ -40,17 +40,18 @@ impl HttpListener {
             } else {
                 (self.reuse, HEADER_WAIT)
             };
-            let terms = Terms {
-                peer: Peer(address.ip()),
-                reuse,
-                header_wait,
-            };
             let (app, tls) = (app.clone(), self.tls.clone());
             tokio::spawn(async move {
                 // Idle connections can't keep the spare places, so a health check still gets an answer.
                 if place.admits(&tcp).await
-                    && let Ok(Some(stream)) = timeout(header_wait, open(tcp, tls)).await
+                    && let Ok(Some((stream, user))) = timeout(header_wait, open(tcp, tls)).await
                 {
+                    let terms = Terms {
+                        peer: Peer(address.ip()),
+                        user,
+                        reuse,
+                        header_wait,
+                    };
                     answer(stream, app, terms).await;
                 }
             });
@@ -59,13 +60,15 @@ impl HttpListener {
 }
 
 /// Runs the TLS handshake, if the listener has TLS.
-async fn open(tcp: TcpStream, tls: Option<Arc<tls::Server>>) -> Option<Stream> {
+async fn open(tcp: TcpStream, tls: Option<Arc<tls::Server>>) -> Option<(Stream, Option<CertifiedUser>)> {
     // Otherwise a small event could wait for the acknowledgement of the one before. A failure only adds that delay.
     let _ = tcp.set_nodelay(true);
-    match tls {
-        Some(server) => Some(tls::panics::contain(server.accept(tcp)).await.ok()?.ok()?.stream),
-        None => Some(Stream::plain(tcp)),
-    }
+    let Some(server) = tls else {
+        return Some((Stream::plain(tcp), None));
+    };
+    let accepted = tls::panics::contain(server.accept(tcp)).await.ok()?.ok()?;
+    // A node's certificate may be valid only for a server.
+    (!accepted.is_node).then_some((accepted.stream, accepted.principal.map(CertifiedUser)))
 }
 
 #[cfg(test)]
