@@ -5,14 +5,12 @@
 //! `share_groups` creates and deletes the states of a group.
 
 mod dead_letters;
-mod own_topics;
 mod partitions;
 mod share_groups;
 mod share_leaders;
 mod share_state;
 
 pub use dead_letters::LetterMetrics;
-pub use own_topics::setting;
 pub use partitions::{
     AckFailure, CLOSING_EPOCH, FetchLimits, OPENING_EPOCH, PartitionRecords, PendingAck, SessionRequest, SessionTurn,
     ShareCounts, ShareGauges, SharePartitions,

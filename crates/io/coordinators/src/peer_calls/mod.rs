@@ -4,6 +4,8 @@
 mod leader_calls;
 mod peer_call;
 mod peer_stream;
+mod retries;
 
 pub use leader_calls::{LeaderCalls, Leadership};
 pub use peer_call::PeerCall;
+pub use retries::retry;

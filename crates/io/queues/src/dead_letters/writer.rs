@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use config::{DeadLetterSettings, ServerConfig};
 use coordinator::share_state::SharePartitionKey;
-use coordinators::LeaderCalls;
+use coordinators::{LeaderCalls, create_topic, setting};
 use logging::RepeatedWarnings;
 use metadata::proto::CreateTopicItem;
 use partition::IsolationLevel;
@@ -22,7 +22,6 @@ use types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition, TopicName};
 
 use super::letter::{LETTER_BYTES_MAX, LetterForm, Letters};
 use super::{LetterMetrics, append_letters};
-use crate::own_topics::{create_topic, setting};
 use crate::share_state::messages::call_about;
 
 /// Maximum number of batches that are being read, built or appended. It bounds the memory for letters.

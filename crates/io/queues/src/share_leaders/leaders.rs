@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::share_state::{NO_START_OFFSET, SharePartitionKey, ShareState};
+use coordinators::retry;
 use futures::future::BoxFuture;
 use replicas::ReplicaManager;
 use rpc::proto::NoArguments;
@@ -15,8 +16,8 @@ use wire::{InFlightRange, InFlightState, ShareWindow};
 
 use super::waiting_letters::remind_leaders;
 use crate::partitions::SharePartitions;
+use crate::share_state::ShareStateClient;
 use crate::share_state::messages::call_about;
-use crate::share_state::{ShareStateClient, retry};
 
 /// How long a call follows the moves of the partition's leader.
 const LEADER_WAIT: Duration = Duration::from_secs(2);

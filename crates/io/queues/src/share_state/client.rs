@@ -7,7 +7,7 @@ use coordinator::share_state::{
     FreshState, SharePartitionKey, ShareState, ShareStateRequest, ShareStateResponse, StateMarks, StateOperation,
     StateWrite,
 };
-use coordinators::{CoordinatorMetrics, LeaderCalls, ShareCoordinator};
+use coordinators::{CoordinatorMetrics, LeaderCalls, ShareCoordinator, create_topic, retry, setting};
 use futures::future::BoxFuture;
 use logging::RepeatedWarnings;
 use metadata::levels::Level;
@@ -19,8 +19,6 @@ use tokio::time::{Instant, timeout};
 use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
 use super::messages::{call_about, operation_to_call, state_from_message};
-use super::retries::retry;
-use crate::own_topics::{create_topic, setting};
 
 /// The way to the stored states of share-partitions. Holds this broker's share coordinator.
 ///

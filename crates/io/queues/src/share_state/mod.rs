@@ -2,7 +2,5 @@
 
 mod client;
 pub(crate) mod messages;
-mod retries;
 
 pub use client::{ShareStateClient, state_topic};
-pub(crate) use retries::retry;

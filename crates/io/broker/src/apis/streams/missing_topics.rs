@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use access::{Operation, Resource};
 use coordinator::streams::InternalTopic;
+use coordinators::setting;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{ControlRequest, CreateTopicItem, CreateTopicsRequest};
-use queues::setting;
 use types::ErrorCode;
 
 use crate::apis::access::RequestAccess;

@@ -6,10 +6,11 @@
 
 use std::time::Duration;
 
+use coordinators::setting;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{ControlRequest, CreateTopicItem, CreateTopicsRequest, MutationClient, Origin};
-use queues::{setting, state_topic};
+use queues::state_topic;
 use replicas::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use tokio::time::Instant;
 use types::{ErrorCode, TopicName};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use coordinators::LeaderCalls;
-use rpc::proto::ShareCall;
 use tokio::time::timeout;
 use types::ErrorCode;
+
+use super::{LeaderCalls, PeerCall};
 
 /// The first and the longest pause between two attempts. New metadata ends a pause early. The pauses are short because
 /// nothing signals that a new coordinator has loaded its log.
@@ -15,8 +15,8 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(2), Duration::from_m
 ///
 /// # Errors
 /// The attempt's error, or COORDINATOR_NOT_AVAILABLE after `limit`.
-pub(crate) async fn retry<T, Attempt>(
-    calls: &LeaderCalls<ShareCall>,
+pub async fn retry<T, Attempt>(
+    calls: &LeaderCalls<impl PeerCall>,
     limit: Duration,
     attempt: impl Fn() -> Attempt,
 ) -> Result<T, ErrorCode>

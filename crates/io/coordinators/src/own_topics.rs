@@ -1,4 +1,4 @@
-//! Creates the topics that a broker needs without a client's request: `__share_group_state` and dead-letter topics.
+//! Creates the topics that a broker needs without a client's request, such as `__share_group_state` and dead-letter topics.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub fn setting(key: &str, value: impl ToString) -> ConfigEntry {
 ///
 /// # Errors
 /// The reason for the failure, for the log.
-pub(crate) async fn create_topic(controllers: &ControllerClient, topic: CreateTopicItem) -> Result<(), String> {
+pub async fn create_topic(controllers: &ControllerClient, topic: CreateTopicItem) -> Result<(), String> {
     let request = Request::CreateTopics(CreateTopicsRequest {
         topics: vec![topic],
         validate_only: false,
