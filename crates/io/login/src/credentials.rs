@@ -10,6 +10,7 @@
 
 use std::collections::HashMap;
 use std::io;
+use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
 use config::security::{FirstPassword, FirstUser, Secret};
@@ -22,6 +23,8 @@ use crate::failure::Failure;
 
 /// Maximum number of cached delegation token credentials. A full cache is cleared.
 const DERIVED_TOKENS_MAX: usize = 4_096;
+/// Maximum number of remembered passwords. A full cache is cleared.
+const PROVEN_MAX: usize = 16_384;
 
 /// Returns the current metadata image of the broker or controller that owns a listener.
 pub type Images = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;
@@ -41,6 +44,16 @@ pub(crate) struct ScramCredentials {
     pub(crate) for_plain: Vec<ScramMechanism>,
     /// Held while a PLAIN password is hashed. So strangers who guess passwords keep at most one core busy (LOGIN-2).
     pub(crate) hashing: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) proven: Mutex<HashMap<(String, ScramMechanism, IpAddr), Proven>>,
+}
+
+/// A password that has matched a stored credential. HTTP clients send it with each request, and a key derivation takes
+/// milliseconds.
+#[derive(Debug)]
+pub(crate) struct Proven {
+    stored: ScramCredential,
+    /// The same password, hashed with one iteration.
+    quick: ScramCredential,
 }
 
 impl ScramCredentials {
@@ -68,23 +81,44 @@ impl ScramCredentials {
     }
 
     /// Checks a PLAIN password against the user's stored credentials, and returns the mechanism of the one that fits.
+    ///
+    /// The password of an `http_peer` is remembered until that address sends a wrong one. So guesses stay slow (LOGIN-2).
     pub(crate) async fn check_plain(
         &self,
+        mechanisms: &[ScramMechanism],
+        http_peer: Option<IpAddr>,
         images: &Images,
         user: &str,
         password: &Secret,
     ) -> Result<ScramMechanism, Failure> {
         let mut failure = Failure::UnknownUser;
-        for &mechanism in &self.for_plain {
+        for &mechanism in mechanisms {
             let Some(stored) = images().scram_credential(user, mechanism).cloned() else {
                 continue;
             };
+            let key = http_peer.map(|peer| (user.to_owned(), mechanism, peer));
+            if let Some(key) = &key {
+                let mut proven = self.proven.lock();
+                let fits = |it: &Proven| it.stored == stored && it.quick.has_password(mechanism, password);
+                if proven.get(key).is_some_and(fits) {
+                    return Ok(mechanism);
+                }
+                proven.remove(key);
+            }
             let (turn, password) = (Arc::clone(&self.hashing).lock_owned().await, password.clone());
             let fits = tokio::task::spawn_blocking(move || {
                 let _turn = turn;
-                stored.has_password(mechanism, &password)
+                let quick = ScramCredential::from_password(mechanism, &password, &random_salt(), 1);
+                stored
+                    .has_password(mechanism, &password)
+                    .then_some(Proven { stored, quick })
             });
-            if fits.await.map_err(io::Error::from)? {
+            if let Some(fitting) = fits.await.map_err(io::Error::from)? {
+                let mut proven = self.proven.lock();
+                if proven.len() >= PROVEN_MAX {
+                    proven.clear();
+                }
+                proven.extend(key.map(|key| (key, fitting)));
                 return Ok(mechanism);
             }
             failure = SaslError::WrongPassword.into();

@@ -29,6 +29,8 @@ pub(crate) enum Failure {
     Mechanism(String),
     #[error(transparent)]
     Sasl(#[from] SaslError),
+    #[error("the Authorization header is neither Basic with user:password nor Bearer")]
+    HttpHeader,
     #[error("unknown user")]
     UnknownUser,
     #[error("the user has a credential only for {0}")]

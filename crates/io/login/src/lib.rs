@@ -21,6 +21,7 @@ mod expiry;
 mod failed_logins;
 mod failure;
 mod greeting;
+mod http;
 mod listener;
 mod mechanisms;
 mod metrics;

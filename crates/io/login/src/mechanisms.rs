@@ -17,13 +17,13 @@ use crate::listener::{Attempt, SecuredListener};
 /// An enabled mechanism of a listener.
 #[derive(Debug)]
 pub(crate) struct Offer {
-    check: Check,
+    pub(crate) check: Check,
     /// `connections.max.reauth.ms`: the longest time until a client must authenticate again.
     pub(crate) max_session: Option<Duration>,
 }
 
 #[derive(Debug)]
-enum Check {
+pub(crate) enum Check {
     Plain(BTreeMap<String, Secret>),
     Scram(ScramMechanism),
     OAuthBearer(Box<Validator>),
@@ -85,7 +85,11 @@ impl SecuredListener {
                 let scram = match passwords.get(user) {
                     Some(listed) if *listed == password => None,
                     Some(_) => return Err(SaslError::WrongPassword.into()),
-                    None => Some(self.scram.check_plain(images, user, &password).await?),
+                    None => Some(
+                        self.scram
+                            .check_plain(&self.scram.for_plain, None, images, user, &password)
+                            .await?,
+                    ),
                 };
                 Ok(Proof {
                     user: user.to_owned(),

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use client::{ConnectError, Connector, Opened};
 use config::security::{ClientSecurity, SaslLogin, Secret};
 use config::{Properties, ServerConfig};
@@ -233,6 +235,47 @@ async fn on_request_a_listeners_scram_users_log_in_with_plain_until_they_are_del
         node.delete(name);
         assert_eq!(session.check().is_err(), is_stored, "{name}");
     }
+}
+
+#[tokio::test]
+async fn an_http_request_needs_a_current_password_or_token() {
+    let settings = "listener.name.b.sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,OAUTHBEARER\n\
+        listener.name.b.plain.sasl.jaas.config=\
+        org.apache.kafka.common.security.plain.PlainLoginModule required user_carol=listed;\n\
+        listener.name.b.oauthbearer.sasl.jaas.config=\
+        org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=n;";
+    let node = Node::blank(settings).await.in_cluster();
+    let listener = node.security.listener("B").unwrap();
+    let user_of = async |header: String| {
+        let principal = listener.log_in_http(&header, [127, 0, 0, 1].into(), &node.images).await;
+        principal.map(|it| it.name).unwrap_or_default()
+    };
+    let basic = |pair: &str| format!("Basic {}", STANDARD.encode(pair));
+    let bearer = |expiry: i32| {
+        let claims = URL_SAFE_NO_PAD.encode(format!(r#"{{"sub":"dave","exp":{expiry}}}"#));
+        format!("bearer {}.{claims}.", URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#))
+    };
+    for (header, user) in [
+        (basic("alice:guess"), ""),
+        (basic("alice:secret"), "alice"),
+        (basic("carol:listed"), "carol"),
+        (basic("carol:"), ""),
+        (basic("alice"), ""),
+        (bearer(100), "dave"),
+        (bearer(-100), ""),
+    ] {
+        assert_eq!(user_of(header.clone()).await, user, "{header}");
+    }
+    let without_derivation = user_of(basic("alice:secret")).now_or_never();
+    assert_eq!(without_derivation.unwrap(), "alice");
+    node.set_password("alice", "a:b");
+    assert_eq!(user_of(basic("alice:secret")).await, "");
+    assert_eq!(user_of(basic("alice:a:b")).await, "alice");
+    assert_eq!(user_of(basic("alice:guess")).await, "");
+    assert!(listener.scram.proven.lock().is_empty(), "the next guess must be slow");
+    assert_eq!(user_of(basic("alice:a:b")).await, "alice");
+    node.delete("alice");
+    assert_eq!(user_of(basic("alice:a:b")).await, "");
 }
 
 #[tokio::test]

@@ -1,0 +1,104 @@
+//! The login of an HTTP request, with the users of a listener. Each request carries its credentials, so a deleted user
+//! or an old password fails at once (LOGIN-4).
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use access::Principal;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use sasl::{Mechanism, SaslError, Secret};
+use tls::panics::contain;
+use tokio::time::sleep;
+
+use crate::credentials::Images;
+use crate::failure::{Failure, shortened};
+use crate::listener::{Attempt, SecuredListener};
+use crate::mechanisms::Check;
+
+impl SecuredListener {
+    /// The listener's certificate and its rules for those of clients. They follow each reload.
+    #[must_use]
+    pub fn tls(&self) -> Option<Arc<tls::Server>> {
+        self.tls.clone()
+    }
+
+    /// Whether clients need a password or a token.
+    #[must_use]
+    pub fn has_sasl(&self) -> bool {
+        !self.offers.is_empty()
+    }
+
+    /// Checks an `Authorization` header: Basic for the users of PLAIN and SCRAM, or Bearer. A failure is logged.
+    pub async fn log_in_http(&self, header: &str, peer: IpAddr, images: &Images) -> Option<Principal> {
+        let mut attempt = Attempt::default();
+        let login = async { contain(self.check_header(header, peer, images, &mut attempt)).await? };
+        let outcome = self.pending.run(peer, login).await.map(|name| Principal { name });
+        if outcome.is_ok() {
+            return outcome.ok();
+        }
+        // The report comes first, because a client that disconnects ends this future.
+        self.report(SocketAddr::new(peer, 0), &attempt, outcome);
+        sleep(self.failure_delay).await;
+        None
+    }
+
+    async fn check_header(
+        &self,
+        header: &str,
+        peer: IpAddr,
+        images: &Images,
+        attempt: &mut Attempt,
+    ) -> Result<String, Failure> {
+        let (scheme, value) = header.split_once(' ').ok_or(Failure::HttpHeader)?;
+        if scheme.eq_ignore_ascii_case("Bearer") {
+            attempt.mechanism = Some(Mechanism::OAuthBearer);
+            return self.check_token(&Secret::new(value.trim())).await;
+        }
+        let decoded = STANDARD.decode(value.trim()).unwrap_or_default();
+        let pair = str::from_utf8(&decoded).ok().and_then(|text| text.split_once(':'));
+        let (user, password) = pair
+            .filter(|_| scheme.eq_ignore_ascii_case("Basic"))
+            .ok_or(Failure::HttpHeader)?;
+        (attempt.mechanism, attempt.user) = (Some(Mechanism::Plain), Some(shortened(user)));
+        self.check_password(user, &Secret::new(password), peer, images).await?;
+        Ok(user.to_owned())
+    }
+
+    async fn check_token(&self, token: &Secret) -> Result<String, Failure> {
+        for offer in &self.offers {
+            if let Check::OAuthBearer(validator) = &offer.check {
+                return Ok(validator.validate(token, self.clock.now().0).await?.subject);
+            }
+        }
+        Err(Failure::Mechanism(Mechanism::OAuthBearer.name().to_owned()))
+    }
+
+    async fn check_password(
+        &self,
+        user: &str,
+        password: &Secret,
+        peer: IpAddr,
+        images: &Images,
+    ) -> Result<(), Failure> {
+        let (mut mechanisms, mut listed) = (Vec::new(), None);
+        for offer in &self.offers {
+            match &offer.check {
+                Check::Plain(passwords) => listed = passwords.get(user),
+                Check::Scram(mechanism) => mechanisms.push(*mechanism),
+                Check::OAuthBearer(_) => {}
+            }
+        }
+        if listed == Some(password) {
+            return Ok(());
+        }
+        match self
+            .scram
+            .check_plain(&mechanisms, Some(peer), images, user, password)
+            .await
+        {
+            Err(Failure::UnknownUser) if listed.is_some() => Err(SaslError::WrongPassword.into()),
+            checked => checked.map(drop),
+        }
+    }
+}
