@@ -10,6 +10,7 @@ use config::security::ClientSecurity;
 use crate::client_properties::{Machine, read_client_properties};
 use crate::explain::explain;
 use crate::output::note;
+use crate::schemas::is_registry_key;
 
 /// The environment variable that names the properties file if `--command-config` isn't given.
 pub(crate) const VARIABLE: &str = "KLAMM_COMMAND_CONFIG";
@@ -65,7 +66,7 @@ impl CommandConfig {
         let ignored: Vec<&str> = properties
             .iter()
             .map(|(key, _)| key)
-            .filter(|key| !reads(key))
+            .filter(|key| !reads(key) && !is_registry_key(key))
             .map(config::shown_key)
             .collect();
         if !ignored.is_empty() {

@@ -20,6 +20,7 @@ use super::command_config::{self, CommandConfig};
 use super::controllers::{USE_A_BROKER, call_error, find_active};
 use super::error_advice::CONNECT_ADVICE;
 use super::relay::{self, LibrdkafkaClient, OnRefusal};
+use super::schemas::{URL, registry_properties};
 
 /// The bootstrap server to use if the user names none.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
@@ -87,6 +88,10 @@ impl Connection {
         let config = CommandConfig {
             connector: Connector::new(&security)?,
             security: Box::new(security),
+            // The cluster's own registry must get the new login, and no other.
+            properties: Some(self.registry_properties())
+                .filter(|it| it.get(URL).is_some_and(|urls| !urls.trim().is_empty()))
+                .unwrap_or_default(),
             ..CommandConfig::default()
         };
         Ok(Self {
@@ -99,6 +104,14 @@ impl Connection {
     pub fn security(&self) -> ClientSecurity {
         let config = self.command_config.as_ref();
         config.map(|config| (*config.security).clone()).unwrap_or_default()
+    }
+
+    /// The properties for the schema registry.
+    pub(crate) fn registry_properties(&self) -> Properties {
+        let config = self.command_config.as_ref();
+        config
+            .map(|config| registry_properties(&config.properties))
+            .unwrap_or_default()
     }
 
     /// Sets how the clients from [`Self::create`] react to a refused login or certificate.

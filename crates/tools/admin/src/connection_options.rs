@@ -18,6 +18,7 @@ use crate::explain::explain;
 use crate::output::note;
 use crate::profiles::{self, Profiles, SERVERS};
 use crate::relay::OnRefusal;
+use crate::schemas::{URL, is_registry_key, name_registry, registry_properties};
 use crate::size::parse_milliseconds;
 
 #[derive(Debug, Args)]
@@ -82,6 +83,10 @@ impl ConnectionOptions {
             Some(given) => given,
             None => CommandConfig::of(&properties).with_context(|| format!("profile {name}"))?,
         };
+        if config.properties.get(URL).is_none() && address.is_none() {
+            let given = std::mem::replace(&mut config.properties, registry_properties(&properties));
+            config.properties.merge(given);
+        }
         config.bootstrap = config
             .bootstrap
             .or_else(|| Some(properties.get(SERVERS)?.trim().to_owned()));
@@ -91,14 +96,17 @@ impl ConnectionOptions {
 }
 
 impl Connection {
-    /// Takes the TLS and SASL settings out of the properties of `-X`. They override those of `--command-config`.
+    /// Takes the settings for TLS, SASL and the registry out of the properties of `-X`. They override those of `--command-config`.
     pub fn take_security(&mut self, properties: &mut Vec<(String, String)>) -> Result<()> {
-        let is_security = |key: &str| key != SERVERS && command_config::reads(key);
+        let is_security = |key: &str| is_registry_key(key) || (key != SERVERS && command_config::reads(key));
         if !properties.iter().any(|(key, _)| is_security(key)) {
             return Ok(());
         }
         let before = self.command_config.clone().unwrap_or_default();
         let mut merged = before.properties;
+        if let Some((_, urls)) = properties.iter().rfind(|(key, _)| key == URL) {
+            name_registry(&mut merged, urls).context(URL)?;
+        }
         for (key, value) in properties.extract_if(.., |(key, _)| is_security(key)) {
             merged.set(key, value);
         }

@@ -4,6 +4,7 @@
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`, `quotas`,
 //!   `transactions`, `mirrors`, `balance`: requests by subject.
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
+//! * `schemas`: the client of a schema registry, and records as JSON.
 //! * `one_record`: writes one record without librdkafka.
 //! * `connection_options`, `profiles`: which cluster a command means.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
@@ -13,7 +14,7 @@
 //! * `duration`, `start_time`, `size`, `pair`, `text_files`, `client_properties`: parsers for what users enter.
 //! * `program`, `stop_signal`, `file_limit`: the tool's own process, with its signals and limits.
 //!
-//! This crate talks to nodes only through Kafka's protocol.
+//! This crate talks to nodes only through Kafka's protocol and the registry's REST API.
 
 pub mod acls;
 pub mod balance;
@@ -49,6 +50,7 @@ pub mod progress;
 pub mod quorum;
 pub mod quotas;
 pub mod relay;
+pub mod schemas;
 pub mod share_consumer;
 pub mod size;
 pub mod start_time;
