@@ -8,8 +8,8 @@ use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
     AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, LogCommand,
-    MirrorCommand, PointCommand, ProduceArgs, ProfileCommand, QuotaCommand, TopicCommand, TransactionCommand,
-    UserCommand,
+    MirrorCommand, PointCommand, ProduceArgs, ProfileCommand, QuotaCommand, SchemaCommand, TopicCommand,
+    TransactionCommand, UserCommand,
 };
 use console::ConsoleArguments;
 use verify::VerifyArgs;
@@ -28,6 +28,9 @@ pub(crate) enum Command {
     /// List, describe, reset and delete groups, and send dead letters back.
     #[command(subcommand)]
     Group(GroupCommand),
+    /// Register, check, list and compare schemas, in the cluster's registry or any other.
+    #[command(subcommand)]
+    Schema(SchemaCommand),
     /// Show and change configurations of a running cluster.
     #[command(subcommand)]
     Config(ConfigCommand),
@@ -62,9 +65,9 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Profile(ProfileCommand),
     /// Write records from the arguments or from standard input.
-    Produce(ProduceArgs),
+    Produce(Box<ProduceArgs>),
     /// Read records and print them.
-    Consume(ConsumeArgs),
+    Consume(Box<ConsumeArgs>),
     /// Serve the console of a cluster to the browser.
     Console(Box<ConsoleArguments>),
     /// Test a cluster: write and read records, optionally inject faults, and check that no acknowledged record is
@@ -116,6 +119,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
     let done = match command {
         Command::Topic(command) => command.run(&runtime()?),
         Command::Group(command) => command.run(&runtime()?),
+        Command::Schema(command) => command.run(&runtime()?),
         Command::Config(command) => command.run(&runtime()?),
         Command::Cluster(command) => command.run(&runtime()?),
         Command::Quorum(command) => command.run(&runtime()?),

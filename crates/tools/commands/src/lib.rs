@@ -1,5 +1,5 @@
 //! The operator's commands: topics, groups, configurations, the cluster, the quorum, producing and consuming, ACLs,
-//! users, transactions, quotas, mirrors, profiles, the health check.
+//! users, transactions, quotas, mirrors, schemas, profiles, the health check.
 //!
 //! Each file holds one command, with its arguments and its output. The requests are in the `admin` crate and use only
 //! Kafka's protocol, so all but `log`, `point` and `mirror` also work with Apache Kafka. The `klamm` binary defines the list of
@@ -22,6 +22,7 @@ mod question;
 mod quorum;
 mod quota;
 mod record_format;
+mod schemas;
 mod topic;
 mod transaction;
 mod user;
@@ -40,6 +41,7 @@ pub use produce::ProduceArgs;
 pub use profile::ProfileCommand;
 pub use quorum::QuorumCommand;
 pub use quota::QuotaCommand;
+pub use schemas::SchemaCommand;
 pub use topic::TopicCommand;
 pub use transaction::TransactionCommand;
 pub use user::UserCommand;

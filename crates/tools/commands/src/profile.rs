@@ -43,7 +43,7 @@ pub struct CreateArgs {
     /// Properties of a Kafka client, which are copied into the profile
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
-    /// A client property for TLS or SASL; may be given more than once
+    /// A client property for TLS, SASL or the schema registry; may be given more than once
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
     properties: Vec<(String, String)>,
     /// Also choose the profile, as `klamm profile use` does
@@ -91,9 +91,11 @@ impl CreateArgs {
         if let Some((key, _)) = self
             .properties
             .iter()
-            .find(|(key, _)| !admin::command_config::reads(key))
+            .find(|(key, _)| !admin::command_config::reads(key) && !admin::schemas::is_registry_key(key))
         {
-            anyhow::bail!("{key} has no effect in a profile, which holds the address, TLS and SASL");
+            anyhow::bail!(
+                "{key} has no effect in a profile, which holds the address, TLS, SASL and the schema registry"
+            );
         }
         self.properties
             .extend(self.bootstrap_server.map(|servers| (SERVERS.to_owned(), servers)));

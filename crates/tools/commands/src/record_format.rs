@@ -1,7 +1,56 @@
 //! Output formats of consumed records: `%` fields as in kcat, or one JSON object per line.
 
+use std::sync::Arc;
+
 use admin::clients::RawHeaders;
 use serde_json::{Map, Value, json};
+
+/// The key or the value of a record.
+#[derive(Debug, Default)]
+pub(super) struct Part<'a> {
+    pub(super) bytes: Option<&'a [u8]>,
+    /// What is printed instead of the bytes, without control characters. It is JSON unless decoding has failed.
+    pub(super) text: Option<String>,
+    /// Why the bytes aren't decoded, although they name a schema.
+    pub(super) failure: Option<Arc<str>>,
+}
+
+impl Part<'_> {
+    /// What the filters look at: the decoded JSON, or else the bytes.
+    pub(super) fn filtered(&self) -> Option<&[u8]> {
+        self.text
+            .as_ref()
+            .filter(|_| self.failure.is_none())
+            .map(String::as_bytes)
+            .or(self.bytes)
+    }
+
+    fn printed(&self) -> &[u8] {
+        self.text
+            .as_ref()
+            .map(String::as_bytes)
+            .or(self.bytes)
+            .unwrap_or_default()
+    }
+}
+
+/// The key and the value of a record.
+#[derive(Debug)]
+pub(super) struct Parts<'a> {
+    pub(super) key: Part<'a>,
+    pub(super) value: Part<'a>,
+}
+
+impl<'a> Parts<'a> {
+    /// The parts as they are stored.
+    pub(super) fn of(record: &'a impl RawHeaders) -> Self {
+        let [key, value] = [record.key(), record.payload()].map(|bytes| Part {
+            bytes,
+            ..Part::default()
+        });
+        Self { key, value }
+    }
+}
 
 /// A parsed `--format`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,13 +138,13 @@ impl RecordFormat {
         Self { elements }
     }
 
-    /// Appends the record and a line feed. Keys and values are written byte for byte.
-    pub(super) fn write<M: RawHeaders>(&self, record: &M, out: &mut Vec<u8>) {
+    /// Appends the record and a line feed. Keys and values without a schema are written byte for byte.
+    pub(super) fn write<M: RawHeaders>(&self, record: &M, parts: &Parts<'_>, out: &mut Vec<u8>) {
         for element in &self.elements {
             match element {
                 FormatElement::Text(text) => out.extend_from_slice(text.as_bytes()),
-                FormatElement::Key => out.extend_from_slice(record.key().unwrap_or_default()),
-                FormatElement::Value => out.extend_from_slice(record.payload().unwrap_or_default()),
+                FormatElement::Key => out.extend_from_slice(parts.key.printed()),
+                FormatElement::Value => out.extend_from_slice(parts.value.printed()),
                 FormatElement::Topic => out.extend_from_slice(record.topic().as_bytes()),
                 FormatElement::Partition => out.extend_from_slice(record.partition().to_string().as_bytes()),
                 FormatElement::Offset => out.extend_from_slice(record.offset().to_string().as_bytes()),
@@ -144,6 +193,22 @@ pub(super) fn json_of<M: RawHeaders>(record: &M) -> Value {
     });
     object.insert("headers".to_owned(), Value::Array(headers.collect()));
     Value::Object(object)
+}
+
+/// Appends an object of [`json_of`] with the decoded parts, and a line feed. Their JSON isn't parsed again, which would
+/// sort the fields and round long numbers.
+pub(super) fn write_json(object: &Value, parts: &Parts<'_>, out: &mut Vec<u8>) -> serde_json::Result<()> {
+    serde_json::to_writer(&mut *out, object)?;
+    out.pop();
+    for (name, part) in [("key", &parts.key), ("value", &parts.value)] {
+        if let Some(reason) = part.failure.as_deref() {
+            out.extend(format!(r#","{name}Error":{}"#, Value::from(reason)).bytes());
+        } else if let Some(json) = &part.text {
+            out.extend(format!(r#","{name}Decoded":{json}"#).bytes());
+        }
+    }
+    out.extend_from_slice(b"}\n");
+    Ok(())
 }
 
 fn insert_bytes(object: &mut Map<String, Value>, name: &str, bytes: Option<&[u8]>) {

@@ -24,13 +24,14 @@ use tokio::runtime::Runtime;
 use types::ErrorCode;
 use wire::messages::FindCoordinatorRequest;
 
+use super::decoding::Decoding;
 use super::filter::Filter;
 use super::last::print_last;
 use super::queue::{Acknowledgement, take_from_queue};
 use super::start::Start;
 use super::stream::Stream;
 use crate::partition_faults::missing_partition;
-use crate::record_format::{RecordFormat, json_of};
+use crate::record_format::{RecordFormat, json_of, write_json};
 
 /// The broker decides which records a share group gets. A filter would accept records that nobody has seen.
 const NOT_WITH_SHARE: [&str; 9] = [
@@ -91,7 +92,9 @@ pub struct ConsumeArgs {
     #[arg(short, long, value_parser = RecordFormat::parse)]
     format: Option<RecordFormat>,
     #[command(flatten)]
-    pub(super) filter: Filter,
+    filter: Filter,
+    #[command(flatten)]
+    decoding: Decoding,
     /// Stop after printing this many records
     #[arg(short = 'n', long)]
     pub(super) max_messages: Option<u64>,
@@ -132,7 +135,7 @@ impl ConsumeArgs {
         self.group.as_deref().filter(|_| self.share)
     }
 
-    async fn consume(self) -> Result<ExitCode> {
+    async fn consume(mut self) -> Result<ExitCode> {
         if self.max_messages == Some(0) || self.last == Some(0) {
             return Ok(ExitCode::SUCCESS);
         }
@@ -145,8 +148,10 @@ impl ConsumeArgs {
             check_coordinator(&mut cluster, group).await?;
         }
         drop(cluster);
+        self.decoding.start(&self.connection).await?;
         if let Some(count) = self.last {
             print_last(&self, &places, count).await?;
+            self.decoding.check()?;
             return Ok(ExitCode::SUCCESS);
         }
         let stop = StopSignal::listen_for_consumer()?;
@@ -157,7 +162,7 @@ impl ConsumeArgs {
         // Ctrl-C is the usual way to end this command. After another signal, a script must see that it was cut short.
         match stop.exit_code() {
             Some(code) if !stop.is_interrupt() => Ok(ExitCode::from(code)),
-            Some(_) | None => printed.map(|()| ExitCode::SUCCESS),
+            Some(_) | None => printed.and(self.decoding.check()).map(|()| ExitCode::SUCCESS),
         }
     }
 
@@ -262,24 +267,32 @@ impl ConsumeArgs {
         config
     }
 
-    pub(super) fn append(
+    /// Appends the record if it passes the filters, and returns whether it has.
+    pub(super) async fn append(
         &self,
         format: &RecordFormat,
         record: &impl RawHeaders,
         delivery_count: Option<i16>,
         buffer: &mut Vec<u8>,
-    ) -> Result<()> {
+    ) -> Result<bool> {
+        let parts = self.decoding.parts(record).await;
+        // A group would commit the record, and its next run wouldn't print it again.
+        if self.group.is_some() {
+            self.decoding.check()?;
+        }
+        if !self.filter.matches(record, &parts) {
+            return Ok(false);
+        }
         if self.output.is_json() {
             let mut json = json_of(record);
             if let Some((object, count)) = json.as_object_mut().zip(delivery_count) {
                 object.insert("deliveryCount".to_owned(), count.into());
             }
-            serde_json::to_writer(&mut *buffer, &json)?;
-            buffer.push(b'\n');
+            write_json(&json, &parts, buffer)?;
         } else {
-            format.write(record, buffer);
+            format.write(record, &parts, buffer);
         }
-        Ok(())
+        Ok(true)
     }
 }
 

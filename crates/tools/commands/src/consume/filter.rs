@@ -5,6 +5,8 @@ use admin::pair::parse_pair;
 use clap::Args;
 use regex::bytes::Regex;
 
+use crate::record_format::Parts;
+
 /// Regular expressions, all of which a record must match. They match anywhere in the bytes, and never match a null.
 #[derive(Debug, Args)]
 pub(super) struct Filter {
@@ -23,9 +25,9 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    pub(super) fn matches(&self, record: &impl RawHeaders) -> bool {
+    pub(super) fn matches(&self, record: &impl RawHeaders, parts: &Parts<'_>) -> bool {
         let has = |pattern: &Regex, bytes: Option<&[u8]>| bytes.is_some_and(|bytes| pattern.is_match(bytes));
-        let (key, value) = (record.key(), record.payload());
+        let (key, value) = (parts.key.filtered(), parts.value.filtered());
         self.filter.iter().all(|it| has(it, key) || has(it, value))
             && self.filter_key.iter().all(|it| has(it, key))
             && self.filter_value.iter().all(|it| has(it, value))
@@ -74,7 +76,7 @@ mod tests {
         ] {
             let command = Filter::augment_args(clap::Command::new("").no_binary_name(true));
             let filter = Filter::from_arg_matches(&command.get_matches_from(line.split_whitespace())).unwrap();
-            assert_eq!(filter.matches(&record), expected, "{line}");
+            assert_eq!(filter.matches(&record, &Parts::of(&record)), expected, "{line}");
         }
     }
 }

@@ -97,16 +97,15 @@ async fn read(
                 let Some(window) = windows.get(&record.partition()) else {
                     continue;
                 };
-                deadline = Instant::now() + args.connection.timeout();
-                if window.contains(&record.offset()) && args.filter.matches(&record) {
-                    let mut bytes = Vec::new();
-                    args.append(&format, &record, None, &mut bytes)?;
+                let mut bytes = Vec::new();
+                if window.contains(&record.offset()) && args.append(&format, &record, None, &mut bytes).await? {
                     let records = found.entry(record.partition()).or_default();
                     records.push_back((record.timestamp().to_millis().unwrap_or(-1), bytes));
                     if records.len() > count {
                         records.pop_front();
                     }
                 }
+                deadline = Instant::now() + args.connection.timeout();
                 if record.offset() + 1 < window.end {
                     continue;
                 }

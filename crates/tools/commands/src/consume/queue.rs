@@ -106,14 +106,18 @@ impl Queue<'_> {
         Ok(())
     }
 
-    /// Writes the records to standard output. Their locks are renewed while a slow reader blocks the write.
+    /// Writes the records to standard output. Their locks are renewed while a slow reader or registry delays this.
     async fn write(&mut self, records: &[ShareRecord]) -> Result<()> {
-        let (format, mut bytes) = (self.args.record_format(), Vec::new());
-        for record in records {
-            let deliveries = Some(record.delivery_count);
-            self.args.append(&format, &message_of(record), deliveries, &mut bytes)?;
-        }
-        let mut writing = tokio::task::spawn_blocking(move || write_bytes(bytes));
+        let args = self.args;
+        let mut writing = std::pin::pin!(async {
+            let (format, mut bytes) = (args.record_format(), Vec::new());
+            for record in records {
+                let deliveries = Some(record.delivery_count);
+                args.append(&format, &message_of(record), deliveries, &mut bytes)
+                    .await?;
+            }
+            anyhow::Ok(tokio::task::spawn_blocking(move || write_bytes(bytes)).await?)
+        });
         loop {
             let pause = self.consumer.lock_timeout().unwrap_or(LOCK) / 3;
             if let Ok(written) = tokio::time::timeout(pause, &mut writing).await {

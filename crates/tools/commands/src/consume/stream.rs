@@ -110,9 +110,9 @@ impl<'a> Stream<'a> {
             match received {
                 Ok(record) => {
                     ended.remove(&record.partition());
-                    if args.filter.matches(&record) {
-                        args.append(&format, &record, None, gathered.bytes())?;
-                        self.printed += 1;
+                    match args.append(&format, &record, None, gathered.bytes()).await {
+                        Ok(is_printed) => self.printed += u64::from(is_printed),
+                        Err(error) => return gathered.flush(consumer).and(Err(error)),
                     }
                     // A group also commits the records that the filter has skipped.
                     gathered.add(&record, args.group.is_some());

@@ -131,7 +131,15 @@ fn from_json(line: &[u8], keep_partition: bool) -> Result<Record> {
         partition.is_some() || !keep_partition,
         "--keep-partitions needs a number in the field partition"
     );
-    if let Some(unknown) = object.keys().find(|name| !["topic", "offset"].contains(&name.as_str())) {
+    let ignored = [
+        "topic",
+        "offset",
+        "keyDecoded",
+        "keyError",
+        "valueDecoded",
+        "valueError",
+    ];
+    if let Some(unknown) = object.keys().find(|name| !ignored.contains(&name.as_str())) {
         bail!("unknown field {unknown:?}: use key, keyHex, value, valueHex, headers, timestamp and partition");
     }
     Ok(Record {

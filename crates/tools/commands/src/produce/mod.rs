@@ -1,5 +1,6 @@
-//! `klamm produce`. `produce_command` sends the records, and `input` turns each line into one.
+//! `klamm produce`. `produce_command` sends the records, and `input` turns each line into one. `encoding` applies schemas.
 
+mod encoding;
 mod input;
 mod produce_command;
 

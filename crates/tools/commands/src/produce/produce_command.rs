@@ -7,18 +7,22 @@ use std::io;
 use std::sync::Once;
 use std::time::Duration;
 
+use admin::brokers::Brokers;
 use admin::clients::{CODECS, Deliveries, InputLines, enqueue};
 use admin::connection::{CLIENT_ID, Connection};
 use admin::output::note;
 use admin::pair::parse_pair;
+use admin::printable::printable;
+use admin::schemas::recent_misfits;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
 use rdkafka::config::ClientConfig;
-use rdkafka::error::KafkaError;
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Header;
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
 use tokio::runtime::Runtime;
 
+use super::encoding::Encoding;
 use super::input::{Input, Record};
 use crate::partition_faults::{TopicHealth, explain_failed_write};
 
@@ -46,6 +50,8 @@ pub struct ProduceArgs {
     records: Vec<String>,
     #[command(flatten)]
     input: Input,
+    #[command(flatten)]
+    encoding: Encoding,
     /// The partition [default: by the key's hash, as in Java's client, or random without a key]
     #[arg(short, long, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
@@ -79,6 +85,7 @@ impl ProduceArgs {
         }
         self.connection.take_security(&mut self.properties)?;
         drop(runtime.block_on(self.connection.connect())?);
+        runtime.block_on(self.encoding.start(&self.connection, &self.topic))?;
         let context = Deliveries::new(self.verbose);
         let producer: ThreadedProducer<Deliveries> = self.connection.create(&self.config(), context)?;
         let sent = self.send_all(&producer);
@@ -88,11 +95,13 @@ impl ProduceArgs {
         let deliveries = producer.context();
         let (delivered, failed) = (deliveries.delivered(), deliveries.failed());
         if failed > 0 {
+            let is_invalid = deliveries.take_refusal() == Some(RDKafkaErrorCode::InvalidRecord);
+            let misfit = is_invalid.then(|| runtime.block_on(self.explain_misfit())).flatten();
             bail!(
                 "{failed} of {} records were not written to {}{}",
                 failed + delivered,
                 self.topic,
-                runtime.block_on(self.explain_failure())
+                misfit.unwrap_or_else(|| runtime.block_on(self.explain_failure()))
             );
         }
         flushed.with_context(|| {
@@ -121,15 +130,26 @@ impl ProduceArgs {
         explain_failed_write(&self.connection, faults)
     }
 
+    /// Asks the brokers for the reason of a refusal by the topic's schema, because librdkafka drops it.
+    async fn explain_misfit(&self) -> Option<String> {
+        let mut brokers = Brokers::reach(&self.connection).await.ok()?;
+        let (misfits, _) = recent_misfits(&mut brokers, &self.topic).await.ok()?;
+        let newest = misfits.iter().find(|it| it.is_refused && it.client_id == CLIENT_ID)?;
+        Some(format!(
+            "\nthe topic's last refusal of this command: {}\n--schema and --key-schema write JSON with the topic's schemas",
+            printable(&newest.reason)
+        ))
+    }
+
     /// Sends all records, and stops at the first one that can't be parsed.
     fn send_all(&self, producer: &ThreadedProducer<Deliveries>) -> Result<()> {
         if let Some(record) = self.input.only_record() {
-            return self.send(producer, &record);
+            return self.send(producer, record);
         }
         let send_line = |line| {
             self.input
                 .record(line)?
-                .map_or(Ok(()), |record| self.send(producer, &record))
+                .map_or(Ok(()), |record| self.send(producer, record))
         };
         if self.records.is_empty() {
             let mut lines = InputLines::new(io::stdin().lock());
@@ -177,7 +197,10 @@ impl ProduceArgs {
         config
     }
 
-    fn send(&self, producer: &ThreadedProducer<Deliveries>, given: &Record) -> Result<()> {
+    fn send(&self, producer: &ThreadedProducer<Deliveries>, given: Record) -> Result<()> {
+        let Some(given) = self.encoding.encoded(given)? else {
+            return Ok(());
+        };
         let mut record: BaseRecord<'_, [u8], [u8]> = BaseRecord::to(&self.topic);
         record.key = given.key.as_deref();
         record.payload = given.value.as_deref();

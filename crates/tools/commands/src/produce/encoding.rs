@@ -1,0 +1,115 @@
+//! `--schema` and `--key-schema`: turn JSON into the bytes that a serializer would write.
+
+use std::sync::Arc;
+
+use admin::connection::Connection;
+use admin::schemas::{Registry, RegistryError, RegistryOption};
+use anyhow::{Context as _, Result, anyhow, ensure};
+use clap::Args;
+use schema::framing::with_prefix;
+use schema::{Origin, Schema};
+use serde_json::Value;
+
+use super::input::Record;
+use crate::schemas::subject_and_version;
+
+#[derive(Debug, Args)]
+pub(super) struct Encoding {
+    /// Values are JSON, and are written with a registered schema [default: the latest version of TOPIC-value]
+    #[arg(long, value_name = "SUBJECT[@VERSION]", num_args = 0..=1, require_equals = true, default_missing_value = "")]
+    schema: Option<String>,
+    /// The same for keys, where a string needs no quotes [default: the latest version of TOPIC-key]
+    #[arg(long, value_name = "SUBJECT[@VERSION]", num_args = 0..=1, require_equals = true, default_missing_value = "")]
+    key_schema: Option<String>,
+    /// The Protobuf message of the values [default: the schema's first]
+    #[arg(long, value_name = "NAME", requires = "schema")]
+    message: Option<String>,
+    /// The Protobuf message of the keys [default: the schema's first]
+    #[arg(long, value_name = "NAME", requires = "key_schema")]
+    key_message: Option<String>,
+    #[command(flatten)]
+    registry: RegistryOption,
+    #[arg(skip)]
+    keys: Option<Encoder>,
+    #[arg(skip)]
+    values: Option<Encoder>,
+}
+
+#[derive(Debug)]
+struct Encoder {
+    /// The subject and the version, for errors.
+    title: String,
+    id: i32,
+    schema: Arc<dyn Schema>,
+}
+
+impl Encoding {
+    /// Fetches the schemas.
+    pub(super) async fn start(&mut self, connection: &Connection, topic: &str) -> Result<()> {
+        ensure!(
+            !self.registry.is_given() || self.schema.is_some() || self.key_schema.is_some(),
+            "--registry needs --schema or --key-schema"
+        );
+        let registry = Registry::of(&self.registry.applied_to(connection)?);
+        if let Some(choice) = &self.key_schema {
+            self.keys = Some(Encoder::fetch(&registry, choice, &format!("{topic}-key")).await?);
+        }
+        if let Some(choice) = &self.schema {
+            self.values = Some(Encoder::fetch(&registry, choice, &format!("{topic}-value")).await?);
+        }
+        Ok(())
+    }
+
+    /// The record with its key and value encoded. A null stays null. `None` for an empty line among JSON values.
+    pub(super) fn encoded(&self, mut record: Record) -> Result<Option<Record>> {
+        if let Some((encoder, value)) = self.values.as_ref().zip(record.value.as_mut()) {
+            if record.key.is_none() && value.trim_ascii().is_empty() {
+                return Ok(None);
+            }
+            let json = str::from_utf8(value).context("the value isn't UTF-8")?;
+            *value = encoder.encode("value", json, self.message.as_deref())?;
+        }
+        if let Some((encoder, key)) = self.keys.as_ref().zip(record.key.as_mut()) {
+            let text = str::from_utf8(key).context("the key isn't UTF-8")?;
+            let encode = |json: &str| encoder.encode("key", json, self.key_message.as_deref());
+            *key = match encode(text) {
+                Err(error) if !text.starts_with(['{', '[', '"']) => {
+                    encode(&Value::from(text).to_string()).map_err(|_| error)?
+                }
+                encoded => encoded?,
+            };
+        }
+        Ok(Some(record))
+    }
+}
+
+impl Encoder {
+    async fn fetch(registry: &Registry, choice: &str, usual_subject: &str) -> Result<Self> {
+        let (subject, version) = subject_and_version(choice);
+        let subject = if subject.is_empty() { usual_subject } else { subject };
+        let found =
+            registry
+                .version(subject, version)
+                .await
+                .map_err(|error| match RegistryError::status_of(&error) {
+                    Some(404) => anyhow!("{error}\n`klamm schema register {subject} FILE` adds a version"),
+                    _ => error,
+                })?;
+        let title = format!("version {} of {subject}", found.version);
+        let (schema, _) = registry
+            .parse(&found.definition, Origin::Stored)
+            .await
+            .with_context(|| title.clone())?;
+        Ok(Self {
+            title,
+            id: found.id,
+            schema,
+        })
+    }
+
+    fn encode(&self, part: &str, json: &str, message: Option<&str>) -> Result<Vec<u8>> {
+        let encoded = self.schema.encode(json.trim_start_matches('\u{feff}'), message);
+        let encoded = encoded.with_context(|| format!("the {part} doesn't fit {}", self.title))?;
+        Ok(with_prefix(self.id, &encoded))
+    }
+}
