@@ -45,6 +45,11 @@ impl CommandLine {
         }
     }
 
+    /// Adds `--registry`, if the console was started with a registry's URL.
+    pub(crate) fn registry(self, viewer: &Viewer) -> Self {
+        self.options("--registry", viewer.registry.named_url())
+    }
+
     /// Adds a positional argument.
     pub(crate) fn name(mut self, name: impl Display) -> Self {
         self.names.push(name.to_string());

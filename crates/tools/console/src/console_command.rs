@@ -7,6 +7,7 @@ use admin::connection::{CLIENT_ID, Connection};
 use admin::file_limit::raise_file_limit;
 use admin::output::{note, write_line};
 use admin::program::runtime;
+use admin::schemas::RegistryOption;
 use admin::stop_signal::StopSignal;
 use admin::text_files::read_text;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -54,6 +55,8 @@ pub struct ConsoleArguments {
     #[arg(long)]
     insecure: bool,
     #[command(flatten)]
+    registry: RegistryOption,
+    #[command(flatten)]
     connection: Connection,
 }
 
@@ -89,15 +92,16 @@ impl ConsoleArguments {
     }
 
     fn cluster(&self) -> Result<Connection> {
+        let connection = self.registry.applied_to(&self.connection)?;
         if !self.tls && self.ca.is_none() {
-            return Ok(self.connection.clone());
+            return Ok(connection);
         }
-        let mut security = self.connection.security();
+        let mut security = connection.security();
         let tls = security.tls.get_or_insert_default();
         if let Some(path) = &self.ca {
             tls.truststore = Some(store("--ca", file(path)));
         }
-        self.connection.secured_by(security)
+        connection.secured_by(security)
     }
 
     fn server_tls(&self) -> Result<Option<TlsConfig>> {

@@ -1,6 +1,7 @@
 //! Why a part of a page has no content. The rest of the page is shown anyway.
 
 use admin::error_advice::Refusal;
+use admin::schemas::RegistryError;
 use client::ClientError;
 use maud::{Markup, Render, html};
 use types::ErrorCode;
@@ -71,6 +72,11 @@ impl From<anyhow::Error> for Problem {
             )
         ) {
             return Self::Unreachable(text);
+        }
+        match RegistryError::status_of(&error) {
+            Some(403) => return Self::denied("Describe on the subject's topic"),
+            Some(404) => return Self::Missing(text),
+            _ => {}
         }
         match error
             .downcast_ref::<Refusal>()

@@ -116,6 +116,11 @@ pub(crate) fn group(name: &str) -> Url {
     Url::parse("/group").with("name", name)
 }
 
+/// The page of a registry's subject.
+pub(crate) fn subject(name: &str) -> Url {
+    Url::parse("/schema").with("subject", name)
+}
+
 /// The page of a node.
 pub(crate) fn node(id: i32) -> Url {
     Url::parse("/node").with("id", id)

@@ -6,12 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::connection::{Cluster, Connection};
+use admin::schemas::{Decoder, Registry};
 
 pub(crate) use crate::pool::Lease;
 use crate::pool::Pool;
 use crate::problem::Answer;
 use crate::recent::Recent;
 use crate::sampler::Sampler;
+
+/// How long schemas are kept for decoding. A cluster that is created anew gives the same ids to other schemas.
+const DECODER_AGE: Duration = Duration::from_secs(60);
 
 /// The connections, samples and recent answers of one principal.
 #[derive(Debug)]
@@ -22,6 +26,8 @@ pub(crate) struct Viewer {
     pub(crate) user: Option<String>,
     /// Polls the cluster while a tab is open.
     pub(crate) sampler: Sampler,
+    /// The cluster's own registry gets the principal's credentials. Another gets only the login that is set for it.
+    pub(crate) registry: Registry,
     pool: Pool,
     recent: Recent,
 }
@@ -32,6 +38,7 @@ impl Viewer {
         Arc::new(Self {
             sampler: Sampler::new(connection.clone()),
             pool: Pool::new(connection.clone()),
+            registry: Registry::of(&connection),
             recent: Recent::default(),
             connection,
             user,
@@ -57,6 +64,12 @@ impl Viewer {
         load: impl Future<Output = Answer<T>>,
     ) -> Answer<Arc<T>> {
         self.recent.get(key, max_age, load).await
+    }
+
+    /// The decoder for records with a schema.
+    pub(crate) async fn decoder(&self) -> Answer<Arc<Decoder>> {
+        self.recent("decoder", DECODER_AGE, async { Ok(Decoder::new(&self.connection)) })
+            .await
     }
 
     /// Logs in on a new connection, to learn whether the credentials still hold.

@@ -103,6 +103,7 @@ impl Live<'_> {
         let mut reader = Reader::over(self.leaders.clone(), rules, lanes);
         reader.read(READ_TIME, Instant::now() + READ_TIME, TICK_BYTES).await?;
         let listing = reader.finish();
+        self.notes.undecoded = self.notes.undecoded.take().or(listing.undecoded.clone());
         let mut unread = 0;
         for lane in &listing.progress {
             match listing.troubles.get(&lane.partition) {

@@ -2,7 +2,7 @@
 //!
 //! * `wish`: what the URL asks for. `search`: the search field.
 //! * `read`: Fetch in both directions, merged over partitions. `tail`: what live reads.
-//! * `row`, `framing`, `json`: what is kept of a record, and what its bytes are.
+//! * `row`, `framing`, `json`: what is kept of a record, and what its bytes are. `readable`: decoding by schemas.
 //! * `tab`, `feed`, `live`, `single`: the first render, the stream, and one record. `view`: their markup.
 
 mod feed;
@@ -10,6 +10,7 @@ mod framing;
 mod json;
 mod live;
 mod read;
+mod readable;
 mod row;
 mod search;
 mod single;

@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
-use records::Record;
+use schema::framing::SchemaId;
 
 use super::framing::{Format, guess};
 use super::json::{Kind, Tokens};
+use super::readable::{Label, Readable};
 use super::search::{Filter, Part};
 
 /// The most bytes that a row has of a value.
@@ -52,7 +53,7 @@ pub(crate) struct Content {
 pub(crate) struct Excerpt {
     pub(super) bytes: Vec<u8>,
     pub(super) format: Format,
-    pub(super) schema_id: Option<u32>,
+    pub(super) schema_id: Option<SchemaId>,
     /// The hits of the search in `bytes`.
     pub(super) marks: Vec<Range<usize>>,
     pub(super) has_more_before: bool,
@@ -63,10 +64,11 @@ pub(crate) struct Excerpt {
 
 impl Content {
     /// Copies the start of the record, or the part that the search has matched.
-    pub(super) fn of(record: &Record, filter: &Filter) -> Self {
+    pub(super) fn of(readable: &Readable, filter: &Filter) -> Self {
+        let record = &readable.record;
         let excerpt = |part: Part, limit| {
             let bytes = part.of(record)?;
-            Some(Excerpt::near_hit(bytes, &filter.marks(part, bytes), limit))
+            Some(Excerpt::near_hit(bytes, &filter.marks(part, bytes), limit).labelled(readable.label(part)))
         };
         let header = record.headers.iter().find(|header| filter.matches_header(header));
         Self {
@@ -85,6 +87,14 @@ impl Excerpt {
     /// The first `limit` bytes.
     pub(super) fn leading(whole: &[u8], marks: &[Range<usize>], limit: usize) -> Self {
         Self::around(whole, marks, None, limit)
+    }
+
+    /// Takes the id and the size from the stored bytes, if the excerpt is of their JSON.
+    pub(super) fn labelled(mut self, label: Option<&Label>) -> Self {
+        if let Some(label) = label {
+            (self.schema_id, self.size) = (Some(label.id), label.size);
+        }
+        self
     }
 
     fn near_hit(whole: &[u8], marks: &[Range<usize>], limit: usize) -> Self {
@@ -113,7 +123,7 @@ impl Excerpt {
         Self {
             bytes: content[start..end].to_vec(),
             format,
-            schema_id,
+            schema_id: schema_id.map(|id| SchemaId::Number(id.cast_signed())),
             marks: marks.filter(|mark| !mark.is_empty()).collect(),
             has_more_before: start > 0,
             has_more_after: end < content.len(),

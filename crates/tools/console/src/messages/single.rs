@@ -6,6 +6,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::framing::{Format, guess};
 use super::read::{Stored, on_scanner, read_record};
+use super::readable::Readable;
 use super::search::Part;
 use super::view;
 use crate::problem::{Answer, Problem};
@@ -36,7 +37,9 @@ pub(crate) async fn panel(visit: &Visit) -> Option<Markup> {
     let shown = async {
         let _place = PANELS.acquire().await;
         let (visit, stored) = (visit.clone(), stored(visit).await?);
-        on_scanner(move || view::record_panel(&visit, &stored)).await
+        let decoder = visit.viewer.decoder().await?;
+        on_scanner(move || view::record_panel(&visit, &stored, &Readable::of(stored.record.clone(), Some(&decoder))))
+            .await
     };
     let failed = |problem| ui::panel(&visit.url, "Record", html! {}, problem);
     Some(shown.await.unwrap_or_else(failed))

@@ -68,6 +68,7 @@ impl Wish {
             filter: Arc::new(Filter::parse(url.get(SEARCH).unwrap_or_default()).map_err(Mistake::Search)?),
             shows_uncommitted: url.get(ALL).is_some(),
             rows_max: PAGE_ROWS,
+            decoder: None,
         };
         Ok(Self {
             url: url.page().without(WAIT),

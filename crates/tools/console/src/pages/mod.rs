@@ -8,6 +8,7 @@ pub(crate) mod groups;
 pub(crate) mod mirrors;
 pub(crate) mod nodes;
 pub(crate) mod overview;
+pub(crate) mod schemas;
 mod table;
 pub(crate) mod topic;
 pub(crate) mod topics;

@@ -1,6 +1,6 @@
 //! The table of pages, by their paths.
 
-use super::{access, group, groups, mirrors, nodes, overview, topic, topics, transactions};
+use super::{access, group, groups, mirrors, nodes, overview, schemas, topic, topics, transactions};
 use crate::ui::Page;
 use crate::visit::Visit;
 
@@ -12,6 +12,8 @@ pub(crate) async fn page(visit: &Visit) -> Option<Page> {
         "/topic" => Box::pin(topic::page(visit)).await,
         "/groups" => Box::pin(groups::page(visit)).await,
         "/group" => Box::pin(group::page(visit)).await,
+        "/schemas" => Box::pin(schemas::page(visit)).await,
+        "/schema" => Box::pin(schemas::subject_page(visit)).await,
         "/nodes" => Box::pin(nodes::page(visit)).await,
         "/node" => Box::pin(nodes::node_page(visit)).await,
         "/transactions" => Box::pin(transactions::page(visit)).await,

@@ -27,6 +27,7 @@ const STYLE: &str = joined!(
     "messages.css",
     "groups.css",
     "mirrors.css",
+    "schemas.css",
     "changes.css",
     "sign_in.css"
 );

@@ -11,6 +11,7 @@ pub(crate) enum Section {
     Overview,
     Topics,
     Groups,
+    Schemas,
     Nodes,
     Transactions,
     Mirrors,
@@ -19,10 +20,11 @@ pub(crate) enum Section {
 
 impl Section {
     /// All sections, in the sidebar's order.
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::Overview,
         Self::Topics,
         Self::Groups,
+        Self::Schemas,
         Self::Nodes,
         Self::Transactions,
         Self::Mirrors,
@@ -35,6 +37,7 @@ impl Section {
             Self::Overview => ("Overview", "/", Icon::Overview),
             Self::Topics => ("Topics", "/topics", Icon::Topics),
             Self::Groups => ("Groups", "/groups", Icon::Groups),
+            Self::Schemas => ("Schemas", "/schemas", Icon::Schemas),
             Self::Nodes => ("Nodes", "/nodes", Icon::Nodes),
             Self::Transactions => ("Transactions", "/transactions", Icon::Transactions),
             Self::Mirrors => ("Mirrors", "/mirrors", Icon::Mirrors),

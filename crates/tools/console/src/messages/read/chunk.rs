@@ -2,16 +2,22 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::time::{Duration, Instant};
 
+use anyhow::ensure;
 use bytes::Bytes;
 use records::{AbortedFilter, Batch, BatchError, Record, Records, Tail, batches};
 
 use super::lane::Direction;
 use super::scan::Rules;
+use crate::messages::readable::{Label, Readable, has_schemas};
 use crate::messages::row::{Content, Row, Standing};
+use crate::messages::search::Part;
 
 /// The size to which one batch may decompress. A larger batch is listed as unreadable.
 const BATCH_BYTES_MAX: usize = 64 << 20;
+/// The time for searching one batch with schemas. A few bytes of a record may decode to megabytes, and then fail.
+const BATCH_TIME_MAX: Duration = Duration::from_secs(15);
 
 /// What a leader has returned for one partition.
 #[derive(Debug, Clone, Default)]
@@ -46,6 +52,24 @@ pub(super) struct Scanned {
     pub(super) records: u64,
     /// The size of the records after decompression.
     pub(super) bytes: u64,
+    /// The first key or value that names a schema, and isn't decoded.
+    pub(super) undecoded: Option<Label>,
+}
+
+impl Scanned {
+    /// Decodes a record. What it grows by counts as decompressed bytes.
+    fn decode(&mut self, record: Record, rules: &Rules) -> Readable {
+        let readable = Readable::of(record, rules.decoder.as_ref());
+        for part in [Part::Key, Part::Value] {
+            if let Some((label, bytes)) = readable.label(part).zip(part.of(&readable.record)) {
+                self.bytes += bytes.len().saturating_sub(label.size) as u64;
+                if self.undecoded.is_none() && label.failure.is_some() {
+                    self.undecoded = Some(label.clone());
+                }
+            }
+        }
+        readable
+    }
 }
 
 impl Fetched {
@@ -109,7 +133,7 @@ impl Chunk {
             let before = scanned.position;
             scanned.position = direction.far(&offsets);
             scanned.frontier = Some(header.largest_timestamp().0);
-            match matches_in(&batch, &offsets, rules, room, &mut scanned.bytes) {
+            match matches_in(&batch, &offsets, rules, room, &mut scanned) {
                 Ok(found) => {
                     if found.len() == room
                         && let Some(last) = found.back()
@@ -118,9 +142,13 @@ impl Chunk {
                         scanned.frontier = Some(last.timestamp.0);
                         scanned.is_cut = true;
                     }
-                    let content = |record| Ok(Content::of(record, &rules.filter));
-                    let rows = found.iter().map(|it| row(it.offset.0, it.timestamp.0, content(it)));
-                    scanned.rows.extend(rows);
+                    for record in found {
+                        let (offset, timestamp) = (record.offset.0, record.timestamp.0);
+                        let readable = scanned.decode(record, rules);
+                        scanned
+                            .rows
+                            .push(row(offset, timestamp, Ok(Content::of(&readable, &rules.filter))));
+                    }
                 }
                 Err(error) => {
                     // The row stands at the far end of its batch, so a cursor before the row still includes the batch.
@@ -144,28 +172,40 @@ impl Chunk {
     }
 }
 
-/// The first `room` matches of a batch, in the direction of reading. Adds the decompressed size to `bytes`.
+/// The first `room` matches of a batch, in the direction of reading. Adds the decompressed size to `scanned`.
 fn matches_in(
     batch: &Batch,
     offsets: &Range<i64>,
     rules: &Rules,
     room: usize,
-    bytes: &mut u64,
-) -> Result<VecDeque<Record>, BatchError> {
+    scanned: &mut Scanned,
+) -> anyhow::Result<VecDeque<Record>> {
     let records = records_of(batch).inspect_err(|error| {
         if matches!(error, BatchError::DecompressedTooLarge { .. }) {
-            *bytes += BATCH_BYTES_MAX as u64;
+            scanned.bytes += BATCH_BYTES_MAX as u64;
         }
     })?;
     let payload = records.remaining();
-    *bytes += payload.len() as u64;
+    scanned.bytes += payload.len() as u64;
     let mut found = VecDeque::new();
-    if !rules.filter.may_match(&payload) {
+    // Field names, symbols and numbers aren't in the bytes of a record with a schema.
+    let decoder = rules.decoder.as_ref();
+    let decodes = decoder.is_some_and(|it| rules.filter.is_search() && has_schemas(&payload) && !it.lacks_registry());
+    if !decodes && !rules.filter.may_match(&payload) {
         return Ok(found);
     }
+    let started = Instant::now();
     for record in records {
         let record = record?;
-        if !offsets.contains(&record.offset.0) || !rules.filter.matches(&record) {
+        if !offsets.contains(&record.offset.0) {
+            continue;
+        }
+        ensure!(
+            !decodes || started.elapsed() < BATCH_TIME_MAX,
+            "decoding it takes over {BATCH_TIME_MAX:?}"
+        );
+        let readable = decodes.then(|| scanned.decode(record.clone(), rules));
+        if !rules.filter.matches(readable.as_ref().map_or(&record, |it| &it.record)) {
             continue;
         }
         match rules.direction {

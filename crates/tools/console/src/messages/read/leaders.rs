@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use admin::error_advice::accepted;
 use admin::explain::causes;
+use admin::schemas::Decoder;
 use client::{
     EARLIEST, FETCH_WITH_NAMES, Isolation, aborted_in, fetch_partition, fetch_request, fetched_in, lacks_records,
     offsets_in, offsets_request,
@@ -51,6 +52,7 @@ pub(super) type Answers = Vec<(Ask, Result<Fetched, Miss>)>;
 /// The partitions of a topic with their leaders.
 #[derive(Debug, Clone)]
 pub(crate) struct Leaders {
+    pub(super) decoder: Arc<Decoder>,
     viewer: Arc<Viewer>,
     topic: String,
     topic_id: Uuid,
@@ -62,6 +64,7 @@ impl Leaders {
     /// Reads the topic's metadata.
     pub(crate) async fn find(viewer: &Arc<Viewer>, topic: &str) -> Answer<Self> {
         let mut leaders = Self {
+            decoder: viewer.decoder().await?,
             viewer: Arc::clone(viewer),
             topic: topic.to_owned(),
             topic_id: Uuid::nil(),

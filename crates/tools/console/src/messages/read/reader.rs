@@ -1,6 +1,7 @@
 //! Runs a scan against the cluster: it fetches one round while another thread scans the previous one.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -54,13 +55,15 @@ pub(crate) struct Reader {
 
 impl Reader {
     /// Reads exactly these lanes.
-    pub(crate) fn over(leaders: Leaders, rules: Rules, lanes: Vec<Lane>) -> Self {
+    pub(crate) fn over(leaders: Leaders, mut rules: Rules, lanes: Vec<Lane>) -> Self {
+        rules.decoder = Some(Arc::clone(&leaders.decoder));
         let scan = Scan::new(rules, lanes, Listing::default());
         Self { leaders, scan }
     }
 
     /// Finds the offsets of a list that begins at `start`, and has come as far as `origin`.
-    pub(crate) async fn open(mut leaders: Leaders, rules: Rules, start: Start, origin: Cursor) -> Self {
+    pub(crate) async fn open(mut leaders: Leaders, mut rules: Rules, start: Start, origin: Cursor) -> Self {
+        rules.decoder = Some(Arc::clone(&leaders.decoder));
         let mut listing = Listing {
             origin,
             ..Listing::default()

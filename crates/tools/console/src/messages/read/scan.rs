@@ -8,9 +8,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use admin::schemas::Decoder;
+
 use super::chunk::{Chunk, Fetched, Scanned};
 use super::cursor::Cursor;
 use super::lane::{Ask, Direction, Lane, Miss};
+use crate::messages::readable::Label;
 use crate::messages::row::Row;
 use crate::messages::search::Filter;
 
@@ -34,6 +37,8 @@ pub(crate) struct Rules {
     /// Whether the records of aborted and open transactions are listed.
     pub(crate) shows_uncommitted: bool,
     pub(crate) rows_max: usize,
+    /// The reader sets the decoder of its viewer.
+    pub(crate) decoder: Option<Arc<Decoder>>,
 }
 
 /// How far a scan has come in one partition.
@@ -57,6 +62,8 @@ pub(crate) struct Listing {
     pub(crate) troubles: BTreeMap<i32, String>,
     /// The number of offsets that an open transaction holds back, by partition.
     pub(crate) held_back: BTreeMap<i32, u64>,
+    /// The first key or value that a registry has failed to decode.
+    pub(crate) undecoded: Option<Label>,
     /// The cursor with which the scan has started.
     pub(crate) origin: Cursor,
     pub(crate) scanned_records: u64,
@@ -199,7 +206,8 @@ impl Scan {
     }
 
     pub(super) fn on_scanned(&mut self, all: Vec<Scanned>) {
-        for scanned in all {
+        for mut scanned in all {
+            self.listing.undecoded = self.listing.undecoded.take().or(scanned.undecoded.take());
             self.listing.scanned_records += scanned.records;
             self.listing.scanned_bytes += scanned.bytes;
             if let Some(lane) = self.lanes.get_mut(&scanned.partition) {
@@ -227,6 +235,10 @@ impl Scan {
     /// The rows whose place in the list is certain, and the progress.
     pub(super) fn listing(&self) -> Listing {
         let mut listing = self.listing.clone();
+        // Without a registry, bytes are what the user expects.
+        listing
+            .undecoded
+            .take_if(|_| self.rules.decoder.as_ref().is_some_and(|it| it.lacks_registry()));
         let direction = self.rules.direction;
         for lane in self.lanes.values() {
             let position = lane.position(direction);

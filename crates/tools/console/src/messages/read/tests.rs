@@ -189,6 +189,7 @@ fn rules(direction: Direction, search: &str, shows_uncommitted: bool, rows_max: 
         filter: Arc::new(Filter::parse(search).unwrap()),
         shows_uncommitted,
         rows_max,
+        decoder: None,
     }
 }
 

@@ -3,6 +3,7 @@
 use admin::printable::is_hidden;
 use maud::{Markup, html};
 use records::{Record, TimestampType};
+use schema::framing::SchemaId;
 
 use super::paint::Painter;
 use super::rows::{excerpt, schema_badge, standing_badge, time};
@@ -10,6 +11,7 @@ use super::tree::tree;
 use crate::command_line::CommandLine;
 use crate::messages::framing::Format;
 use crate::messages::read::Stored;
+use crate::messages::readable::Readable;
 use crate::messages::row::{Excerpt, Standing, letter_start};
 use crate::messages::search::{Filter, Part};
 use crate::messages::wish::SEARCH;
@@ -26,7 +28,7 @@ const HEADERS_MAX: usize = 100;
 const HEADER_BYTES_MAX: usize = 1024;
 
 /// The panel, with the hits of the page's search marked.
-pub(crate) fn record_panel(visit: &Visit, stored: &Stored) -> Markup {
+pub(crate) fn record_panel(visit: &Visit, stored: &Stored, readable: &Readable) -> Markup {
     let Stored { partition, record, .. } = stored;
     let topic = visit.url.get("name").unwrap_or_default();
     let filter = Filter::parse(visit.url.get(SEARCH).unwrap_or_default()).unwrap_or_default();
@@ -38,15 +40,16 @@ pub(crate) fn record_panel(visit: &Visit, stored: &Stored) -> Markup {
         .option("--partition", partition)
         .option("--offset", record.offset.0)
         .option("--max-messages", 1)
-        .options("--isolation-level", isolation);
+        .options("--isolation-level", isolation)
+        .registry(&visit.viewer);
     let title = html! { "Partition " (partition) ", offset " (record.offset.0) };
     let link = url::topic(topic).with(RECORD, &place).to_string();
     let content = html! {
         div.record {
             (facts(stored))
-            (part(Part::Key, record, &filter, &download))
+            (part(Part::Key, readable, &filter, &download))
             (headers(record, &filter))
-            (part(Part::Value, record, &filter, &download))
+            (part(Part::Value, readable, &filter, &download))
             section { div.part-head { h3 { "In a terminal" } } (ui::command(consume)) }
         }
     };
@@ -99,7 +102,8 @@ fn facts(stored: &Stored) -> Markup {
     ui::facts(facts)
 }
 
-fn part(part: Part, record: &Record, filter: &Filter, download: &Url) -> Markup {
+fn part(part: Part, readable: &Readable, filter: &Filter, download: &Url) -> Markup {
+    let (record, schema) = (&readable.record, readable.label(part));
     let heading = html! { h3 { @if part == Part::Key { "Key" } @else { "Value" } } };
     let Some(whole) = part.of(record).filter(|bytes| !bytes.is_empty()) else {
         return html! {
@@ -111,8 +115,14 @@ fn part(part: Part, record: &Record, filter: &Filter, download: &Url) -> Markup 
             }
         };
     };
-    let shown = Excerpt::leading(whole, &filter.marks(part, whole), usize::MAX);
+    let shown = Excerpt::leading(whole, &filter.marks(part, whole), usize::MAX).labelled(schema);
+    let failure = schema.and_then(|it| it.failure.as_deref());
     let (format, body, is_whole) = body(&shown);
+    let format = if schema.is_some() && failure.is_none() {
+        "decoded"
+    } else {
+        format
+    };
     let is_plain = |text: &&str| text.len() <= TEXT_BYTES_MAX && !text.contains(is_hidden);
     let text = str::from_utf8(&shown.bytes).ok().filter(is_plain);
     let label = format!("Download the {}", part.name());
@@ -120,14 +130,20 @@ fn part(part: Part, record: &Record, filter: &Filter, download: &Url) -> Markup 
         section {
             div.part-head {
                 (heading)
-                (schema_badge(shown.schema_id))
-                span.muted { (format) ", " (format::bytes(whole.len() as u64)) }
+                @match shown.schema_id {
+                    Some(SchemaId::Number(id)) if failure.is_none() => {
+                        a href=(Url::parse("/schema").with("id", id)) { (ui::badge(Tone::Accent, format!("schema {id}"))) }
+                    }
+                    other => (schema_badge(other)),
+                }
+                span.muted { (format) ", " (format::bytes(shown.size as u64)) }
                 @if let Some(text) = text { (ui::copy(Icon::Copy, &format!("Copy the {}", part.name()), text)) }
                 a.button.quiet href=(download.with("part", part.name())) download aria-label=(label) title=(label) {
                     (Icon::Download)
                 }
             }
             (body)
+            @if let Some(reason) = failure { p.muted.lines { "Not decoded: " (format::prose(reason)) } }
             @if !is_whole { p.muted { "This is a part of it. The download has all." } }
         }
     }

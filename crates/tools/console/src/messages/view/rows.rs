@@ -1,6 +1,7 @@
 //! The rows of a list.
 
 use maud::{Markup, html};
+use schema::framing::SchemaId;
 
 use super::paint::line;
 use crate::messages::row::{Content, Excerpt, Row, Standing};
@@ -43,9 +44,9 @@ pub(super) fn standing_badge(standing: Standing) -> Markup {
     }
 }
 
-/// The label of Confluent's framing.
-pub(super) fn schema_badge(schema_id: Option<u32>) -> Markup {
-    html! { @if let Some(id) = schema_id { (ui::badge(Tone::Plain, format!("schema {id}"))) } }
+/// The label of Confluent's framing. A GUID is cut to its first group.
+pub(super) fn schema_badge(schema_id: Option<SchemaId>) -> Markup {
+    html! { @if let Some(id) = schema_id { (ui::badge(Tone::Plain, format!("schema {}", id.to_string().split('-').next().unwrap_or_default()))) } }
 }
 
 /// An excerpt in one line, or the word for its absence.
@@ -53,7 +54,7 @@ pub(super) fn excerpt(excerpt: Option<&Excerpt>) -> Markup {
     html! {
         @match excerpt {
             None => span.absent { "null" },
-            Some(excerpt) if excerpt.size == 0 => span.absent { "empty" },
+            Some(excerpt) if excerpt.size == 0 && excerpt.bytes.is_empty() => span.absent { "empty" },
             Some(excerpt) => { (schema_badge(excerpt.schema_id)) (line(excerpt)) }
         }
     }

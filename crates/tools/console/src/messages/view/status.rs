@@ -100,6 +100,12 @@ pub(super) fn notes(wish: &Wish, listing: &Listing) -> Markup {
                 "The list lacks records of " (named(&partitions)) ": " (format::prose(reason.trim_end_matches('.'))) "."
             }))
         }
+        @if let Some(label) = &listing.undecoded {
+            (ui::note(Tone::Warning, html! {
+                "Some records are shown and searched as bytes. Schema " (label.id.to_string()) ": "
+                (format::prose(label.failure.as_deref().unwrap_or_default()))
+            }))
+        }
         @if held_back > 0 {
             (ui::note(Tone::Accent, html! {
                 "An open transaction holds back the last " (format::plural(held_back, "offset")) " of "

@@ -9,6 +9,7 @@ use types::TimestampMs;
 
 use super::{List, Phase, record_panel};
 use crate::messages::read::{Listing, Progress, Stored};
+use crate::messages::readable::Readable;
 use crate::messages::row::{Content, Row, Standing};
 use crate::messages::wish::Wish;
 use crate::visit::Visit;
@@ -42,7 +43,10 @@ fn card(query: &str, value: Option<&[u8]>, mut listing: Listing, phase: Phase) -
         offset: 0,
         timestamp: -1,
         standing: Standing::Aborted,
-        content: Ok(Content::of(&stored(value).record, &wish.rules.filter)),
+        content: Ok(Content::of(
+            &Readable::of(stored(value).record, None),
+            &wish.rules.filter,
+        )),
     });
     let list = List {
         visit: &visit,
@@ -58,6 +62,7 @@ fn panel(query: &str, value: Option<&[u8]>) -> String {
     record_panel(
         &Visit::of(&format!("/topic?name=orders&record=3-0&{query}")),
         &stored(value),
+        &Readable::of(stored(value).record, None),
     )
     .into_string()
 }

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::{absent, configs, head, partitions, traffic};
 use crate::messages;
 use crate::pages::topics::Summary;
-use crate::pages::{access, groups};
+use crate::pages::{access, groups, schemas};
 use crate::ui::{self, Icon, Page, Section, Tone, format};
 use crate::url;
 use crate::visit::Visit;
@@ -15,15 +15,17 @@ enum Tab {
     Messages,
     Partitions,
     Groups,
+    Schemas,
     Configs,
     Acls,
 }
 
 /// Each tab with its value in the URL and its label.
-const TABS: [(Tab, Option<&str>, &str); 5] = [
+const TABS: [(Tab, Option<&str>, &str); 6] = [
     (Tab::Messages, None, "Messages"),
     (Tab::Partitions, Some("partitions"), "Partitions"),
     (Tab::Groups, Some("groups"), "Groups"),
+    (Tab::Schemas, Some("schemas"), "Schemas"),
     (Tab::Configs, Some("configs"), "Configs"),
     (Tab::Acls, Some("acls"), "ACLs"),
 ];
@@ -52,6 +54,10 @@ pub(crate) async fn page(visit: &Visit) -> Page {
             Tab::Groups => {
                 let card = groups::of_topic(visit, name).await;
                 Some(page.live("topic-groups", card))
+            }
+            Tab::Schemas => {
+                let cards = Box::pin(schemas::tab(visit, name)).await;
+                Some(page.live("topic-schemas", cards))
             }
             Tab::Acls => {
                 let cards = access::of_topic(visit, name).await;
@@ -92,7 +98,7 @@ fn tabs(topic: &Summary<'_>, open: Tab) -> Markup {
         let count = match tab {
             Tab::Partitions => Some(topic.partitions),
             Tab::Groups => topic.readers.map(|readers| readers.groups),
-            Tab::Messages | Tab::Configs | Tab::Acls => None,
+            Tab::Messages | Tab::Schemas | Tab::Configs | Tab::Acls => None,
         };
         let label = html! { (label) @if let Some(count) = count { " " span.tab-count { (format::exact(count)) } } };
         (
