@@ -1,0 +1,138 @@
+//! The result of a request, and the forms that several answers share.
+
+use std::borrow::Cow;
+
+use schema::{Format, Origin};
+use serde::Serialize;
+use serde_json::json;
+use uuid::Uuid;
+
+use super::refusal::Refusal;
+use super::request::Call;
+use crate::limits::ANSWER_BYTES_MAX;
+use crate::store::definition::{Definition, to_json};
+use crate::store::record::{Change, Record, SchemaValue};
+use crate::store::versions::Version;
+
+/// The records to append as one batch, and the answer to send when they are committed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use]
+pub struct Decision {
+    /// Empty if the request changes nothing.
+    pub records: Vec<Record>,
+    /// The HTTP status.
+    pub status: u16,
+    /// JSON, or a schema's text.
+    pub body: String,
+}
+
+impl Decision {
+    /// An error in the API's form. The code has three or five digits, and starts with the HTTP status.
+    pub fn error(code: u32, message: &str) -> Self {
+        Self {
+            records: Vec::new(),
+            status: u16::try_from(if code < 1000 { code } else { code / 100 }).unwrap_or(500),
+            body: json!({"error_code": code, "message": message}).to_string(),
+        }
+    }
+}
+
+/// A successful answer.
+pub(super) struct Answer {
+    pub(super) changes: Vec<Change>,
+    pub(super) body: String,
+}
+
+pub(super) type Outcome = Result<Answer, Refusal>;
+
+impl Answer {
+    pub(super) fn text(body: String) -> Self {
+        Self {
+            changes: Vec::new(),
+            body,
+        }
+    }
+
+    pub(super) fn json(body: &impl Serialize) -> Self {
+        Self::text(to_json(body))
+    }
+
+    pub(super) fn after(mut self, changes: impl IntoIterator<Item = Change>) -> Self {
+        self.changes.extend(changes);
+        self
+    }
+}
+
+/// A version as the API shows it.
+#[derive(Serialize)]
+pub(super) struct Shown<'a> {
+    subject: &'a str,
+    version: i32,
+    id: i32,
+    guid: String,
+    #[serde(flatten)]
+    definition: Cow<'a, Definition>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    deleted: bool,
+}
+
+impl<'a> Shown<'a> {
+    pub(super) fn new(value: &'a SchemaValue, guid: Uuid) -> Self {
+        Self {
+            subject: &value.subject,
+            version: value.version,
+            id: value.id,
+            guid: guid.to_string(),
+            definition: Cow::Borrowed(&value.definition),
+            deleted: value.deleted,
+        }
+    }
+}
+
+impl Call<'_> {
+    pub(super) fn show(&self, version: &Version) -> Outcome {
+        Ok(Answer::json(&Shown {
+            definition: self.formatted(version)?,
+            ..Shown::new(version, version.guid())
+        }))
+    }
+
+    /// The definition, with its text in the form that the parameter `format` asks for.
+    pub(super) fn formatted<'v>(&self, version: &'v Version) -> Result<Cow<'v, Definition>, Refusal> {
+        let mut definition = Cow::Borrowed(&version.definition);
+        match (self.parameter("format"), definition.format()) {
+            (Some("serialized"), Some(Format::Protobuf)) => {
+                self.need_imports(&definition)?;
+                if let Some(serialized) = self.state.parse(&definition, Origin::Stored)?.serialized() {
+                    definition.to_mut().schema = serialized;
+                }
+            }
+            (Some("resolved"), Some(Format::Avro)) if !definition.references.is_empty() => {
+                return Err(Refusal::Unsupported("format=resolved"));
+            }
+            _ => {}
+        }
+        Ok(definition)
+    }
+
+    /// The part of a list that the parameters `offset` and `limit` select.
+    pub(super) fn page(&self, items: impl IntoIterator<Item = impl Serialize>) -> Outcome {
+        let (offset, limit) = (
+            self.count("offset")?.unwrap_or(0),
+            self.count("limit")?.unwrap_or(usize::MAX),
+        );
+        let mut body = "[".to_owned();
+        for (at, item) in items.into_iter().skip(offset).take(limit).enumerate() {
+            body.push_str(if at == 0 { "" } else { "," });
+            body.push_str(&to_json(&item));
+            if body.len() >= ANSWER_BYTES_MAX {
+                return Err(Refusal::TooLarge {
+                    what: "The list",
+                    limit: ANSWER_BYTES_MAX,
+                    advice: "ask for a part with offset and limit",
+                });
+            }
+        }
+        Ok(Answer::text(body + "]"))
+    }
+}

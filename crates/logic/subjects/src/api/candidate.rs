@@ -1,0 +1,212 @@
+//! The schema in a request, and the search for it among stored versions.
+
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use schema::limits::{IMPORTS_MAX, SCHEMA_BYTES_MAX};
+use schema::{Format, Origin, Schema};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::contract::merged;
+use super::mode::Mode;
+use super::refusal::Refusal;
+use super::request::{Call, without_context};
+use crate::limits::SEARCHED_VERSIONS_MAX;
+use crate::store::definition::{Definition, Object, Reference};
+use crate::store::versions::Version;
+
+#[derive(Deserialize)]
+#[serde(expecting = "an object with the member \"schema\"")]
+struct Body {
+    #[serde(flatten)]
+    definition: Definition,
+    id: Option<i32>,
+    version: Option<i32>,
+    guid: Option<String>,
+}
+
+pub(super) struct Candidate {
+    /// It has the text as it was sent.
+    pub(super) definition: Definition,
+    pub(super) id: Option<i32>,
+    pub(super) version: Option<i32>,
+    pub(super) guid: Option<String>,
+    /// In an import, another registry has accepted the schema.
+    pub(super) origin: Origin,
+    normalize: bool,
+    /// Serializers send neither metadata nor rules, and must find a version that has them.
+    matches_any_metadata: bool,
+    matches_any_rules: bool,
+}
+
+/// Which texts count as the same schema.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Search {
+    /// All with the same normal form.
+    AnySpelling,
+    /// Those that are printed alike. The normal form still decides where the spelling is lost: Karapace sorts JSON, and
+    /// a Protobuf descriptor has only full names.
+    SameSpelling,
+}
+
+pub(super) enum Match<'a> {
+    Known(&'a Version),
+    New(Arc<dyn Schema>),
+}
+
+impl Candidate {
+    /// The text to store.
+    pub(super) fn printed(&self, schema: &dyn Schema) -> String {
+        if self.normalize {
+            schema.normalized()
+        } else {
+            schema.text()
+        }
+    }
+
+    fn equals_but_for_text(&self, stored: &Definition) -> bool {
+        let own = &self.definition;
+        let same = |own: &Option<Object>, stored: &Option<Object>| *own == merged([stored.as_ref()]);
+        own.schema_type == stored.schema_type
+            && own.references.len() == stored.references.len()
+            && BTreeSet::from_iter(&own.references) == BTreeSet::from_iter(&stored.references)
+            && (self.matches_any_metadata || same(&own.metadata, &stored.metadata))
+            && (self.matches_any_rules || same(&own.rule_set, &stored.rule_set))
+    }
+}
+
+impl<'a> Call<'a> {
+    pub(super) fn candidate(&self, subject: &str) -> Result<Candidate, Refusal> {
+        let Body {
+            mut definition,
+            id,
+            version,
+            guid,
+        } = self.body()?;
+        if definition.format().is_none() {
+            return Err(Refusal::InvalidRequest(
+                "schemaType must be AVRO, PROTOBUF or JSON".to_owned(),
+            ));
+        }
+        let (has_metadata, has_rules) = (definition.metadata.is_some(), definition.rule_set.is_some());
+        if definition.schema.trim().is_empty() {
+            // The request gives new metadata or rules to the latest schema.
+            let latest = self
+                .state
+                .versions
+                .live(subject)
+                .next_back()
+                .filter(|_| has_metadata || has_rules);
+            definition = Definition {
+                metadata: definition.metadata,
+                rule_set: definition.rule_set,
+                ..latest.ok_or(Refusal::EmptySchema)?.definition.clone()
+            };
+        }
+        check_size(&definition)?;
+        definition
+            .references
+            .iter_mut()
+            .try_for_each(|reference| self.resolve(reference))?;
+        self.need_imports(&definition)?;
+        let normalize = self.flag("normalize") || self.setting(subject, "normalize") == Some(&Value::Bool(true));
+        if normalize {
+            definition.references.sort();
+            definition.references.dedup();
+        }
+        // Some clients send 0 or -1 for "not set".
+        let (id, version) = (id.filter(|id| *id > 0), version.filter(|version| *version > 0));
+        let is_import = id.is_some() && self.mode(Some(subject)) == Mode::Import;
+        if is_import {
+            definition.metadata = merged([definition.metadata.as_ref()]);
+            definition.rule_set = merged([definition.rule_set.as_ref()]);
+        } else {
+            self.complete_contract(subject, &mut definition);
+        }
+        Ok(Candidate {
+            definition,
+            id,
+            version,
+            guid: guid.filter(|guid| is_import && !guid.is_empty()),
+            origin: if is_import { Origin::Stored } else { Origin::New },
+            normalize,
+            matches_any_metadata: !has_metadata && !is_import,
+            matches_any_rules: !has_rules && !is_import,
+        })
+    }
+
+    /// Checks that the version exists, and replaces -1 by the latest.
+    fn resolve(&self, reference: &mut Reference) -> Result<(), Refusal> {
+        let (subject, number) = (without_context(&reference.subject)?, reference.version);
+        self.need_read(subject)?;
+        let target = match number {
+            -1 => self.state.versions.live(subject).next_back(),
+            _ => self.state.versions.get(subject, number),
+        };
+        let target = target.ok_or_else(|| {
+            Refusal::InvalidSchema(format!(
+                "No schema reference found for subject \"{subject}\" and version {number}"
+            ))
+        })?;
+        (reference.subject, reference.version) = (target.subject.clone(), target.version);
+        Ok(())
+    }
+
+    /// Finds the candidate among `versions`, and prefers the last. It must be valid only if it is new, because
+    /// producers go on sending what another registry has accepted.
+    pub(super) fn search(
+        &self,
+        candidate: &Candidate,
+        versions: impl Iterator<Item = &'a Version>,
+        search: Search,
+    ) -> Result<Match<'a>, Refusal> {
+        let sent = &candidate.definition;
+        let versions: Vec<_> = versions
+            .filter(|version| candidate.equals_but_for_text(&version.definition))
+            .collect();
+        let with_text = |text: &str| versions.iter().rfind(|version| version.definition.schema == text);
+        if let Some(version) = with_text(&sent.schema) {
+            return Ok(Match::Known(version));
+        }
+        let valid = self.state.parse(sent, candidate.origin);
+        if versions.is_empty() {
+            return Ok(Match::New(valid?));
+        }
+        let schema = valid
+            .clone()
+            .or_else(|flaw| self.state.parse(sent, Origin::Stored).map_err(|_| flaw))?;
+        if let Some(version) = with_text(&candidate.printed(&*schema)) {
+            return Ok(Match::Known(version));
+        }
+        let any_spelling = search == Search::AnySpelling || candidate.normalize || schema.format() == Format::Protobuf;
+        let others = versions
+            .iter()
+            .rev()
+            .filter(|version| any_spelling || !version.is_printed_here());
+        let normalized = LazyCell::new(|| schema.normalized());
+        for version in others.take(SEARCHED_VERSIONS_MAX) {
+            self.need_time()?;
+            let stored = self.state.parse(&version.definition, Origin::Stored);
+            if stored.is_ok_and(|stored| stored.normalized() == *normalized) {
+                return Ok(Match::Known(version));
+            }
+        }
+        Ok(Match::New(valid?))
+    }
+}
+
+fn check_size(definition: &Definition) -> Result<(), Refusal> {
+    for (count, limit, unit) in [
+        (definition.schema.len(), SCHEMA_BYTES_MAX, "bytes"),
+        (definition.references.len(), IMPORTS_MAX, "references"),
+    ] {
+        if count > limit {
+            return Err(Refusal::InvalidSchema(format!(
+                "it has {count} {unit}, and the limit is {limit}"
+            )));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,8 @@
+//! The records of `_schemas`, and the state that they replay into.
+
+pub(crate) mod batch;
+pub(crate) mod definition;
+pub(crate) mod imports;
+pub(crate) mod record;
+pub(crate) mod state;
+pub(crate) mod versions;
