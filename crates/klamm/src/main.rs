@@ -24,6 +24,7 @@ mod manual;
 mod metrics;
 mod node;
 mod node_console;
+mod node_registry;
 mod node_tools;
 mod open_files;
 mod pod_secrets;

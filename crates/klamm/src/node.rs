@@ -16,14 +16,15 @@ use crate::bucket_command::open_bucket;
 use crate::error_text::{directory_error, port_error};
 use crate::http::{self, NodeHealth};
 use crate::listening::bind;
-use crate::node_console;
 use crate::open_files::FileShares;
 use crate::sockets::Sockets;
 use crate::strimzi::AgentPorts;
+use crate::{node_console, node_registry};
 
 /// Starts the node's roles (broker, controller or both). The HTTP endpoints start first, so that `/readyz` can report
 /// the reason if a role has to wait for other nodes.
-pub(crate) async fn start(config: ServerConfig, agent: Option<&AgentPorts>) -> anyhow::Result<Node<Sockets>> {
+pub(crate) async fn start(mut config: ServerConfig, agent: Option<&AgentPorts>) -> anyhow::Result<Node<Sockets>> {
+    let registry = node_registry::bind_port(&mut config).await?;
     let config = Arc::new(config);
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let security = Arc::new(NodeSecurity::start(&config, &clock).await?);
@@ -64,6 +65,7 @@ pub(crate) async fn start(config: ServerConfig, agent: Option<&AgentPorts>) -> a
         security,
         shares,
         console,
+        registry: registry.into(),
         runtime: tokio::runtime::Handle::current(),
     });
     Node::start(config, environment, sockets).await.map_err(advised)
@@ -74,6 +76,7 @@ pub(crate) async fn check(config: &ServerConfig) -> anyhow::Result<()> {
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     NodeSecurity::start(config, &clock).await?;
     node_console::check(config, &host_name()).await?;
+    node_registry::check(config).await?;
     check_directories(config, &RealFileSystem).map_err(advised)
 }
 

@@ -30,6 +30,11 @@ impl FileShares {
         )
     }
 
+    /// The part of `clients` that a schema registry takes. Its connections are short, because clients cache schemas.
+    pub(crate) fn registry(&self) -> usize {
+        (self.clients / 4).min(2_048)
+    }
+
     fn of(limit: usize) -> Self {
         let (logs, nodes, http) = (limit / 4, (limit / 32).clamp(16, 512), (limit / 128).clamp(4, 64));
         let rest = (limit / 8).clamp(96, 1024);

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use ::node::{PortError, Ports};
 use broker::{BrokerContext, BrokerServer, connection_limits};
+use config::security::RegistryConfig;
 use config::{Listener, ServerConfig};
 use console::Console;
 use controller::Controller;
 use login::{Images, NodeSecurity};
+use parking_lot::Mutex;
 use rpc::{ConnectionLimits, GrpcServer, Services, SocketBudget};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
@@ -17,6 +19,7 @@ use crate::controller_admins::ControllerAdmins;
 use crate::controller_listener::ControllerListener;
 use crate::http::NodeHealth;
 use crate::listening::bind;
+use crate::node_registry;
 use crate::open_files::FileShares;
 
 /// Binds and serves a node's listeners. Also passes the broker and the controller to `NodeHealth` once they are
@@ -28,6 +31,8 @@ pub(crate) struct Sockets {
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) shares: FileShares,
     pub(crate) console: Option<Console>,
+    /// The schema registry's port, until the broker takes it.
+    pub(crate) registry: Mutex<Option<TcpListener>>,
     /// The runtime that serves clients. The metadata quorum has another.
     pub(crate) runtime: Handle,
 }
@@ -47,11 +52,14 @@ impl Sockets {
                 .join(",")
         };
         let all = &self.config.listeners;
+        let registry = self.config.security.registry.as_ref();
+        let registry = registry.map(|it| RegistryConfig::url(&it.endpoint, it.has_tls));
         tracing::info!(
             node_id = %self.config.node_id,
             listeners = %join([&all.broker, &all.controller]),
             advertised_listeners = %join([&all.advertised, &all.advertised_controller]),
             http_listener = self.config.http_listener.as_ref().map(tracing::field::display),
+            schema_registry = registry.as_ref().map(tracing::field::display),
             console = self.console.as_ref().map(|console| tracing::field::display(console.link())),
             "listening"
         );
@@ -107,14 +115,23 @@ impl Ports for Sockets {
     fn serve_broker(&self, bound: Self::Bound, broker: &Arc<BrokerContext>, services: Services) -> Self::Serving {
         let internal = GrpcServer::start(services);
         let inter_broker = &self.config.listeners.inter_broker;
-        let budget = SocketBudget::new(self.shares.clients, self.shares.nodes);
+        let registry = self.registry.lock().take();
+        let for_registry = registry.as_ref().map_or(0, |_| self.shares.registry());
+        let budget = SocketBudget::new(self.shares.clients - for_registry, self.shares.nodes);
         let server = BrokerServer::start(Arc::clone(broker), bound, inter_broker, &internal, &budget);
         if !self.config.roles.controller {
             self.watch_stores(broker.images());
         }
         self.health.set_broker(Arc::clone(broker));
         self.log_listeners();
-        tokio::spawn(log_when_serving(broker));
+        let broker = Arc::clone(broker);
+        tokio::spawn(async move {
+            if log_when_serving(&broker).await.is_some()
+                && let Some(socket) = registry
+            {
+                node_registry::serve(socket, &broker, for_registry);
+            }
+        });
         server
     }
 
@@ -125,19 +142,13 @@ impl Ports for Sockets {
 
 /// Logs one line once the broker is unfenced and has applied the metadata that records the unfencing. The line includes
 /// three phrases from Kafka's startup log, because Testcontainers and start scripts wait for those phrases.
-fn log_when_serving(broker: &BrokerContext) -> impl Future<Output = ()> + use<> {
+async fn log_when_serving(broker: &BrokerContext) -> Option<()> {
     let (mut session, mut applied) = (broker.session.clone(), broker.publisher.subscribe());
     let id = broker.shared.local;
-    async move {
-        let unfenced = session.wait_for(|session| session.unfenced);
-        let Ok(offset) = unfenced.await.map(|session| session.metadata_offset) else {
-            return;
-        };
-        if applied.wait_for(|applied| *applied >= offset).await.is_ok() {
-            // Testcontainers and start scripts wait for one of these phrases of Kafka's log.
-            let kafka_phrases =
-                format!("Transitioning from RECOVERY to RUNNING, Kafka Server started, [KafkaServer id={id}] started");
-            tracing::info!(node_id = %id, kafka_phrases, "serving clients");
-        }
-    }
+    let offset = session.wait_for(|session| session.unfenced).await.ok()?.metadata_offset;
+    applied.wait_for(|applied| *applied >= offset).await.ok()?;
+    let kafka_phrases =
+        format!("Transitioning from RECOVERY to RUNNING, Kafka Server started, [KafkaServer id={id}] started");
+    tracing::info!(node_id = %id, kafka_phrases, "serving clients");
+    Some(())
 }

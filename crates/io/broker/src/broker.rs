@@ -10,6 +10,7 @@ use coordinators::{GroupCoordinator, TransactionCalls};
 use futures::future::BoxFuture;
 use mirroring::Mirrors;
 use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
+use registry::Registry;
 use replicas::{
     BrokerSession, BrokerShared, Fault, FaultSink, ImageListener, LogManagerError, LogReader, MetadataPublisher,
     ReplicationServer, SharedAddressWatch, StallWatch, report_isr_changes,
@@ -84,6 +85,13 @@ impl Broker {
             (&share_groups, &share_state, &share_leaders),
             (&environment.dialer, &environment.security.broker_client),
         );
+        let registry = Registry::new(
+            config,
+            &replicas,
+            &controllers,
+            &groups,
+            environment.leader_calls(&shared),
+        );
         let departures = Departures::new(&environment, &shared, &metrics);
 
         let listeners: Vec<Arc<dyn ImageListener>> = vec![
@@ -93,6 +101,7 @@ impl Broker {
             Arc::clone(&share_state) as _,
             Arc::clone(&share_partitions) as _,
             Arc::clone(&mirrors) as _,
+            Arc::clone(&registry) as _,
             Arc::clone(&departures) as _,
         ];
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
@@ -164,6 +173,7 @@ impl Broker {
             share_leaders,
             share_groups,
             mirrors,
+            registry,
             tier,
             reader,
             new_uuid: Arc::clone(new_uuid),

@@ -11,6 +11,7 @@ use login::{Images, NodeSecurity};
 use metadata::MetadataImage;
 use mirroring::Mirrors;
 use queues::{ShareGroups, ShareLeaders, SharePartitions, ShareStateClient};
+use registry::Registry;
 use replicas::{
     BlockingPool, BrokerShared, ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager, SessionState,
 };
@@ -108,6 +109,8 @@ pub struct BrokerContext {
     pub(crate) share_groups: Arc<ShareGroups>,
     /// This broker's part in the mirrors.
     pub(crate) mirrors: Arc<Mirrors>,
+    /// This broker's part in the schema registry.
+    pub registry: Arc<Registry>,
     /// This broker's part in the bucket, if it has one.
     pub(crate) tier: Option<Arc<Tier>>,
     /// Reads records for clients, from the local logs and from the bucket.

@@ -70,6 +70,7 @@ impl<P: Ports> BrokerRole<P> {
             replication: Some(broker.replication()),
             transactions: Some(broker.transactions()),
             shares: Some(broker.shares()),
+            schemas: Some(Arc::clone(&broker.context().registry) as _),
             points: broker.points(),
             probes: Some(Arc::new(identity.clone())),
             ..Services::default()

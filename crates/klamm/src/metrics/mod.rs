@@ -12,6 +12,7 @@ mod options;
 mod process;
 mod quorum_gauges;
 mod recent;
+mod registry_table;
 mod row;
 mod scrape;
 mod share_table;

@@ -9,15 +9,17 @@ use super::bucket_table::{BUCKET, TIERED_STORAGE};
 use super::exporter_table::KAFKA_EXPORTER;
 use super::mirror_table::MIRRORS;
 use super::process;
+use super::registry_table::REGISTRY;
 use super::row::Kind::*;
 use super::row::Source::*;
 use super::row::{Origin, Row};
 use super::share_table::SHARE_GROUPS;
 
-pub(super) const TABLE: [(Origin, &[Row]); 7] = [
+pub(super) const TABLE: [(Origin, &[Row]); 8] = [
     (Origin::Klamm, OWN),
     (Origin::Klamm, SHARE_GROUPS),
     (Origin::Klamm, MIRRORS),
+    (Origin::Klamm, REGISTRY),
     (Origin::Klamm, BUCKET),
     (Origin::Jmx, JMX),
     (Origin::Jmx, TIERED_STORAGE),

@@ -11,6 +11,7 @@ use std::time::Duration;
 use metadata::{MetadataImage, PartitionRegistration};
 use mirroring::{MirrorSnapshot, mirror_snapshots};
 use queues::ShareCounts;
+use registry::RegistryCounts;
 use replicas::{ReplicaGauges, SHARE_STATE_TOPIC, TopicTraffic};
 use tiering::{BucketSnapshot, bucket_snapshot};
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -78,6 +79,8 @@ pub struct BrokerSnapshot {
     pub shares: ShareCounts,
     /// This broker's part in each mirror.
     pub mirrors: Vec<MirrorSnapshot>,
+    /// This broker's part in the schema registry.
+    pub registry: RegistryCounts,
     /// This broker's part in the bucket, if it has one.
     pub bucket: Option<BucketSnapshot>,
     /// The volumes of the online data directories.
@@ -144,6 +147,7 @@ impl BrokerScraper {
             share_records_in_flight: records_in_flight(broker, &image),
             shares: broker.share_partitions.counts(),
             mirrors: mirror_snapshots(&broker.mirrors, &image),
+            registry: broker.registry.counts(),
             bucket: broker.tier.as_deref().map(bucket_snapshot),
             volumes: self.volumes(broker).await,
             image,

@@ -5,10 +5,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use config::Endpoint;
+use config::security::RegistryConfig;
+use metadata::schemas::registry_of;
 use types::ErrorCode;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
-use wire::{BALANCE_TAG, MIRROR_TAG, UNREACHABLE_BROKER_TAG};
+use wire::{BALANCE_TAG, MIRROR_TAG, SCHEMA_REGISTRY_TAG, UNREACHABLE_BROKER_TAG};
 
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
@@ -52,6 +55,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 .with_is_fenced(registration.fenced);
             if registration.unreachable {
                 shown = shown.with_unknown_tagged_field(UNREACHABLE_BROKER_TAG, Bytes::new());
+            }
+            if let Some((port, has_tls)) = registry_of(registration) {
+                let host = address.host.clone();
+                let url = RegistryConfig::url(&Endpoint { host, port }, has_tls);
+                shown = shown.with_unknown_tagged_field(SCHEMA_REGISTRY_TAG, url.into());
             }
             Some(shown)
         })

@@ -1,0 +1,166 @@
+//! Serves the REST API: logs the client in, reads the body within limits, and passes the request on.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use access::Principal;
+use axum::body::{Body, HttpBody as _};
+use axum::extract::{Request, State};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, ORIGIN, WWW_AUTHENTICATE};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use axum::response::Response;
+use axum::{BoxError, Router};
+use bytes::Bytes;
+use futures::StreamExt as _;
+use http_server::{CertifiedUser, HttpListener, Peer, read_body};
+use logging::RepeatedWarnings;
+use login::{Images, SecuredListener};
+use rpc::proto::RegistryRequest;
+use subjects::BODY_BYTES_MAX;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+
+use crate::permissions::restricted;
+use crate::{Answer, Registry};
+
+/// The large bodies of all requests and responses in progress.
+const BUDGET_BYTES: usize = 256 << 20;
+/// A body up to this size needs no budget, so large ones can't keep ordinary requests out.
+const SMALL_BYTES: usize = 64 << 10;
+
+struct Entrance {
+    registry: Arc<Registry>,
+    /// The listener whose users must log in. `None` without SASL.
+    users: Option<Arc<SecuredListener>>,
+    images: Images,
+    budget: Arc<Semaphore>,
+    denials: RepeatedWarnings<1>,
+}
+
+/// A body, which holds its part of the budget until it is dropped.
+struct Budgeted {
+    body: Bytes,
+    _room: OwnedSemaphorePermit,
+}
+
+impl AsRef<[u8]> for Budgeted {
+    fn as_ref(&self) -> &[u8] {
+        &self.body
+    }
+}
+
+/// Serves the registry until the runtime ends. `secured` is the listener whose users it has, unless that is PLAINTEXT.
+pub fn serve(registry: Arc<Registry>, listener: HttpListener, secured: Option<Arc<SecuredListener>>, images: Images) {
+    let entrance = Entrance {
+        registry,
+        users: secured.filter(|it| it.has_sasl()),
+        images,
+        budget: Arc::new(Semaphore::new(BUDGET_BYTES)),
+        denials: RepeatedWarnings::default(),
+    };
+    tokio::spawn(listener.serve(Router::new().fallback(handle).with_state(Arc::new(entrance))));
+}
+
+async fn handle(State(entrance): State<Arc<Entrance>>, request: Request) -> Response {
+    let (head, body) = request.into_parts();
+    let (Ok(answer) | Err(answer)) = entrance.answer(&head, body).await;
+    entrance.registry.requests.fetch_add(1, Ordering::Relaxed);
+    if answer.status >= 500 {
+        entrance.registry.failed_requests.fetch_add(1, Ordering::Relaxed);
+    }
+    let mut response = Response::new(Body::from(answer.body));
+    *response.status_mut() = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(subjects::CONTENT_TYPE));
+    if answer.status == 401 {
+        headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"Klamm\""));
+    }
+    response
+}
+
+impl Entrance {
+    async fn answer(&self, head: &Parts, body: Body) -> Result<Answer, Answer> {
+        let client = self.log_in(head).await;
+        let (principal, host) =
+            client.ok_or_else(|| Answer::error(401, "log in as a user of the cluster, with HTTP Basic or Bearer"))?;
+        if head.method != Method::GET && is_from_other_site(&head.headers) {
+            return Err(Answer::error(403, "a page of another site can't change the registry"));
+        }
+        let body = self.read(body).await?;
+        let method = if head.method == Method::HEAD {
+            "GET"
+        } else {
+            head.method.as_str()
+        };
+        let request = RegistryRequest {
+            method: method.to_owned(),
+            target: head.uri.path_and_query().map_or("/", |it| it.as_str()).to_owned(),
+            body,
+            user: restricted(self.registry.config.security.authorizer.as_ref(), &principal, host),
+        };
+        let Answer { status, body } = self.registry.respond(request).await;
+        if status == 403 && self.denials.is_due(&principal.name, Instant::now()) {
+            let (user, path) = (principal.name.as_str(), format!("{:.300}", head.uri.path()));
+            logging::info!(user, %host, method, path, "the schema registry denied a request");
+        }
+        let body = self.budgeted(body)?;
+        Ok(Answer { status, body })
+    }
+
+    /// As on Kafka's listeners, a certificate names the user only where there is no SASL.
+    async fn log_in(&self, head: &Parts) -> Option<(Principal, IpAddr)> {
+        let Peer(host) = *head.extensions.get::<Peer>()?;
+        let principal = match (&self.users, head.extensions.get::<CertifiedUser>()) {
+            (Some(users), _) => {
+                let header = head.headers.get(AUTHORIZATION)?.to_str().ok()?;
+                users.log_in_http(header, host, &self.images).await?
+            }
+            (None, Some(CertifiedUser(name))) => Principal { name: name.clone() },
+            (None, None) => Principal::anonymous(),
+        };
+        Some((principal, host))
+    }
+
+    /// Charges the bytes as they arrive, so a client that only announces a body takes no room.
+    async fn read(&self, body: Body) -> Result<Bytes, Answer> {
+        if body.is_end_stream() {
+            return Ok(Bytes::new());
+        }
+        let (budget, mut room, mut bytes) = (Arc::clone(&self.budget), room_for(&self.budget, 0).ok_or_else(full)?, 0);
+        let charged = body.into_data_stream().map(move |chunk| -> Result<Bytes, BoxError> {
+            let chunk = chunk?;
+            bytes += chunk.len();
+            let more = room_for(&budget, bytes - room.num_permits()).ok_or("no room")?;
+            room.merge(more);
+            Ok(chunk)
+        });
+        let read = read_body(Body::from_stream(charged), BODY_BYTES_MAX).await;
+        self.budgeted(read.map_err(|status| {
+            let message =
+                format!("the request's body is incomplete, or exceeds {BODY_BYTES_MAX} bytes or the free buffers");
+            Answer::error(status.as_u16().into(), &message)
+        })?)
+    }
+
+    fn budgeted(&self, body: Bytes) -> Result<Bytes, Answer> {
+        let _room = room_for(&self.budget, body.len()).ok_or_else(full)?;
+        Ok(Bytes::from_owner(Budgeted { body, _room }))
+    }
+}
+
+fn room_for(budget: &Arc<Semaphore>, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    let needed = u32::try_from(bytes.saturating_sub(SMALL_BYTES)).ok()?;
+    Arc::clone(budget).try_acquire_many_owned(needed).ok()
+}
+
+fn full() -> Answer {
+    Answer::error(429, "too many large requests or responses are in progress; retry later")
+}
+
+/// A browser lets any page post to 127.0.0.1, but names that page's origin.
+fn is_from_other_site(headers: &HeaderMap) -> bool {
+    let text = |name: HeaderName| headers.get(name).map(|value| value.to_str().unwrap_or_default());
+    text(ORIGIN).is_some_and(|origin| origin.rsplit("://").next() != text(HOST))
+}
