@@ -15,6 +15,7 @@ mod records;
 mod releases;
 mod restore;
 mod scaling;
+mod schemas;
 mod security;
 mod tiering;
 mod tools;

@@ -1,0 +1,5 @@
+//! The schema registry, and the topics and commands that use it.
+
+mod access;
+mod rest;
+mod storage;
