@@ -9,13 +9,15 @@ import groups from "./stories/groups.js";
 import messages from "./stories/messages.js";
 import mirrors from "./stories/mirrors.js";
 import pages from "./stories/pages.js";
+import schemas from "./stories/schemas.js";
 import security from "./stories/security.js";
 
 const { values, positionals: words } = parseArgs({
   allowPositionals: true,
   options: { short: { type: "boolean" }, kafka: { type: "string" } },
 });
-const stories = [...messages, ...pages, ...groups, ...changes, ...security, ...failures, ...mirrors, ...balance].filter(
+const all = [messages, pages, groups, changes, security, schemas, failures, mirrors, balance].flat();
+const stories = all.filter(
   ({ name, isShort, isReading }) =>
     (isShort || !values.short) &&
     (isReading || !values.kafka) &&

@@ -33,6 +33,7 @@ const OTHER_PAGES = {
   "/group?name=nightly-export": ["Empty", "orders"],
   "/group?name=email-workers": ["share", "emails"],
   "/group?name=missing": ["Not found"],
+  "/schemas": ["No schema registry"],
   "/nodes": ["zone-"],
   "/node?id=1": ["zone-"],
   "/node?id=1&tab=configs": ["min.insync.replicas"],
