@@ -15,7 +15,7 @@ mod scrape;
 mod server;
 mod view;
 
-pub use apis::ApiState;
+pub use apis::{ApiState, MisfitCount};
 pub use broker::Broker;
 pub use client::{Dialer, TcpDialer};
 pub use clients::{ClientConnection, ClientSoftware, ClientTelemetry};

@@ -100,7 +100,11 @@ fn entry(origin: Origin, row: &Row) -> MetricEntry {
         Source::Controller(_) | Source::RaftState => "controller",
         Source::ActiveController(_) => "active controller",
         Source::Replica(_) | Source::ReplicaBytes => "replica",
-        Source::Leader(_) | Source::ShareInFlight | Source::MirrorTopic(_) | Source::MirrorStates => "leader",
+        Source::Leader(_)
+        | Source::ShareInFlight
+        | Source::MirrorTopic(_)
+        | Source::MirrorStates
+        | Source::SchemaMisfits => "leader",
         Source::Partition(_) => "leader, else first broker",
         Source::GroupPartition(_) | Source::GroupTopic(_) | Source::GroupMembers | Source::ShareLag => "coordinator",
         Source::BrokerCount | Source::BrokerAddresses | Source::PartitionCounts => "first broker",

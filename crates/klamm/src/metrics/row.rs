@@ -84,6 +84,7 @@ pub(super) enum Source {
     /// One series for each mirrored topic, about the partitions that this broker leads.
     MirrorTopic(fn(&MirrorTopicSnapshot) -> Option<f64>),
     MirrorStates,
+    SchemaMisfits,
     Bucket(fn(&BucketSnapshot) -> Option<f64>),
     BucketByTopic(fn(&BucketTopic) -> u64),
     BrokerCount,
@@ -161,6 +162,7 @@ impl Source {
             Self::Mirror(_) => &["mirror"],
             Self::MirrorTopic(_) => &["mirror", "topic"],
             Self::MirrorStates => &["mirror", "topic", "state"],
+            Self::SchemaMisfits => &["topic", "reason", "action"],
             Self::BrokerAddresses => &["id", "address"],
             Self::Connections => &["listener"],
             Self::RequestCounts => &["request"],
@@ -272,6 +274,10 @@ impl Source {
             Self::MirrorStates => mirrored().try_for_each(|(mirror, topic)| {
                 let labels = [Text(mirror), Text(&topic.name), Text(topic.state)];
                 out.put(&labels, topic.partitions as f64)
+            }),
+            Self::SchemaMisfits => broker.iter().flat_map(|broker| &broker.misfits).try_for_each(|count| {
+                let labels = [Text(count.topic.as_str()), Text(count.reason), Text(count.action)];
+                out.put(&labels, count.records as f64)
             }),
             Self::Bucket(value) => out.put(&[], bucket.and_then(value)),
             Self::BucketByTopic(value) => bucket

@@ -28,6 +28,12 @@ pub(super) const TABLE: [(Origin, &[Row]); 8] = [
 
 const OWN: &[Row] = &[
     Row(
+        "klamm_schema_check_failed_records",
+        Counter,
+        "Produced records that haven't passed their topic's schema check",
+        SchemaMisfits,
+    ),
+    Row(
         "process_cpu_seconds",
         Counter,
         "CPU time of the process",

@@ -35,6 +35,7 @@ mod permission_tests;
 #[cfg(test)]
 pub(crate) mod secured_fixture;
 
+pub use self::records::schemas::MisfitCount;
 pub(crate) use audit_log::AuditLog;
 pub(crate) use exchange::{ApiFault, Handled, Handling};
 pub(crate) use replicas::is_internal;

@@ -1,11 +1,14 @@
 //! State that the APIs keep between requests. The broker's context owns it.
 
+use std::sync::Arc;
+
 use config::NetworkConfig;
 use logging::RepeatedWarnings;
 
 use crate::apis::records::check_threads::CheckThreads;
 use crate::apis::records::fetch_session_cache::FetchSessionCache;
 use crate::apis::records::producer_ids::ProducerIdAllocator;
+use crate::apis::records::schemas::{KnownSchemas, Misfits};
 use crate::apis::topics::metadata_cache::MetadataCache;
 
 /// The state that the API handlers of one broker keep between requests.
@@ -14,6 +17,8 @@ pub struct ApiState {
     pub(super) fetch_sessions: FetchSessionCache,
     pub(super) producer_ids: ProducerIdAllocator,
     pub(super) check_threads: CheckThreads,
+    pub(super) schemas: Arc<KnownSchemas>,
+    pub(crate) misfits: Misfits,
     pub(super) creation_warnings: RepeatedWarnings,
     pub(super) metadata: MetadataCache,
 }
@@ -26,6 +31,8 @@ impl ApiState {
             fetch_sessions: FetchSessionCache::new(network.fetch_session_slots),
             producer_ids: ProducerIdAllocator::default(),
             check_threads: CheckThreads::default(),
+            schemas: Arc::default(),
+            misfits: Misfits::default(),
             creation_warnings: RepeatedWarnings::default(),
             metadata: MetadataCache::default(),
         }

@@ -21,7 +21,7 @@ use types::{BrokerId, Offset, PartitionIndex, TopicName};
 use super::group_lag::group_lags;
 use super::share_lag::records_in_flight;
 use super::{GroupLag, SharePartitionValue};
-use crate::apis::api_name;
+use crate::apis::{MisfitCount, api_name};
 use crate::context::BrokerContext;
 use crate::metrics::{ApiLabels, BrokerMetrics, TimeCounts};
 
@@ -77,6 +77,8 @@ pub struct BrokerSnapshot {
     pub share_records_in_flight: Vec<SharePartitionValue>,
     /// The share sessions, deliveries and acknowledgements on this broker.
     pub shares: ShareCounts,
+    /// The records that have failed the schema check here.
+    pub misfits: Vec<MisfitCount>,
     /// This broker's part in each mirror.
     pub mirrors: Vec<MirrorSnapshot>,
     /// This broker's part in the schema registry.
@@ -146,6 +148,7 @@ impl BrokerScraper {
             share_lags,
             share_records_in_flight: records_in_flight(broker, &image),
             shares: broker.share_partitions.counts(),
+            misfits: broker.apis.misfits.counts(&image),
             mirrors: mirror_snapshots(&broker.mirrors, &image),
             registry: broker.registry.counts(),
             bucket: broker.tier.as_deref().map(bucket_snapshot),

@@ -7,12 +7,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 
-use records::{Batch, BatchError};
+use records::BatchError;
 use replicas::BlockingPool;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Semaphore, oneshot};
 
-use super::produce_checks::{BatchCheck, Budget, Place, Progress};
+use super::produce_checks::{BatchCheck, Budget, Checked, Place, Progress};
 
 const LIGHT_THREADS_MAX: usize = 32;
 /// Each may need zstd's largest window, 128 MiB.
@@ -25,7 +25,7 @@ const LARGE_APPEND_BYTES: usize = 4 << 20;
 pub(super) struct CheckQueue {
     pub(super) waiting: VecDeque<BatchCheck>,
     /// The results of the checks that have left `waiting`.
-    pub(super) done: Vec<Result<Batch, BatchError>>,
+    pub(super) done: Vec<Result<Checked, BatchError>>,
     pub(super) budget: Budget,
 }
 
@@ -54,6 +54,8 @@ pub(crate) struct CheckThreads {
     light: Arc<Semaphore>,
     /// These threads use at most half of the cores.
     pub(super) heavy: Arc<Semaphore>,
+    /// The threads that read records by their schemas. Topics without that check never wait for them.
+    schemas: Arc<Semaphore>,
 }
 
 impl Default for CheckThreads {
@@ -62,6 +64,7 @@ impl Default for CheckThreads {
         Self {
             light: Arc::new(Semaphore::new(cores.clamp(2, LIGHT_THREADS_MAX))),
             heavy: Arc::new(Semaphore::new((cores / 2).clamp(1, HEAVY_THREADS_MAX))),
+            schemas: Arc::new(Semaphore::new((cores / 2).clamp(1, HEAVY_THREADS_MAX))),
         }
     }
 }
@@ -70,23 +73,36 @@ impl CheckThreads {
     /// Finishes at least the first check of `queue`. Without threads in `pool`, as in the simulation, the checks run on
     /// the calling task. Returns `None` if a check panicked or the runtime is shutting down.
     pub(super) async fn advance(&self, pool: &BlockingPool, queue: CheckQueue) -> Option<CheckQueue> {
-        let queue = turn(pool, &self.light, Place::Light, queue).await?;
+        let queue = turn(pool, &self.light, move || queue.take_turn(Place::Light)).await?;
         if queue.done.is_empty() {
-            return turn(pool, &self.heavy, Place::Heavy, queue).await;
+            return turn(pool, &self.heavy, move || queue.take_turn(Place::Heavy)).await;
         }
         Some(queue)
     }
+
+    /// Runs one turn of a check against schemas. Returns `None` like [`Self::advance`].
+    pub(super) async fn inspect<T: Send + 'static>(
+        &self,
+        pool: &BlockingPool,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        turn(pool, &self.schemas, work).await
+    }
 }
 
-async fn turn(pool: &BlockingPool, threads: &Arc<Semaphore>, place: Place, queue: CheckQueue) -> Option<CheckQueue> {
+async fn turn<T: Send + 'static>(
+    pool: &BlockingPool,
+    threads: &Arc<Semaphore>,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Option<T> {
     if !matches!(pool, BlockingPool::Threads(_)) {
         tokio::task::yield_now().await;
-        return Some(queue.take_turn(place));
+        return Some(work());
     }
     let (mut reply, replied) = oneshot::channel();
-    let run = move |reply: oneshot::Sender<CheckQueue>, permit| {
+    let run = move |reply: oneshot::Sender<T>, permit| {
         tokio::task::spawn_blocking(move || {
-            let _ = reply.send(queue.take_turn(place));
+            let _ = reply.send(work());
             drop(permit);
         })
     };

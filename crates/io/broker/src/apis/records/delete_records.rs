@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use access::{Operation, Resource};
+use metadata::schemas::is_registrys;
 use replicas::{DeleteRecordsError, KafkaError, Partition};
 use tokio::time::Instant;
 use types::{ErrorCode, Offset, PartitionIndex, TopicName};
@@ -107,7 +108,7 @@ fn allowed(broker: &BrokerContext, topic: &TopicName) -> Result<(), ErrorCode> {
         return Err(ErrorCode::InvalidTopicException);
     }
     let log = broker.replicas.settings(&broker.shared.image.load(), topic).log;
-    if log.delete || log.compaction.is_none() {
+    if (log.delete || log.compaction.is_none()) && !is_registrys(&broker.shared.image.load(), topic.as_str()) {
         Ok(())
     } else {
         Err(ErrorCode::PolicyViolation)

@@ -22,5 +22,6 @@ mod produce_outcome;
 pub(super) mod producer_ids;
 #[cfg(test)]
 mod read_committed_tests;
+pub(super) mod schemas;
 #[cfg(test)]
 mod stranded_tests;

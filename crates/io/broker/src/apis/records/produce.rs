@@ -1,8 +1,8 @@
 //! Produce (0): appends one batch per partition, and responds when the producer's `acks` setting is satisfied.
 //!
 //! PRODUCE-1: appends keep the order of a connection's requests. Usually every append of a request happens before the
-//! handler's first await. The exceptions are a batch whose check runs on another thread, and a transaction's first
-//! batch, which waits for the transaction coordinator. The connection reads no further request meanwhile (CONN-7).
+//! handler's first await. The exceptions are a batch whose check waits for a thread or the schema registry, and a
+//! transaction's first batch, which waits for its coordinator. The connection reads no further request meanwhile (CONN-7).
 //! PRODUCE-2: a request with acks=0 gets no response. If it fails, the connection is closed, as in Kafka.
 //! PRODUCE-3: every record is checked before its batch is appended (VALID). Only short checks run on the async worker.
 //! PRODUCE-4: a large batch that fills more than half of its request's frame is appended without a copy. It keeps the
@@ -28,10 +28,11 @@ use wire::messages::{ProduceRequest, ProduceResponse, TopicName};
 use super::check_threads::{CheckQueue, making_way};
 use super::current_leader::NamedLeaders;
 use super::departure_notice;
-use super::produce_checks::{BatchCheck, Budget, Progress, REQUEST_DECOMPRESSED_BYTES_MAX};
+use super::produce_checks::{BatchCheck, Budget, Checked, Progress, REQUEST_DECOMPRESSED_BYTES_MAX};
 use super::produce_failure::Failure;
 use super::produce_in_transaction::{FirstBatch, enlist, has_several_producers, producer_of, protocol_of};
 use super::produce_outcome::{ProducedPartition, Taken, Target};
+use super::schemas::SchemaGate;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, timeout, topic_id};
 use crate::apis::is_internal;
@@ -76,6 +77,13 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         frame_bytes: bytes,
         budget: Budget::new(REQUEST_DECOMPRESSED_BYTES_MAX),
         has_unchecked: false,
+        gate: SchemaGate {
+            broker: &broker,
+            client: &request.client,
+            client_id: header.client_id.as_deref().unwrap_or_default(),
+            arrived,
+            waited: Duration::ZERO,
+        },
     };
     for topic in &mut topic_data {
         // Copies the topic's name. As a slice of the request's frame, it would keep the frame in memory (PRODUCE-4).
@@ -191,8 +199,9 @@ struct BatchAppender<'a> {
     has_several_producers: bool,
     frame_bytes: usize,
     budget: Budget,
-    /// Whether a batch waits for a thread. All later ones wait, too, because a request may repeat a partition.
+    /// Whether a batch waits for its check. All later ones wait, too, because a request may repeat a partition.
     has_unchecked: bool,
+    gate: SchemaGate<'a>,
 }
 
 impl BatchAppender<'_> {
@@ -296,6 +305,10 @@ impl BatchAppender<'_> {
             check
         } else {
             match check.advance(&mut self.budget) {
+                Progress::Done(Ok(checked)) if !self.gate.is_open(&target, &checked) => {
+                    self.has_unchecked = true;
+                    return Ok(Taken::Held(Box::new((target, checked))));
+                }
                 Progress::Done(checked) => return self.append_checked(target, checked),
                 Progress::Unfinished(check) => *check,
             }
@@ -304,16 +317,22 @@ impl BatchAppender<'_> {
         Ok(Taken::Unchecked(Box::new((target, unfinished))))
     }
 
-    /// Checks the batches that wait for a thread, and appends each as soon as it is checked.
-    async fn append_unchecked(&self, topics: &mut [Topic]) {
-        let (mut waiting, mut parts) = (VecDeque::new(), VecDeque::new());
+    /// Checks the batches that wait, and appends each as soon as it is checked. Only the first of them can be held.
+    async fn append_unchecked(&mut self, topics: &mut [Topic]) {
+        let (mut waiting, mut parts, mut held) = (VecDeque::new(), VecDeque::new(), None);
         for part in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
-            if let Some(Taken::Unchecked(unchecked)) = part.taken.take_if(|taken| matches!(taken, Taken::Unchecked(_)))
-            {
-                let (target, check) = *unchecked;
-                waiting.push_back(check);
-                parts.push_back((part, target));
+            match part.taken.take() {
+                Some(Taken::Held(batch)) => held = Some((part, *batch)),
+                Some(Taken::Unchecked(unchecked)) => {
+                    let (target, check) = *unchecked;
+                    waiting.push_back(check);
+                    parts.push_back((part, target));
+                }
+                other => part.taken = other,
             }
+        }
+        if let Some((part, (target, checked))) = held {
+            *part = ProducedPartition::new(part.index, part.id, self.append_gated(target, Ok(checked)).await);
         }
         let mut queue = CheckQueue {
             waiting,
@@ -328,14 +347,24 @@ impl BatchAppender<'_> {
             queue = advanced;
             let finished = parts.drain(..queue.done.len());
             for (checked, (part, target)) in queue.done.drain(..).zip(finished) {
-                *part = ProducedPartition::new(part.index, part.id, self.append_checked(target, checked));
+                *part = ProducedPartition::new(part.index, part.id, self.append_gated(target, checked).await);
             }
         }
     }
 
-    fn append_checked(&self, target: Target, checked: Result<Batch, BatchError>) -> Result<Taken, Failure> {
+    async fn append_gated(&mut self, target: Target, checked: Result<Checked, BatchError>) -> Result<Taken, Failure> {
+        if let Ok(checked) = &checked
+            && !self.gate.is_open(&target, checked)
+            && let Some(outcome) = self.gate.hold(&target, checked, self.acks.unwrap_or(Acks::All)).await
+        {
+            return counted(&target.partition, outcome);
+        }
+        self.append_checked(target, checked)
+    }
+
+    fn append_checked(&self, target: Target, checked: Result<Checked, BatchError>) -> Result<Taken, Failure> {
         let batch = match checked {
-            Ok(batch) => self.without_its_frame(batch),
+            Ok(checked) => self.without_its_frame(checked.batch),
             Err(error) => return counted(&target.partition, Err(Failure::of_batch(error, &target.partition))),
         };
         let taken = match self.guard(&target.partition, &batch) {
@@ -434,7 +463,7 @@ impl BatchAppender<'_> {
 fn counted(partition: &Partition, taken: Result<Taken, Failure>) -> Result<Taken, Failure> {
     match &taken {
         Ok(Taken::Appended(_)) => partition.traffic().on_produce(ErrorCode::None),
-        Ok(Taken::Unchecked(_) | Taken::Waiting(_)) => {}
+        Ok(Taken::Unchecked(_) | Taken::Held(_) | Taken::Waiting(_)) => {}
         Err(failure) => partition.traffic().on_produce(failure.error),
     }
     taken

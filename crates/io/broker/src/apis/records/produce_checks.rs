@@ -4,8 +4,11 @@
 //! repeated with more in another [`Place`] if that wasn't enough. Work is counted in decompressed bytes, each of which
 //! takes about a nanosecond.
 
-use records::{AppendRules, Batch, BatchError, CheckedRecords, Compression, DECOMPRESSED_BYTES_CEILING, TimestampType};
+use records::{
+    AppendRules, Batch, BatchError, CheckedRecords, Compression, DECOMPRESSED_BYTES_CEILING, RecordView, TimestampType,
+};
 use replicas::PartitionSettings;
+use schema_check::NamedIds;
 use types::TimestampMs;
 
 /// The most bytes to which all batches of one request may decompress. A small request can have thousands of batches.
@@ -73,13 +76,30 @@ pub(super) struct BatchCheck {
     segment_bytes: u32,
     /// Set once the records have passed.
     records: Option<CheckedRecords>,
+    schemas: Option<Box<SchemaCheck>>,
+}
+
+/// What the check of a batch against schemas starts from.
+#[derive(Debug)]
+pub(super) struct SchemaCheck {
+    pub(super) named: NamedIds,
+    /// The rules that the batch has passed, for a further walk.
+    pub(super) rules: AppendRules,
+}
+
+/// A valid batch, as the log stores it.
+#[derive(Debug)]
+pub(super) struct Checked {
+    pub(super) batch: Batch,
+    /// Set if the topic checks schemas.
+    pub(super) schemas: Option<Box<SchemaCheck>>,
 }
 
 /// The result of [`BatchCheck::advance`].
 #[derive(Debug)]
 pub(super) enum Progress {
     /// The batch as the log stores it, or why it is refused.
-    Done(Result<Batch, BatchError>),
+    Done(Result<Checked, BatchError>),
     /// The work of this turn wasn't enough. That never happens in [`Place::Heavy`].
     Unfinished(Box<BatchCheck>),
 }
@@ -106,6 +126,10 @@ impl BatchCheck {
             rules,
             segment_bytes: settings.log.segment_bytes,
             records: None,
+            schemas: settings
+                .schemas
+                .map(NamedIds::new)
+                .map(|named| Box::new(SchemaCheck { named, rules })),
         }
     }
 
@@ -132,7 +156,7 @@ impl BatchCheck {
     }
 
     /// Checks header and records. Returns `None` if the work of this turn isn't enough.
-    fn check(&self, budget: &mut Budget) -> Result<Option<CheckedRecords>, BatchError> {
+    fn check(&mut self, budget: &mut Budget) -> Result<Option<CheckedRecords>, BatchError> {
         let size_bytes = self.batch.bytes.len();
         let least_work = match self.batch.header.compression() {
             Ok(Compression::None) | Err(_) => size_bytes / PLAIN_BYTES_PER_WORK,
@@ -159,7 +183,13 @@ impl BatchCheck {
         let limit = of_batch.min(budget.decompressed_bytes);
         let granted = limit.min(in_turn);
         let mut unused = granted;
-        let checked = self.batch.check_records(&self.rules, &mut unused);
+        let checked = match &mut self.schemas {
+            None => self.batch.check_records(&self.rules, &mut unused),
+            Some(schemas) => {
+                let mut visitor = |record: &RecordView<'_>| schemas.named.add(record);
+                self.batch.visit_records(&self.rules, &mut unused, Some(&mut visitor))
+            }
+        };
         let used = granted - unused;
         budget.work = budget.work.saturating_sub(used.saturating_sub(least_work));
         let is_too_large = matches!(checked, Err(BatchError::DecompressedTooLarge { .. }));
@@ -174,7 +204,7 @@ impl BatchCheck {
         checked.map(Some)
     }
 
-    fn into_stored(self, records: &CheckedRecords) -> Result<Batch, BatchError> {
+    fn into_stored(self, records: &CheckedRecords) -> Result<Checked, BatchError> {
         let batch = self.batch.into_stored(records, &self.rules)?;
         let (size_bytes, segment_bytes) = (batch.bytes.len(), self.segment_bytes);
         if u64::try_from(size_bytes).unwrap_or(u64::MAX) > u64::from(segment_bytes) {
@@ -183,6 +213,9 @@ impl BatchCheck {
                 segment_bytes,
             });
         }
-        Ok(batch)
+        Ok(Checked {
+            batch,
+            schemas: self.schemas,
+        })
     }
 }

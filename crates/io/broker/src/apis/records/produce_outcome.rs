@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs, TopicIdPartition, TopicPartition};
 use wire::messages::produce_response::{BatchIndexAndErrorMessage, LeaderIdAndEpoch, PartitionProduceResponse};
 
-use super::produce_checks::BatchCheck;
+use super::produce_checks::{BatchCheck, Checked};
 use super::produce_failure::Failure;
 use super::produce_in_transaction::FirstBatch;
 use crate::apis::exchange::text;
@@ -37,6 +37,8 @@ pub(super) enum Taken {
     Appended(Appended),
     /// It waits for a thread that checks it.
     Unchecked(Box<(Target, BatchCheck)>),
+    /// It waits for the schema registry, or for a thread that reads it by its schemas.
+    Held(Box<(Target, Checked)>),
     /// It waits for the transaction coordinator.
     Waiting(Box<FirstBatch>),
 }
@@ -65,7 +67,9 @@ impl ProducedPartition {
                 log_append_time: done.log_append_time,
                 log_start_offset: done.log_start_offset.0,
             }),
-            Ok(Taken::Unchecked(_)) => Err(Failure::new(ErrorCode::RequestTimedOut, "the batch wasn't checked")),
+            Ok(Taken::Unchecked(_) | Taken::Held(_)) => {
+                Err(Failure::new(ErrorCode::RequestTimedOut, "the batch wasn't checked"))
+            }
             Ok(Taken::Waiting(_)) => Err(Failure::new(
                 ErrorCode::RequestTimedOut,
                 "the coordinator hasn't answered",

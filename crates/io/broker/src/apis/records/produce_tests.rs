@@ -50,7 +50,7 @@ fn check_within(mut check: BatchCheck, budget: &mut Budget) -> (Place, Result<Ba
     for place in [Place::Worker, Place::Light, Place::Heavy] {
         budget.begin_turn(place);
         match check.advance(budget) {
-            Progress::Done(checked) => return (place, checked),
+            Progress::Done(checked) => return (place, checked.map(|checked| checked.batch)),
             Progress::Unfinished(unfinished) => check = *unfinished,
         }
     }

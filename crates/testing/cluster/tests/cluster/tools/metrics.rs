@@ -95,10 +95,11 @@ fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
         .filter(|line| !line.contains("_linux_") && !line.starts_with("klamm_security_"))
     {
         let name = line.split(['{', ' ']).next().unwrap();
-        if name.starts_with("klamm_mirror_") || name.starts_with("klamm_bucket_") || name.contains("metrics_remote") {
+        let unused = ["klamm_mirror_", "klamm_bucket_", "klamm_schema_check_"];
+        if unused.iter().any(|prefix| name.starts_with(prefix)) || name.contains("metrics_remote") {
             assert!(
                 !served.contains(name),
-                "{name} has a series without a mirror or a bucket"
+                "{name} has a series without a mirror, a bucket or a schema check"
             );
             continue;
         }

@@ -77,6 +77,9 @@ impl Queue {
     /// Gives the group a dead-letter topic.
     pub(super) async fn enable_letters(&self) {
         self.set("errors.deadletterqueue.topic.name", LETTERS).await;
+        // Letters have no schema, and must be written all the same.
+        self.configure(ConfigResourceType::Topic, LETTERS, "klamm.schema.value", "content")
+            .await;
         let accepts = "errors.deadletterqueue.group.enable";
         self.configure(ConfigResourceType::Topic, LETTERS, accepts, "true")
             .await;
