@@ -29,7 +29,7 @@ pub(super) struct Seen {
 }
 
 /// Sends a record. Its key is the value's first letter.
-pub(super) fn send(producer: &FutureProducer, (topic, partition): Place, value: &str) -> DeliveryFuture {
+pub(crate) fn send(producer: &FutureProducer, (topic, partition): Place, value: &str) -> DeliveryFuture {
     let headers = OwnedHeaders::new().insert(Header {
         key: "initial",
         value: Some(&value[..1]),
@@ -44,7 +44,7 @@ pub(super) fn send(producer: &FutureProducer, (topic, partition): Place, value: 
         .unwrap()
 }
 
-pub(super) fn delivered(sent: DeliveryFuture) -> Result<(), KafkaError> {
+pub(crate) fn delivered(sent: DeliveryFuture) -> Result<(), KafkaError> {
     block_on(sent).unwrap().map(drop).map_err(|(error, _)| error)
 }
 
@@ -67,7 +67,7 @@ fn at((topic, partition): Place, offset: Offset) -> TopicPartitionList {
 }
 
 impl Site {
-    pub(super) fn producer(&self, settings: &[(&str, &str)]) -> FutureProducer {
+    pub(crate) fn producer(&self, settings: &[(&str, &str)]) -> FutureProducer {
         let mut config = self.0.client();
         config
             .set("message.timeout.ms", "60000")

@@ -7,6 +7,7 @@ mod cutover;
 mod groups;
 mod logins;
 mod queues;
+mod schemas;
 pub(crate) mod sites;
 mod start;
 mod tiered;

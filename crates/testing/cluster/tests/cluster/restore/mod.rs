@@ -5,5 +5,6 @@ mod choices;
 mod disaster;
 mod drill;
 mod points;
+mod schemas;
 mod secrets;
 mod skipping;
