@@ -81,7 +81,7 @@ pub fn parse(
     match format {
         Format::Avro => Err(InvalidSchema("Avro isn't supported".to_owned())),
 
-        Format::Protobuf => Err(InvalidSchema("Protobuf isn't supported".to_owned())),
+        Format::Protobuf => Ok(Arc::new(crate::protobuf::Protobuf::parse(text, imports, origin)?)),
 
         Format::Json => Err(InvalidSchema("JSON Schema isn't supported".to_owned())),
     }

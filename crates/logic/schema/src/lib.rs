@@ -11,6 +11,7 @@ mod format;
 pub mod framing;
 mod json_tree;
 pub mod limits;
+mod protobuf;
 mod schema;
 
 pub use findings::{Finding, InvalidSchema, Misfit, Verdict};

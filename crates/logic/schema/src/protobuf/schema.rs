@@ -1,0 +1,127 @@
+//! A parsed `.proto` file as a [`Schema`].
+
+use prost_reflect::prost_types::FileDescriptorProto;
+use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
+
+use super::layout::Layouts;
+use super::link::Linker;
+use super::{compatibility, decode, descriptor, encode, indexes, normalize, options, print, wire};
+use crate::framing::Payload;
+use crate::schema::in_same_format;
+use crate::{Format, Import, InvalidSchema, Misfit, Origin, Schema, Verdict};
+
+#[derive(Debug)]
+pub(crate) struct Protobuf {
+    /// The file with its type names and options as they were written.
+    written: FileDescriptorProto,
+    linked: FileDescriptor,
+    layouts: Layouts,
+}
+
+impl Protobuf {
+    /// Parses a text, or a `FileDescriptorProto` in base64.
+    pub(crate) fn parse(text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self, InvalidSchema> {
+        let from_text = |source: &str, descriptor_bytes| {
+            let mut linker = Linker::default();
+            let (written, linked) = linker.link(source, descriptor_bytes, imports, origin)?;
+            let layouts = Layouts::of(linked.parent_pool(), &linker.proto3_files);
+            Ok(Self {
+                written,
+                linked,
+                layouts,
+            })
+        };
+        let Some(bytes) = descriptor::from_base64(text) else {
+            return from_text(text, 0);
+        };
+        // Custom options are only numbers, until the files that declare them are linked.
+        let plain_text = descriptor::to_text(&bytes, &DescriptorPool::new())?;
+        let plain = from_text(&plain_text, bytes.len())?;
+        let full_text = descriptor::to_text(&bytes, plain.linked.parent_pool())?;
+        if full_text == plain_text {
+            Ok(plain)
+        } else {
+            from_text(&full_text, 0)
+        }
+    }
+
+    fn qualified(&self) -> FileDescriptorProto {
+        normalize::with_full_names(self.written.clone(), self.linked.file_descriptor_proto())
+    }
+
+    /// The record's message and its bytes, if these fit.
+    fn indexed<'a>(&self, payload: Payload<'a>) -> Result<(MessageDescriptor, &'a [u8]), Misfit> {
+        let (message, bytes) = indexes::read(&self.linked, payload)?;
+        wire::check(&self.layouts, &message, bytes).map(|()| (message, bytes))
+    }
+
+    /// The same for a record of kafkajs, which writes the first message without indexes.
+    fn unindexed<'a>(&self, payload: Payload<'a>) -> Option<(MessageDescriptor, &'a [u8])> {
+        let first = self.linked.messages().next()?;
+        let fits = payload.header_rest.is_none_or(<[u8]>::is_empty)
+            && wire::check(&self.layouts, &first, payload.bytes).is_ok();
+        fits.then_some((first, payload.bytes))
+    }
+}
+
+impl Schema for Protobuf {
+    fn format(&self) -> Format {
+        Format::Protobuf
+    }
+
+    fn text(&self) -> String {
+        print::file(&self.written)
+    }
+
+    fn normalized(&self) -> String {
+        let file = self.qualified();
+        let respelled = options::respell(&file, self.linked.parent_pool());
+        print::file(&normalize::sorted(respelled.unwrap_or(file)))
+    }
+
+    fn serialized(&self) -> Option<String> {
+        descriptor::to_base64(self.qualified(), self.linked.parent_pool())
+    }
+
+    fn can_read(&self, writer: &dyn Schema) -> Verdict {
+        in_same_format(writer, |writer: &Self| {
+            compatibility::compare((&self.linked, &self.layouts), (&writer.linked, &writer.layouts))
+        })
+    }
+
+    fn record_name(&self, payload: Payload<'_>) -> Option<String> {
+        let indexed = indexes::read(&self.linked, payload).ok().map(|(message, _)| message);
+        Some(
+            indexed
+                .or_else(|| self.linked.messages().next())?
+                .full_name()
+                .to_owned(),
+        )
+    }
+
+    fn check(&self, payload: Payload<'_>) -> Result<(), Misfit> {
+        self.indexed(payload)
+            .map(drop)
+            .map_err(|misfit| match self.unindexed(payload) {
+                Some(_) => wire::misfit(
+                    "the message index is missing, as in records of kafkajs, so Java can't read the record; \
+                 write the byte 0 after the id",
+                ),
+                None => misfit,
+            })
+    }
+
+    fn decode(&self, payload: Payload<'_>) -> Result<String, Misfit> {
+        let (message, bytes) = self
+            .indexed(payload)
+            .or_else(|misfit| self.unindexed(payload).ok_or(misfit))?;
+        decode::to_json(&self.layouts, &message, bytes)
+    }
+
+    fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Misfit> {
+        let message = encode::choose(&self.linked, message)?;
+        let bytes = encode::from_json(&message, json)?;
+        wire::check(&self.layouts, &message, &bytes)?;
+        Ok([indexes::write(&message), bytes].concat())
+    }
+}
