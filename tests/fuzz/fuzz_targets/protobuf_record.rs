@@ -1,0 +1,13 @@
+//! Arbitrary bytes as a Protobuf record, or as its JSON.
+
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+
+#[allow(dead_code)]
+#[path = "../../../crates/logic/schema/tests/fuzz/any_protobuf.rs"]
+mod any_protobuf;
+
+fuzz_target!(|input: &[u8]| {
+    any_protobuf::read_record(input);
+});
