@@ -79,7 +79,7 @@ pub fn parse(
         }
     }
     match format {
-        Format::Avro => Err(InvalidSchema("Avro isn't supported".to_owned())),
+        Format::Avro => Ok(Arc::new(crate::avro::Avro::parse(text, imports, origin)?)),
 
         Format::Protobuf => Ok(Arc::new(crate::protobuf::Protobuf::parse(text, imports, origin)?)),
 

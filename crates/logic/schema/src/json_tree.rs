@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::marker::PhantomData;
 
-use serde::de::{MapAccess, SeqAccess, Visitor};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::de::{DeserializeSeed, MapAccess, SeqAccess, Visitor};
+use serde::{Deserializer, Serialize, Serializer};
 use serde_json::Number;
 
-/// A JSON value. `serde_json::from_str` reads it, to a depth of 127, and `to_string` writes it without spaces.
+/// A JSON value. [`Json::parse`] reads it, to a depth of 127, and `to_string` writes it without spaces.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Json {
     Null,
@@ -39,15 +40,52 @@ impl Serialize for Json {
     }
 }
 
-impl<'de> Deserialize<'de> for Json {
-    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
-        input.deserialize_any(Builder)
+impl Json {
+    pub(crate) fn parse(text: &[u8]) -> serde_json::Result<Self> {
+        let mut input = serde_json::Deserializer::from_slice(text);
+        let json = Builder { rest: text }.deserialize(&mut input)?;
+        input.end().map(|()| json)
     }
 }
 
-struct Builder;
+struct Builder<'a> {
+    /// The text after the last number.
+    rest: &'a [u8],
+}
 
-impl<'de> Visitor<'de> for Builder {
+impl Builder<'_> {
+    /// The text of the number that was just read. The `f64` of `serde_json` can be wrong in its last bit.
+    fn take_number(&mut self) -> Option<&str> {
+        let mut in_string = false;
+        loop {
+            self.rest = match self.rest {
+                [] => return None,
+                [b'-' | b'0'..=b'9', ..] if !in_string => break,
+                [b'\\', _, rest @ ..] => rest,
+                [first, rest @ ..] => {
+                    in_string ^= *first == b'"';
+                    rest
+                }
+            };
+        }
+        let length = self
+            .rest
+            .iter()
+            .take_while(|byte| b"0123456789+-.eE".contains(byte))
+            .count();
+        str::from_utf8(self.rest.split_off(..length)?).ok()
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for &mut Builder<'_> {
+    type Value = Json;
+
+    fn deserialize<D: Deserializer<'de>>(self, input: D) -> Result<Json, D::Error> {
+        input.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for &mut Builder<'_> {
     type Value = Json;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -63,15 +101,18 @@ impl<'de> Visitor<'de> for Builder {
     }
 
     fn visit_i64<E>(self, value: i64) -> Result<Json, E> {
+        self.take_number();
         Ok(Json::Number(value.into()))
     }
 
     fn visit_u64<E>(self, value: u64) -> Result<Json, E> {
+        self.take_number();
         Ok(Json::Number(value.into()))
     }
 
     fn visit_f64<E>(self, value: f64) -> Result<Json, E> {
-        Ok(Number::from_f64(value).map_or(Json::Null, Json::Number))
+        let exact = self.take_number().and_then(|text| Number::from_f64(text.parse().ok()?));
+        Ok(exact.or(Number::from_f64(value)).map_or(Json::Null, Json::Number))
     }
 
     fn visit_str<E>(self, value: &str) -> Result<Json, E> {
@@ -80,7 +121,7 @@ impl<'de> Visitor<'de> for Builder {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut input: A) -> Result<Json, A::Error> {
         let mut items = Vec::new();
-        while let Some(item) = input.next_element()? {
+        while let Some(item) = input.next_element_seed(&mut *self)? {
             items.push(item);
         }
         Ok(Json::Array(items))
@@ -88,7 +129,7 @@ impl<'de> Visitor<'de> for Builder {
 
     fn visit_map<A: MapAccess<'de>>(self, mut input: A) -> Result<Json, A::Error> {
         let (mut members, mut places) = (Vec::new(), BTreeMap::new());
-        while let Some(member) = input.next_entry::<String, Json>()? {
+        while let Some(member) = input.next_entry_seed(PhantomData::<String>, &mut *self)? {
             let place = *places.entry(member.0.clone()).or_insert(members.len());
             match members.get_mut(place) {
                 Some(earlier) => *earlier = member,

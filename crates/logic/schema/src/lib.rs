@@ -6,6 +6,7 @@
 //! SCH-4: no schema or record makes the process read a file, open a connection or overflow its stack. The work of each
 //! call is limited ([`limits`]).
 
+mod avro;
 mod findings;
 mod format;
 pub mod framing;

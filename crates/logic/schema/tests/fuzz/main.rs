@@ -2,6 +2,7 @@
 
 #![cfg(test)]
 
+mod any_avro;
 mod any_protobuf;
 #[path = "../../../../../tests/fuzz/seeded.rs"]
 mod seeded;
@@ -24,4 +25,14 @@ fn no_protobuf_record_causes_a_panic() {
         3_000,
         any_protobuf::read_record,
     );
+}
+
+#[test]
+fn no_avro_schema_causes_a_panic() {
+    seeded::run("avro_schema", &any_avro::schemas(), 1_000, any_avro::read_schema);
+}
+
+#[test]
+fn no_avro_record_causes_a_panic() {
+    seeded::run("avro_record", &any_avro::records(), 3_000, any_avro::read_record);
 }
