@@ -1,6 +1,6 @@
 <!-- Names the jars; there is nothing to build with Maven. -Dkafka.version picks the client, -Ptools the command-line tools,
      -Pstreams Kafka Streams, -Pconnect Kafka Connect with its file connectors, -Pmirror-maker MirrorMaker 2,
-     -Ptiered the LocalTieredStorage of Kafka's tests. -->
+     -Ptiered the LocalTieredStorage of Kafka's tests, -Pflink Apache Flink's client of a schema registry. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>klamm</groupId>
@@ -86,6 +86,23 @@
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-mirror</artifactId>
           <version>${kafka.version}</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>flink</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.flink</groupId>
+          <artifactId>flink-sql-avro-confluent-registry</artifactId>
+          <version>2.1.0</version>
+          <!-- The jar contains what it needs. -->
+          <exclusions>
+            <exclusion>
+              <groupId>*</groupId>
+              <artifactId>*</artifactId>
+            </exclusion>
+          </exclusions>
         </dependency>
       </dependencies>
     </profile>
