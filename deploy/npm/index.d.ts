@@ -10,6 +10,8 @@ export interface ClusterOptions {
   config?: Record<string, string | number | boolean>;
   /** The limit for the start and for the stop. The default is 60,000. */
   timeoutMs?: number;
+  /** With false, the cluster has no schema registry. The default is true. */
+  schemaRegistry?: boolean;
 }
 
 /** Nodes on free ports with temporary data. They also stop if this process ends or is killed. */
@@ -23,6 +25,8 @@ export class Cluster {
   readonly brokers: string[];
   /** The Prometheus endpoint of the first node. */
   readonly metricsUrl: string;
+  /** The address of the schema registry. It is empty with `schemaRegistry: false`. */
+  readonly schemaRegistryUrl: string;
   /** Stops the nodes and deletes their data. */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;

@@ -14,11 +14,12 @@ class Cluster {
   #timeoutMs;
   #errors = '';
 
-  static async start({ nodes = 3, config = {}, timeoutMs = 60_000 } = {}) {
+  static async start({ nodes = 3, config = {}, timeoutMs = 60_000, schemaRegistry = true } = {}) {
     const overrides = Object.entries(config).map(([key, value]) => `--override=${key}=${value}`);
     const cluster = new Cluster();
     cluster.#timeoutMs = timeoutMs;
-    await cluster.#run([`--nodes=${nodes}`, ...overrides]);
+    const [registry, lastKey] = schemaRegistry ? ['--schema-registry-port=0', 'schema.registry.url'] : ['--no-schema-registry', 'metrics'];
+    await cluster.#run([`--nodes=${nodes}`, registry, ...overrides], lastKey);
     return cluster;
   }
 
@@ -30,7 +31,7 @@ class Cluster {
     return this.stop();
   }
 
-  async #run(options) {
+  async #run(options, lastKey) {
     const child = spawn(binary, ['dev', '--ephemeral', '--free-ports', '--quiet', '--stop-with-stdin', ...options]);
     this.#child = child;
     this.#closed = new Promise((resolve) => child.on('close', resolve));
@@ -44,7 +45,7 @@ class Cluster {
       this.#closed.then(() => resolve("the cluster didn't start"));
       child.stdout.setEncoding('utf8').on('data', (text) => {
         output += text;
-        if (address('metrics')) resolve();
+        if (address(lastKey)) resolve();
       });
     });
     clearTimeout(timer);
@@ -55,6 +56,7 @@ class Cluster {
     this.bootstrapServers = address('bootstrap.servers');
     this.brokers = this.bootstrapServers.split(',');
     this.metricsUrl = address('metrics');
+    this.schemaRegistryUrl = address('schema.registry.url') ?? '';
     // A cluster that is never stopped must not keep the test process alive.
     for (const handle of [child, ...child.stdio]) handle.unref();
   }

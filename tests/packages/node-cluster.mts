@@ -14,5 +14,9 @@ klamm('topic create orders --timeout 50s');
 klamm('produce orders --timeout 50s --partition 1', 'hello\n');
 assert.equal(klamm('consume orders --timeout 50s --from-beginning -n 1'), 'hello\n');
 assert.match(await (await fetch(cluster.metricsUrl)).text(), /klamm_/);
+assert.deepEqual(await (await fetch(`${cluster.schemaRegistryUrl}/subjects`)).json(), []);
 await cluster.stop();
 await assert.rejects(fetch(cluster.metricsUrl));
+
+await using plain = await Cluster.start({ nodes: 1, schemaRegistry: false });
+assert.equal(plain.schemaRegistryUrl, '');

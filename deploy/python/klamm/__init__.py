@@ -24,10 +24,14 @@ class Cluster:
     """Nodes on free ports with temporary data. They also stop if this process is killed.
 
     `config` has keys of server.properties for all nodes. `timeout` limits the start and the stop, in seconds.
+    `schema_registry=False` starts no schema registry.
     """
 
-    def __init__(self, nodes: int = 3, config: Mapping[str, str | float | bool] | None = None, timeout: float = 60) -> None:
-        self._options = [f"--nodes={nodes}"]
+    def __init__(
+        self, nodes: int = 3, config: Mapping[str, str | float | bool] | None = None, timeout: float = 60, schema_registry: bool = True
+    ) -> None:
+        self._options = [f"--nodes={nodes}", "--schema-registry-port=0" if schema_registry else "--no-schema-registry"]
+        self._has_registry = schema_registry
         for key, value in (config or {}).items():
             self._options.append(f"--override={key}={str(value).lower() if isinstance(value, bool) else value}")
         self._timeout = timeout
@@ -43,17 +47,25 @@ class Cluster:
         """The Prometheus endpoint of the first node."""
         return self._address("metrics")
 
+    @property
+    def schema_registry_url(self) -> str:
+        """The address of the schema registry."""
+        if not self._has_registry:
+            raise ClusterError("the cluster was created with schema_registry=False")
+        return self._address("schema.registry.url")
+
     def start(self) -> Cluster:
         """Returns when all nodes serve clients."""
         if self._dev:
             raise ClusterError("the cluster is already running")
-        dev = _DevProcess(self._options)
+        last_key = "schema.registry.url" if self._has_registry else "metrics"
+        dev = _DevProcess(self._options, last_key)
         try:
             in_time = dev.ready_or_ended.wait(self._timeout)
         except BaseException:
             dev.stop(self._timeout)
             raise
-        if "metrics" not in dev.addresses:
+        if last_key not in dev.addresses:
             dev.stop(self._timeout)
             limit = "" if in_time else f" within {self._timeout} s"
             raise ClusterError(f"the cluster didn't start{limit}\n{dev.output}")
@@ -81,7 +93,8 @@ class Cluster:
 class _DevProcess:
     """One run of `klamm dev`. A thread reads its output, so that the pipe never fills."""
 
-    def __init__(self, options: list[str]) -> None:
+    def __init__(self, options: list[str], last_key: str) -> None:
+        self._last_key = last_key
         self.addresses: dict[str, str] = {}
         self.output = ""
         self.ready_or_ended = threading.Event()
@@ -103,7 +116,7 @@ class _DevProcess:
                 self.output += line
                 key, _, value = line.rstrip().partition("=")
                 self.addresses[key] = value
-                if key == "metrics":
+                if key == self._last_key:
                     self.ready_or_ended.set()
         self.ready_or_ended.set()
 

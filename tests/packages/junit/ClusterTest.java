@@ -2,6 +2,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -34,6 +35,13 @@ class ClusterTest {
     }
 
     @Test
+    void theRegistryAnswers() throws Exception {
+        try (var subjects = URI.create(CLUSTER.getSchemaRegistryUrl() + "/subjects").toURL().openStream()) {
+            assertEquals("[]", new String(subjects.readAllBytes()));
+        }
+    }
+
+    @Test
     void theErrorNamesAWrongOption() {
         var error = assertThrows(IllegalStateException.class, new KlammCluster().withNodes(0)::start);
         assertTrue(error.getMessage().contains("--nodes"), error.getMessage());
@@ -42,11 +50,12 @@ class ClusterTest {
     @Nested
     class WithAnInstanceField {
         @RegisterExtension
-        final KlammCluster own = new KlammCluster().withNodes(1);
+        final KlammCluster own = new KlammCluster().withNodes(1).withSchemaRegistry(false);
 
         @Test
         void theTestHasItsOwnCluster() {
             assertEquals(1, own.getBootstrapServers().split(",").length);
+            assertThrows(IllegalStateException.class, own::getSchemaRegistryUrl);
         }
     }
 

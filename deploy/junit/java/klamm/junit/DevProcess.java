@@ -20,8 +20,8 @@ final class DevProcess {
     private final Process process;
     private final long timeoutMs;
 
-    /** Returns when all nodes serve clients. */
-    DevProcess(List<String> options, Duration timeout) {
+    /** Returns when all nodes serve clients, and the address {@code lastKey} is printed. */
+    DevProcess(List<String> options, String lastKey, Duration timeout) {
         timeoutMs = timeout.toMillis();
         var builder = new ProcessBuilder(Binary.path().toString(), "dev", "--ephemeral", "--free-ports", "--quiet", "--stop-with-stdin");
         builder.command().addAll(options);
@@ -30,7 +30,7 @@ final class DevProcess {
         } catch (IOException error) {
             throw new UncheckedIOException(error);
         }
-        Thread reader = new Thread(this::read, "klamm-output");
+        Thread reader = new Thread(() -> read(lastKey), "klamm-output");
         reader.setDaemon(true);
         reader.start();
         Boolean started = ready.completeOnTimeout(null, timeoutMs, MILLISECONDS).join();
@@ -60,7 +60,7 @@ final class DevProcess {
         return process.onExit().join().exitValue();
     }
 
-    private void read() {
+    private void read(String lastKey) {
         try (Scanner lines = new Scanner(process.getInputStream(), UTF_8)) {
             while (lines.hasNextLine()) {
                 String line = lines.nextLine();
@@ -69,7 +69,7 @@ final class DevProcess {
                 if (pair.length == 2) {
                     addresses.put(pair[0], pair[1]);
                 }
-                if (addresses.containsKey("metrics")) {
+                if (addresses.containsKey(lastKey)) {
                     ready.complete(true);
                 }
             }

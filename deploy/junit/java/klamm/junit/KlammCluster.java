@@ -20,6 +20,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
 public final class KlammCluster implements BeforeAllCallback, AfterAllCallback, BeforeEachCallback, AfterEachCallback, AutoCloseable {
     private final Map<String, Object> config = new LinkedHashMap<>();
     private int nodes = 3;
+    private boolean hasRegistry = true;
     private Duration timeout = Duration.ofSeconds(60);
     private DevProcess dev;
     /** The class or test that started the cluster. The end of a nested class or of a test within it doesn't stop the cluster. */
@@ -48,6 +49,12 @@ public final class KlammCluster implements BeforeAllCallback, AfterAllCallback, 
         return this;
     }
 
+    /** With false, the cluster has no schema registry. The default is true. */
+    public KlammCluster withSchemaRegistry(boolean enabled) {
+        hasRegistry = enabled;
+        return this;
+    }
+
     /** The addresses of all nodes, separated by commas. */
     public String getBootstrapServers() {
         return address("bootstrap.servers");
@@ -58,14 +65,23 @@ public final class KlammCluster implements BeforeAllCallback, AfterAllCallback, 
         return address("metrics");
     }
 
+    /** The address of the schema registry. */
+    public String getSchemaRegistryUrl() {
+        if (!hasRegistry) {
+            throw new IllegalStateException("the cluster was created with withSchemaRegistry(false)");
+        }
+        return address("schema.registry.url");
+    }
+
     /** Returns when all nodes serve clients. JUnit calls this for a registered extension. */
     public synchronized KlammCluster start() {
         if (dev != null) {
             throw new IllegalStateException("the cluster is already running");
         }
         List<String> options = new ArrayList<>(List.of("--nodes=" + nodes));
+        options.add(hasRegistry ? "--schema-registry-port=0" : "--no-schema-registry");
         config.forEach((key, value) -> options.add("--override=" + key + "=" + value));
-        dev = new DevProcess(options, timeout);
+        dev = new DevProcess(options, hasRegistry ? "schema.registry.url" : "metrics", timeout);
         return this;
     }
 
