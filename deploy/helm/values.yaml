@@ -243,6 +243,12 @@ console:
   enabled: ""
   write: false
 
+# Each broker serves the schema registry, with the client listener's TLS, users and ACLs. Its port is added to `service`,
+# so it is reachable from wherever the client listener is.
+schemaRegistry:
+  enabled: ""
+  port: 8081
+
 # The nodes serve the exporters' metrics themselves. Each `enabled` adds the service for them.
 metrics:
   jmx: {enabled: false}

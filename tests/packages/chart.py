@@ -92,7 +92,7 @@ class ClusterTest(unittest.TestCase):
 
     def test_tls_scram_and_acls(self) -> None:
         node_password = json.dumps({"sasl.interbroker.password": AWKWARD})
-        manifests = render("secure", node_password, files=SECURE)
+        manifests = render("secure", node_password, "schemaRegistry.enabled=true", files=SECURE)
         Path("ca.crt").write_bytes(secret(manifests, "secure-kafka-tls")["ca.crt"])
         app, guest = secret(manifests, "secure-kafka-user-passwords")["client-passwords"].decode().split(",")
         pods = start_nodes(manifests)
@@ -100,6 +100,8 @@ class ClusterTest(unittest.TestCase):
         for mechanism in "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512":
             log_in("app", app, mechanism)
             shell("echo hello | klamm produce orders --timeout 50s")
+        Path("order.avsc").write_text('"string"', encoding="utf-8")
+        shell("klamm schema register orders-value order.avsc --timeout 50s")
         self.assertIn(
             "zone-2", shell("klamm kafka-broker-api-versions --bootstrap-server $KLAMM_BOOTSTRAP --command-config client.properties")
         )

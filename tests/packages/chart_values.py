@@ -39,6 +39,7 @@ REFUSED = {
     "controller.controllerOnly=true": "needs a broker.replicaCount",
     "broker.replicaCount=1,broker.minId=2": "the same id",
     "console.write=true": "it needs console.enabled",
+    "schemaRegistry.port=8082": "it needs schemaRegistry.enabled",
     "controller.racks={a,b}": "needs 3 entries",
 }
 
@@ -193,6 +194,16 @@ class ValuesTest(unittest.TestCase):
         self.assertEqual(outer["from"], [{"podSelector": {"matchLabels": {"shop-kafka-client": "true"}}}])
         closed = render("shop", "networkPolicy.allowExternal=false", "networkPolicy.addExternalClientAccess=false")
         self.assertEqual(first(closed, "NetworkPolicy")["spec"]["ingress"], [inner])
+
+    def test_clients_reach_the_schema_registry(self) -> None:
+        # `helm upgrade --reuse-values` from 0.3 lacks the part.
+        self.assertNotRegex(json.dumps(render("shop", "schemaRegistry=null")), r"\b8081\b")
+        manifests = render("shop", "schemaRegistry.enabled=true", files=SECURE)
+        self.assertIn("klamm.schema.registry.listener=https://:8081", json.dumps(of_kind(manifests, "ConfigMap")))
+        self.assertIn({"name": "registry", "containerPort": 8081}, template(manifests)["spec"]["containers"][0]["ports"])
+        for name in "shop-kafka", "shop-kafka-controller-0":
+            self.assertIn(8081, [it["port"] for it in of_kind(manifests, "Service")[name]["spec"]["ports"]])
+        self.assertIn({"port": 8081}, first(manifests, "NetworkPolicy")["spec"]["ingress"][1]["ports"])
 
     def test_older_versions_of_kubernetes(self) -> None:
         for version, delay in {"1.33.5-eks-1": 40, "1.34.0-gke.1": None}.items():

@@ -38,6 +38,11 @@
   {{- $_ = set $settings "klamm.console.client.listener" $values.listeners.client.name -}}
   {{- $_ = set $settings "klamm.console.write" (toString ($values.console.write | default false)) -}}
 {{- end -}}
+{{- if and $values.schemaRegistry.enabled (has "broker" $roles) -}}
+  {{- $scheme := contains "SSL" $root.Klamm.protocols.client | ternary "https://" "" -}}
+  {{- $_ := set $settings "klamm.schema.registry.listener" (printf "%s:%v" $scheme $values.schemaRegistry.port) -}}
+  {{- $_ = set $settings "klamm.schema.registry.client.listener" $values.listeners.client.name -}}
+{{- end -}}
 # If a key occurs twice, the later value applies.
 {{- include "klamm.lines" (list $root $settings) }}
 {{- include "klamm.securitySettings" $root }}

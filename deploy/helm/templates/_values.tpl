@@ -40,7 +40,7 @@ through the link defaults.yaml.
 {{- $open := list "updateStrategy" "podSecurityContext" "containerSecurityContext" "startupProbe" "livenessProbe" "readinessProbe" -}}
 {{- /* `helm upgrade --reuse-values` keeps the defaults of the old chart, which may lack these parts. */ -}}
 {{- range $key, $default := .known -}}
-  {{- if and (not (hasKey $.given $key)) (regexMatch `^(sasl|tls|networkPolicy|brokerRackAwareness|podServices|diagnosticMode|upgradeCheck)\b` (print $.path $key)) -}}
+  {{- if and (not (hasKey $.given $key)) (regexMatch `^(sasl|tls|networkPolicy|brokerRackAwareness|podServices|diagnosticMode|upgradeCheck|schemaRegistry)\b` (print $.path $key)) -}}
     {{- $_ := set $.given $key $default -}}
   {{- end -}}
 {{- end -}}
@@ -106,7 +106,7 @@ A template in another value may use it, too, and a name that begins with x- may 
   (list `kraft\.clusterId` (has $values.clusterId (list "" ($values.kraft).clusterId)) "an empty clusterId")
   (list `broker\.controllerOnly` false "the group controller") -}}
 {{- /* With an explicit `enabled: false`, the other values of a part may stay. */ -}}
-{{- range $path, $part := dict "console" ($values.console | default dict) "externalAccess" $values.externalAccess "provisioning" $values.provisioning "brokerRackAwareness" $values.brokerRackAwareness "metrics.serviceMonitor" $values.metrics.serviceMonitor -}}
+{{- range $path, $part := dict "console" ($values.console | default dict) "schemaRegistry" $values.schemaRegistry "externalAccess" $values.externalAccess "provisioning" $values.provisioning "brokerRackAwareness" $values.brokerRackAwareness "metrics.serviceMonitor" $values.metrics.serviceMonitor -}}
   {{- $rules = append $rules (list (print $path `\.`) (or $part.enabled (kindIs "bool" $part.enabled)) (print $path ".enabled")) -}}
 {{- end -}}
 {{- range $kind, $protocol := $state.protocols -}}

@@ -27,6 +27,9 @@ spec:
     {{- if or $policy.allowExternal $peers }}
     - ports:
         - port: {{ $listeners.client.containerPort }}
+        {{- if .Values.schemaRegistry.enabled }}
+        - port: {{ .Values.schemaRegistry.port }}
+        {{- end }}
         {{- if .Values.externalAccess.enabled }}
         - port: {{ $listeners.external.containerPort }}
         {{- end }}

@@ -124,6 +124,9 @@ spec:
             {{- range list "client" "interbroker" "controller" "external" }}
             - {name: {{ . }}, containerPort: {{ (index $.Values.listeners .).containerPort }}}
             {{- end }}
+            {{- if and $.Values.schemaRegistry.enabled (not $nodes.controllerOnly) }}
+            - {name: registry, containerPort: {{ $.Values.schemaRegistry.port }}}
+            {{- end }}
           # A node without a quorum is alive. A node is ready when its replicas are in sync, so a rolling update waits for them.
           {{- range $probe, $path := dict "startupProbe" "/healthz" "livenessProbe" "/healthz" "readinessProbe" "/readyz?in-sync" }}
           {{- if and (index $nodes $probe).enabled (or (not $isHeld) (eq $probe "readinessProbe")) }}

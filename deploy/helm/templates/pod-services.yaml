@@ -6,6 +6,7 @@
 {{- $old := lookup "v1" "Service" $.Release.Namespace $pod }}
 {{- $ports := list }}
 {{- range list "client" "interbroker" "controller" }}{{ $ports = append $ports (int (index $.Values.listeners .).containerPort) }}{{ end }}
+{{- if $.Values.schemaRegistry.enabled }}{{ $ports = append $ports (int $.Values.schemaRegistry.port) }}{{ end }}
 {{- /* A pod listens on its old ports until it restarts. */}}
 {{- range ($old.spec).ports }}{{ $ports = append $ports (int .port) }}{{ end }}
 {{- /* A rollback to the chart of 0.3 must not delete an address that running pods advertise. */}}

@@ -17,6 +17,10 @@ spec:
       {{- if and $service.nodePorts.client (ne $service.type "ClusterIP") }}
       nodePort: {{ $service.nodePorts.client }}
       {{- end }}
+    {{- if .Values.schemaRegistry.enabled }}
+    # With a named port, the service leaves out pods that haven't restarted with the registry yet.
+    - {name: tcp-registry, port: {{ .Values.schemaRegistry.port }}, targetPort: registry}
+    {{- end }}
 {{- range $group := list "controller" "broker" }}
 {{- $nodes := index $.Values $group }}
 {{- $external := (index $.Values.externalAccess $group).service }}
