@@ -41,7 +41,8 @@ coproc dev {
 }
 key=
 until [ "$key" = bootstrap.servers ]; do IFS='=' read -r -t 120 -u "${dev[0]}" key KLAMM_BOOTSTRAP; done
-export KLAMM_BOOTSTRAP
+until [ "$key" = schema.registry.url ]; do IFS='=' read -r -t 120 -u "${dev[0]}" key SCHEMA_REGISTRY_URL; done
+export KLAMM_BOOTSTRAP SCHEMA_REGISTRY_URL
 
 # The server listens only on a socket in its private folder.
 postgres initdb -D data -U examples --auth=trust --no-sync --no-locale -E UTF8 >/dev/null
@@ -55,6 +56,7 @@ cargo build --quiet --locked --profile test --workspace --bin log-collection
 check 'log collection' "${CARGO_TARGET_DIR:-target}/debug/log-collection"
 check 'work queue' examples/run work_queue
 check 'stream job' examples/run stream_job
+check 'schema evolution' examples/run schema_evolution
 
 "$venv/bin/pip" install -q --disable-pip-version-check --no-compile --only-binary :all: -r tests/examples/requirements.txt
 check 'ruff check' "$venv/bin/ruff" check --no-cache examples tests/bucket tests/scale
