@@ -7,6 +7,7 @@
 # Bootstrap servers for containers in the same network: n1:9092,n2:9092,n3:9092
 # Metrics: http://127.0.0.1:19644/metrics, and the same on ports 29644 and 39644
 # Console: start with CONSOLE=:9680 before the command, and open http://127.0.0.1:19680
+# Schema registry: start with SCHEMA_REGISTRY=:18081 before the command, and use http://127.0.0.1:18081, or n1 to n3 as the host
 #
 # With BIN_FROM=prebuilt, the image gets dist/klamm instead of compiling the binary. The file works with Compose v1.29 and v2.
 
@@ -30,6 +31,8 @@ x-environment: &environment
   # The console has neither TLS nor sign-in here, like the listeners. Its port is published only to this machine.
   KLAMM_CONSOLE_LISTENER: "${CONSOLE:-}"
   KLAMM_CONSOLE_INSECURE: "true"
+  # The port is the same inside and outside, because the brokers tell it to `klamm schema` and `klamm consume`.
+  KLAMM_SCHEMA_REGISTRY_LISTENER: "${SCHEMA_REGISTRY:-}"
 
 x-node: &node
   image: klamm:local
@@ -47,7 +50,7 @@ services:
   n1:
     <<: *node
     hostname: n1
-    ports: ["127.0.0.1:19092:9094", "127.0.0.1:19644:9644", "127.0.0.1:19680:9680"]
+    ports: ["127.0.0.1:19092:9094", "127.0.0.1:19644:9644", "127.0.0.1:19680:9680", "127.0.0.1:18081:18081"]
     volumes: ["n1:/var/lib/kafka/data"]
     environment:
       <<: *environment

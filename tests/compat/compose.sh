@@ -10,7 +10,7 @@ KLAMM_BIN=${KLAMM_BIN:-${CARGO_TARGET_DIR:-target}/debug/klamm}
 BOOTSTRAP=127.0.0.1:19092,127.0.0.1:29092,127.0.0.1:39092
 # Debian's docker client includes BuildKit. Another client without BuildKit may come first in the PATH.
 [ -x /usr/bin/docker ] && PATH=/usr/bin:$PATH
-export COMPOSE_PROJECT_NAME=klamm-compat BIN_FROM=prebuilt DOCKER_BUILDKIT=1 COMPOSE_DOCKER_CLI_BUILD=1
+export COMPOSE_PROJECT_NAME=klamm-compat BIN_FROM=prebuilt SCHEMA_REGISTRY=:18081 DOCKER_BUILDKIT=1 COMPOSE_DOCKER_CLI_BUILD=1
 compose=(docker-compose)
 docker compose version >/dev/null 2>&1 && compose=(docker compose)
 work=$(mktemp -d)
@@ -107,6 +107,9 @@ script() { # as scripts for Kafka's image call its tools
     [ "$(docker exec "$(container n1)" kafka-get-offsets --bootstrap-server n1:9092 --topic $topic | awk -F: '{ sum += $3 } END { print sum }')" = "$1" ]
 }
 
+schema() { "$KLAMM_BIN" schema "$@" -b "$BOOTSTRAP" --timeout 90s; }
+has_schema() { [[ $(schema describe customers-value --text) = *Customer* ]]; }
+
 back() { docker start "$(container n2)" && healthy n2; }
 kill_all() {
   docker kill -s KILL "$(container n1)" "$(container n2)" "$(container n3)" &&
@@ -120,6 +123,7 @@ stop() { # controlled shutdown, exit code 0
 check 'the image is built' build
 check 'three nodes become healthy' up
 check 'records are produced' produce 1 1000
+check 'a schema is registered' schema register customers-value tests/compat/schemas/shop/customer.avsc
 check 'records are produced while a node is killed' produce_while_killing
 check 'everything is there without the node' everything_is_there 3000
 check 'the node comes back' back
@@ -127,6 +131,7 @@ check 'all nodes are killed at once and come back' kill_all
 check 'everything is there afterwards' everything_is_there 3000
 check 'further records are produced' produce 3001 4000
 check 'everything is there at the end' everything_is_there 4000
+check 'the schema is there, too' has_schema
 check 'the image has the tools of Kafka that scripts call' script 4000
 check 'klamm verify finds nothing lost' verify
 check 'all nodes stop cleanly' stop

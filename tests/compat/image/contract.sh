@@ -66,6 +66,12 @@ http_port() { # http_port ADDRESS: the mounted file moves or closes the port, an
     eventually inside klamm container health
 }
 
+registry() { # registry OPTION..
+  start -e KLAMM_SCHEMA_REGISTRY_LISTENER=:8081 "$@" "$IMAGE" && serving "$node" &&
+    docker cp "$here/../schemas/shop/customer.avsc" "$node:/tmp" &&
+    inside klamm schema register customers-value /tmp/customer.avsc --registry http://localhost:8081
+}
+
 hyphen() {
   docker run --rm --network none -e KAFKA_A-B=1 "$IMAGE" sh -c 'klamm container properties' | grep -x a-b=1
 }
@@ -119,6 +125,8 @@ run_case "a leftover of Bitnami's doesn't move the data" in_volume /var/lib/kafk
 run_case 'the data goes to the mounted volume' in_volume /bitnami /bitnami/kafka/data "${combined[@]/#/--env=KAFKA_}"
 run_case 'the file moves the HTTP port' http_port 127.0.0.1:7000
 run_case 'the file closes the HTTP port' http_port ''
+run_case 'one variable starts the schema registry' registry
+run_case "it also does beside Bitnami's variables" registry "${combined[@]/#/--env=KAFKA_CFG_}"
 run_case 'sh passes on a name with a hyphen' hyphen
 run_case "a start script for Apache's image" copied_script /etc/kafka/docker/run
 run_case "a start script for Confluent's image" copied_script /etc/confluent/docker/run
