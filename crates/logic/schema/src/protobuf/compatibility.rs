@@ -1,6 +1,6 @@
 //! Whether a reader's file can read a writer's records.
 //!
-//! Messages are matched by their names within the file, and fields by their numbers. Imported messages are compared where
+//! Messages are matched by their names in the file, and fields by their numbers. Imported messages are compared where
 //! fields use them. The verdicts follow the recorded answers of Confluent's registry, and what those allow although it
 //! changes values is a warning.
 

@@ -1,5 +1,5 @@
-//! Writes a checked message as JSON. This is Protobuf's own mapping, but fields have the schema's names, 64-bit integers
-//! are numbers, and zeros are shown.
+//! Writes a checked message as JSON. This is Protobuf's own mapping, but fields have the schema's names, 64-bit
+//! integers are numbers, and zeros are shown.
 //!
 //! The library's writer follows nested `Any` without a limit, fails on one of an unknown type, and shuffles maps.
 

@@ -1,7 +1,7 @@
 //! Protocol Buffers. `protox` parses the text, and `prost-reflect` resolves the names.
 //!
 //! Both libraries trust their input. So [`source`] limits a text before the parser sees it, and [`link`] passes on only
-//! what records depend on. A binary descriptor is first printed as a text ([`descriptor`]), and then takes the same way.
+//! what records depend on. A binary descriptor is printed as a text ([`descriptor`]), and then takes the same way.
 
 mod built_in;
 mod compatibility;

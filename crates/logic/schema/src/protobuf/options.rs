@@ -23,7 +23,7 @@ struct Written {
 
 /// Whether the standard option `name` is written as true or as false.
 pub(super) fn flag(options: &[UninterpretedOption], name: &str) -> Option<bool> {
-    let is_named = |option: &&UninterpretedOption| matches!(&option.name[..], [part] if !part.is_extension && part.name_part == name);
+    let is_named = |option: &&UninterpretedOption| option_name(option) == name;
     options.iter().find(is_named)?.identifier_value().parse().ok()
 }
 

@@ -1,4 +1,4 @@
-//! Prints a file in the layout of the registry's answers: no comments, two spaces, and members in sections by their kind.
+//! Prints a file in the layout of the registry's answers: no comments, two spaces, and members in sections by kind.
 //!
 //! The file may come from any descriptor. The parser then judges the text.
 

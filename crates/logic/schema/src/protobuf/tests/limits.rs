@@ -26,7 +26,8 @@ fn wrapped(tag: &[u8], depth: usize, inner: Vec<u8>) -> Vec<u8> {
 #[test]
 fn the_deepest_schemas_and_the_longest_tokens_fit_the_stack() {
     let head = "syntax = 'proto2'; import 'google/protobuf/descriptor.proto';
-        message R { optional R r = 1; optional string s = 2; } extend google.protobuf.FileOptions { optional R r = 5000; }";
+        message R { optional R r = 1; optional string s = 2; }
+        extend google.protobuf.FileOptions { optional R r = 5000; }";
     let long = "é ".repeat(10_000);
     for rest in [
         format!("message A {{ {} }}", nested("optional group G = 1 {", "}", 30)),

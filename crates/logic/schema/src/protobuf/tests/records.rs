@@ -4,7 +4,8 @@ use super::support::schema;
 use crate::framing::Payload;
 
 const ORDER: &str = "package p;
-    message Order { int64 id = 1; repeated Item items = 2; Item gift = 3; oneof pay { bool cash = 4; string card = 5; } }
+    message Order { int64 id = 1; repeated Item items = 2; Item gift = 3;
+                    oneof pay { bool cash = 4; string card = 5; } }
     message Item { message Part { bool ok = 1; } string sku = 1; repeated fixed32 sizes = 2; map<bool, bool> m = 3; }";
 
 fn decoded(text: &str, bytes: &[u8]) -> String {

@@ -63,8 +63,8 @@ fn normalizing_keeps_what_has_a_meaning() {
 
 #[test]
 fn the_files_of_google_and_confluent_need_no_reference() {
-    let types = "calendar_period color date datetime dayofweek decimal expr fraction interval latlng localized_text money \
-                 month phone_number postal_address quaternion timeofday";
+    let types = "calendar_period color date datetime dayofweek decimal expr fraction interval latlng localized_text \
+                 money month phone_number postal_address quaternion timeofday";
     let imports: String = types
         .split(' ')
         .map(|name| format!("import 'google/type/{name}.proto';"))
