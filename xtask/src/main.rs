@@ -100,6 +100,9 @@ enum Command {
         /// Run restores and moves beside a second mishap, and judge each yes of a check
         #[arg(long)]
         trust: bool,
+        /// Run the schema registry, with hard deletes and compaction
+        #[arg(long)]
+        schemas: bool,
         /// Optimise fully. The longer build pays from about 1,000 seeds on
         #[arg(long)]
         release: bool,
@@ -204,6 +207,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             balance,
             reach,
             trust,
+            schemas,
             release,
         } => sim::sim(
             &root,
@@ -222,6 +226,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--balance", balance),
                 ("--reach", reach),
                 ("--trust", trust),
+                ("--schemas", schemas),
             ],
         ),
         Command::Chaos {

@@ -151,6 +151,7 @@ impl World {
                 Workload::Balance => self.balancing.settings(node),
                 Workload::Reach => reach::SETTINGS.to_owned(),
                 Workload::Trust => self.trusting.settings(),
+                Workload::Schemas => crate::schemas::SETTINGS.to_owned(),
             },
             bucket: match self.scenario.workload {
                 Workload::Bucket => Some(self.tiering.bucket(node)),

@@ -20,7 +20,7 @@
 //! separate workload, in `transactions`. A third workload, in `keeping`, has damaged files and an administrator.
 //! `queues` has a share group, and `streams` a streams group. `mirror` has several clusters, of which one follows another.
 //! `tiering` has a bucket. In `balance`, brokers come and go. `reach` has lasting faults of the network.
-//! `trust` judges the checks that say "complete" and "safe".
+//! `trust` judges the checks that say "complete" and "safe". `schemas` has the schema registry.
 
 mod balance;
 mod campaign;
@@ -46,6 +46,7 @@ mod queues;
 mod reach;
 mod run;
 mod scenario;
+mod schemas;
 mod scope;
 mod steps;
 mod stream;

@@ -18,7 +18,7 @@ const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
 const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--streams] [--mirror] \
-    [--clocks] [--bucket] [--balance] [--reach] [--trust] [--seeds N] [--first F] [--jobs J]";
+    [--clocks] [--bucket] [--balance] [--reach] [--trust] [--schemas] [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
 #[derive(Clone, Copy)]
@@ -30,7 +30,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 11] = [
+const WORKLOADS: [Workload; 12] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -85,6 +85,11 @@ const WORKLOADS: [Workload; 11] = [
         flag: "--trust",
         scenario: Scenario::with_trust,
         test: "one_trust_seed",
+    },
+    Workload {
+        flag: "--schemas",
+        scenario: Scenario::with_schemas,
+        test: "one_schemas_seed",
     },
 ];
 

@@ -134,6 +134,7 @@ pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
         Workload::Balance => balance::chaos,
         Workload::Reach => reach::chaos,
         Workload::Trust => crate::trust::chaos,
+        Workload::Schemas => crate::schemas::chaos,
     };
     run_with(scenario, kept_lines, middle)
 }
@@ -199,6 +200,7 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
         Workload::Bucket => tiering::live,
         Workload::Balance => balance::live,
         Workload::Reach => reach::live,
+        Workload::Schemas => crate::schemas::live,
     };
     let outcome = course(&mut world, middle);
     let ledger = world.clients.ledger.lock();

@@ -29,6 +29,8 @@ pub enum Workload {
     Reach,
     /// Restores and moves beside a second mishap. Each yes of a check is compared with the clients' history.
     Trust,
+    /// Registrations, hard deletes and look-ups in the schema registry.
+    Schemas,
 }
 
 /// The settings of a run.

@@ -20,8 +20,10 @@ pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 /// The topic of the share-partitions' states.
 pub(crate) const SHARE_STATE_TOPIC: &str = "__share_group_state";
+/// The topic of the schema registry.
+pub(crate) const SCHEMAS_TOPIC: &str = "_schemas";
 /// The topics that are compacted.
-const COMPACTED: [&str; 3] = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, TABLE];
+const COMPACTED: [&str; 4] = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, TABLE, SCHEMAS_TOPIC];
 
 /// One replica.
 #[derive(Debug, Clone)]

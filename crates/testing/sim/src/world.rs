@@ -55,6 +55,7 @@ pub(crate) struct World {
     pub(crate) tiering: Tiering,
     pub(crate) balancing: Balancing,
     pub(crate) trusting: Trusting,
+    pub(crate) schemas: crate::schemas::SharedLedger,
     /// The replicas at the last check.
     pub(crate) replicas: Vec<ReplicaView>,
     pub(crate) counts: Counts,
@@ -144,6 +145,7 @@ impl World {
             tiering: Tiering::new(scenario.seed),
             balancing: Balancing::new(scenario.seed),
             trusting: Trusting::default(),
+            schemas: Arc::default(),
             replicas: Vec::new(),
             counts: Counts::default(),
             next_look: 0,
@@ -262,6 +264,9 @@ impl World {
             self.next_look += 3 * LOOK_EVERY_MS;
             let checked = self.invariants.check_roles(&views, &running, &self.history, &ailing);
             checked.and_then(|()| self.judge_new_points())
+        } else if self.scenario.workload == Workload::Schemas {
+            let checked = self.invariants.check(&views, &running, &self.history, &ailing);
+            checked.and_then(|()| self.watch_schemas())
         } else {
             if self.scenario.workload == Workload::Reach {
                 // These runs are long, and little happens in them.
