@@ -83,6 +83,6 @@ pub fn parse(
 
         Format::Protobuf => Ok(Arc::new(crate::protobuf::Protobuf::parse(text, imports, origin)?)),
 
-        Format::Json => Err(InvalidSchema("JSON Schema isn't supported".to_owned())),
+        Format::Json => Ok(Arc::new(crate::json_schema::JsonSchema::parse(text, imports, origin)?)),
     }
 }

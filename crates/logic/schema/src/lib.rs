@@ -10,6 +10,7 @@ mod avro;
 mod findings;
 mod format;
 pub mod framing;
+mod json_schema;
 mod json_tree;
 pub mod limits;
 mod protobuf;

@@ -1,0 +1,5 @@
+mod changes;
+mod generated;
+mod helpers;
+mod limits;
+mod records;
