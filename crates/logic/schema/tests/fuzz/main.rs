@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod any_avro;
+mod any_json;
 mod any_protobuf;
 #[path = "../../../../../tests/fuzz/seeded.rs"]
 mod seeded;
@@ -35,4 +36,14 @@ fn no_avro_schema_causes_a_panic() {
 #[test]
 fn no_avro_record_causes_a_panic() {
     seeded::run("avro_record", &any_avro::records(), 3_000, any_avro::read_record);
+}
+
+#[test]
+fn no_json_schema_causes_a_panic() {
+    seeded::run("json_schema", &any_json::schemas(), 300, any_json::read_schema);
+}
+
+#[test]
+fn no_json_record_causes_a_panic() {
+    seeded::run("json_record", &any_json::records(), 3_000, any_json::read_record);
 }

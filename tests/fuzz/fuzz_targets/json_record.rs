@@ -1,0 +1,13 @@
+//! Arbitrary bytes as a record of a JSON Schema.
+
+#![no_main]
+
+use libfuzzer_sys::fuzz_target;
+
+#[allow(dead_code)]
+#[path = "../../../crates/logic/schema/tests/fuzz/any_json.rs"]
+mod any_json;
+
+fuzz_target!(|input: &[u8]| {
+    any_json::read_record(input);
+});
