@@ -27,6 +27,7 @@ pub(super) fn compare(reader: Side<'_>, writer: Side<'_>) -> Verdict {
         verdict: Verdict::default(),
     };
     comparison.files();
+    comparison.meanings();
     let mut seen = BTreeSet::new();
     while let Some((read, written)) = comparison.pairs.pop_front() {
         if seen.insert((read.message.full_name(), written.message.full_name())) {
@@ -75,6 +76,41 @@ impl Comparison<'_> {
                     "the reader's schema lacks this message",
                     "keep it in both schemas, under the same name",
                 ),
+            }
+        }
+    }
+
+    /// Warns where the same bytes get another meaning.
+    fn meanings(&mut self) {
+        let (reader, writer) = (self.reader.0, self.writer.0);
+        if let Some((read, written)) = reader.messages().zip(writer.messages()).next()
+            && read.name() != written.name()
+        {
+            self.path.clear();
+            let problem = differs("the first message", read.name(), written.name());
+            self.warns(
+                "FIRST_MESSAGE_CHANGED",
+                problem,
+                "keep the first message, which is the default of producers",
+            );
+        }
+        for written in writer.parent_pool().all_enums() {
+            let Some(read) = reader.parent_pool().get_enum_by_name(written.full_name()) else {
+                continue;
+            };
+            for value in written.values() {
+                if let Some(ours) = read
+                    .get_value_by_name(value.name())
+                    .filter(|ours| ours.number() != value.number())
+                {
+                    self.path = member_of(written.name(), value.name());
+                    let problem = differs("the number", &ours.number().to_string(), &value.number().to_string());
+                    self.warns(
+                        "ENUM_NUMBER_CHANGED",
+                        problem,
+                        "keep the number, which is what records hold",
+                    );
+                }
             }
         }
     }

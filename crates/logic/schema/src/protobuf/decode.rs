@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use prost::encoding::WireType;
-use prost_reflect::{DescriptorPool, DynamicMessage, Kind, MessageDescriptor};
+use prost_reflect::{DescriptorPool, DynamicMessage, Kind};
 use serde::Serialize;
 
 use super::layout::{Field, Layout, Layouts};
@@ -18,14 +18,12 @@ use crate::limits::{DECODED_BYTES_MAX, DEPTH_MAX};
 /// The bytes of each occurrence of each field.
 type Values<'a> = BTreeMap<u32, Vec<&'a [u8]>>;
 
-pub(super) fn to_json(layouts: &Layouts, message: &MessageDescriptor, bytes: &[u8]) -> Result<String, Misfit> {
+pub(super) fn to_json(layouts: &Layouts, layout: &Layout, bytes: &[u8]) -> Result<String, Misfit> {
     let mut writer = Writer {
         layouts,
         out: String::new(),
     };
-    if let Some(layout) = layouts.named(message.full_name()) {
-        writer.message(layout, &[bytes], 0)?;
-    }
+    writer.message(layout, &[bytes], 0)?;
     Ok(writer.out)
 }
 

@@ -2,45 +2,82 @@
 //! zigzag varints. The count 0 is short for the first message.
 
 use prost::encoding::{decode_varint, encode_varint};
-use prost_reflect::{FileDescriptor, MessageDescriptor};
+use prost_reflect::MessageDescriptor;
 
-use super::link::map_entry;
-use super::print::member_of;
-use super::wire::misfit;
-use crate::Misfit;
+use super::layout::{Layout, Layouts};
 use crate::framing::Payload;
 
-/// The record's message, and its bytes after the indexes.
-pub(super) fn read<'a>(file: &FileDescriptor, payload: Payload<'a>) -> Result<(MessageDescriptor, &'a [u8]), Misfit> {
-    let mut bytes = payload.bytes;
-    let message = match payload.header_rest {
-        Some(mut header) => follow(file, &mut header),
-        None => follow(file, &mut bytes),
-    };
-    Ok((
-        message.ok_or_else(|| misfit("the message index names no message of the schema"))?,
-        bytes,
-    ))
+/// Where a writer has the entries of maps among the nested messages. Registries reorder them when they print a text.
+#[derive(Clone, Copy)]
+enum Maps {
+    AsStored,
+    Last,
+    First,
 }
 
-fn follow(file: &FileDescriptor, input: &mut &[u8]) -> Option<MessageDescriptor> {
-    let mut next = || usize::try_from(decode_varint(input).ok().filter(|zigzag| zigzag & 1 == 0)? / 2).ok();
-    let count = next()?;
-    let mut message = file
-        .file_descriptor_proto()
-        .message_type
-        .get(if count == 0 { 0 } else { next()? })?;
-    let mut name = member_of(file.package_name(), message.name());
-    for _ in 1..count {
-        let (index, nested) = (next()?, &message.nested_type);
-        // A record is never the entry of a map. Then its writer had the maps last, or didn't count them.
-        let is_declared = |nested: &&_| map_entry(nested).is_none();
-        message = Some(nested.get(index)?)
-            .filter(is_declared)
-            .or_else(|| nested.iter().filter(is_declared).nth(index))?;
-        name = member_of(&name, message.name());
+/// The messages of a file, or those inside a message.
+#[derive(Debug, Default)]
+pub(super) struct Messages {
+    /// The place in [`Layouts`] and the nested messages of each message that isn't the entry of a map.
+    declared: Vec<(usize, Messages)>,
+    /// The place in `declared` of each message.
+    as_stored: Vec<Option<usize>>,
+}
+
+impl Messages {
+    pub(super) fn of(messages: &mut dyn Iterator<Item = MessageDescriptor>, layouts: &Layouts) -> Self {
+        let mut all = Self::default();
+        for message in messages {
+            let place = layouts
+                .place_of(message.full_name())
+                .filter(|_| !message.is_map_entry());
+            all.as_stored.push(place.map(|_| all.declared.len()));
+            all.declared
+                .extend(place.map(|place| (place, Self::of(&mut message.child_messages(), layouts))));
+        }
+        all
     }
-    file.parent_pool().get_message_by_name(&name)
+
+    pub(super) fn first<'l>(&self, layouts: &'l Layouts) -> Option<&'l Layout> {
+        layouts.at(self.declared.first()?.0)
+    }
+
+    /// The messages that a record's indexes can mean, the likeliest first, and the bytes after the indexes.
+    pub(super) fn read<'l, 'a>(
+        &self,
+        layouts: &'l Layouts,
+        payload: Payload<'a>,
+    ) -> impl Iterator<Item = (&'l Layout, &'a [u8])> {
+        let mut previous = None;
+        [Maps::AsStored, Maps::Last, Maps::First]
+            .into_iter()
+            .filter_map(move |maps| {
+                let Payload {
+                    mut header_rest,
+                    mut bytes,
+                } = payload;
+                let place = self.follow(header_rest.as_mut().unwrap_or(&mut bytes), maps)?;
+                (previous.replace(place) != Some(place)).then_some((layouts.at(place)?, bytes))
+            })
+    }
+
+    fn follow(&self, input: &mut &[u8], maps: Maps) -> Option<usize> {
+        let mut next = || usize::try_from(decode_varint(input).ok().filter(|zigzag| zigzag & 1 == 0)? / 2).ok();
+        let count = next()?;
+        let mut message = self.get(if count == 0 { 0 } else { next()? }, maps)?;
+        for _ in 1..count {
+            message = message.1.get(next()?, maps)?;
+        }
+        Some(message.0)
+    }
+
+    fn get(&self, index: usize, maps: Maps) -> Option<&(usize, Self)> {
+        self.declared.get(match maps {
+            Maps::AsStored => (*self.as_stored.get(index)?)?,
+            Maps::Last => index,
+            Maps::First => index.checked_sub(self.as_stored.len() - self.declared.len())?,
+        })
+    }
 }
 
 pub(super) fn write(message: &MessageDescriptor) -> Vec<u8> {

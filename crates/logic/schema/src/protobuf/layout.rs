@@ -99,7 +99,15 @@ impl Layouts {
     }
 
     pub(super) fn named(&self, full_name: &str) -> Option<&Layout> {
-        self.all.get(*self.places.get(full_name)?)
+        self.at(self.place_of(full_name)?)
+    }
+
+    pub(super) fn place_of(&self, full_name: &str) -> Option<usize> {
+        self.places.get(full_name).copied()
+    }
+
+    pub(super) fn at(&self, place: usize) -> Option<&Layout> {
+        self.all.get(place)
     }
 
     pub(super) fn type_of(&self, field: &Field) -> Option<&Layout> {

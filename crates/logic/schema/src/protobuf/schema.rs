@@ -1,9 +1,10 @@
 //! A parsed `.proto` file as a [`Schema`].
 
 use prost_reflect::prost_types::FileDescriptorProto;
-use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
+use prost_reflect::{DescriptorPool, FileDescriptor};
 
-use super::layout::Layouts;
+use super::indexes::Messages;
+use super::layout::{Layout, Layouts};
 use super::link::Linker;
 use super::{compatibility, decode, descriptor, encode, indexes, normalize, options, print, wire};
 use crate::framing::Payload;
@@ -16,6 +17,7 @@ pub(crate) struct Protobuf {
     written: FileDescriptorProto,
     linked: FileDescriptor,
     layouts: Layouts,
+    messages: Messages,
 }
 
 impl Protobuf {
@@ -25,10 +27,12 @@ impl Protobuf {
             let mut linker = Linker::default();
             let (written, linked) = linker.link(source, descriptor_bytes, imports, origin)?;
             let layouts = Layouts::of(linked.parent_pool(), &linker.proto3_files);
+            let messages = Messages::of(&mut linked.messages(), &layouts);
             Ok(Self {
                 written,
                 linked,
                 layouts,
+                messages,
             })
         };
         let Some(bytes) = descriptor::from_base64(text) else {
@@ -50,16 +54,22 @@ impl Protobuf {
     }
 
     /// The record's message and its bytes, if these fit.
-    fn indexed<'a>(&self, payload: Payload<'a>) -> Result<(MessageDescriptor, &'a [u8]), Misfit> {
-        let (message, bytes) = indexes::read(&self.linked, payload)?;
-        wire::check(&self.layouts, &message, bytes).map(|()| (message, bytes))
+    fn indexed<'a>(&self, payload: Payload<'a>) -> Result<(&Layout, &'a [u8]), Misfit> {
+        let mut first_misfit = None;
+        for (layout, bytes) in self.messages.read(&self.layouts, payload) {
+            match wire::check(&self.layouts, layout, bytes) {
+                Ok(()) => return Ok((layout, bytes)),
+                Err(misfit) => first_misfit = first_misfit.or(Some(misfit)),
+            }
+        }
+        Err(first_misfit.unwrap_or_else(|| wire::misfit("the message index names no message of the schema")))
     }
 
     /// The same for a record of kafkajs, which writes the first message without indexes.
-    fn unindexed<'a>(&self, payload: Payload<'a>) -> Option<(MessageDescriptor, &'a [u8])> {
-        let first = self.linked.messages().next()?;
+    fn unindexed<'a>(&self, payload: Payload<'a>) -> Option<(&Layout, &'a [u8])> {
+        let first = self.messages.first(&self.layouts)?;
         let fits = payload.header_rest.is_none_or(<[u8]>::is_empty)
-            && wire::check(&self.layouts, &first, payload.bytes).is_ok();
+            && wire::check(&self.layouts, first, payload.bytes).is_ok();
         fits.then_some((first, payload.bytes))
     }
 }
@@ -90,13 +100,13 @@ impl Schema for Protobuf {
     }
 
     fn record_name(&self, payload: Payload<'_>) -> Option<String> {
-        let indexed = indexes::read(&self.linked, payload).ok().map(|(message, _)| message);
-        Some(
-            indexed
-                .or_else(|| self.linked.messages().next())?
-                .full_name()
-                .to_owned(),
-        )
+        let indexed = self
+            .messages
+            .read(&self.layouts, payload)
+            .next()
+            .map(|(layout, _)| layout);
+        let layout = indexed.or_else(|| self.messages.first(&self.layouts))?;
+        Some(layout.message.full_name().to_owned())
     }
 
     fn check(&self, payload: Payload<'_>) -> Result<(), Misfit> {
@@ -115,13 +125,14 @@ impl Schema for Protobuf {
         let (message, bytes) = self
             .indexed(payload)
             .or_else(|misfit| self.unindexed(payload).ok_or(misfit))?;
-        decode::to_json(&self.layouts, &message, bytes)
+        decode::to_json(&self.layouts, message, bytes)
     }
 
     fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Misfit> {
         let message = encode::choose(&self.linked, message)?;
         let bytes = encode::from_json(&message, json)?;
-        wire::check(&self.layouts, &message, &bytes)?;
+        let layout = self.layouts.named(message.full_name());
+        layout.map_or(Ok(()), |layout| wire::check(&self.layouts, layout, &bytes))?;
         Ok([indexes::write(&message), bytes].concat())
     }
 }

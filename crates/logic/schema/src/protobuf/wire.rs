@@ -4,7 +4,6 @@
 //! because consumers would lose its value without notice.
 
 use prost::encoding::{WireType, decode_key, decode_varint};
-use prost_reflect::MessageDescriptor;
 
 use super::layout::{Field, Layout, Layouts};
 use crate::Misfit;
@@ -25,9 +24,9 @@ pub(super) fn inside(name: &str, inner: Misfit) -> Misfit {
     }
 }
 
-pub(super) fn check(layouts: &Layouts, message: &MessageDescriptor, mut bytes: &[u8]) -> Result<(), Misfit> {
+pub(super) fn check(layouts: &Layouts, layout: &Layout, mut bytes: &[u8]) -> Result<(), Misfit> {
     Walk::new(layouts, DEPTH_MAX)
-        .message(layouts.named(message.full_name()), &mut bytes, None, 0)
+        .message(Some(layout), &mut bytes, None, 0)
         .map(drop)
 }
 

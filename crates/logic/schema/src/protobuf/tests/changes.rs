@@ -94,3 +94,10 @@ fn a_change_in_an_import_names_the_field_and_says_what_to_do() {
          another with a new number (FIELD_SCALAR_KIND_CHANGED)"
     );
 }
+
+#[test]
+fn another_first_message_or_number_of_a_value_is_a_warning() {
+    let old = schema("message O {} enum E { X = 0; Y = 1; }");
+    let new = schema("message N {} message O {} enum E { X = 0; Z = 1; Y = 2; }");
+    assert_eq!(findings(&*new, &*old), "?FIRST_MESSAGE_CHANGED, ?ENUM_NUMBER_CHANGED");
+}

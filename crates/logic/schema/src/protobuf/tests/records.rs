@@ -141,3 +141,23 @@ fn a_misfit_names_the_field_and_no_value() {
         assert_eq!(schema(ORDER).encode(json, None).unwrap_err().to_string(), expected);
     }
 }
+
+#[test]
+fn a_writer_may_have_its_maps_before_or_after_the_nested_messages() {
+    let (map, nested) = (
+        "map<bool, bool> m = 1;",
+        "message A { string a = 1; } message B { bool b = 1; }",
+    );
+    let texts = [
+        format!("message O {{ {map} {nested} }}"),
+        format!("message O {{ {nested} {map} }}"),
+    ];
+    for (writer, stored) in texts.iter().zip(texts.iter().rev()) {
+        for (message, json) in [("O.A", r#"{"a":"x"}"#), ("O.B", r#"{"b":true}"#)] {
+            assert_eq!(
+                decoded(stored, &schema(writer).encode(json, Some(message)).unwrap()),
+                json
+            );
+        }
+    }
+}
