@@ -22,6 +22,11 @@ pub trait Schema: Any + Debug + Send + Sync {
         None
     }
 
+    /// About how much memory it holds that the length of its texts doesn't show, such as compiled patterns.
+    fn extra_bytes(&self) -> usize {
+        0
+    }
+
     /// Whether a consumer with this schema can read records that were written with `writer`.
     fn can_read(&self, writer: &dyn Schema) -> Verdict;
 

@@ -11,7 +11,7 @@ use super::pattern::Pattern;
 use super::pattern_syntax::Unparsed;
 use super::references::{Draft, References};
 use super::values::{ARRAY, INTEGER, NUMBER, OBJECT, STRING, Types, identity, type_named, type_of};
-use super::work::{COMPILE_STEPS_MAX, Stop, Work};
+use super::work::{Stop, Work};
 use crate::{InvalidSchema, Origin};
 
 const BOUNDS: [(&str, Types, Ordering); 10] = [
@@ -99,22 +99,26 @@ impl From<Stop> for InvalidSchema {
     }
 }
 
-pub(super) fn compile(root: &Value, imports: &[(&str, Value)], origin: Origin) -> Result<Graph, InvalidSchema> {
+pub(super) fn compile(
+    root: &Value,
+    imports: &[(&str, Value)],
+    origin: Origin,
+    work: &mut Work,
+) -> Result<Graph, InvalidSchema> {
     if !is_schema(root) {
         return Err(InvalidSchema(
             "a JSON Schema must be an object, true or false".to_owned(),
         ));
     }
-    let mut work = Work::new(COMPILE_STEPS_MAX);
     let mut compiler = Compiler {
-        references: References::new(root, imports, &mut work)?,
+        references: References::new(root, imports, work)?,
         rules: vec![Rule::All(Vec::new()), Rule::Type(0)],
         ids: BTreeMap::new(),
         patterns: BTreeMap::new(),
         open: Vec::new(),
         name: "",
         is_strict: false,
-        work: &mut work,
+        work,
     };
     let root = compiler.id(root);
     while let Some((id, schema, name)) = compiler.open.pop() {
@@ -134,7 +138,7 @@ pub(super) fn compile(root: &Value, imports: &[(&str, Value)], origin: Origin) -
             outline,
         } = graph.rules[id]
         {
-            graph.rules[outline] = graph.outline(of, inner, rest, &mut work)?;
+            graph.rules[outline] = graph.outline(of, inner, rest, work)?;
         }
     }
     Ok(graph)

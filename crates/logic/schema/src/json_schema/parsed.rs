@@ -2,7 +2,7 @@
 
 use super::compile::compile;
 use super::graph::Graph;
-use super::work::{COMPARE_STEPS_MAX, Work, check_steps_max};
+use super::work::{COMPARE_STEPS_MAX, COMPILE_STEPS_MAX, STEP_BYTES, Work, check_steps_max};
 use super::{changes, proof, text, validate};
 use crate::framing::Payload;
 use crate::limits::{DECODED_BYTES_MAX, DEPTH_MAX};
@@ -17,6 +17,7 @@ pub(crate) struct JsonSchema {
     text: String,
     title: Option<String>,
     pub(super) graph: Graph,
+    extra_bytes: usize,
 }
 
 impl JsonSchema {
@@ -28,8 +29,10 @@ impl JsonSchema {
             Ok(tree) => Ok((import.name, tree)),
             Err(problem) => Err(InvalidSchema(format!("the reference {} is {problem}", import.name))),
         });
+        let mut work = Work::new(COMPILE_STEPS_MAX);
         Ok(Self {
-            graph: compile(&root, &imports.collect::<Result<Vec<_>, _>>()?, origin)?,
+            graph: compile(&root, &imports.collect::<Result<Vec<_>, _>>()?, origin, &mut work)?,
+            extra_bytes: (COMPILE_STEPS_MAX - work.steps_left) * STEP_BYTES,
             text: text::compact(source.as_bytes()).map_err(InvalidSchema)?,
             title: root["title"].as_str().map(str::to_owned),
         })
@@ -63,6 +66,10 @@ impl Schema for JsonSchema {
 
     fn normalized(&self) -> String {
         text::sorted(&self.text)
+    }
+
+    fn extra_bytes(&self) -> usize {
+        self.extra_bytes
     }
 
     fn can_read(&self, writer: &dyn Schema) -> Verdict {

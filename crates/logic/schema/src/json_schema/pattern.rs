@@ -5,7 +5,7 @@ use regex_automata::nfa::thompson::{NFA, WhichCaptures};
 use regex_syntax::hir::{Hir, HirKind, Look};
 
 use super::pattern_syntax::{self, Unparsed};
-use super::work::{Stop, Work};
+use super::work::{STEP_BYTES, Stop, Work};
 
 /// The memory of one automaton, as in `regex`. It has a copy of `x` for each repetition of `x{1,255}`.
 const AUTOMATON_BYTES_MAX: usize = 10 << 20;
@@ -71,7 +71,7 @@ impl Part {
             .nfa_size_limit(Some(AUTOMATON_BYTES_MAX));
         let automaton = NFA::compiler().configure(config).build_from_hir(term);
         let bytes = automaton.as_ref().map_or(AUTOMATON_BYTES_MAX, NFA::memory_usage);
-        work.spend(1000 + bytes / 4).map_err(Unparsed::Limit)?;
+        work.spend(1000 + bytes / STEP_BYTES).map_err(Unparsed::Limit)?;
         let engine = automaton
             .ok()
             .and_then(|automaton| PikeVM::new_from_nfa(automaton).ok());

@@ -2,6 +2,8 @@
 
 /// The steps to compile a schema. They allow about 32 MB of automata for its patterns.
 pub(super) const COMPILE_STEPS_MAX: usize = 8_000_000;
+/// The memory that one step of compiling pays for.
+pub(super) const STEP_BYTES: usize = 4;
 /// The steps to compare two schemas.
 pub(super) const COMPARE_STEPS_MAX: usize = 20_000_000;
 /// Rules inside rules during a check, which is 8 for each level of the deepest record. They take about 1 MiB of stack.
@@ -27,7 +29,7 @@ pub(super) enum Stop {
 
 /// What one call may still do.
 pub(super) struct Work {
-    steps_left: usize,
+    pub(super) steps_left: usize,
     nesting: usize,
 }
 
