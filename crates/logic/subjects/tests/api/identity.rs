@@ -1,0 +1,71 @@
+//! Which requests mean the same schema.
+
+use serde_json::json;
+
+use crate::registry::*;
+
+#[test]
+fn a_schema_has_one_id_in_all_subjects_and_is_stored_as_printed() {
+    let mut registry = Registry::new();
+    let first = registry.register("a", &json!({"schema": r#"{ "type": "string" }"#}));
+    assert_eq!(first["schema"], "\"string\"");
+    let padding = json!({"schemaType": "AVRO", "references": [], "metadata": {"tags": {}}, "ruleSet": null, "id": -1, "version": 0});
+    assert_eq!(
+        registry.register("b", &with(primitive("string"), padding)),
+        with(first, json!({"subject": "b"}))
+    );
+}
+
+#[test]
+fn a_descriptor_finds_the_schema_that_was_registered_as_text() {
+    let mut registry = Registry::new();
+    let text = "syntax = \"proto3\"; package p; import \"google/protobuf/timestamp.proto\";
+        message A { B b = 1; google.protobuf.Timestamp at = 2; } message B {}";
+    let registered = registry.register("a", &json!({"schemaType": "PROTOBUF", "schema": text}));
+    assert_eq!(registered["id"], 1);
+    let descriptor = registry.ask("GET /schemas/ids/1?format=serialized");
+    assert!(!descriptor["schema"].as_str().unwrap().contains(' '));
+    assert_eq!(registry.send("POST /subjects/a", &descriptor), registered);
+    assert_eq!(registry.register("a", &descriptor), registered);
+}
+
+#[test]
+fn another_order_is_a_new_version_only_without_normalize() {
+    let mut registry = Registry::new();
+    let [first, second] = [r#"{"type":"string","title":"A"}"#, r#"{"title":"A","type":"string"}"#]
+        .map(|text| json!({"schemaType": "JSON", "schema": text}));
+    registry.register("a", &first);
+    assert_eq!(
+        registry.send("POST /subjects/a/versions?normalize=True", &second)["id"],
+        1
+    );
+    assert_eq!(
+        registry.send("POST /subjects/a/versions?normalize=False", &second)["id"],
+        2
+    );
+    registry.put("/config", json!({"normalize": true}));
+    assert_eq!(registry.register("b", &first)["id"], 2);
+}
+
+#[test]
+fn metadata_and_rules_make_a_version_and_are_inherited() {
+    let mut registry = Registry::new();
+    let contract = json!({"metadata": {"properties": {"owner": "x"}}, "ruleSet": {"domainRules": [{"name": "r"}]}});
+    registry.register("a", &primitive("int"));
+    assert_eq!(registry.register("a", &contract)["id"], 2);
+    assert_eq!(registry.register("a", &primitive("int"))["id"], 2);
+    let third = registry.register("a", &primitive("long"));
+    assert_eq!(third, with(third.clone(), contract));
+    let defaults = json!({"properties": {"owner": "z", "tier": "1"}});
+    registry.put(
+        "/config/a",
+        json!({"defaultMetadata": defaults, "overrideRuleSet": {"domainRules": [{"name": "r", "disabled": true}]}}),
+    );
+    let fourth = registry.register("a", &json!({"metadata": {"properties": {"owner": "y"}}}));
+    assert_eq!(fourth["metadata"]["properties"], json!({"owner": "y", "tier": "1"}));
+    assert_eq!(
+        fourth["ruleSet"]["domainRules"],
+        json!([{"name": "r", "disabled": true}])
+    );
+    assert_eq!(registry.ask("GET /subjects/a/metadata?key=owner&value=x"), third);
+}

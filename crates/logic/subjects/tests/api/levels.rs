@@ -1,0 +1,86 @@
+//! The compatibility levels.
+
+use serde_json::json;
+
+use crate::registry::*;
+
+#[test]
+fn each_level_has_its_directions_and_its_reach() {
+    // Each of int, long, float and double reads those before it.
+    let cases = [
+        ("int", "double"),
+        ("double", "int"),
+        ("string", "double"),
+        ("string", "int"),
+        ("string", "long"),
+        ("long", "long"),
+    ];
+    for (level, expected) in [
+        ("NONE", "++++++"),
+        ("BACKWARD", "+-+-++"),
+        ("BACKWARD_TRANSITIVE", "+----+"),
+        ("FORWARD", "-+-+++"),
+        ("FORWARD_TRANSITIVE", "-+---+"),
+        ("FULL", "----++"),
+        ("FULL_TRANSITIVE", "-----+"),
+    ] {
+        for ((oldest, new), expected) in cases.into_iter().zip(expected.chars()) {
+            let mut registry = Registry::new();
+            registry.append_version("a", 1, 1, primitive(oldest));
+            registry.append_version("a", 2, 2, primitive("long"));
+            registry.append_version("a", 3, 3, with(primitive("null"), json!({"deleted": true})));
+            registry.put("/config/a", json!({"compatibility": level}));
+            let new = json!({"schema": format!("[\"{new}\"]")});
+            let verdict = registry.send("POST /compatibility/subjects/a/versions", &new);
+            assert_eq!(
+                verdict,
+                json!({"is_compatible": expected == '+'}),
+                "{level} {oldest} {new}"
+            );
+            assert_eq!(
+                code(&registry.register("a", &new)),
+                if expected == '+' { 200 } else { 409 }
+            );
+        }
+    }
+}
+
+#[test]
+fn reasons_and_warnings_name_the_field_and_the_version() {
+    let mut registry = Registry::new();
+    registry.register("a", &record("old.A", "price", "int"));
+    for words in ["price", "version 1", "BACKWARD"] {
+        assert_refused(registry.register("a", &record("old.A", "price", "string")), 409, words);
+    }
+    let verdict = registry.send(
+        "POST /compatibility/subjects/a/versions/1?verbose=true",
+        &record("new.A", "price", "int"),
+    );
+    assert_eq!(verdict["messages"], json!([]));
+    assert!(verdict["warnings"][0].as_str().unwrap().contains("version 1"));
+}
+
+#[test]
+fn only_versions_of_one_group_are_compared() {
+    let mut registry = Registry::new();
+    let of = |major, kind| with(primitive(kind), json!({"metadata": {"properties": {"major": major}}}));
+    registry.put("/config", json!({"compatibilityGroup": "major"}));
+    registry.register("a", &of("1", "int"));
+    assert_eq!(code(&registry.register("a", &of("2", "string"))), 200);
+    assert_eq!(code(&registry.register("a", &of("1", "bytes"))), 409);
+}
+
+#[test]
+fn a_version_that_does_not_parse_is_not_compatible() {
+    let mut registry = Registry::new();
+    registry.append_version("a", 1, 1, json!({"schemaType": "XML", "schema": "<a/>"}));
+    assert_refused(registry.register("a", &primitive("int")), 409, "can't be compared");
+}
+
+#[test]
+fn a_first_version_gets_warnings_too() {
+    let body = json!({"schemaType": "JSON", "schema": r#"{"pattern":"(a)\\1"}"#});
+    let verdict = Registry::new().send("POST /compatibility/subjects/a/versions?verbose=true", &body);
+    assert_eq!(verdict["is_compatible"], true);
+    assert!(verdict["warnings"][0].as_str().unwrap().contains("pattern"));
+}

@@ -1,0 +1,56 @@
+//! Requests at the limits.
+
+use schema::framing::SchemaId;
+use serde_json::json;
+
+use crate::registry::*;
+
+#[test]
+fn a_refusal_names_the_limit() {
+    let mut registry = Registry::new();
+    let metadata = json!({"metadata": {"properties": {"a": "x".repeat(subjects::BATCH_BYTES_MAX)}}});
+    assert_refused(
+        registry.register("a", &with(primitive("int"), metadata)),
+        413,
+        "1000000",
+    );
+    assert_refused(
+        registry.register("a", &primitive(&"x".repeat(1 << 20))),
+        42201,
+        "1048576",
+    );
+    assert_refused(registry.register(&"a".repeat(1025), &primitive("int")), 42208, "1024");
+    let rules = json!({"ruleSet": {"domainRules": vec![json!({"a": 0}); 12_000]}});
+    assert_refused(registry.register("a", &with(primitive("int"), rules)), 413, "memory");
+    registry.append_version("a", i32::MAX, i32::MAX, primitive("int"));
+    assert_refused(registry.register("a", &primitive("long")), 42205, "No version is left");
+    assert_refused(registry.register("b", &primitive("long")), 42205, "No id is left");
+}
+
+#[test]
+fn an_overdue_request_compares_no_further_version() {
+    let mut registry = Registry::new();
+    registry.register("a", &primitive("int"));
+    registry.context.is_overdue = &|| true;
+    assert_refused(registry.register("a", &primitive("long")), 50002, "time limit");
+    assert_refused(
+        registry.send("POST /subjects/a", &primitive("long")),
+        50002,
+        "time limit",
+    );
+}
+
+#[test]
+fn cycles_and_long_chains_of_stored_references_end() {
+    let mut registry = Registry::new();
+    for id in 1..=1100 {
+        let (name, previous) = (format!("T{id}"), format!("T{}", (id - 1).max(1)));
+        registry.append_version(&name, 1, id, referrer(&name, &previous, &previous));
+    }
+    assert_eq!(registry.state.find(SchemaId::Number(1)).unwrap().imports.len(), 1);
+    assert_refused(
+        registry.register("a", &referrer("A", "T1100", "T1100")),
+        42201,
+        "the limit is 1000",
+    );
+}

@@ -1,0 +1,12 @@
+//! The registry's rules, through requests and records.
+
+#![cfg(test)]
+
+mod identity;
+mod ids;
+mod levels;
+mod limits;
+mod other_registries;
+mod permissions;
+mod registry;
+mod requests;

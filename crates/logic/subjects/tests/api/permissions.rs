@@ -1,0 +1,97 @@
+//! What a user sees of the subjects of other topics.
+
+use serde_json::json;
+use subjects::Permission::{AlterClusterConfigs, AlterConfigs, Describe, Write};
+
+use crate::registry::*;
+
+/// The caller may read and write the topic `own`.
+fn with_a_hidden_topic() -> Registry {
+    let mut registry = Registry::new();
+    registry.register("shared", &record("Shared", "a", "int"));
+    registry.register("hidden-value", &record("Hidden", "salary", "int"));
+    registry.register("hidden-key", &referrer("Key", "Shared", "shared"));
+    registry.register("own-value", &referrer("Own", "Hidden", "hidden-value"));
+    registry.register("other-value", &record("Shared", "a", "int"));
+    registry.context.allows = &|permission| matches!(permission, Describe("own") | Write("own"));
+    registry
+}
+
+#[test]
+fn lists_have_only_readable_subjects() {
+    let mut registry = with_a_hidden_topic();
+    assert_eq!(registry.ask("GET /subjects"), json!(["own-value", "shared"]));
+    assert_eq!(registry.ask("GET /schemas").as_array().unwrap().len(), 2);
+    assert_eq!(registry.ask("GET /schemas/ids/1/subjects"), json!(["shared"]));
+    assert_eq!(
+        registry.ask("GET /schemas/ids/1/versions"),
+        json!([{"subject": "shared", "version": 1}])
+    );
+    assert_eq!(registry.ask("GET /subjects/shared/versions/1/referencedby"), json!([]));
+}
+
+#[test]
+fn no_path_reads_a_hidden_subject() {
+    let mut registry = with_a_hidden_topic();
+    let body = record("Hidden", "salary", "int");
+    let guid = Registry::new().register("a", &body)["guid"].clone();
+    for line in [
+        "GET /schemas/ids/2?subject=own-value",
+        "GET /schemas/ids/2/schema",
+        "GET /schemas/ids/2/subjects",
+        &format!("GET /schemas/guids/{}", guid.as_str().unwrap()),
+        "GET /subjects/absent-value/versions",
+        "GET /subjects/hidden%2Dvalue/versions/1",
+        "GET /subjects/:.:hidden-value/versions/1/schema",
+        "GET /subjects/hidden-value/metadata",
+        "GET /config/hidden-value",
+        "GET /mode/hidden-value",
+        "POST /subjects/hidden-value",
+        "POST /compatibility/subjects/hidden-value/versions",
+        "POST /compatibility/subjects/hidden-value/versions/1",
+    ] {
+        assert_eq!(code(&registry.send(line, &body)), 40301, "{line}");
+    }
+}
+
+#[test]
+fn references_and_reasons_show_no_hidden_schema() {
+    let mut registry = with_a_hidden_topic();
+    for (kind, subject) in [
+        ("Hidden", "hidden-value"),
+        ("Own", "own-value"),
+        ("Absent", "absent-value"),
+    ] {
+        assert_eq!(
+            code(&registry.register("own-key", &referrer("A", kind, subject))),
+            40301
+        );
+    }
+    let answer = registry.register("own-value", &record("Own", "part", "int"));
+    assert!(!answer.to_string().contains("Hidden"));
+    assert_refused(answer, 409, "reasons are hidden");
+}
+
+#[test]
+fn each_change_needs_its_permission() {
+    for (line, mode, needed) in [
+        ("POST /subjects/t-key/versions", "", Write("t")),
+        ("POST /subjects/a%2Fb.proto/versions", "", Write("a/b.proto")),
+        ("DELETE /subjects/t-value", "", AlterConfigs("t")),
+        ("DELETE /subjects/t-value/versions/1", "", AlterConfigs("t")),
+        ("DELETE /config/t-value", "", AlterConfigs("t")),
+        ("PUT /mode/t-value", "READONLY", AlterConfigs("t")),
+        ("PUT /mode/t-key", "IMPORT", AlterClusterConfigs),
+        ("PUT /mode", "READONLY", AlterClusterConfigs),
+        ("DELETE /config", "", AlterClusterConfigs),
+    ] {
+        let mut registry = Registry::new();
+        registry.register("t-value", &primitive("int"));
+        registry.put("/config/t-value", json!({"compatibility": "NONE"}));
+        let (body, all) = (with(primitive("int"), json!({"mode": mode})), registry.context);
+        registry.context.allows = Box::leak(Box::new(move |asked: subjects::Permission<'_>| asked != needed));
+        assert_eq!(code(&registry.send(line, &body)), 40301, "{line}");
+        registry.context = all;
+        assert_eq!(code(&registry.send(line, &body)), 200, "{line}");
+    }
+}
