@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+import time
 import urllib.request
 from pathlib import Path
 
@@ -13,8 +14,8 @@ IDS = (1, 2, 3)
 class Node:
     """`ports` has three for clients, three for controllers and three for HTTP."""
 
-    def __init__(self, node_id: int, folder: Path, ports: list[int], settings: list[str]) -> None:
-        self.id = node_id
+    def __init__(self, node_id: int, folder: Path, ports: list[int], settings: list[str], binary: str = KLAMM) -> None:
+        self.id, self._binary = node_id, binary
         self.port, controller_port, self._http_port = ports[node_id - 1 :: 3]
         self.log, self._properties = folder / f"{node_id}.log", folder / f"{node_id}.properties"
         voters = ",".join(f"{voter}@127.0.0.1:{ports[voter + 2]}" for voter in IDS)
@@ -32,7 +33,7 @@ class Node:
 
     def start(self) -> None:
         with self.log.open("a") as log:
-            self._process = subprocess.Popen([KLAMM, "server", self._properties], stdout=log, stderr=log)
+            self._process = subprocess.Popen([self._binary, "server", self._properties], stdout=log, stderr=log)
 
     def kill(self) -> None:
         self._process.kill()
@@ -54,8 +55,14 @@ class Node:
         return b"\nklamm_controller_active 1" in self.page("metrics?without=jmx&without=kafka-exporter")
 
     def cpu_seconds(self) -> float:
-        user, system = self._proc("stat").rpartition(")")[2].split()[11:13]
-        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+        # The id that clock_getcpuclockid gives. /proc counts only in steps of 10 ms.
+        return time.clock_gettime(~self._process.pid << 3 | 2)
+
+    def threads(self) -> int:
+        return self._number("status", "Threads")
+
+    def private_mb(self) -> float:
+        return self._number("status", "RssAnon") * 1024 / 1e6
 
     def written_bytes(self) -> int:
         return self._number("io", "write_bytes")
