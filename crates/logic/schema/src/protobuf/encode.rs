@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::print::member_of;
 use super::wire::{inside, misfit};
 use crate::Misfit;
+use crate::json_tree::Json;
 
 /// The message with this name, with or without the package. The default is the first one.
 pub(super) fn choose(file: &FileDescriptor, name: Option<&str>) -> Result<MessageDescriptor, Misfit> {
@@ -30,7 +31,9 @@ pub(super) fn choose(file: &FileDescriptor, name: Option<&str>) -> Result<Messag
 }
 
 pub(super) fn from_json(message: &MessageDescriptor, json: &str) -> Result<Vec<u8>, Misfit> {
-    let value: Value = serde_json::from_str(json).map_err(|error| misfit(format!("the record isn't JSON: {error}")))?;
+    let value = Json::parse(json.as_bytes())
+        .and_then(serde_json::to_value)
+        .map_err(|error| misfit(format!("the record isn't JSON: {error}")))?;
     match DynamicMessage::deserialize(message.clone(), &value) {
         Ok(built) => Ok(built.encode_to_vec()),
         Err(error) => Err(blame(message, &value).unwrap_or_else(|| {

@@ -32,7 +32,7 @@ fn what_the_library_encodes_decodes_to_the_same_json() {
         sfixed32 | -7
         sfixed64 | -7
         repeated float | [0.1,"NaN","-Infinity"]
-        repeated double | [-2.5,"Infinity"]
+        repeated double | [3.7037037037037037,"Infinity"]
         repeated string | ["é\n[",""]
         bytes | "AP8="
         repeated E | ["X",9]
