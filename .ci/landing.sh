@@ -19,6 +19,7 @@ download() {
   install_clients
   bash tests/compat/run.sh --prepare --quick
   bash tests/compat/diff/run.sh --prepare
+  bash tests/compat/schemas/run.sh prepare quick
   install_s3_server
   install_browser
   start_docker
@@ -55,7 +56,7 @@ section_tests() {
   cargo xtask test
 }
 
-# 123 seeds of the simulation, and its deliberate bugs. Then the cluster tests of faults, mirrors, the bucket and `klamm verify`.
+# 132 seeds of the simulation, and its deliberate bugs. Then the cluster tests of faults, mirrors, the bucket and `klamm verify`.
 section_long() {
   install_compiler
   install_faults
@@ -80,6 +81,7 @@ section_clients() {
   use_debug_binary
   step 'recorded differ' bash tests/compat/diff/run.sh
   step 'newest clients' bash tests/compat/run.sh --quick
+  step serializers bash tests/compat/schemas/run.sh quick
 }
 
 # The types, lints and size of the console's script, and a few stories in Chromium.

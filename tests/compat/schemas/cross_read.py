@@ -18,7 +18,7 @@ from libraries import AVRO, FORMATS, PROTOBUF, Format, Headers, Order, Program, 
 
 ORDER: Order = {"id": -7, "customer": {"name": "Zoë"}, "prices": [1.5, 0.25], "labels": {"door": "back"}}
 CLUSTER = {"bootstrap.servers": os.environ["KLAMM_BOOTSTRAP"], "log_level": "4"}
-PRODUCER = Producer({**CLUSTER, "enable.idempotence": True, "message.timeout.ms": 90_000})
+PRODUCER = Producer({**CLUSTER, "message.timeout.ms": 90_000})
 CONSUMER = Consumer({**CLUSTER, "group.id": "unused", "enable.auto.commit": False, "fetch.wait.max.ms": 20})
 results: list[bool] = []
 
