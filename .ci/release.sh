@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues mirror bucket stores trust balance scale hosts growth clients console image packages kubernetes upgrade ports)
+sections=(build logic processes queues mirror bucket stores trust balance scale hosts growth clients schemas console image packages kubernetes upgrade ports)
 
 use_shipped_binary() {
   install_compiler
@@ -144,6 +144,21 @@ section_clients() {
   use_shipped_binary
   step 'live differ' bash tests/compat/diff/run.sh --live
   step 'all clients' bash tests/compat/run.sh
+}
+
+# Real serializers in four languages, Avro's verdicts beside those of Avro for Java, and the registry in the simulation.
+section_schemas() {
+  install_clients
+  install shellcheck shellcheck
+  install wrk wrk
+  from_conda node-22 'nodejs>=22.22'
+  use_shipped_binary
+  step serializers bash tests/compat/schemas/run.sh
+  check 'linters and type checkers' bash tests/compat/schemas/run.sh lint
+  check 'Avro beside Avro for Java' bash tests/schemas/avro/run.sh
+  check 'fuzzing of schemas and records' env KLAMM_FUZZ_INPUTS=10000 cargo test --locked --package schema --test fuzz
+  check '1,000 seeds with the schema registry' cargo xtask sim --release --schemas --seeds 1000
+  check 'the benchmark of the registry runs' bash tests/schemas/bench/run.sh --quick
 }
 
 # All stories of the console in Chromium. Those that only read run against Apache Kafka, too.

@@ -3,7 +3,7 @@
 #                           confluent-kafka-go's own test of a registry
 # run.sh quick              only Python's, against one node: the landing check
 # run.sh prepare [quick]    only installs and builds them, in COMPAT_HOME
-# run.sh lint               their linters and type checkers
+# run.sh lint               their linters and type checkers, also for tests/schemas
 # Needs KLAMM_BIN, and Python with pip. Without `quick`, also Go, Node with npm, a JDK and Maven.
 set -euo pipefail
 [ -z "${KLAMM_BIN:-}" ] || KLAMM_BIN=$(realpath "$KLAMM_BIN")
@@ -53,11 +53,12 @@ serve() { # serve LIBRARY: libraries.py calls this
 }
 
 lint() {
-  shellcheck run.sh
+  (cd ../../.. && shellcheck --external-sources tests/compat/schemas/run.sh tests/schemas/*/run.sh)
   pip_install -r ../../examples/requirements.txt -r requirements-lint.txt
-  "$python" -m ruff check --no-cache
-  "$python" -m ruff format --no-cache --diff
+  "$python" -m ruff check --no-cache . ../../schemas
+  "$python" -m ruff format --no-cache --diff . ../../schemas
   "$python" -m mypy --strict --implicit-reexport --untyped-calls-exclude confluent_kafka --cache-dir "$home/mypy" ./*.py
+  MYPYPATH=../../scale/bench "$python" -m mypy --strict --cache-dir "$home/mypy" ../../schemas/bench
   go vet -C go
   cd "$home/node"
   npx biome ci --indent-style=space --line-width=120 serializers.mjs
