@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rpc::proto::{RegistryRequest, SchemaReply};
-use subjects::{Context, Permission, ReadOnly, Record, Request};
+use subjects::{Context, Loss, Permission, ReadOnly, Record, Request, State};
 use tokio::time::Instant;
 use types::ErrorCode;
 
@@ -41,21 +41,37 @@ impl Registry {
         let mut decided = self.decide(shard.acknowledged().await?, request, read_only).await?;
         if !decided.records.is_empty() {
             let _turn = shard.writing.lock().await;
-            let newest = shard.up_to(shard.status()?.log_end_offset).await?;
-            if newest.end.0 != decided.reply.offset {
-                decided = self.decide(Arc::clone(&newest), request, None).await?;
-            }
-            if !decided.records.is_empty() {
-                if self.become_writer().await? {
-                    let now = self.replicas.shared().clock.now();
+            while !decided.records.is_empty() {
+                let newest = shard.up_to(shard.status()?.log_end_offset).await?;
+                let now = self.replicas.shared().clock.now();
+                if newest.end.0 != decided.reply.offset {
+                    decided = self.decide(newest, request, None).await?;
+                } else if !self.become_writer().await? {
+                    decided = self.decide(newest, request, Some(ReadOnly::OtherRegistry)).await?;
+                } else if let Some(gap) = self.missing_gap(shard, &newest.state) {
+                    shard.write(newest.end, vec![gap], now).await?;
+                } else {
                     decided.reply.offset = shard.write(newest.end, decided.records, now).await?.0;
                     return Ok(decided.reply);
                 }
-                decided = self.decide(newest, request, Some(ReadOnly::OtherRegistry)).await?;
             }
         }
         self.prove_leadership(shard).await?;
         Ok(decided.reply)
+    }
+
+    /// The record that must precede the first write after a restore, or after the forced stop of a mirror.
+    fn missing_gap(&self, shard: &Shard, state: &State) -> Option<Record> {
+        let image = self.image();
+        let restore = image.restore().map(|it| Loss::Restore {
+            point: &it.point,
+            number: it.number,
+        });
+        let forced = image.mirror_topic(shard.id.topic_id).filter(|it| it.is_forced());
+        let forced = forced.map(|it| Loss::ForcedStop {
+            started_ms: it.started_ms,
+        });
+        restore.into_iter().chain(forced).find_map(|loss| state.gap_after(loss))
     }
 
     /// Runs the rules. Only a quick request stays on the threads that serve records (SCH-4).

@@ -12,6 +12,7 @@ pub use api::permissions::{Permission, may_read};
 pub use api::request::{Context, ReadOnly, Request};
 pub use api::routes::decide;
 pub use limits::{ANSWER_BYTES_MAX, BATCH_BYTES_MAX, BODY_BYTES_MAX};
+pub use store::gaps::Loss;
 pub use store::imports::Found;
 pub use store::record::{Record, Unreadable, is_noop};
 pub use store::state::State;

@@ -2,6 +2,7 @@
 
 pub(crate) mod batch;
 pub(crate) mod definition;
+pub(crate) mod gaps;
 pub(crate) mod imports;
 pub(crate) mod record;
 pub(crate) mod state;

@@ -26,6 +26,8 @@ pub struct State {
     pub(crate) retired: OrdMap<i32, String>,
     /// The retired ids that have no NOOP yet.
     pub(super) unrecorded: OrdSet<i32>,
+    /// The subjects of the NOOPs that retire an id without a schema.
+    pub(super) gaps: OrdSet<String>,
     /// The records that compaction keeps. Registries spell a key in different ways, so there can be several.
     pub(super) kept: OrdMap<Key, Vec<Kept>>,
     /// An estimate of the memory for those records.
@@ -64,6 +66,9 @@ impl State {
                     return Ok(());
                 }
                 let RetiredId { id, fingerprint } = from_slice(value)?;
+                if fingerprint.is_empty() {
+                    self.gaps.insert(subject.clone());
+                }
                 self.retire(id, fingerprint);
                 self.unrecorded.remove(&id);
             }

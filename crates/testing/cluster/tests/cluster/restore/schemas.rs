@@ -22,5 +22,7 @@ fn a_restored_cluster_has_the_schemas_of_its_records_and_checks_new_ones() {
     site.write(ORDERS, FIRST);
     assert_eq!(site.refusal(ORDERS, SECOND), Some(InvalidRecord));
     assert_eq!(site.register_type("long"), Some(0));
-    site.write(ORDERS, SECOND);
+    // The lost cluster may have given the id 2 to another schema (SCH-1).
+    assert_eq!(site.refusal(ORDERS, SECOND), Some(InvalidRecord));
+    site.says("schema describe --id 10002", "\"long\"");
 }
