@@ -11,7 +11,7 @@
 //! * `clients`: librdkafka's producers and consumers. `share_consumer`: a member of a share group.
 //! * `command_config`, `relay`, `local_security`: TLS and SASL for commands, librdkafka and local clusters.
 //! * `output`, `progress`, `explain`, `printable`: tables, JSON, notes and errors, with control characters escaped.
-//! * `duration`, `start_time`, `size`, `pair`, `text_files`, `client_properties`: parsers for what users enter.
+//! * `duration`, `point_in_time`, `size`, `pair`, `text_files`, `client_properties`: parsers for what users enter.
 //! * `program`, `stop_signal`, `file_limit`: the tool's own process, with its signals and limits.
 //!
 //! This crate talks to nodes only through Kafka's protocol and the registry's REST API.
@@ -43,6 +43,7 @@ pub mod one_record;
 pub mod output;
 pub mod pair;
 pub mod partitions;
+pub mod point_in_time;
 pub mod printable;
 pub mod profiles;
 pub mod program;
@@ -53,7 +54,6 @@ pub mod relay;
 pub mod schemas;
 pub mod share_consumer;
 pub mod size;
-pub mod start_time;
 pub mod stop_signal;
 pub mod text_files;
 pub mod topics;

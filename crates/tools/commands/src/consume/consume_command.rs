@@ -12,7 +12,7 @@ use admin::groups::TopicPartition;
 use admin::message_fields::str_bytes;
 use admin::output::{Output, note};
 use admin::pair::parse_pair;
-use admin::start_time::parse_time;
+use admin::point_in_time::parse_time;
 use admin::stop_signal::StopSignal;
 use admin::topics::{TopicDescription, describe_topics};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::start_time::parse_time;
+use admin::point_in_time::parse_time;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::read::{Cursor, Leaders, Reader, Rules, Start};
