@@ -1,70 +1,285 @@
-//! The time at which reading starts, as users enter it.
+//! The one parser for the points in time that users enter, in commands and in the console.
+//!
+//! A text with two possible meanings is refused with both spellings, because a reset to the wrong one skips or repeats
+//! records. `chrono` reads the syntax, and `jiff` knows the offsets of the zones.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::fmt;
+use std::time::UNIX_EPOCH;
 
-use chrono::{DateTime, NaiveDateTime};
+use chrono::{DateTime, Datelike as _, FixedOffset, NaiveDateTime, SecondsFormat};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 
 use crate::duration::parse_duration;
 
-/// Parses an age, a date or a number to milliseconds since 1970.
+/// Smaller numbers are in the first days of 1970. They are more likely an age without its unit, an offset or a date.
+pub const SMALL_NUMBERS_END: i64 = 1_000_000_000;
+const DAY_MS: i64 = 86_400_000;
+const FORMS: [&str; 2] = ["%Y-%m-%dT%H:%M:%S%.f", "%Y-%m-%dT%H:%M"];
+const EXPECTED: &str = "expected an age as in 10m, a time as in 15:00 or 2026-01-31 12:00, or milliseconds since 1970. \
+                        A zone may follow a time, as in +01:00 or Europe/Berlin";
+
+/// Parses a point in time to milliseconds since 1970. A time without a zone is in UTC, on every machine.
 pub fn parse_time(text: &str) -> Result<i64, String> {
-    time_at(text.trim(), UNIX_EPOCH.elapsed().map_err(|error| error.to_string())?)
+    Zone::UTC.parse_time(text)
 }
 
-fn time_at(text: &str, now: Duration) -> Result<i64, String> {
-    let expected = "expected an age as in 10m, a time as in 2026-01-31T12:00:00+01:00, or milliseconds since 1970";
-    if let Ok(number) = text.parse::<i64>() {
-        return match number {
-            ..0 => Err(expected.to_owned()),
-            // As milliseconds, these numbers would be in 1970, and all records would be printed.
-            1_000_000_000..10_000_000_000 => Err(format!("this looks like seconds: give milliseconds, {number}000")),
-            _ => Ok(number),
+/// A time as in `2026-01-31T12:00:00Z`, which the parser reads back.
+pub fn utc_text(ms: i64) -> String {
+    let time = DateTime::from_timestamp_millis(ms);
+    time.map_or_else(
+        || ms.to_string(),
+        |time| time.to_rfc3339_opts(SecondsFormat::AutoSi, true),
+    )
+}
+
+/// The zone of the times that name none.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Zone(TimeZone);
+
+impl Zone {
+    /// Coordinated Universal Time.
+    pub const UTC: Self = Self(TimeZone::UTC);
+
+    /// The zone with a name such as `Europe/Berlin` or `UTC`.
+    pub fn named(name: &str) -> Result<Self, String> {
+        if ["UTC", "GMT"].iter().any(|it| it.eq_ignore_ascii_case(name)) {
+            return Ok(Self::UTC);
+        }
+        // People also write abbreviations such as EST and CET for summer time.
+        let zone = TimeZone::get(name)
+            .ok()
+            .filter(|it| name.contains('/') && !it.is_unknown());
+        zone.map(Self)
+            .ok_or_else(|| format!("unknown time zone {name:?}: give one as in Europe/Berlin, UTC or +01:00"))
+    }
+
+    /// Parses a point in time to milliseconds since 1970.
+    pub fn parse_time(&self, text: &str) -> Result<i64, String> {
+        let now = UNIX_EPOCH.elapsed().map_err(|error| error.to_string())?;
+        self.time_at(text, i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
+    }
+
+    /// The text in a form that means the same in every zone.
+    pub fn spell(&self, text: &str) -> String {
+        let text = text.trim();
+        let has_zone = |local: &str| with_offset(local).is_some() || local.ends_with("UTC");
+        let with_zone = format!("{text} {self}");
+        if self.time_at(&with_zone, 0).is_ok() && !self.dated(text, 0).is_some_and(|it| has_zone(&it)) {
+            with_zone
+        } else {
+            text.to_owned()
+        }
+    }
+
+    fn time_at(&self, text: &str, now: i64) -> Result<i64, String> {
+        let text = text.trim();
+        if let Ok(number) = text.parse() {
+            return milliseconds(number);
+        }
+        let age = if text == "now" {
+            "0s"
+        } else {
+            text.trim_end_matches(" ago")
         };
+        let time = if age.ends_with(char::is_alphabetic)
+            && let Ok(age) = parse_duration(age.trim_start_matches('-'))
+        {
+            now.saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX))
+        } else if let Some((local, name)) = text.rsplit_once(' ')
+            && name.len() > 2
+            && name.starts_with(char::is_alphabetic)
+            && (local.contains([':', '-']) || Self::named(name).is_ok())
+        {
+            Self::named(name)?.calendar_time(local.trim_end(), now)?
+        } else if let Some(local) = text.strip_suffix("UTC") {
+            Self::UTC.calendar_time(local, now)?
+        } else {
+            self.calendar_time(text, now)?
+        };
+        // Negative times have special meanings in ListOffsets.
+        Ok(time.max(0))
     }
-    if text.ends_with(char::is_alphabetic)
-        && let Ok(age) = parse_duration(text.trim_start_matches('-'))
-    {
-        return i64::try_from(now.saturating_sub(age).as_millis()).map_err(|error| error.to_string());
+
+    /// The text as `DATE` `T` `CLOCK`. The defaults are today and midnight.
+    fn dated(&self, text: &str, now: i64) -> Option<String> {
+        let today = DateTime::from_timestamp_millis(now.saturating_add(self.offset_ms(now)))?.date_naive();
+        let text = text.to_uppercase().replacen("TODAY", &today.to_string(), 1);
+        let text = text.replacen("YESTERDAY", &today.pred_opt()?.to_string(), 1);
+        Some(
+            if text.trim_start_matches(|it: char| it.is_ascii_digit()).starts_with(':') {
+                format!("{today}T{text}")
+            } else {
+                let (date, clock) = text.split_once([' ', 'T']).unwrap_or((text.as_str(), "00:00"));
+                format!("{date}T{clock}")
+            },
+        )
     }
-    let text = text.to_uppercase().replacen(' ', "T", 1);
-    let text = if text.contains('T') {
-        text
-    } else {
-        format!("{text}T00:00")
+
+    fn calendar_time(&self, text: &str, now: i64) -> Result<i64, String> {
+        let text = self.dated(text, now).ok_or(EXPECTED)?;
+        let exact = with_offset(&text);
+        let plain = FORMS
+            .iter()
+            .find_map(|form| NaiveDateTime::parse_from_str(&text, form).ok());
+        let local = exact.map(|time| time.naive_local()).or(plain);
+        // 31-01-26 isn't in the year 31.
+        let local = local
+            .filter(|time| time.year() > 99 || text.starts_with("00"))
+            .ok_or(EXPECTED)?;
+        if let Some(time) = exact {
+            return Ok(time.timestamp_millis());
+        }
+        let wall = local.and_utc().timestamp_millis();
+        let offsets = [wall - DAY_MS, wall + DAY_MS].map(|near| self.offset_ms(near));
+        match offsets.map(|offset| Some(offset).filter(|_| self.offset_ms(wall - offset) == offset)) {
+            [Some(first), Some(second)] if first != second => Err(format!(
+                "{local} comes twice in {self}, because the clocks go back: end it with {} for the first, or {} for the second",
+                offset_text(first),
+                offset_text(second)
+            )),
+            [Some(offset), _] | [_, Some(offset)] => Ok(wall - offset),
+            [None, None] => Err(format!(
+                "{local} doesn't exist in {self}, because the clocks go forward"
+            )),
+        }
+    }
+
+    /// How far the zone's clocks are ahead of UTC at this time.
+    fn offset_ms(&self, time: i64) -> i64 {
+        let time = Timestamp::from_millisecond(time).unwrap_or(Timestamp::MAX);
+        i64::from(self.0.to_offset(time).seconds()) * 1000
+    }
+}
+
+impl fmt::Display for Zone {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(self.0.iana_name().unwrap_or("UTC"))
+    }
+}
+
+fn with_offset(text: &str) -> Option<DateTime<FixedOffset>> {
+    FORMS
+        .iter()
+        .find_map(|form| DateTime::parse_from_str(text, &format!("{form} %#z")).ok())
+}
+
+fn offset_text(ms: i64) -> String {
+    let (sign, minutes) = (if ms < 0 { '-' } else { '+' }, ms.abs() / 60_000);
+    format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60)
+}
+
+/// Refuses a number that probably has another unit.
+fn milliseconds(number: i64) -> Result<i64, String> {
+    let looks_like = |unit: &str, ms: i64| format!("this looks like {unit}: give milliseconds, {ms}");
+    let advice = match number {
+        ..0 => return Err(EXPECTED.to_owned()),
+        1..SMALL_NUMBERS_END => {
+            format!("this number has no unit: give an age as in {number}s, or a date as in 2026-01-31")
+        }
+        SMALL_NUMBERS_END..10_000_000_000 => looks_like("seconds", number * 1000),
+        200_001_010_000..210_001_010_000 | 20_000_101_000_000..21_000_101_000_000 => {
+            "this looks like a date: give it as in 2026-01-31T12:00".to_owned()
+        }
+        // Higher numbers, such as the largest one, are a usual way to say "after all records".
+        1_100_000_000_000_000..4_000_000_000_000_000 => looks_like("microseconds", number / 1000),
+        1_100_000_000_000_000_000..4_000_000_000_000_000_000 => {
+            return Err(looks_like("nanoseconds", number / 1_000_000));
+        }
+        _ => return Ok(number),
     };
-    let time = ["%Y-%m-%dT%H:%M:%S%.f", "%Y-%m-%dT%H:%M"].iter().find_map(|form| {
-        let zoned = DateTime::parse_from_str(&text, &format!("{form}%#z")).map(|time| time.timestamp_millis());
-        let plain = NaiveDateTime::parse_from_str(&text, form).map(|time| time.and_utc().timestamp_millis());
-        zoned.or(plain).ok()
-    });
-    // Negative times have special meanings in ListOffsets.
-    time.map(|time| time.max(0)).ok_or_else(|| expected.to_owned())
+    Err(format!(
+        "{advice}. As milliseconds it means {}, which you can give instead",
+        utc_text(number)
+    ))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// 2024-02-29T12:00:00Z.
+    const NOON: i64 = 1_709_208_000_000;
+
+    /// The time in UTC or the refusal, ten minutes after [`NOON`].
+    fn read(zone: &str, text: &str) -> String {
+        let time = Zone::named(zone).unwrap().time_at(text, NOON + 600_000);
+        time.map_or_else(|why| why, utc_text)
+    }
+
     #[test]
-    fn a_time_is_an_age_a_date_or_milliseconds() {
-        const NOON: i64 = 1_709_208_000_000;
-        let time = |text| time_at(text, Duration::from_millis(NOON as u64 + 600_000));
+    fn an_age_a_number_and_a_time_with_its_zone_mean_the_same_everywhere() {
         for text in [
             "10m",
             "-600s",
+            "10 m ago",
             "1709208000000",
             "2024-02-29T12:00:00Z",
-            "2024-02-29 12:00",
+            "2024-02-29t12:00z",
+            "2024-02-29 12:00:00 UTC",
+            "2024-02-29 12:00UTC",
             "2024-02-29T13:00:00.000+01:00",
+            "2024-02-29T13:00 +0100",
             "2024-02-29 07:00-05",
+            "2024-02-29 17:30 Asia/Calcutta",
+            "13:00 +01:00",
+            "today 13:00 europe/berlin",
         ] {
-            assert_eq!(time(text), Ok(NOON), "{text}");
+            for zone in ["UTC", "Asia/Tokyo"] {
+                assert_eq!(read(zone, text), "2024-02-29T12:00:00Z", "{text}");
+                assert_eq!(Zone::named(zone).unwrap().spell(text), text);
+            }
         }
-        assert_eq!(time("2024-02-29"), Ok(NOON - 12 * 3_600_000));
-        assert_eq!(time("1969-12-31"), Ok(0));
-        assert!(time("1709208000").unwrap_err().contains("1709208000000"));
-        for text in ["", "-1", "1.5", "yesterday", "2023-02-29", "01/02/2024"] {
-            time(text).unwrap_err();
+        assert_eq!(read("UTC", "now"), "2024-02-29T12:10:00Z");
+        assert_eq!(["0", "1969-12-31"].map(parse_time), [Ok(0), Ok(0)]);
+        assert_eq!(parse_time(&i64::MAX.to_string()), Ok(i64::MAX));
+    }
+
+    #[test]
+    fn other_times_have_the_offset_that_the_zone_has_on_their_day() {
+        for (zone, text, expected) in [
+            ("UTC", "2024-02-29", "2024-02-29T00:00:00Z"),
+            ("Europe/Berlin", "2024-12-28 23:17:05.954", "2024-12-28T22:17:05.954Z"),
+            ("Europe/Berlin", "2024-07-01 12:00", "2024-07-01T10:00:00Z"),
+            ("Europe/Berlin", "2024-03-31 03:00", "2024-03-31T01:00:00Z"),
+            ("Europe/Berlin", "2024-10-27 01:59", "2024-10-26T23:59:00Z"),
+            ("Europe/Berlin", "yesterday", "2024-02-27T23:00:00Z"),
+            ("America/New_York", "yesterday 22:00", "2024-02-29T03:00:00Z"),
+            // March has begun there.
+            ("Pacific/Auckland", "0:30", "2024-02-29T11:30:00Z"),
+        ] {
+            assert_eq!(read(zone, text), expected, "{text}");
+            assert_eq!(read("Asia/Tokyo", &Zone::named(zone).unwrap().spell(text)), expected);
+        }
+    }
+
+    #[test]
+    fn a_text_without_one_clear_meaning_is_refused() {
+        for (text, hint) in [
+            ("10", "as in 10s"),
+            ("20240229", "1970-01-01T05:37:20.229Z, which"),
+            ("202402291200", "like a date"),
+            ("1709208000", "milliseconds, 1709208000000"),
+            ("1709208000000000", "milliseconds, 1709208000000."),
+            ("1709208000000000000", "nanoseconds"),
+            ("2024-03-31 02:30", "doesn't exist"),
+            ("2024-10-27 02:30", "+02:00 for the first, or +01:00"),
+            ("2024-07-01 12:00 EST", "unknown time zone"),
+            ("12:00 Europe/Berln", "unknown time zone"),
+        ] {
+            assert!(read("Europe/Berlin", text).contains(hint), "{text}");
+        }
+        for text in [
+            "",
+            "-1",
+            "1.5",
+            "10 minutes",
+            "2023-02-29",
+            "01/02/2024",
+            "31-01-26",
+            "3:00 PM",
+        ] {
+            assert_eq!(read("UTC", text), EXPECTED, "{text}");
         }
     }
 }
