@@ -1,4 +1,5 @@
 // Changes the document in place, so that focus, selection, typed text and open details stay.
+import { showLocalTimes } from "./zone.js";
 
 /** Attributes that the user or this script has set. */
 const KEPT = new Set(["open", "data-held", "data-copied", "data-linked"]);
@@ -11,28 +12,6 @@ const KEPT = new Set(["open", "data-held", "data-copied", "data-linked"]);
  */
 export function around(event, selector) {
   return event.target instanceof Element ? event.target.closest(selector) : null;
-}
-
-/**
- * A time in the browser's zone. Today's date is left out.
- * @param {Date} time
- * @param {boolean} withMs
- * @returns {string}
- */
-export function localTime(time, withMs = false) {
-  const [date, clock] = new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().split("T");
-  const day = time.toDateString() === new Date().toDateString() ? "" : `${date} `;
-  return day + (clock ?? "").slice(0, withMs ? 12 : 8);
-}
-
-/** @param {ParentNode} root */
-export function showLocalTimes(root) {
-  for (const element of root.querySelectorAll("time")) {
-    const time = new Date(element.dateTime);
-    if (element.dataset.local && !Number.isNaN(time.getTime())) {
-      element.textContent = localTime(time, element.dataset.local === "ms");
-    }
-  }
 }
 
 /**

@@ -1,6 +1,7 @@
 // Follows links within a page without loading it again: sorting, tabs, dialogs and the side panel.
-import { around, morph, parse, showLocalTimes } from "./dom.js";
+import { around, morph, parse } from "./dom.js";
 import { listen, releaseRows, showLost } from "./live.js";
+import { showLocalTimes } from "./zone.js";
 
 /** The header that asks the server for the overlay alone. */
 export const OVERLAY_ONLY = { "Klamm-Part": "overlay" };

@@ -1,5 +1,6 @@
 // What the pointer does: the cursor of a chart, linked elements, and buttons that copy.
-import { around, localTime } from "./dom.js";
+import { around } from "./dom.js";
+import { localTime } from "./zone.js";
 
 const COPIED_MS = 1500;
 

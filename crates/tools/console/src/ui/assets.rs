@@ -37,6 +37,7 @@ pub(super) const LOGO: &str = joined!("logo.svg");
 
 /// Each module follows those that it imports.
 const MODULES: &str = joined!(
+    "zone.js",
     "dom.js",
     "live.js",
     "navigation.js",
@@ -46,7 +47,7 @@ const MODULES: &str = joined!(
     "console.js"
 );
 
-/// All modules as one, which saves the browser six requests. So an import must fit on one line and rename nothing, and
+/// All modules as one, which saves the browser a request for each. So an import must fit on one line and rename nothing, and
 /// top-level names must be unique.
 static SCRIPT: LazyLock<String> = LazyLock::new(|| {
     let lines = MODULES.split_inclusive('\n');

@@ -99,7 +99,7 @@ pub(crate) fn duration(ms: i64) -> String {
     }
 }
 
-/// A time to the second. The script shows it in the browser's time zone, and leaves out today's date.
+/// A time to the second. The script shows it in the chosen time zone, and leaves out today's date.
 pub(crate) fn time(ms: i64) -> Markup {
     instant(ms, "%Y-%m-%d %H:%M:%S UTC", "seconds")
 }

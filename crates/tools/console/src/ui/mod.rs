@@ -12,6 +12,7 @@ mod parts;
 mod patch;
 pub(crate) mod shell;
 mod table;
+pub(crate) mod zone;
 
 pub(crate) use dialog::{Dialog, action, action_icon, panel};
 pub(crate) use icon::Icon;

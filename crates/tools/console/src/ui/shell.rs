@@ -2,7 +2,7 @@
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::{Icon, Page, Patch, Section, Tone, assets, format, note, palette};
+use super::{Icon, Page, Patch, Section, Tone, assets, format, note, palette, zone};
 use crate::sampler::{Status, now_ms};
 use crate::url::Url;
 use crate::visit::Visit;
@@ -112,6 +112,8 @@ fn sidebar(visit: &Visit, current: Section, status: &Status, can_sign_out: bool)
                     @if let Some(id) = &status.cluster_id { dd.cluster-id title="Cluster id" { (format::name(id)) } }
                     @if let Some(user) = &visit.viewer.user { dt { "User" } dd { (format::name(user)) } }
                     @if !visit.may_write { dt { "Changes" } dd { "Turned off" } }
+                    dt { "Time zone" }
+                    dd { (zone::switch()) }
                 }
                 @if can_sign_out {
                     form method="post" action="/sign-out" { button.quiet { (Icon::SignOut) "Sign out" } }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use admin::duration::parse_duration;
 use admin::groups::{Reset, ResetPartition, ResetPlan, ResetTarget};
-use chrono::{DateTime, NaiveDateTime};
+use admin::point_in_time::utc_text;
 use maud::{Markup, html};
 
 use super::subject::subject;
@@ -14,7 +14,7 @@ use crate::changes::form::Form;
 use crate::command_line::CommandLine;
 use crate::problem::Problem;
 use crate::ui::form::Field;
-use crate::ui::{Column, Table, format};
+use crate::ui::{Column, Table, format, zone};
 use crate::url::Url;
 use crate::visit::Visit;
 
@@ -56,7 +56,10 @@ fn fields(form: &Form<'_>, topics: &[&str]) -> Markup {
         div.fields.reset {
             (Field::new("to", "Reset to").select(&TARGETS, form.text_or("to", "earliest")))
             (value("ago", "How long ago", "10m", "With s, m, h or d."))
-            (value("time", "Time", "2030-01-31 12:00", "UTC, unless it ends like +01:00."))
+            div data-for="time" {
+                (Field::new("time", "Time").placeholder("2030-01-31 12:00").text(form.text("time")))
+                small { "In " (zone::label()) }
+            }
             (value("offset", "Offset", "0", "Or the nearest one in the log."))
             (value("shift", "Records", "-100", "A negative number goes back."))
         }
@@ -122,10 +125,13 @@ fn target(form: &Form<'_>) -> Result<ResetTarget, Hold> {
             "how long ago, as in 10m",
             parse_duration(value).ok().map(ResetTarget::Duration),
         ),
-        "time" => (
-            "a time, as in 2030-01-31 12:00",
-            timestamp(value).map(ResetTarget::Timestamp),
-        ),
+        "time" if value.is_empty() => ("a time, as in 15:00 or 2030-01-31 12:00", None),
+        "time" => {
+            let time = zone::parse(value, Some(form.text(zone::ZONE)));
+            return time
+                .map(ResetTarget::Timestamp)
+                .map_err(|why| Hold::Invalid(sentence(&why)));
+        }
         "offset" => (
             "an offset",
             whole_number(value).filter(|it| *it >= 0).map(ResetTarget::Offset),
@@ -149,19 +155,6 @@ fn whole_number(text: &str) -> Option<i64> {
     text.replace(',', "").parse().ok()
 }
 
-/// A date with an optional time and zone, in milliseconds since 1970.
-fn timestamp(text: &str) -> Option<i64> {
-    let text = text.trim_end_matches("UTC").trim_end().replacen('T', " ", 1);
-    let text = if text.contains(' ') { text } else { text + " 00:00" };
-    ["%Y-%m-%d %H:%M:%S%.f", "%Y-%m-%d %H:%M"]
-        .into_iter()
-        .find_map(|pattern| {
-            let zoned = DateTime::parse_from_str(&text, &format!("{pattern} %#z")).map(|time| time.to_utc());
-            let time = zoned.or_else(|_| NaiveDateTime::parse_from_str(&text, pattern).map(|time| time.and_utc()));
-            time.ok().map(|time| time.timestamp_millis())
-        })
-}
-
 fn command(line: CommandLine, reset: &Reset) -> CommandLine {
     let line = line.name(&reset.group).options("--topic", &reset.topics);
     let line = line.flag_if("--all-topics", reset.topics.is_empty());
@@ -170,7 +163,7 @@ fn command(line: CommandLine, reset: &Reset) -> CommandLine {
         ResetTarget::Latest => line.flag("--to-latest"),
         ResetTarget::Offset(offset) => line.option("--to-offset", offset),
         ResetTarget::Shift(records) => line.option("--shift-by", records),
-        ResetTarget::Timestamp(ms) => line.option("--to-timestamp", ms),
+        ResetTarget::Timestamp(ms) => line.option("--to-timestamp", utc_text(ms)),
         ResetTarget::Duration(ago) => line.option("--by-duration", format!("{}s", ago.as_secs_f64())),
     };
     line.flag("--execute")
@@ -204,7 +197,9 @@ fn effect(plan: &ResetPlan, target: ResetTarget) -> Markup {
         ]
     });
     html! {
-        @if let ResetTarget::Timestamp(ms) = target { p { "To the first record since " (format::time(ms)) "." } }
+        @if let ResetTarget::Timestamp(ms) = target {
+            p { "To the first record since " (format::exact_time(ms)) " (" (zone::label()) ")." }
+        }
         @if repeated > 0 { p { "The group will read " strong { (format::plural(repeated, "record")) } " again." } }
         @if skipped > 0 {
             (warning(html! { "The group will skip " strong { (format::plural(skipped, "record")) } "." }))
@@ -255,7 +250,13 @@ mod tests {
                 "to=ago&ago=10m&topic=orders&partitions=0,+3",
                 "--topic orders:0,3 --by-duration 600s",
             ),
-            ("to=time&time=1970-01-02", "--to-timestamp 86400000"),
+            ("to=time&time=1970-01-02", "1970-01-02T00:00:00Z"),
+            (
+                "to=time&time=2024-07-01+12:00&zone=Europe/Berlin",
+                "2024-07-01T10:00:00Z",
+            ),
+            ("to=time&time=2024-10-27+02:30&zone=Europe/Berlin", "comes twice"),
+            ("to=time&time=2024-07-01&zone=Europe/Berln", "Unknown time zone"),
             ("to=offset&offset=1,200", "--to-offset 1200"),
             ("to=shift&shift=-5", "--shift-by=-5"),
             ("to=shift&offset=5", "Incomplete"),
@@ -266,20 +267,6 @@ mod tests {
         ] {
             assert!(line(posted).contains(expected), "{posted}: {}", line(posted));
         }
-    }
-
-    #[test]
-    fn a_time_is_utc_unless_it_has_a_zone() {
-        for text in [
-            "1970-01-01 01:00",
-            "1970-01-01 01:00:00 UTC",
-            "1970-01-01T01:00:00.000Z",
-            "1970-01-01 03:00 +02:00",
-            "1970-01-01T03:00:00+02:00",
-        ] {
-            assert_eq!(timestamp(text), Some(3_600_000), "{text}");
-        }
-        assert_eq!(["", "yesterday", "1970-13-01", "12:00"].map(timestamp), [None; 4]);
     }
 
     #[test]
