@@ -50,7 +50,8 @@ services:
   n1:
     <<: *node
     hostname: n1
-    ports: ["127.0.0.1:19092:9094", "127.0.0.1:19644:9644", "127.0.0.1:19680:9680", "127.0.0.1:18081:18081"]
+    # Without the registry, Docker picks a free port in place of 18081.
+    ports: ["127.0.0.1:19092:9094", "127.0.0.1:19644:9644", "127.0.0.1:19680:9680", "127.0.0.1${SCHEMA_REGISTRY:-:}:18081"]
     volumes: ["n1:/var/lib/kafka/data"]
     environment:
       <<: *environment
