@@ -50,6 +50,7 @@ pub mod program;
 pub mod progress;
 pub mod quorum;
 pub mod quotas;
+pub mod record_json;
 pub mod relay;
 pub mod schemas;
 pub mod share_consumer;

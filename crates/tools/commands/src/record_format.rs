@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use admin::clients::RawHeaders;
-use serde_json::{Map, Value, json};
+use admin::record_json::RecordJson;
+use serde_json::Value;
 
 /// The key or the value of a record.
 #[derive(Debug, Default)]
@@ -174,25 +175,17 @@ fn write_headers<M: RawHeaders>(record: &M, out: &mut Vec<u8>) {
     }
 }
 
-/// The record as one JSON object. Bytes that aren't UTF-8 are written in hexadecimal, under another field name:
-/// `valueHex` instead of `value`.
+/// The record as one JSON object.
 pub(super) fn json_of<M: RawHeaders>(record: &M) -> Value {
-    let mut object = Map::new();
-    object.insert("topic".to_owned(), json!(record.topic()));
-    object.insert("partition".to_owned(), json!(record.partition()));
-    object.insert("offset".to_owned(), json!(record.offset()));
-    object.insert("timestamp".to_owned(), json!(record.timestamp().to_millis()));
-    insert_bytes(&mut object, "key", record.key());
-    insert_bytes(&mut object, "value", record.payload());
-    let headers = record.raw_headers();
-    let headers = headers.map(|(name, value)| {
-        let mut one = Map::new();
-        insert_bytes(&mut one, "name", Some(name));
-        insert_bytes(&mut one, "value", value);
-        Value::Object(one)
-    });
-    object.insert("headers".to_owned(), Value::Array(headers.collect()));
-    Value::Object(object)
+    let fields = RecordJson {
+        topic: record.topic(),
+        partition: record.partition(),
+        offset: record.offset(),
+        timestamp: record.timestamp().to_millis(),
+        key: record.key(),
+        value: record.payload(),
+    };
+    fields.with_headers(record.raw_headers())
 }
 
 /// Appends an object of [`json_of`] with the decoded parts, and a line feed. Their JSON isn't parsed again, which would
@@ -211,19 +204,9 @@ pub(super) fn write_json(object: &Value, parts: &Parts<'_>, out: &mut Vec<u8>) -
     Ok(())
 }
 
-fn insert_bytes(object: &mut Map<String, Value>, name: &str, bytes: Option<&[u8]>) {
-    match bytes.map(|bytes| (std::str::from_utf8(bytes), bytes)) {
-        None => object.insert(name.to_owned(), Value::Null),
-        Some((Ok(text), _)) => object.insert(name.to_owned(), json!(text)),
-        Some((Err(_), bytes)) => {
-            let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-            object.insert(format!("{name}Hex"), json!(digits))
-        }
-    };
-}
-
 #[cfg(test)]
 mod tests {
+
     use super::*;
 
     #[test]
@@ -250,13 +233,5 @@ mod tests {
             assert_eq!(RecordFormat::parse(format), RecordFormat::parse("%k %v"));
         }
         assert_ne!(RecordFormat::parse(r"%v\n\n"), RecordFormat::parse("%v"));
-    }
-
-    #[test]
-    fn bytes_that_are_not_utf8_are_written_in_hexadecimal() {
-        let mut object = Map::new();
-        insert_bytes(&mut object, "key", None);
-        insert_bytes(&mut object, "value", Some(&[0xff, 0x01]));
-        assert_eq!(Value::Object(object), json!({"key": null, "valueHex": "ff01"}));
     }
 }
