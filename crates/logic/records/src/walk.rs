@@ -34,6 +34,13 @@ pub struct RecordView<'a> {
 }
 
 impl<'a> RecordView<'a> {
+    /// Whether the record has any header.
+    #[inline]
+    #[must_use]
+    pub fn has_headers(&self) -> bool {
+        !self.headers.is_empty()
+    }
+
     /// The value of the last header with this name, unless it is null.
     #[inline]
     #[must_use]
