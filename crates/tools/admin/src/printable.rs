@@ -24,6 +24,21 @@ pub fn is_hidden(letter: char) -> bool {
     is_control(letter) && !matches!(letter, '\n' | '\t')
 }
 
+/// Whether the start of a key or value shows that it isn't text. A filter can't find the numbers or field names in it.
+/// This is quick enough for each record of a search.
+#[inline]
+pub fn starts_binary(bytes: &[u8]) -> bool {
+    const SAMPLE_BYTES: usize = 16;
+    let sample = bytes.get(..SAMPLE_BYTES).unwrap_or(bytes);
+    if matches!(sample, [b'{', b'"', ..]) || sample.iter().all(|byte| matches!(byte, b' '..=b'~')) {
+        return false;
+    }
+    // Protobuf starts with a line feed if its first field is a string. Coloured log lines have escapes.
+    let is_protobuf = matches!(sample, [b'\n', _, ..]) && !matches!(bytes.trim_ascii_start(), [b'{' | b'[' | b'<', ..]);
+    let is_odd = |byte: &u8| byte.is_ascii_control() && !matches!(byte, b'\t' | b'\n' | b'\r' | 0x1b);
+    is_protobuf || sample.iter().any(is_odd) || str::from_utf8(sample).is_err_and(|error| error.error_len().is_some())
+}
+
 /// Includes Unicode's line separators, and the characters that reverse the direction of the following text.
 fn is_control(letter: char) -> bool {
     letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

@@ -151,6 +151,7 @@ impl ConsumeArgs {
         self.decoding.start(&self.connection).await?;
         if let Some(count) = self.last {
             print_last(&self, &places, count).await?;
+            self.warn_of_unread();
             self.decoding.check()?;
             return Ok(ExitCode::SUCCESS);
         }
@@ -159,10 +160,17 @@ impl ConsumeArgs {
             Some(group) => take_from_queue(&self, group, &places, &stop).await,
             None => Stream::new(&self, &stop, leaderless).read(&places).await,
         };
+        self.warn_of_unread();
         // Ctrl-C is the usual way to end this command. After another signal, a script must see that it was cut short.
         match stop.exit_code() {
             Some(code) if !stop.is_interrupt() => Ok(ExitCode::from(code)),
             Some(_) | None => printed.and(self.decoding.check()).map(|()| ExitCode::SUCCESS),
+        }
+    }
+
+    fn warn_of_unread(&self) {
+        if let Some(warning) = self.filter.warning() {
+            note(&warning);
         }
     }
 

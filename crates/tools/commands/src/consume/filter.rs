@@ -1,7 +1,10 @@
 //! The options that select the records to print.
 
+use std::cell::Cell;
+
 use admin::clients::RawHeaders;
 use admin::pair::parse_pair;
+use admin::printable::starts_binary;
 use clap::Args;
 use regex::bytes::Regex;
 
@@ -22,19 +25,38 @@ pub(super) struct Filter {
     /// Only records with such a header; may be given more than once
     #[arg(long, value_name = "NAME=REGEX", value_parser = parse_header)]
     filter_header: Vec<(String, Regex)>,
+    /// The records that haven't matched, and whose filtered key or value is binary.
+    #[arg(skip)]
+    unread: Cell<u64>,
 }
 
 impl Filter {
     pub(super) fn matches(&self, record: &impl RawHeaders, parts: &Parts<'_>) -> bool {
         let has = |pattern: &Regex, bytes: Option<&[u8]>| bytes.is_some_and(|bytes| pattern.is_match(bytes));
         let (key, value) = (parts.key.filtered(), parts.value.filtered());
-        self.filter.iter().all(|it| has(it, key) || has(it, value))
+        let is_match = self.filter.iter().all(|it| has(it, key) || has(it, value))
             && self.filter_key.iter().all(|it| has(it, key))
             && self.filter_value.iter().all(|it| has(it, value))
             && self.filter_header.iter().all(|(name, pattern)| {
                 let mut headers = record.raw_headers();
                 headers.any(|(key, value)| key == name.as_bytes() && has(pattern, value))
-            })
+            });
+        let is_unread = |own: Option<&Regex>, bytes: Option<&[u8]>| {
+            (own.is_some() || self.filter.is_some()) && bytes.is_some_and(starts_binary)
+        };
+        if !is_match && (is_unread(self.filter_key.as_ref(), key) || is_unread(self.filter_value.as_ref(), value)) {
+            self.unread.set(self.unread.get() + 1);
+        }
+        is_match
+    }
+
+    /// Says how many records were left out although the filter couldn't read them.
+    pub(super) fn warning(&self) -> Option<String> {
+        let count = self.unread.get();
+        (count > 0).then(|| format!(
+            "warning: the filter left out {count} record(s) with a binary key or value, in which it can't find numbers \
+             or field names. --decode filters records with a schema as JSON"
+        ))
     }
 }
 
@@ -77,6 +99,8 @@ mod tests {
             let command = Filter::augment_args(clap::Command::new("").no_binary_name(true));
             let filter = Filter::from_arg_matches(&command.get_matches_from(line.split_whitespace())).unwrap();
             assert_eq!(filter.matches(&record, &Parts::of(&record)), expected, "{line}");
+            let is_unread = !expected && !line.contains("--filter-key");
+            assert_eq!(filter.warning().is_some(), is_unread, "{line}");
         }
     }
 }
