@@ -5,6 +5,7 @@
 //!   `transactions`, `mirrors`, `balance`: requests by subject.
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
 //! * `schemas`: the client of a schema registry, and records as JSON.
+//! * `internal_records`, `json_text`: the records of internal topics, as JSON with ordered fields.
 //! * `one_record`: writes one record without librdkafka.
 //! * `connection_options`, `profiles`: which cluster a command means.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
@@ -35,6 +36,8 @@ pub mod error_advice;
 pub mod explain;
 pub mod file_limit;
 pub mod groups;
+pub mod internal_records;
+pub mod json_text;
 pub mod local_security;
 pub mod message_fields;
 pub mod mirrors;

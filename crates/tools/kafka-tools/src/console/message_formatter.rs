@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use admin::clients::RawHeaders;
+use admin::internal_records::{format_share_group_record, format_share_state_record, format_transaction_record};
 use anyhow::{Context as _, Result, bail};
 
 use super::record_lines::{LineWriter, line_properties};
-use crate::dump_log::{format_share_group_record, format_share_state_record, format_transaction_record};
 use crate::toolkit::options::Options;
 
 /// Formats the key and value of a record in an internal topic. Returns `None` for a record that isn't printed.

@@ -1,10 +1,10 @@
 //! Turns the key and value of a record into text.
 
+use admin::internal_records::{decode_group_record, decode_share_state_record, decode_transaction_record};
 use admin::printable::printable;
 use anyhow::{Context as _, Result, bail};
 use records::Record;
 
-use super::{group_records, share_and_streams_records, transaction_records};
 use crate::toolkit::options::Options;
 
 /// Decodes the offset, key and value of a record in an internal topic.
@@ -28,13 +28,13 @@ impl Decoder {
     /// The decoder that the options select. `None` if keys and values aren't printed.
     pub(super) fn of(options: &Options) -> Result<Option<Self>> {
         if options.has("offsets-decoder") {
-            return Ok(Some(Self::Internal(group_records::decode)));
+            return Ok(Some(Self::Internal(decode_group_record)));
         }
         if options.has("transaction-log-decoder") {
-            return Ok(Some(Self::Internal(transaction_records::decode)));
+            return Ok(Some(Self::Internal(decode_transaction_record)));
         }
         if options.has("share-group-state-decoder") {
-            return Ok(Some(Self::Internal(share_and_streams_records::decode_state)));
+            return Ok(Some(Self::Internal(decode_share_state_record)));
         }
         let key = Class::of(options.value("key-decoder-class")?)?;
         let value = Class::of(options.value("value-decoder-class")?)?;

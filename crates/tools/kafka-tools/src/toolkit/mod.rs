@@ -2,13 +2,12 @@
 //!
 //! * `options`, `principals`, `topic_filter`: the command line and the formats of its values.
 //! * `connect`, `client_properties`, `share_member`: the connection to a cluster, for admin requests and for clients.
-//! * `columns`, `csv`, `json_text`, `kafka_words`: tables, CSV, JSON and error messages, as Kafka's tools print them.
+//! * `columns`, `csv`, `kafka_words`: tables, CSV and error messages, as Kafka's tools print them.
 
 pub(super) mod client_properties;
 pub(super) mod columns;
 pub(super) mod connect;
 pub(super) mod csv;
-pub(super) mod json_text;
 pub(super) mod kafka_words;
 pub(super) mod options;
 pub(super) mod principals;

@@ -2,11 +2,10 @@
 
 use std::time::SystemTime;
 
+use admin::json_text::{Object, object};
 use admin::output::write_line;
 use anyhow::Result;
 use chrono::{DateTime, Utc};
-
-use crate::toolkit::json_text::{Object, object};
 
 /// Starts the JSON object of an event, with the current timestamp and the event's name.
 pub(super) fn event(name: &str) -> Object {

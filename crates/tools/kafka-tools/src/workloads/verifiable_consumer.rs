@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin::json_text::object;
 use admin::stop_signal::StopSignal;
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
@@ -17,7 +18,6 @@ use super::client_config::{CLIENT_CONFIG, JavaProperties, deprecated};
 use super::events::{event, print};
 use super::group_member::{Listener, POLL, poll, subscribe};
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, old_command_config};
-use crate::toolkit::json_text::object;
 use crate::toolkit::options::{OptionSpec, Options, flag, value};
 
 /// The default `max.poll.records` of Kafka's consumer.

@@ -157,12 +157,12 @@ pub(super) fn decode_group(offset: i64, key: &[u8], value: Option<&[u8]>) -> Res
 }
 
 /// Decodes the key and value of a record of `__share_group_state` into JSON text.
-pub(super) fn decode_state(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {
+pub fn decode_state(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {
     decode(state_layout, offset, key, value)
 }
 
 /// A record as Kafka's `ShareGroupMessageFormatter` prints it. `None` for the records of other groups.
-pub(crate) fn format_share_group_record(key: &[u8], value: Option<&[u8]>) -> Result<Option<String>> {
+pub fn format_share_group_record(key: &[u8], value: Option<&[u8]>) -> Result<Option<String>> {
     let kind = version_of(key)?;
     format(
         group_layout(kind).filter(|_| OF_SHARE_GROUPS.contains(&kind)),
@@ -172,7 +172,7 @@ pub(crate) fn format_share_group_record(key: &[u8], value: Option<&[u8]>) -> Res
 }
 
 /// A record as Kafka's `ShareGroupStateMessageFormatter` prints it. `None` for an unknown type.
-pub(crate) fn format_share_state_record(key: &[u8], value: Option<&[u8]>) -> Result<Option<String>> {
+pub fn format_share_state_record(key: &[u8], value: Option<&[u8]>) -> Result<Option<String>> {
     format(state_layout(version_of(key)?), key, value)
 }
 

@@ -8,7 +8,7 @@ use bytes::Buf as _;
 use serde_json::Value;
 use types::{TopicId, Uuid};
 
-use crate::toolkit::json_text::Object;
+use crate::json_text::Object;
 
 const SHORT: &str = "the record is too short";
 

@@ -6,10 +6,10 @@ use serde_json::Value;
 use types::TransactionVersion;
 
 use super::group_records::{formatted, record_text, unknown_type, version_of};
-use crate::toolkit::json_text::{Object, object};
+use crate::json_text::{Object, object};
 
 /// Decodes a record's key and value into JSON text.
-pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {
+pub fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {
     let kind = version_of(key)?;
     match decode_key(key)? {
         Some(id) => record_text(key, object("transactionalId", id), value, transaction),
@@ -18,7 +18,7 @@ pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(S
 }
 
 /// A record as Kafka's `TransactionLogMessageFormatter` prints it. `None` for an unknown type.
-pub(crate) fn format_transaction_record(key: &[u8], value: Option<&[u8]>) -> Result<Option<String>> {
+pub fn format_transaction_record(key: &[u8], value: Option<&[u8]>) -> Result<Option<String>> {
     let Some(id) = decode_key(key)? else { return Ok(None) };
     formatted(key, object("transactionalId", id), value, transaction).map(Some)
 }

@@ -11,12 +11,12 @@ use serde_json::Value;
 use types::{PartitionIndex, TopicId, TopicName};
 
 use super::share_and_streams_records::decode_group;
-use crate::toolkit::json_text::{Object, object};
+use crate::json_text::{Object, object};
 
 type ValueDecoder = fn(&[u8]) -> Result<Object>;
 
 /// Decodes a record's key and value into JSON text.
-pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {
+pub fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {
     let group = |id: String| object("groupId", id);
     let member = |group_id, id: String| group(group_id).with("memberId", id);
     let (data, decode_value): (Object, ValueDecoder) = match RecordKey::decode(key)? {
