@@ -6,8 +6,8 @@ use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 use crate::header::ATTRIBUTES_AT;
 use crate::varint::{put_varint, put_varlong};
 use crate::{
-    Attributes, BATCH_HEADER_BYTES, BatchError, BatchHeader, Compression, EndTransactionMarker, LOG_OVERHEAD_BYTES,
-    MAGIC_V2, NO_SEQUENCE, NO_TIMESTAMP, Record, RecordHeader, TimestampType, compress,
+    Attributes, BATCH_HEADER_BYTES, BatchError, BatchHeader, Compression, EncodedHeaders, EndTransactionMarker,
+    LOG_OVERHEAD_BYTES, MAGIC_V2, NO_SEQUENCE, NO_TIMESTAMP, Record, RecordHeader, TimestampType, compress,
 };
 
 /// A record to add to a batch. The builder assigns its offset.
@@ -300,6 +300,24 @@ impl BatchBuilder {
         header.crc = types::crc32c(&batch[ATTRIBUTES_AT..]);
         batch[..BATCH_HEADER_BYTES].copy_from_slice(&header.encode());
         Ok(batch.into())
+    }
+}
+
+/// Encodes the headers one by one (RECORD-1). It stops before a header that is too large for the format.
+impl FromIterator<RecordHeader> for EncodedHeaders {
+    fn from_iter<I: IntoIterator<Item = RecordHeader>>(headers: I) -> Self {
+        let (mut body, mut count, mut end) = (Vec::new(), 0, 0);
+        for (number, header) in (1..=i32::MAX).zip(headers) {
+            if !(put_bytes(&mut body, Some(&header.key)) && put_bytes(&mut body, header.value.as_deref())) {
+                break;
+            }
+            (count, end) = (number, body.len());
+        }
+        body.truncate(end);
+        let mut encoded = Vec::new();
+        put_varint(&mut encoded, count);
+        encoded.append(&mut body);
+        Self(encoded.into())
     }
 }
 

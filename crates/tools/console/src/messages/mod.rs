@@ -3,16 +3,19 @@
 //! * `wish`: what the URL asks for. `search`: the search field.
 //! * `read`: Fetch in both directions, merged over partitions. `tail`: what live reads.
 //! * `row`, `framing`, `json`: what is kept of a record, and what its bytes are. `readable`: decoding by schemas.
+//! * `show_as`, `protobuf`: decoding as the user says.
 //! * `tab`, `feed`, `live`, `single`: the first render, the stream, and one record. `view`: their markup.
 
 mod feed;
 mod framing;
 mod json;
 mod live;
+mod protobuf;
 mod read;
 mod readable;
 mod row;
 mod search;
+mod show_as;
 mod single;
 mod tab;
 mod tail;

@@ -4,10 +4,11 @@ use std::ops::Range;
 
 use schema::framing::SchemaId;
 
-use super::framing::{Format, guess};
+use super::framing::{Format, guess, plain_value};
 use super::json::{Kind, Tokens};
 use super::readable::{Label, Readable};
 use super::search::{Filter, Part};
+use super::show_as::Shape;
 
 /// The most bytes that a row has of a value.
 const VALUE_BYTES: usize = 1024;
@@ -92,9 +93,17 @@ impl Excerpt {
     /// Takes the id and the size from the stored bytes, if the excerpt is of their JSON.
     pub(super) fn labelled(mut self, label: Option<&Label>) -> Self {
         if let Some(label) = label {
-            (self.schema_id, self.size) = (Some(label.id), label.size);
+            (self.schema_id, self.size) = (label.id.or(self.schema_id), label.size);
+            if label.shape == Some(Shape::Text) {
+                self.format = Format::Text;
+            }
         }
         self
+    }
+
+    /// The number or UUID that the bytes most likely are, if the excerpt has all of them.
+    pub(super) fn plain_value(&self) -> Option<(Shape, String)> {
+        plain_value(&self.bytes).filter(|_| self.schema_id.is_none() && self.bytes.len() == self.size)
     }
 
     fn near_hit(whole: &[u8], marks: &[Range<usize>], limit: usize) -> Self {

@@ -8,6 +8,7 @@ use super::framing::{Format, guess};
 use super::read::{Stored, on_scanner, read_record};
 use super::readable::Readable;
 use super::search::Part;
+use super::show_as::ShowAs;
 use super::view;
 use crate::problem::{Answer, Problem};
 use crate::ui;
@@ -38,8 +39,11 @@ pub(crate) async fn panel(visit: &Visit) -> Option<Markup> {
         let _place = PANELS.acquire().await;
         let (visit, stored) = (visit.clone(), stored(visit).await?);
         let decoder = visit.viewer.decoder().await?;
-        on_scanner(move || view::record_panel(&visit, &stored, &Readable::of(stored.record.clone(), Some(&decoder))))
-            .await
+        on_scanner(move || {
+            let readable = Readable::shown(stored.record.clone(), Some(&decoder), ShowAs::of(&visit.url));
+            view::record_panel(&visit, &stored, &readable)
+        })
+        .await
     };
     let failed = |problem| ui::panel(&visit.url, "Record", html! {}, problem);
     Some(shown.await.unwrap_or_else(failed))

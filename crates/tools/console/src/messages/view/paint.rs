@@ -108,6 +108,13 @@ impl Painter<'_> {
 
 /// The excerpt as one line.
 pub(super) fn line(excerpt: &Excerpt) -> Markup {
+    if let Some((shape, text)) = excerpt.plain_value() {
+        return html! {
+            span.jn title={ (excerpt.size) " bytes, taken for a " (shape.name()) } {
+                @if excerpt.marks.is_empty() { (text) } @else { mark { (text) } }
+            }
+        };
+    }
     let bytes = excerpt.bytes.as_slice();
     let painter = Painter {
         bytes,

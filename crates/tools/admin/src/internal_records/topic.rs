@@ -1,0 +1,53 @@
+//! The records of an internal topic as flat objects, which are easier to read and to search than those of Kafka's tools.
+
+use super::group_records::version_of;
+use super::{decode_group_record, decode_share_state_record, decode_transaction_record};
+
+/// A topic whose records a coordinator writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum InternalTopic {
+    /// `__consumer_offsets`.
+    Groups,
+    /// `__transaction_state`.
+    Transactions,
+    /// `__share_group_state`.
+    ShareState,
+}
+
+impl InternalTopic {
+    /// The topic with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        match name {
+            "__consumer_offsets" => Some(Self::Groups),
+            "__transaction_state" => Some(Self::Transactions),
+            "__share_group_state" => Some(Self::ShareState),
+            _ => None,
+        }
+    }
+
+    /// The key's fields and the record's type. `None` for an unknown type or for damaged bytes.
+    pub fn key_json(self, key: &[u8]) -> Option<String> {
+        let (text, _) = self.decode(key, None)?;
+        let fields = data_in(&text)?.strip_suffix('}')?;
+        Some(format!("{fields},\"type\":{}}}", version_of(key).ok()?))
+    }
+
+    /// The value's fields. `None` for an unknown type or version, or for damaged bytes.
+    pub fn value_json(self, key: &[u8], value: &[u8]) -> Option<String> {
+        let (_, text) = self.decode(key, Some(value))?;
+        data_in(&text?).map(str::to_owned)
+    }
+
+    fn decode(self, key: &[u8], value: Option<&[u8]>) -> Option<(String, Option<String>)> {
+        match self {
+            Self::Groups => decode_group_record(0, key, value).ok(),
+            Self::Transactions => decode_transaction_record(0, key, value).ok(),
+            Self::ShareState => decode_share_state_record(0, key, value).ok(),
+        }
+    }
+}
+
+/// The inner object of `{"version":"3","data":{…}}`.
+fn data_in(text: &str) -> Option<&str> {
+    text.split_once(",\"data\":")?.1.strip_suffix('}')
+}
