@@ -7,7 +7,6 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::framing::{Format, guess};
 use super::read::{Stored, on_scanner, read_record};
 use super::readable::Readable;
-use super::search::Part;
 use super::show_as::ShowAs;
 use super::view;
 use crate::problem::{Answer, Problem};
@@ -49,31 +48,29 @@ pub(crate) async fn panel(visit: &Visit) -> Option<Markup> {
     Some(shown.await.unwrap_or_else(failed))
 }
 
-/// The file name and the bytes of a record's value, or of its key with `part=key`.
+/// The file name and the bytes of a record's value, of its key with `part=key`, or of a header with `header=INDEX`.
 pub(crate) async fn download(visit: &Visit) -> Answer<(String, Bytes)> {
     let place = DOWNLOADS.acquire().await.ok();
     let stored = stored(visit).await?;
-    let part = if visit.url.get("part") == Some("key") {
-        Part::Key
-    } else {
-        Part::Value
+    let record = &stored.record;
+    let (part, bytes) = match (visit.url.get("header"), visit.url.get("part")) {
+        (Some(index), _) => {
+            let header = index.parse().ok().and_then(|index| record.headers.iter().nth(index));
+            let header = header.ok_or_else(|| Problem::missing("The record has no such header."))?;
+            (format!("header-{index}"), header.value)
+        }
+        (None, Some("key")) => ("key".to_owned(), record.key.clone()),
+        (None, _) => ("value".to_owned(), record.value.clone()),
     };
-    let bytes = part.of(&stored.record);
-    let bytes = bytes.ok_or_else(|| Problem::missing(format!("The record's {} is null.", part.name())))?;
-    let ending = match guess(bytes) {
+    let bytes = bytes.ok_or_else(|| Problem::missing(format!("The record's {part} is null.")))?;
+    let ending = match guess(&bytes) {
         (None, Format::Json, _) => "json",
         (None, Format::Text, _) => "txt",
         _ => "bin",
     };
     // The topic exists, so its name has only letters, digits, dots, underscores and dashes.
     let topic = visit.url.get("name").unwrap_or_default();
-    let name = format!(
-        "{topic}-{}-{}-{}.{ending}",
-        stored.partition,
-        stored.record.offset.0,
-        part.name()
-    );
-    let bytes = bytes.clone();
+    let name = format!("{topic}-{}-{}-{part}.{ending}", stored.partition, record.offset.0);
     Ok((name, Bytes::from_owner(Download { bytes, _place: place })))
 }
 

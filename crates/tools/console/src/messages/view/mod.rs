@@ -3,6 +3,7 @@
 mod list;
 mod paint;
 mod record_panel;
+mod record_part;
 mod rows;
 mod status;
 #[cfg(test)]

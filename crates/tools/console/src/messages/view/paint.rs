@@ -14,6 +14,8 @@ use crate::messages::row::{Excerpt, letter_start};
 const PAINTED_BYTES: usize = 192;
 /// The bytes that a row shows in hex.
 const HEX_BYTES: usize = 64;
+/// The bytes before a hit in a text that is too long to be shown. Twice as many follow its start.
+const NEAR_BYTES: usize = 80;
 /// The bytes in one line of a hex dump.
 const LINE_BYTES: usize = 16;
 
@@ -30,9 +32,36 @@ pub(super) struct Painter<'a> {
 impl Painter<'_> {
     /// The bytes in `span` as text.
     pub(super) fn text(&self, span: Range<usize>) -> Markup {
+        self.marked(span, |piece| self.letters(piece))
+    }
+
+    /// The first `limit` bytes of the span, and the surroundings of each later hit.
+    pub(super) fn abridged(&self, span: Range<usize>, limit: usize, paint: impl Fn(Range<usize>) -> Markup) -> Markup {
+        let cut = |at: usize| {
+            if at < span.end {
+                letter_start(self.bytes, at).max(span.start)
+            } else {
+                span.end
+            }
+        };
+        let mut shown = span.start..cut(span.start + limit);
+        let mut earlier = Vec::new();
+        for mark in self.marks.iter().filter(|mark| span.contains(&mark.start)) {
+            let near = cut(mark.start.saturating_sub(NEAR_BYTES))..cut(mark.start + 2 * NEAR_BYTES);
+            if near.start > shown.end {
+                earlier.push(std::mem::replace(&mut shown, near));
+            } else {
+                shown.end = shown.end.max(near.end);
+            }
+        }
+        let is_cut = shown.end < span.end;
+        html! { @for piece in earlier { (paint(piece)) span.escape { " … " } } (paint(shown)) @if is_cut { "…" } }
+    }
+
+    fn marked(&self, span: Range<usize>, paint: impl Fn(&[u8]) -> Markup) -> Markup {
         html! {
             @for (piece, is_marked) in self.pieces(span) {
-                @if is_marked { mark { (self.letters(piece)) } } @else { (self.letters(piece)) }
+                @if is_marked { mark { (paint(piece)) } } @else { (paint(piece)) }
             }
         }
     }
@@ -46,7 +75,7 @@ impl Painter<'_> {
             Kind::Word => "jw",
             Kind::Object | Kind::Array | Kind::End | Kind::Colon | Kind::Comma => return self.text(token.span.clone()),
         };
-        html! { span class=(class) { (self.text(token.span.clone())) } }
+        html! { span class=(class) { (self.marked(token.span.clone(), |piece| self.letters(&unescaped(piece)))) } }
     }
 
     /// Lines with the position, sixteen bytes in hex, and the same bytes as ASCII.
@@ -68,7 +97,8 @@ impl Painter<'_> {
         }
     }
 
-    fn hex(&self, span: Range<usize>) -> Markup {
+    /// The bytes in `span` in hex.
+    pub(super) fn hex(&self, span: Range<usize>) -> Markup {
         let digits = |piece: &[u8]| Vec::from_iter(piece.iter().map(|byte| format!("{byte:02x}"))).join(" ");
         html! {
             @for (piece, is_marked) in self.pieces(span) {
@@ -129,6 +159,11 @@ pub(super) fn line(excerpt: &Excerpt) -> Markup {
         }
         Format::Binary => (painter.hex(0..bytes.len().min(HEX_BYTES)), bytes.len()),
     };
+    let rest = if excerpt.format == Format::Json {
+        unescaped(&bytes[end..])
+    } else {
+        bytes[end..].to_vec()
+    };
     let is_cut = excerpt.has_more_after || (excerpt.format == Format::Binary && bytes.len() > HEX_BYTES);
     html! {
         @if excerpt.has_more_before { span.jp { "…" } }
@@ -136,7 +171,7 @@ pub(super) fn line(excerpt: &Excerpt) -> Markup {
             Format::Text => (painted),
             Format::Json | Format::Binary => span.jp { (painted) },
         }
-        @for (run, _) in runs(&bytes[end..], false) { (run) }
+        @for (run, _) in runs(&rest, false) { (run) }
         @if is_cut { span.jp { "…" } }
     }
 }
@@ -154,6 +189,28 @@ fn json_line(painter: Painter<'_>) -> (Markup, usize) {
         painted.push(painter.token(&token, tokens.is_after_name()));
     }
     (html! { @for token in painted { (token) } }, tokens.position())
+}
+
+/// JSON with `ü` for `\u00fc`. Escapes of ASCII stay, so the text remains the same JSON.
+fn unescaped(mut json: &[u8]) -> Vec<u8> {
+    let unit = |escape: &[u8; 6]| u16::from_str_radix(str::from_utf8(escape.strip_prefix(b"\\u")?).ok()?, 16).ok();
+    let mut plain = Vec::with_capacity(json.len());
+    while let Some(&first) = json.first() {
+        let units = json.as_chunks::<6>().0.iter().map_while(unit);
+        let read = match char::decode_utf16(units).next() {
+            Some(Ok(letter)) if !letter.is_ascii() => {
+                plain.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
+                6 * letter.len_utf16()
+            }
+            _ => {
+                let length = if first == b'\\' { json.len().min(2) } else { 1 };
+                plain.extend_from_slice(&json[..length]);
+                length
+            }
+        };
+        json = &json[read..];
+    }
+    plain
 }
 
 /// The bytes as alternating runs of ordinary text and of escapes.
@@ -219,5 +276,13 @@ mod tests {
             painted(b"\0\0\0\0\x07\x02hi\xff", "hi"),
             "<span class=\"jp\">02 <mark>68 69</mark> ff </span>"
         );
+    }
+
+    #[test]
+    fn json_shows_the_letters_that_its_writer_has_escaped() {
+        let shown = painted(br#"["\u0418\u0432 \ud83e\udd80 \\u0418 \u003c \ud83e \u202e"]"#, "");
+        let expected = r#"Ив 🦀 \\u0418 \u003c \ud83e <span class="escape">\u202e</span>"#;
+        assert!(shown.contains(expected), "{shown}");
+        assert_eq!(painted(br"no JSON \u0418", ""), r"no JSON \u0418");
     }
 }

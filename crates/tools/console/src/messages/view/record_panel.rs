@@ -1,31 +1,20 @@
 //! The side panel of one record.
 
-use admin::printable::is_hidden;
 use maud::{Markup, html};
-use records::{Record, TimestampType};
-use schema::framing::SchemaId;
+use records::TimestampType;
 
-use super::paint::Painter;
-use super::rows::{excerpt, schema_badge, standing_badge, time};
-use super::tree::tree;
+use super::record_part::Parts;
+use super::rows::{standing_badge, time};
 use crate::command_line::CommandLine;
-use crate::messages::framing::Format;
 use crate::messages::read::Stored;
 use crate::messages::readable::Readable;
-use crate::messages::row::{Excerpt, Standing, letter_start};
+use crate::messages::row::Standing;
 use crate::messages::search::{Filter, Part};
+use crate::messages::show_as::{HEADERS_AS, KEY_AS, VALUE_AS};
 use crate::messages::wish::SEARCH;
-use crate::ui::{self, Icon, Tone, format};
+use crate::ui::{self, Icon, format};
 use crate::url::{self, RECORD, Url};
 use crate::visit::Visit;
-
-/// The most bytes of a text, and of what a button copies.
-const TEXT_BYTES_MAX: usize = 128 << 10;
-/// The most bytes of a hex dump.
-const DUMP_BYTES_MAX: usize = 8 << 10;
-/// The most headers, and the most bytes of each.
-const HEADERS_MAX: usize = 100;
-const HEADER_BYTES_MAX: usize = 1024;
 
 /// The panel, with the hits of the page's search marked.
 pub(crate) fn record_panel(visit: &Visit, stored: &Stored, readable: &Readable) -> Markup {
@@ -43,13 +32,23 @@ pub(crate) fn record_panel(visit: &Visit, stored: &Stored, readable: &Readable) 
         .options("--isolation-level", isolation)
         .registry(&visit.viewer);
     let title = html! { "Partition " (partition) ", offset " (record.offset.0) };
-    let link = url::topic(topic).with(RECORD, &place).to_string();
+    let shapes = [KEY_AS, VALUE_AS, HEADERS_AS]
+        .into_iter()
+        .filter_map(|key| Some((key, visit.url.get(key)?)));
+    let page = shapes.fold(url::topic(topic), |page, (key, shape)| page.with(key, shape));
+    let link = page.with(RECORD, &place).to_string();
+    let parts = Parts {
+        url: &visit.url,
+        download: &download,
+        readable,
+        filter: &filter,
+    };
     let content = html! {
         div.record {
             (facts(stored))
-            (part(Part::Key, readable, &filter, &download))
-            (headers(record, &filter))
-            (part(Part::Value, readable, &filter, &download))
+            (parts.part(Part::Key))
+            (parts.headers())
+            (parts.part(Part::Value))
             section { div.part-head { h3 { "In a terminal" } } (ui::command(consume)) }
         }
     };
@@ -100,100 +99,4 @@ fn facts(stored: &Stored) -> Markup {
         facts.push(("Transaction", outcome));
     }
     ui::facts(facts)
-}
-
-fn part(part: Part, readable: &Readable, filter: &Filter, download: &Url) -> Markup {
-    let (record, schema) = (&readable.record, readable.label(part));
-    let heading = html! { h3 { @if part == Part::Key { "Key" } @else { "Value" } } };
-    let Some(whole) = part.of(record).filter(|bytes| !bytes.is_empty()) else {
-        return html! {
-            div.part-head {
-                (heading)
-                @if part.of(record).is_some() { span.absent { "empty" } }
-                @else if part == Part::Key { span.absent { "null" } }
-                @else { (ui::badge(Tone::Plain, "tombstone")) span.muted { "The value is null." } }
-            }
-        };
-    };
-    let shown = Excerpt::leading(whole, &filter.marks(part, whole), usize::MAX).labelled(schema);
-    let failure = schema.and_then(|it| it.failure.as_deref());
-    let (format, body, is_whole) = body(&shown);
-    let format = if schema.is_some() && failure.is_none() {
-        "decoded"
-    } else {
-        format
-    };
-    let is_plain = |text: &&str| text.len() <= TEXT_BYTES_MAX && !text.contains(is_hidden);
-    let text = str::from_utf8(&shown.bytes).ok().filter(is_plain);
-    let label = format!("Download the {}", part.name());
-    html! {
-        section {
-            div.part-head {
-                (heading)
-                @match shown.schema_id {
-                    Some(SchemaId::Number(id)) if failure.is_none() => {
-                        a href=(Url::parse("/schema").with("id", id)) { (ui::badge(Tone::Accent, format!("schema {id}"))) }
-                    }
-                    other => (schema_badge(other)),
-                }
-                span.muted { (format) ", " (format::bytes(shown.size as u64)) }
-                @if let Some(text) = text { (ui::copy(Icon::Copy, &format!("Copy the {}", part.name()), text)) }
-                a.button.quiet href=(download.with("part", part.name())) download aria-label=(label) title=(label) {
-                    (Icon::Download)
-                }
-            }
-            (body)
-            @if let Some(reason) = failure { p.muted.lines { "Not decoded: " (format::prose(reason)) } }
-            @if !is_whole { p.muted { "This is a part of it. The download has all." } }
-        }
-    }
-}
-
-/// The name of the format, the content, and whether all bytes are shown.
-fn body(shown: &Excerpt) -> (&'static str, Markup, bool) {
-    let (bytes, marks) = (shown.bytes.as_slice(), shown.marks.as_slice());
-    if shown.format == Format::Json
-        && let Some((tree, is_whole)) = tree(bytes, marks)
-    {
-        return ("JSON", html! { div.bytes { (tree) } }, is_whole);
-    }
-    let painter = |end: usize| Painter {
-        bytes: &bytes[..end],
-        marks,
-        keeps_lines: true,
-    };
-    if shown.format == Format::Binary {
-        let end = bytes.len().min(DUMP_BYTES_MAX);
-        let dump = html! { div.bytes.dump tabindex="0" role="group" aria-label="Hex" { (painter(end).dump()) } };
-        return ("binary", dump, end == bytes.len());
-    }
-    let end = letter_start(bytes, TEXT_BYTES_MAX);
-    (
-        "text",
-        html! { div.bytes { (painter(end).text(0..end)) } },
-        end == bytes.len(),
-    )
-}
-
-fn headers(record: &Record, filter: &Filter) -> Markup {
-    let count = record.headers.iter().count();
-    let piece = |bytes: &[u8], marks: &[_]| Excerpt::leading(bytes, marks, HEADER_BYTES_MAX);
-    html! {
-        section {
-            div.part-head {
-                h3 { "Headers" }
-                @if count == 0 { span.absent { "none" } }
-                @if count > HEADERS_MAX { span.muted { "the first " (HEADERS_MAX) " of " (format::exact(count)) } }
-            }
-            @if count > 0 {
-                dl.bytes.headers {
-                    @for header in record.headers.iter().take(HEADERS_MAX) {
-                        @let value = header.value.as_ref().map(|value| piece(value, &filter.header_marks(&header)));
-                        dt.jk { (excerpt(Some(&piece(&header.key, &[])))) }
-                        dd { (excerpt(value.as_ref())) }
-                    }
-                }
-            }
-        }
-    }
 }

@@ -7,14 +7,18 @@ use serde::de::IgnoredAny;
 
 use super::paint::Painter;
 use crate::messages::json::{DEPTH_MAX, Kind, Token, Tokens};
-use crate::messages::row::letter_start;
+use crate::ui::format;
 
-/// The most lines of a tree.
+/// The most lines of a tree. Hits are shown beyond this limit and the next.
 const LINES_MAX: usize = 3_000;
 /// The most bytes of names and values in a tree.
 const BYTES_MAX: usize = 128 << 10;
 /// The most bytes of one name or value.
 const TOKEN_BYTES_MAX: usize = 16 << 10;
+/// The same, once the tree has its most bytes.
+const LATE_TOKEN_BYTES_MAX: usize = 256;
+/// An object or array of at most this many bytes is never cut, so a hit keeps its neighbours.
+const SMALL_BYTES: usize = 512;
 /// Objects and arrays below this depth start folded, unless they have a hit.
 const OPEN_DEPTH: usize = 4;
 /// So do those with more items than this, except the outermost.
@@ -62,15 +66,20 @@ impl Tree<'_> {
             ("[", "]", "item")
         };
         let mut items = Vec::new();
-        let mut count = 0;
+        let (mut count, mut skipped) = (0, 0_usize);
+        let gap = |skipped: usize| html! { @if skipped > 0 { div { "… " (format::exact(skipped)) " more" } } };
+        let is_small = self.end_of(first) - first.span.start <= SMALL_BYTES;
         while let Some(start) = self.tokens.next_item() {
             count += 1;
             // After a name comes a colon.
             let value = if is_object { self.tokens.nth(1) } else { None };
             let (name, value) = value.as_ref().map_or((None, &start), |value| (Some(&start), value));
-            if self.lines_left > 0 && self.bytes_left > 0 && depth < DEPTH_MAX {
+            let has_room = is_small || (self.lines_left > 0 && self.bytes_left > 0);
+            if depth < DEPTH_MAX && (has_room || self.has_hit(start.span.start..self.end_of(value))) {
+                items.push(gap(std::mem::take(&mut skipped)));
                 items.push(self.item(name, value, depth + 1));
             } else {
+                skipped += 1;
                 self.is_whole = false;
                 self.tokens.skip_value(value);
             }
@@ -78,8 +87,7 @@ impl Tree<'_> {
         if count == 0 {
             return html! { div { (label) (open) (close) (self.comma()) } };
         }
-        let span = first.span.start..self.tokens.position();
-        let has_hit = self.painter.marks.iter().any(|mark| span.contains(&mark.start));
+        let has_hit = self.has_hit(first.span.start..self.tokens.position());
         let is_open = has_hit || depth == 0 || (depth < OPEN_DEPTH && count <= OPEN_ITEMS);
         html! {
             details open[is_open] {
@@ -89,7 +97,7 @@ impl Tree<'_> {
                 }
                 div.branch {
                     @for item in &items { (item) }
-                    @if items.len() < count { div { "… " (count - items.len()) " more" } }
+                    (gap(skipped))
                 }
                 div { (close) (self.comma()) }
             }
@@ -97,19 +105,22 @@ impl Tree<'_> {
     }
 
     fn token(&mut self, token: &Token, is_name: bool) -> Markup {
-        let Range { start, end } = token.span;
-        let shown_end = if end - start > TOKEN_BYTES_MAX {
-            letter_start(self.painter.bytes, start + TOKEN_BYTES_MAX)
-        } else {
-            end
-        };
-        self.bytes_left = self.bytes_left.saturating_sub(shown_end - start);
-        self.is_whole &= shown_end == end;
-        let shown = Token {
-            kind: token.kind,
-            span: start..shown_end,
-        };
-        html! { (self.painter.token(&shown, is_name)) @if shown_end < end { "…" } }
+        let limit = self.bytes_left.clamp(LATE_TOKEN_BYTES_MAX, TOKEN_BYTES_MAX);
+        self.bytes_left = self.bytes_left.saturating_sub(token.span.len().min(limit));
+        self.is_whole &= token.span.len() <= limit;
+        let paint = |span| self.painter.token(&Token { kind: token.kind, span }, is_name);
+        self.painter.abridged(token.span.clone(), limit, paint)
+    }
+
+    /// The offset after the value whose first token has just been read.
+    fn end_of(&self, first: &Token) -> usize {
+        let mut ahead = self.tokens.clone();
+        ahead.skip_value(first);
+        ahead.position()
+    }
+
+    fn has_hit(&self, span: Range<usize>) -> bool {
+        self.painter.marks.iter().any(|mark| span.contains(&mark.start))
     }
 
     fn comma(&self) -> &'static str {
@@ -150,6 +161,27 @@ mod tests {
         for document in [deep, wide, long] {
             let (markup, is_whole) = tree(document.as_bytes(), &[]).unwrap();
             assert!(!is_whole && markup.0.len() < 150_000, "{}", markup.0.len());
+        }
+    }
+
+    #[test]
+    fn a_hit_is_shown_beyond_the_limits() {
+        let (items, text) = ("1,".repeat(10_000), "a".repeat(100_000));
+        for (document, near) in [
+            (format!(r#"{{"a":[{items}1],"last":"needle"}}"#), "'last': 'needle'"),
+            (
+                format!(r#"[{items}{{"id":7,"b":"needle"}},2,3]"#),
+                "'id': 7,'b': 'needle'},… 2 more",
+            ),
+            (format!(r#"["{text}needle{text}"]"#), "aaneedleaa"),
+        ] {
+            let marks = Vec::from_iter(document.find("needle").map(|at| at..at + 6));
+            let (markup, is_whole) = tree(document.as_bytes(), &marks).unwrap();
+            assert!(
+                markup.0.contains("<mark>needle</mark>") && without_tags(&markup).contains(near),
+                "{near}"
+            );
+            assert!(!is_whole && markup.0.len() < 150_000);
         }
     }
 }
