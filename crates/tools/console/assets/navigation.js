@@ -110,7 +110,29 @@ function follow(event) {
   }
 }
 
+/**
+ * Moves the side panel to the record above or below.
+ * @param {KeyboardEvent} event
+ */
+function step(event) {
+  const direction = { ArrowUp: -1, ArrowDown: 1 }[event.key];
+  if (!direction || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+  // Fields and boxes that scroll need these keys themselves.
+  if (around(event, "dialog, input, select, textarea, .panel [tabindex='0']")) return;
+  const links = [...document.querySelectorAll(".row-link[href*='record=']")];
+  const at = links.findIndex((link) => link.ariaCurrent);
+  const next = links[at + direction];
+  if (at < 0 || !(next instanceof HTMLAnchorElement)) return;
+  event.preventDefault();
+  // The mark moves at once, so that a second key counts before the panel has arrived.
+  links[at].ariaCurrent = null;
+  next.ariaCurrent = "true";
+  next.focus();
+  void show(new URL(next.href), "replace");
+}
+
 export function watchLinks() {
+  document.addEventListener("keydown", step);
   document.addEventListener("click", follow);
   addEventListener("popstate", () => void show(new URL(location.href), "none"));
   document.addEventListener("keydown", (event) => {
