@@ -17,6 +17,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "balance.proto",
         "balancer.proto",
         "bucket.proto",
+        "events.proto",
         "mirror_changes.proto",
         "mirror_calls.proto",
         "misfits.proto",

@@ -199,6 +199,12 @@ impl Broker {
         tokio::spawn(crate::load_reports::report_loads(Arc::clone(&self.context)));
     }
 
+    /// Starts to report repairs, and what clients delete, to the active controller.
+    pub fn start_event_reports(&self) {
+        let (shared, controllers) = (&self.context.shared, &self.context.controllers);
+        tokio::spawn(replicas::report_events(Arc::clone(shared), Arc::clone(controllers)));
+    }
+
     /// Starts the work with the bucket, if there is one.
     pub fn start_tier(&self) {
         if let Some(tier) = &self.context.tier {

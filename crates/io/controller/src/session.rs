@@ -58,7 +58,7 @@ impl Controller {
                 if self.is_silent(broker, epoch) {
                     tracing::info!(%broker, "fencing the broker: its port refuses connections");
                     self.sessions.note_fenced_early(broker, epoch);
-                    self.fence(broker, epoch, term).await;
+                    self.fence(broker, epoch, term, true).await;
                 }
                 return;
             }
@@ -70,7 +70,7 @@ impl Controller {
                 }
                 if self.is_silent(broker, epoch) && self.is_overdue(broker, epoch) {
                     tracing::info!(%broker, "fencing the broker: its session timed out");
-                    self.fence(broker, epoch, term).await;
+                    self.fence(broker, epoch, term, false).await;
                 }
                 return;
             }
@@ -122,13 +122,14 @@ impl Controller {
         self.network.dial(&address, DIAL_TIMEOUT).await == DialOutcome::Refused
     }
 
-    async fn fence(&self, broker: BrokerId, epoch: BrokerEpoch, term: u64) {
+    async fn fence(&self, broker: BrokerId, epoch: BrokerEpoch, term: u64, port_refuses: bool) {
         // Repeats until the fencing is committed or unnecessary, because a dead broker must not keep its leaderships.
         while self.active_term() == Some(term) && self.is_silent(broker, epoch) {
             self.sessions.remove(broker, epoch);
             let request = FenceBrokerRequest {
                 broker_id: broker.0,
                 broker_epoch: epoch.0,
+                port_refuses,
             };
             match self.submit(Request::FenceBroker(request)).await {
                 Ok(_) => return,

@@ -172,7 +172,8 @@ impl Writer {
             let applied = self.quorum.images().borrow().clone();
             let marks = applied.image.level() >= Level::KEEP_AND_HEAL && self.marked_term != Some(leadership.term);
             if marks {
-                requests.insert(0, Request::MarkHistory(MarkHistoryRequest {}).into());
+                let controller_id = leadership.leader.as_ref().map_or(-1, |(id, _)| id.0);
+                requests.insert(0, Request::MarkHistory(MarkHistoryRequest { controller_id }).into());
                 replies.insert(0, oneshot::channel().0);
             }
             let decision = run_blocking(|| self.decide(&applied.image, &requests));

@@ -164,6 +164,7 @@ fn fence(quorum: &MetadataQuorum) -> Request {
     Request::FenceBroker(FenceBrokerRequest {
         broker_id: 1,
         broker_epoch: epoch(quorum, 1),
+        port_refuses: false,
     })
 }
 

@@ -79,6 +79,9 @@ impl<P: Ports> BrokerRole<P> {
         broker.start_mirrors();
         broker.start_tier();
         broker.start_load_reports();
+        if environment.keeps_events {
+            broker.start_event_reports();
+        }
         let state = session.state();
         session_runtime.spawn(session.run());
         Ok(Self {

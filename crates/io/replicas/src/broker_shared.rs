@@ -14,6 +14,7 @@ use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 use crate::clock::SteadyClock;
 use crate::findings::Findings;
 use crate::healing::DamageReports;
+use crate::metadata::event_reports::EventReports;
 use crate::metadata::{MetadataConfirmation, Peers, SessionLease};
 use crate::metrics::ReplicaMetrics;
 use crate::partition::Activity;
@@ -88,6 +89,8 @@ pub struct BrokerShared {
     pub findings: Findings,
     /// The replicas with suspect, damaged or missing logs.
     pub(crate) damage: DamageReports,
+    /// The events that the controller doesn't have yet.
+    pub(crate) events: EventReports,
     /// Limits the warnings about stuck followers while there are many.
     pub(crate) stuck_followers: logging::Reminder,
     /// The busy replicas and the outdated checkpoints.
@@ -159,6 +162,7 @@ impl BrokerShared {
             stuck_followers: logging::Reminder::default(),
             activity: Activity::new(config.log_dirs.len()),
             damage: DamageReports::default(),
+            events: EventReports::default(),
         });
         let queues = Queues {
             proposals: proposals_rx,

@@ -31,6 +31,7 @@ pub use log_reader::{LogReadError, LogReader, RemoteRecords, SearchLimit, awaits
 pub use logs::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads};
 pub use manager::{FutureReplica, ReplicaManager, RescueError};
 pub use metadata::MetadataConfirmation;
+pub use metadata::event_reports::report_events;
 pub use metadata::{
     Asker, BrokerIdentity, BrokerSession, ControllerClient, ControllerError, ImageListener, MetadataPublisher, Peers,
     PublishError, SessionLease, SessionState, SharedAddressWatch, whenever_closed,

@@ -67,6 +67,10 @@ pub const POINT_TAG: i32 = 10_190;
 /// In a broker's entry of a DescribeCluster response, this tag has the URL of its schema registry, if it serves one.
 pub const SCHEMA_REGISTRY_TAG: i32 = 10_290;
 
+/// In a DescribeCluster request, this tag has an `EventsCall` of `proto/events.proto`. In the response, its value is the
+/// `EventsReply`.
+pub const EVENTS_TAG: i32 = 10_320;
+
 /// An administration call that travels in a tagged field. Its handler is in the broker's `apis/own_calls`.
 pub trait OwnCall {
     /// The request of Kafka that carries the call.
@@ -110,6 +114,7 @@ own_calls! {
     MIRROR_TAG in DescribeClusterRequest: MirrorCall => MirrorReply,
     BALANCE_TAG in DescribeClusterRequest: BalanceCall => BalanceReply,
     POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,
+    EVENTS_TAG in DescribeClusterRequest: EventsCall => EventsReply,
     MISFITS_TAG in DescribeClusterRequest: MisfitsCall => MisfitsReply,
 }
 

@@ -67,6 +67,7 @@ fn fence_one_broker(bencher: Bencher<'_, '_>, partitions: u32) {
     let request = ControlRequest::from(Request::FenceBroker(FenceBrokerRequest {
         broker_id: 7,
         broker_epoch: 1,
+        port_refuses: false,
     }));
     bencher.bench_local(|| {
         let mut context = ControlContext {

@@ -82,6 +82,7 @@ impl ImageDelta {
             | Record::ForgetMoves(_)
             | Record::PinPartition(_)
             | Record::UnpinPartitions(_)
+            | Record::ClusterEvent(_)
             | Record::ProducerIds(_)
             | Record::FeatureLevel(_)
             | Record::ClusterLevel(_)

@@ -14,6 +14,7 @@ pub mod cluster_time;
 pub mod control;
 mod damaged_copies;
 mod delta;
+pub mod events;
 pub mod features;
 mod image;
 mod inter_broker;

@@ -424,6 +424,7 @@ impl World {
         let fence = FenceBrokerRequest {
             broker_id: id.0,
             broker_epoch: epoch,
+            port_refuses: false,
         };
         Ok(self.decide(Request::FenceBroker(fence), cut)?.1)
     }

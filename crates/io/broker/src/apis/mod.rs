@@ -21,6 +21,7 @@ mod transactions;
 
 mod access;
 mod audit_log;
+mod client_changes;
 mod controller_call;
 mod exchange;
 mod state;

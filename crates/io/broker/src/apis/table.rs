@@ -167,7 +167,8 @@ static TABLE: &[ApiRow] = rows! {
     DescribeQuorum => node::describe_quorum (cluster Describe) [both],
     UpdateFeatures => node::update_features (cluster Alter) [both],
     DescribeCluster => node::describe_cluster
-        (Describe on Cluster, Alter on Cluster, ClusterAction on Cluster, Describe on Topic, DescribeConfigs on Topic)
+        (Describe on Cluster, Alter on Cluster, ClusterAction on Cluster, Describe on Topic, DescribeConfigs on Topic,
+         Describe on Group, DescribeConfigs on Group, DescribeConfigs on Cluster)
         [describe_controllers],
     DescribeProducers => records::describe_producers (Read on Topic),
     UnregisterBroker => node::unregister_broker (cluster Alter) [both],

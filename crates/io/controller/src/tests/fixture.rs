@@ -134,6 +134,7 @@ impl Lone {
         self.ask(Request::FenceBroker(FenceBrokerRequest {
             broker_id,
             broker_epoch,
+            port_refuses: false,
         }))
         .await;
     }

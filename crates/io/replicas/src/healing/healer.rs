@@ -136,6 +136,7 @@ impl Patient {
         if copies_all && repair.leader_is_whole().await {
             replicas.step_back(&self.partition, true).await;
             if repair.start_anew().await {
+                repair.report_event("began to copy the leader's whole log", false);
                 self.due = Instant::now();
                 return;
             }
@@ -152,6 +153,7 @@ impl Patient {
         self.report(replicas, damage, Some(why));
         for damage in damage.iter().filter(|_| self.failures > DIVERGED_ATTEMPTS) {
             if self.logged.insert(damage.offsets.start, true) != Some(true) {
+                repair.report_event("can't repair damaged records", true);
                 logging::error!(
                     partition = %self.partition.name(), first_offset = %damage.offsets.start,
                     end_offset = %damage.offsets.end, reason = %why, effect = "consumers stop at these offsets",

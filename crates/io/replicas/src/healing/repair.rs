@@ -7,6 +7,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use metadata::proto::{ClusterEvent, EventKind};
 use partition::{CopyOffer, CopyRefusal, is_filler};
 use records::{Batch, Tail, batches};
 use rpc::proto::RecordsCopy;
@@ -127,7 +128,7 @@ impl<'a> Repair<'a> {
                 found => found?,
             }
         }
-        let segment = first.segment;
+        let (segment, skipped_before) = (first.segment, self.skipped.len());
         self.on_disk(move |partition| partition.prepare_repair(&first)).await?;
         let replicas = Arc::clone(self.replicas);
         let checkpoint = move |partition: &Partition| Ok(replicas.write_checkpoints(partition.directory()));
@@ -145,7 +146,22 @@ impl<'a> Repair<'a> {
         }
         self.replicas.shared().metrics.repaired_segments.inc();
         logging::info!(partition = %partition.name(), segment_base_offset = %segment, "repaired a damaged segment");
+        if self.skipped.len() > skipped_before {
+            self.report_event("gave up damaged records", true);
+        } else {
+            self.report_event("repaired a damaged segment", false);
+        }
         Ok(())
+    }
+
+    /// Adds what this broker has done with the replica to the cluster's events.
+    pub(super) fn report_event(&self, action: &str, is_warning: bool) {
+        let shared = self.replicas.shared();
+        if let Some(topic) = shared.image.load().topic_by_id(self.partition.id().topic_id) {
+            let text = format!("broker {} {action} of {}", shared.local, self.partition.name());
+            let event = ClusterEvent::new(EventKind::Repair, text).of_topic(topic.name.as_str());
+            shared.report_event(ClusterEvent { is_warning, ..event });
+        }
     }
 
     /// Checks that the damage has replacements, as far as a few requests show.

@@ -8,6 +8,7 @@ mod applier;
 pub(crate) mod confirmation;
 mod controller_client;
 mod controller_search;
+pub(crate) mod event_reports;
 mod lease;
 mod peers;
 mod publisher;

@@ -1,23 +1,27 @@
-//! Describes each change of an ACL, a user, a token, a quota or a configuration for the active controller's log.
+//! Describes each deleted topic, and each change of an ACL, a user, a token, a quota or a configuration, for the active
+//! controller's log.
 //!
 //! AUDIT-1: no description contains a password, a key or a salt.
 
 use access::{Acl, NAME_BYTES_MAX};
 use config::broker_keys::broker_key;
 use sasl::scram::ScramMechanism;
+use types::TopicId;
 
+use crate::image::MetadataImage;
 use crate::proto::control_request::Request;
 use crate::proto::metadata_record::Record;
 use crate::proto::{
     AccessControlEntry, BalanceAction, ClientQuota, Config, ConfigResourceType, ControlRequest, MetadataRecord,
 };
+use crate::record::uuid_from;
 
 /// A committed change, with the client that asked for it. Its texts come from clients, so a log must escape them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuditedChange {
     /// What happened, such as "created an ACL".
     pub event: &'static str,
-    /// The ACL, user, token, quota or configuration.
+    /// The topic, ACL, user, token, quota or configuration.
     pub subject: String,
     /// The client's principal. It is `unknown` if a broker before release 0.3 has forwarded the request.
     pub principal: String,
@@ -26,35 +30,53 @@ pub struct AuditedChange {
 }
 
 /// The changes among the records of a request. The cluster's own housekeeping isn't listed.
-pub(super) fn audited_changes(request: &ControlRequest, records: &[MetadataRecord]) -> Vec<AuditedChange> {
+pub(super) fn audited_changes(
+    request: &ControlRequest,
+    records: &[MetadataRecord],
+    before: &MetadataImage,
+) -> Vec<AuditedChange> {
     let origin = request.origin.as_ref();
-    let is_own = matches!(
-        request.request,
-        Some(Request::Bootstrap(_) | Request::Restore(_) | Request::RemoveExpiredTokens(_) | Request::CreateTopics(_))
-    );
-    if is_own && origin.is_none() {
+    if is_housekeeping(request) {
         return Vec::new();
     }
-    let principal = |user: &str| format!("User:{user:.NAME_BYTES_MAX$}");
-    let sender = match &request.request {
-        Some(Request::ChangeMirror(change)) => format!("mirror {}", change.name),
-        Some(Request::BalancerStep(_)) => "the balancer".to_owned(),
-        _ => "unknown".to_owned(),
-    };
-    let described = records.iter().filter_map(|record| describe(record.record.as_ref()?));
+    let described = records
+        .iter()
+        .filter_map(|record| describe(record.record.as_ref()?, before));
     let changes = described
         .chain(balance_call(request))
         .map(|(event, subject)| AuditedChange {
             event,
             subject,
-            principal: origin.map_or_else(|| sender.clone(), |origin| principal(&origin.user)),
+            principal: principal(request).unwrap_or_else(|| "unknown".to_owned()),
             host: origin.map(|origin| origin.host.clone()),
         });
     changes.collect()
 }
 
+pub(super) fn is_housekeeping(request: &ControlRequest) -> bool {
+    let is_own = matches!(
+        request.request,
+        Some(Request::Bootstrap(_) | Request::Restore(_) | Request::RemoveExpiredTokens(_) | Request::CreateTopics(_))
+    );
+    is_own && request.origin.is_none()
+}
+
+/// The client or the part of the cluster that has sent the request.
+pub(super) fn principal(request: &ControlRequest) -> Option<String> {
+    match (&request.origin, &request.request) {
+        (Some(origin), _) => Some(format!("User:{:.NAME_BYTES_MAX$}", origin.user)),
+        (None, Some(Request::ChangeMirror(change))) => Some(format!("mirror {}", change.name)),
+        (None, Some(Request::BalancerStep(_))) => Some("the balancer".to_owned()),
+        (None, _) => None,
+    }
+}
+
+pub(super) fn topic_name<'a>(image: &'a MetadataImage, id: &[u8]) -> Option<&'a str> {
+    Some(image.topic_by_id(TopicId(uuid_from(id).ok()?))?.name.as_str())
+}
+
 /// The other actions of the balancer are changes of a broker's configuration.
-fn balance_call(request: &ControlRequest) -> Option<(&'static str, String)> {
+pub(super) fn balance_call(request: &ControlRequest) -> Option<(&'static str, String)> {
     let Some(Request::Balance(call)) = &request.request else {
         return None;
     };
@@ -66,8 +88,10 @@ fn balance_call(request: &ControlRequest) -> Option<(&'static str, String)> {
     (!call.dry_run).then(|| (event, "the cluster".to_owned()))
 }
 
-fn describe(record: &Record) -> Option<(&'static str, String)> {
+pub(super) fn describe(record: &Record, before: &MetadataImage) -> Option<(&'static str, String)> {
     Some(match record {
+        Record::RemoveTopic(gone) => ("deleted a topic", topic_name(before, &gone.topic_id)?.to_owned()),
+        Record::SetTopicAside(gone) => ("set a topic aside", topic_name(before, &gone.topic_id)?.to_owned()),
         Record::AccessControlEntry(entry) => ("created an ACL", acl(entry)?),
         Record::RemoveAccessControlEntry(removed) => ("deleted an ACL", acl(removed.acl.as_ref()?)?),
         Record::UserScramCredential(set) => ("set a SCRAM credential", user(&set.name, set.mechanism)),
@@ -107,15 +131,7 @@ fn quota(quota: &ClientQuota) -> String {
 
 fn configuration(config: &Config) -> String {
     let (key, name) = (&config.key, &config.resource_name);
-    let (kind, is_secret) = match config.resource_type() {
-        ConfigResourceType::Topic => ("topic", false),
-        ConfigResourceType::Group => ("group", false),
-        ConfigResourceType::ClientMetrics => ("client metrics", false),
-        // A key without a definition belongs to a config provider, and may hold a secret.
-        ConfigResourceType::Broker | ConfigResourceType::Unknown => {
-            ("broker", broker_key(key).is_none_or(|row| row.is_sensitive()))
-        }
-    };
+    let (kind, is_secret) = kind_and_secrecy(config);
     let value = match &config.value {
         Some(_) if is_secret => "=[hidden]".to_owned(),
         Some(value) => format!("={value:.NAME_BYTES_MAX$}"),
@@ -123,4 +139,17 @@ fn configuration(config: &Config) -> String {
     };
     let name = if name.is_empty() { "<default>" } else { name };
     format!("{key:.NAME_BYTES_MAX$}{value} of {kind} {name:.NAME_BYTES_MAX$}")
+}
+
+/// The kind of the configuration's resource, and whether its value is a secret.
+pub(super) fn kind_and_secrecy(config: &Config) -> (&'static str, bool) {
+    match config.resource_type() {
+        ConfigResourceType::Topic => ("topic", false),
+        ConfigResourceType::Group => ("group", false),
+        ConfigResourceType::ClientMetrics => ("client metrics", false),
+        // A key without a definition belongs to a config provider, and may hold a secret.
+        ConfigResourceType::Broker | ConfigResourceType::Unknown => {
+            ("broker", broker_key(&config.key).is_none_or(|row| row.is_sensitive()))
+        }
+    }
 }

@@ -16,13 +16,14 @@ use types::ErrorCode;
 
 use super::audit::{AuditedChange, audited_changes};
 use super::authorization::{Denial, decide_authorized};
+use super::events::event_records;
 use super::partitions::change_report::{ChangeReport, report_changes};
 use super::{ApiError, ControlContext, Decision, MutationAccount};
 use crate::image::MetadataImage;
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::{ControlRequest, ControlResponse, MetadataRecord};
-use crate::record::{MAX_BATCH_BYTES, MAX_ENTRY_BYTES, encoded_len, split_records};
+use crate::record::{MAX_BATCH_BYTES, MAX_ENTRY_BYTES, ReplayError, encoded_len, split_records};
 
 /// The decisions on a queue of requests.
 #[must_use]
@@ -38,7 +39,7 @@ pub struct BatchDecision {
     pub responses: Vec<ControlResponse>,
     /// The changes of leaders and ISRs. The active controller logs them when the records are committed.
     pub reports: Vec<ChangeReport>,
-    /// The changes of ACLs, users, tokens, quotas and configurations. They are logged like `reports`.
+    /// Deleted topics, and changes of ACLs, users, tokens, quotas and configurations. They are logged like `reports`.
     pub changes: Vec<AuditedChange>,
     /// The first denied action of each forwarded request that has one.
     pub denials: Vec<Denial>,
@@ -126,18 +127,27 @@ pub fn decide_batch(
         };
         let (decided, denial) = decide_authorized(&batch.image_after, request, context);
         let account = std::mem::take(&mut context.account);
-        let decision = decided.and_then(|decision| {
-            let own_bytes = decision.records.iter().map(encoded_len).sum();
+        let decision = decided.and_then(|mut decision| {
+            let invalid = |error: ReplayError| ApiError::new(ErrorCode::UnknownServerError, error);
+            let mut own_bytes: usize = decision.records.iter().map(encoded_len).sum();
             check_fits(request, &decision, own_bytes)?;
-            let mut after = batch.image_after.clone();
-            after
-                .replay_all(&decision.records)
-                .map_err(|error| ApiError::new(ErrorCode::UnknownServerError, error))?;
+            let before = &batch.image_after;
+            let mut after = before.clone();
+            after.replay_all(&decision.records).map_err(invalid)?;
             check_level(&after, &decision.records)?;
-            Ok((decision, own_bytes, after))
+            let kind = request.request.as_ref();
+            let reports = kind.map_or_else(Vec::new, |kind| report_changes(kind, &decision.records, before, &after));
+            if context.defaults.keeps_events {
+                let events = event_records(request, &decision.records, &reports, (before, &after), context.now);
+                after.replay_all(&events).map_err(invalid)?;
+                own_bytes += events.iter().map(encoded_len).sum::<usize>();
+                decision.records.extend(events);
+                check_fits(request, &decision, own_bytes)?;
+            }
+            Ok((decision, own_bytes, after, reports))
         });
         match decision {
-            Ok((decision, own_bytes, after)) => {
+            Ok((decision, own_bytes, after, reports)) => {
                 bytes = bytes.saturating_add(own_bytes);
                 if bytes > MAX_BATCH_BYTES && !batch.responses.is_empty() && !decision.records.is_empty() {
                     // The request doesn't fit into this batch, so its quota charge is refunded. The next batch decides
@@ -148,11 +158,10 @@ pub fn decide_batch(
                 // A request larger than `MAX_BATCH_BYTES` reaches this line only as the first request of its batch. If
                 // its records must be committed atomically, the whole batch becomes one Raft entry.
                 batch.whole |= own_bytes > MAX_BATCH_BYTES && is_whole_or_nothing(request);
-                if let Some(request) = &request.request {
-                    let reports = report_changes(request, &decision.records, &batch.image_after, &after);
-                    batch.reports.extend(reports);
-                }
-                batch.changes.extend(audited_changes(request, &decision.records));
+                batch.reports.extend(reports);
+                batch
+                    .changes
+                    .extend(audited_changes(request, &decision.records, &batch.image_after));
                 batch.records.extend(decision.records);
                 batch.responses.push(ControlResponse {
                     throttle_time_ms: i32::try_from(account.wait_ms).unwrap_or(i32::MAX),

@@ -81,6 +81,8 @@ pub struct ControlDefaults {
     pub balance: BalanceSettings,
     /// Decides the requests that brokers forward for their clients. `None`: all of them are allowed.
     pub authorizer: Option<StandardAuthorizer>,
+    /// Whether the records of a decision are followed by its [events](crate::events).
+    pub keeps_events: bool,
 }
 
 impl Default for ControlDefaults {
@@ -93,6 +95,7 @@ impl Default for ControlDefaults {
             unclean_leader_election_enable: false,
             balance: BalanceSettings::default(),
             authorizer: None,
+            keeps_events: false,
         }
     }
 }

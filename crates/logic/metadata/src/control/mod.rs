@@ -16,6 +16,7 @@ mod changed_partition;
 mod configs;
 mod decision;
 mod error_codes;
+mod events;
 mod mark_history;
 mod mirrors;
 mod partitions;

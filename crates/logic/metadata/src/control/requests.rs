@@ -3,6 +3,7 @@
 use types::ErrorCode;
 
 use super::balance::{balance, balancer_step, report_load};
+use super::events::report_events;
 use super::mirrors::{change_mirror, renew_mirror_epochs};
 use super::restore::restore;
 use super::security::{
@@ -77,6 +78,7 @@ requests! {
     ChangeMirror from Client: change_mirror(image, request, context)?,
     Balance from Client: balance(image, request, context.defaults)?,
     ReportLoad from Broker: report_load(image, request)?,
+    ReportEvents from Broker: report_events(image, request),
     AlterPartition from Broker: alter_partition(image, request, context)?,
     AllocateProducerIds from Broker: allocate_producer_ids(image, request)?,
     RenewMirrorEpochs from Broker: renew_mirror_epochs(image, request)?,

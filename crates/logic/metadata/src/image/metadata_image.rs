@@ -12,6 +12,7 @@ use super::history::History;
 use super::mirrors::MirrorsImage;
 use super::security::SecurityImage;
 use super::{BrokerRegistration, ConfigMap, ConfigResource, PartitionRegistration, QuotaEntity, QuotaMap, TopicImage};
+use crate::events::EventList;
 use crate::levels::Level;
 
 static NO_CONFIGS: ConfigMap = BTreeMap::new();
@@ -39,6 +40,7 @@ pub struct MetadataImage {
     pub(super) quotas: OrdMap<QuotaEntity, Arc<QuotaMap>>,
     pub(super) security: SecurityImage,
     pub(super) history: History,
+    pub(super) events: EventList,
     pub(super) mirrors: MirrorsImage,
     pub(super) balancer: BalancerImage,
     pub(super) bucket: Option<Arc<crate::proto::BucketState>>,
@@ -86,6 +88,12 @@ impl MetadataImage {
     #[must_use]
     pub fn level(&self) -> Level {
         self.level
+    }
+
+    /// The cluster's recent events.
+    #[must_use]
+    pub fn events(&self) -> &EventList {
+        &self.events
     }
 
     /// The restore that has created this cluster.

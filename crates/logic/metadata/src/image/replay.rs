@@ -55,6 +55,10 @@ impl MetadataImage {
                 self.history.add_mark(*record);
                 Ok(())
             }
+            Record::ClusterEvent(record) => {
+                self.events.add(record);
+                Ok(())
+            }
             Record::Config(record) => self.apply_config(record),
             Record::ProducerIds(record) => self.apply_producer_ids(record),
             Record::FeatureLevel(record) => self.apply_feature_level(record),

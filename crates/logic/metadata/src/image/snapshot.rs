@@ -75,6 +75,7 @@ impl MetadataImage {
             .chain(self.mirrors.to_records())
             .chain(self.balancer.to_records())
             .chain(self.bucket_records())
+            .chain(self.events.all().cloned().map(MetadataRecord::from))
     }
 
     /// Builds the image at `offset` from the records of a snapshot.

@@ -31,7 +31,7 @@ fn since(record: &Record) -> Level {
         Record::PartitionChange(change) if change.mirrored.is_some() => Level::MIRRORS,
         Record::TierMark(_) | Record::BucketState(_) => Level::BUCKET,
         Record::MoveNote(note) if note.replica_bytes != 0 => Level::HOSTS,
-        Record::PinPartition(_) | Record::UnpinPartitions(_) => Level::HOSTS,
+        Record::PinPartition(_) | Record::UnpinPartitions(_) | Record::ClusterEvent(_) => Level::HOSTS,
         Record::BalancerState(_) | Record::MoveNote(_) | Record::ForgetMoves(_) => Level::BALANCE,
         Record::AccessControlEntry(_)
         | Record::RemoveAccessControlEntry(_)

@@ -48,4 +48,5 @@ record_of!(
     ForgetMoves,
     PinPartition,
     UnpinPartitions,
+    ClusterEvent,
 );

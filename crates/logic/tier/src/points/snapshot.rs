@@ -44,6 +44,8 @@ pub fn snapshot_of(image: &MetadataImage, keeps_secrets: bool) -> Snapshot {
         ..Snapshot::default()
     };
     let mut records: Vec<MetadataRecord> = image.to_records().collect();
+    // A restore doesn't take the events, and they name users and their addresses.
+    records.retain(|record| !matches!(record.record, Some(Record::ClusterEvent(_))));
     if !keeps_secrets {
         records.retain_mut(|record| omit_secrets(record, &mut snapshot));
     }

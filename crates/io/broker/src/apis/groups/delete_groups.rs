@@ -11,6 +11,7 @@ use wire::messages::delete_groups_response::DeletableGroupResult;
 use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 
 use crate::apis::access::RequestAccess;
+use crate::apis::client_changes::ClientChanges;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -41,6 +42,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .get(group.0.as_str())
             .copied()
             .unwrap_or(ErrorCode::UnknownServerError);
+        if error.is_none() {
+            ClientChanges::new(&broker, &request.client).deleted_group(&group.0);
+        }
         DeletableGroupResult::default()
             .with_group_id(group)
             .with_error_code(error.code())

@@ -12,6 +12,7 @@ use wire::{TopicReference, topic_reference};
 
 use super::group_answers::{ask, commit_error, owned, pick};
 use crate::apis::access::RequestAccess;
+use crate::apis::client_changes::ClientChanges;
 use crate::apis::exchange::{Handled, decode, respond, topic_name, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -45,8 +46,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             retention_time_ms: body.retention_time_ms,
             offsets,
         };
-        let request = GroupRequest::OffsetCommit(asked);
-        let answer = ask(&broker, &group_id, request, pick!(OffsetCommit)).await;
+        let commit = GroupRequest::OffsetCommit(asked);
+        let answer = ask(&broker, &group_id, commit, pick!(OffsetCommit)).await;
         // Only partitions without an error were sent to the coordinator. Its results are in the same order.
         let open = topics
             .iter_mut()
@@ -54,6 +55,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .filter(|partition| partition.error_code == ErrorCode::None.code());
         for (position, partition) in open.enumerate() {
             partition.error_code = commit_error(&answer, position).code();
+        }
+        let changes = ClientChanges::new(&broker, &request.client);
+        if body.generation_id_or_member_epoch < 0 && changes.is_tool(header.client_id.as_deref()) {
+            for (asked, answered) in body.topics.iter().zip(&topics) {
+                let pairs = asked.partitions.iter().zip(&answered.partitions);
+                let done = pairs.filter(|(_, result)| result.error_code == ErrorCode::None.code());
+                let targets: Vec<(i32, i64)> = done.map(|(it, _)| (it.partition_index, it.committed_offset)).collect();
+                changes.reset_offsets(&group_id, &asked.name.0, &targets);
+            }
         }
     }
     if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {

@@ -11,6 +11,7 @@ use wire::messages::{self, OffsetDeleteResponse};
 
 use super::group_answers::{ask, check_group, pick};
 use crate::apis::access::RequestAccess;
+use crate::apis::client_changes::ClientChanges;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -63,6 +64,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         Ok(answer) => OffsetDeleteResponse::default().with_error_code(answer.error.code()),
         Err(error) => OffsetDeleteResponse::default().with_error_code(error.code()),
     };
+    for topic in &response.topics {
+        if topic
+            .partitions
+            .iter()
+            .any(|it| it.error_code == ErrorCode::None.code())
+        {
+            ClientChanges::new(&broker, &request.client).deleted_offsets(&body.group_id.0, &topic.name.0);
+        }
+    }
     respond(&header, &response)
 }
 

@@ -1,6 +1,7 @@
 //! The handlers of Klamm's own administration calls. [`wire::OwnCall`] names the request of Kafka that carries each.
 
 pub(super) mod balance_call;
+pub(super) mod events_call;
 pub(super) mod make_point;
 pub(super) mod mirror_call;
 pub(super) mod misfits_call;

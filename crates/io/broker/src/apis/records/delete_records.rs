@@ -16,6 +16,7 @@ use wire::messages::delete_records_response::{DeleteRecordsPartitionResult, Dele
 use wire::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
 use crate::apis::access::RequestAccess;
+use crate::apis::client_changes::ClientChanges;
 use crate::apis::exchange::{Handled, decode, respond, timeout, topic_name};
 use crate::apis::is_internal;
 use crate::context::{ApiRequest, BrokerContext};
@@ -50,6 +51,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             (asked.partition_index, deleted)
         });
         let partitions: Vec<_> = partitions.collect();
+        let starts: Vec<(i32, i64)> = partitions
+            .iter()
+            .filter_map(|(index, deleted)| deleted.as_ref().ok().map(|(_, before)| (*index, before.0)))
+            .collect();
+        ClientChanges::new(&broker, &request.client).deleted_records(
+            name.as_str(),
+            &starts,
+            header.client_id.as_deref(),
+        );
         begun.push((topic.name, partitions));
     }
     let mut topics = Vec::with_capacity(begun.len());

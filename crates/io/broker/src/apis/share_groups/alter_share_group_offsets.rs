@@ -15,6 +15,7 @@ use wire::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRespon
 
 use super::share_answers::{check_served, message_of, reason_for};
 use crate::apis::access::RequestAccess;
+use crate::apis::client_changes::ClientChanges;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::apis::groups::group_answers::check_group;
 use crate::context::{ApiRequest, BrokerContext};
@@ -24,7 +25,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: AlterShareGroupOffsetsRequest = decode(&header, request.body)?;
     let response = AlterShareGroupOffsetsResponse::default();
-    let response = match alter(&broker, &access, body).await {
+    let response = match alter(&broker, &access, ClientChanges::new(&broker, &request.client), body).await {
         Ok(topics) => response.with_responses(topics),
         Err(refusal) => response
             .with_error_code(refusal.error.code())
@@ -36,6 +37,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 async fn alter(
     broker: &BrokerContext,
     access: &RequestAccess<'_>,
+    changes: ClientChanges<'_>,
     body: AlterShareGroupOffsetsRequest,
 ) -> Result<Vec<Topic>, ShareRefusal> {
     check_served(broker)?;
@@ -44,6 +46,14 @@ async fn alter(
     let found: Vec<Vec<Found>> = body.topics.iter().map(|topic| find(access, &image, topic)).collect();
     let offsets: BTreeMap<TopicIdPartition, Offset> = found.iter().flatten().flatten().copied().collect();
     let altered = broker.share_groups.alter(&body.group_id.0, offsets, false).await?;
+    for (topic, found) in body.topics.iter().zip(&found) {
+        let done = found
+            .iter()
+            .flatten()
+            .filter(|(id, _)| altered.get(id).is_some_and(|result| result.is_ok()));
+        let targets: Vec<(i32, i64)> = done.map(|(id, offset)| (id.partition.0, offset.0)).collect();
+        changes.reset_offsets(&body.group_id.0, &topic.topic_name.0, &targets);
+    }
     let topics = body.topics.into_iter().zip(found).map(|(topic, found)| {
         let is_forbidden = found.contains(&Err(ErrorCode::TopicAuthorizationFailed));
         let known = image

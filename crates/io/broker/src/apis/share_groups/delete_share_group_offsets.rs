@@ -10,6 +10,7 @@ use wire::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResp
 
 use super::share_answers::{check_served, message_of, reason_for};
 use crate::apis::access::RequestAccess;
+use crate::apis::client_changes::ClientChanges;
 use crate::apis::exchange::{Handled, decode, respond, text, topic_name, wire_topic};
 use crate::apis::groups::group_answers::{ask, check_group, pick};
 use crate::context::{ApiRequest, BrokerContext};
@@ -19,7 +20,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: DeleteShareGroupOffsetsRequest = decode(&header, request.body)?;
     let response = DeleteShareGroupOffsetsResponse::default();
-    let response = match delete(&broker, &access, body).await {
+    let response = match delete(&broker, &access, ClientChanges::new(&broker, &request.client), body).await {
         Ok(topics) => response.with_responses(topics),
         Err(refusal) => response
             .with_error_code(refusal.error.code())
@@ -31,6 +32,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 async fn delete(
     broker: &BrokerContext,
     access: &RequestAccess<'_>,
+    changes: ClientChanges<'_>,
     body: DeleteShareGroupOffsetsRequest,
 ) -> Result<Vec<Topic>, ShareRefusal> {
     check_served(broker)?;
@@ -58,7 +60,10 @@ async fn delete(
     responses.extend(topics.iter().zip(deletions).map(|(name, deletion)| {
         let topic = Topic::default().with_topic_name(wire_topic(name));
         match deletion {
-            TopicDeletion::Begun(id) => topic.with_topic_id(id.0),
+            TopicDeletion::Begun(id) => {
+                changes.deleted_offsets(group_id, name.as_str());
+                topic.with_topic_id(id.0)
+            }
             TopicDeletion::NoState => refused(topic, ErrorCode::UnknownTopicOrPartition)
                 .with_error_message(Some(text("There is no offset information to delete."))),
             TopicDeletion::UnknownTopic => refused(topic, ErrorCode::UnknownTopicOrPartition),

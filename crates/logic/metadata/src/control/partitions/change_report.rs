@@ -174,6 +174,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         | Request::SetTopicAside(_)
         | Request::ChangeBucket(_)
         | Request::ReportLoad(_)
+        | Request::ReportEvents(_)
         | Request::Restore(_)
         | Request::Bootstrap(_) => "the metadata has changed".to_owned(),
     }

@@ -163,7 +163,11 @@ fn step_of(record: &Record) -> Option<Step> {
         | Record::Partition(_)
         | Record::TierMark(_) => None,
         // These end with the lost cluster (RESTORE-3).
-        Record::RegisterBroker(_) | Record::HistoryMark(_) | Record::MoveNote(_) | Record::PinPartition(_) => None,
+        Record::RegisterBroker(_)
+        | Record::HistoryMark(_)
+        | Record::MoveNote(_)
+        | Record::PinPartition(_)
+        | Record::ClusterEvent(_) => None,
         // No snapshot has these.
         Record::UnregisterBroker(_)
         | Record::BrokerChange(_)

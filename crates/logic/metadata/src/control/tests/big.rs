@@ -49,6 +49,7 @@ fn fence(cluster: &Cluster, image: &MetadataImage) -> BatchDecision {
     let request = FenceBrokerRequest {
         broker_id: 1,
         broker_epoch: cluster.epoch(1),
+        port_refuses: false,
     };
     decide(cluster, image, Request::FenceBroker(request))
 }

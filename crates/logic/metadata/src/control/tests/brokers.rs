@@ -142,6 +142,7 @@ fn fencing_moves_leaderships_and_does_not_affect_a_newer_incarnation() {
     let late = proto::FenceBrokerRequest {
         broker_id: 1,
         broker_epoch: old_epoch,
+        port_refuses: false,
     };
     assert_eq!(
         code(cluster.request(Request::FenceBroker(late)).error_code),

@@ -190,6 +190,7 @@ impl Cluster {
         self.request(Request::FenceBroker(proto::FenceBrokerRequest {
             broker_id: id,
             broker_epoch,
+            port_refuses: false,
         }))
     }
 

@@ -67,7 +67,7 @@ fn below_level_3_the_image_lists_no_deletion() {
 
 #[test]
 fn a_longer_log_that_lost_records_does_not_continue_them() {
-    let mark = |cluster: &mut Cluster| cluster.request(Request::MarkHistory(proto::MarkHistoryRequest {}));
+    let mark = |cluster: &mut Cluster| cluster.request(Request::MarkHistory(proto::MarkHistoryRequest::default()));
     let mut cluster = Cluster::with_brokers(1, 1);
     mark(&mut cluster);
     let old = cluster.image.clone();

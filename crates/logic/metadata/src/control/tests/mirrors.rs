@@ -302,7 +302,7 @@ fn a_mirror_removes_only_the_acls_that_it_has_created() {
 fn the_first_mark_moves_the_producer_ids() {
     let mut cluster = Cluster::new(1);
     let mut mark = || {
-        cluster.request(Request::MarkHistory(proto::MarkHistoryRequest {}));
+        cluster.request(Request::MarkHistory(proto::MarkHistoryRequest::default()));
         cluster.image.next_producer_id()
     };
     let first = mark();

@@ -11,6 +11,7 @@ mod coordinator_topics;
 mod damaged_replicas;
 mod directories;
 mod elections;
+mod events;
 mod every_setting;
 mod features;
 mod forwarded;

@@ -20,7 +20,7 @@ fn user(name: &str, iterations: u32) -> UserScramCredential {
 /// Three brokers with an ordinary, a compacted and a mirrored topic. The pieces of each end at offset 50.
 fn lost() -> (MetadataImage, [TopicIdPartition; 3]) {
     let mut cluster = Cluster::with_brokers(3, 2);
-    cluster.request(Request::MarkHistory(proto::MarkHistoryRequest {}));
+    cluster.request(Request::MarkHistory(proto::MarkHistoryRequest::default()));
     let ids = [
         cluster.topic("a", &[3, 1, 2]),
         cluster.topic("b", &[2, 3]),
