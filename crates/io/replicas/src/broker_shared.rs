@@ -18,6 +18,7 @@ use crate::metadata::event_reports::EventReports;
 use crate::metadata::{MetadataConfirmation, Peers, SessionLease};
 use crate::metrics::ReplicaMetrics;
 use crate::partition::Activity;
+use crate::refused_topics::RefusedTopics;
 use crate::replication::FollowerSigns;
 
 /// Capacity of the queue of partitions with an ISR change to send to the controller. If it overflows, the ISR reporter
@@ -87,6 +88,8 @@ pub struct BrokerShared {
     pub metrics: Arc<ReplicaMetrics>,
     /// The problems that this broker has found in its logs.
     pub findings: Findings,
+    /// The internal topics that this broker has failed to create.
+    pub(crate) refused_topics: RefusedTopics,
     /// The replicas with suspect, damaged or missing logs.
     pub(crate) damage: DamageReports,
     /// The events that the controller doesn't have yet.
@@ -159,6 +162,7 @@ impl BrokerShared {
             any_full: AtomicBool::new(false),
             metrics: Arc::default(),
             findings: Findings::default(),
+            refused_topics: RefusedTopics::default(),
             stuck_followers: logging::Reminder::default(),
             activity: Activity::new(config.log_dirs.len()),
             damage: DamageReports::default(),

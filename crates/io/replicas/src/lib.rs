@@ -17,6 +17,7 @@ mod metadata;
 mod metrics;
 pub mod misdirected;
 mod partition;
+mod refused_topics;
 mod replication;
 pub mod testing;
 

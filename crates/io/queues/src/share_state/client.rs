@@ -166,6 +166,12 @@ impl ShareStateClient {
             let Err(reason) = created.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)? else {
                 return Ok(());
             };
+            let brokers = self.shared.image.load().brokers().count();
+            if (brokers as i64) < i64::from(self.config.topic_replication_factor) {
+                let advice = "start more brokers or lower share.coordinator.state.topic.replication.factor";
+                self.shared
+                    .note_refused_topic(SHARE_STATE_TOPIC, &format!("{reason}; {advice}"));
+            }
             if self.warnings.is_due(&reason, Instant::now()) {
                 logging::warn!(
                     topic = SHARE_STATE_TOPIC,

@@ -10,6 +10,7 @@ use super::clocks::care_for_clocks;
 use super::cut_off::{cut_off_broker, cut_off_voter, leaderless};
 use super::damaged_records::damaged_records;
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
+use super::missing_parts::care_for_missing_parts;
 use super::paths::care_for_paths;
 use super::placement::care_for_placement;
 use super::set_aside::care_for_set_aside;
@@ -55,6 +56,10 @@ pub enum CareKind {
     NodeSlow,
     /// Other nodes refuse a node's login.
     NodeLoginFailed,
+    /// The SCRAM user with which nodes log in to each other has no credential.
+    NodeUserMissing,
+    /// Clients need an internal topic that can't be created.
+    InternalTopicMissing,
     /// Several brokers advertise one address.
     AddressShared,
     /// A node's certificate has expired, or expires within 14 days.
@@ -114,6 +119,7 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
     care.extend(care_for_paths(&cluster.nodes));
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.broker(node)));
     care.extend(cluster.nodes.iter().filter_map(|node| advisor.failed_logins(node)));
+    care.extend(care_for_missing_parts(&cluster.nodes, bootstrap));
     care.extend(advisor.shared_addresses());
     care.extend(cluster.nodes.iter().flat_map(|node| advisor.log_dirs(node)));
     for node in &cluster.nodes {

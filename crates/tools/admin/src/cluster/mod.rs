@@ -10,6 +10,7 @@ mod description;
 mod failed_mirrors;
 mod findings;
 mod left_behind;
+mod missing_parts;
 mod paths;
 mod placement;
 mod safe_to_stop;

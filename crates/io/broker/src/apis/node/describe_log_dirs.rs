@@ -17,6 +17,7 @@ use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG, mark_cordoned};
 
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
+use crate::apis::security::describe_user_scram_credentials::missing_own_users;
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -31,6 +32,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     if body.unknown_tagged_fields.contains_key(&FINDINGS_TAG) {
         let mut findings = [broker.replicas.shared().findings.all(), broker.security.findings()].concat();
         findings.extend(broker.shared.clock_findings());
+        findings.extend(broker.shared.refused_topic_findings());
+        findings.extend(missing_own_users(&broker.config.security, &broker.shared.image.load()));
         let bucket = broker.tier.as_deref().map(bucket_progress);
         let encoded = Findings { findings, bucket }.encode_to_vec();
         response.unknown_tagged_fields.insert(FINDINGS_TAG, encoded.into());

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use config::security::{SaslLogin, SecurityConfig};
 use metadata::MetadataImage;
+use metadata::proto::{Finding, FindingKind};
 use sasl::scram::ScramMechanism;
 use types::ErrorCode;
 use wire::NODE_LOGIN_TAG;
@@ -40,17 +41,34 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 
 /// The codes of the mechanisms with which this node logs in to brokers or controllers as the user `name`.
 fn own_mechanisms(security: &SecurityConfig, name: &str) -> Vec<u8> {
+    let used = own_logins(security).filter(|(user, _)| *user == name);
+    used.map(|(_, mechanism)| mechanism as u8).collect()
+}
+
+/// This node's logins that have no credential. Its open connections hide that until they close.
+pub(in crate::apis) fn missing_own_users(security: &SecurityConfig, image: &MetadataImage) -> Vec<Finding> {
+    let missing = own_logins(security)
+        .filter(|(user, mechanism)| image.cluster_id().is_some() && image.scram_credential(user, *mechanism).is_none());
+    let findings = missing.map(|(user, mechanism)| Finding {
+        kind: FindingKind::NodeUserMissing.into(),
+        path: user.to_owned(),
+        reason: mechanism.name().to_owned(),
+        ..Finding::default()
+    });
+    findings.collect()
+}
+
+fn own_logins(security: &SecurityConfig) -> impl Iterator<Item = (&str, ScramMechanism)> {
     let logins = [&security.to_brokers.sasl, &security.to_controllers.sasl];
-    let used = logins.into_iter().filter_map(|login| match login {
+    logins.into_iter().filter_map(|login| match login {
         Some(SaslLogin::Scram {
             mechanism,
             user,
             is_token: false,
             ..
-        }) if user == name => Some(*mechanism as u8),
+        }) => Some((user.as_str(), *mechanism)),
         _ => None,
-    });
-    used.collect()
+    })
 }
 
 fn describe(image: &MetadataImage, user: &str, times_named: usize) -> DescribeUserScramCredentialsResult {

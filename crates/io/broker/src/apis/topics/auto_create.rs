@@ -65,6 +65,7 @@ pub(crate) async fn create_topics(
             }
             error => {
                 let reason = reason(broker, name, error, &topic.error_message);
+                broker.shared.note_refused_topic(name.as_str(), &reason);
                 warn_once(broker, name, error, &reason);
                 Err(ApiError::new(error, reason))
             }

@@ -152,6 +152,7 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::QuorumLeaderless
         | CareKind::BrokerUnreachable
         | CareKind::AddressShared
+        | CareKind::InternalTopicMissing
         | CareKind::LogDirOffline
         | CareKind::LogDirFull
         | CareKind::CopyKeepsLoss
@@ -162,6 +163,7 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::PathBroken
         | CareKind::NodeSlow
         | CareKind::NodeLoginFailed
+        | CareKind::NodeUserMissing
         | CareKind::LogSetAside
         | CareKind::CertificateExpires
         | CareKind::ReplicaStuck
