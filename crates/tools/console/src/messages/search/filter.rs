@@ -1,72 +1,61 @@
 //! Decides whether a record matches a search, and where.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use memchr::memmem::{self, Finder};
 use records::{Record, RecordHeader};
 
-use crate::messages::framing::without_schema_id;
-use crate::messages::json::find_field;
+use super::term::{Part, Place, Term};
+use super::unread::Needs;
 
-/// The most places that one term marks in one key, value or header.
-const MARKS_MAX: usize = 64;
-
-/// The key or the value of a record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Part {
-    Key,
-    Value,
-}
-
-impl Part {
-    /// The word for it in searches and links.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Key => "key",
-            Self::Value => "value",
-        }
-    }
-
-    /// The bytes of this part. `None` is null.
-    pub(crate) fn of(self, record: &Record) -> Option<&bytes::Bytes> {
-        match self {
-            Self::Key => record.key.as_ref(),
-            Self::Value => record.value.as_ref(),
-        }
-    }
-}
-
-/// Where a term looks.
+/// How the terms of a search are combined.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Place {
-    /// In the key, the value, and the values of all headers.
-    Anywhere,
-    Whole(Part),
-    /// In the JSON field with this path.
-    Field(Part, String),
-    /// In the headers with this name.
-    Header(String),
+pub(super) enum Condition {
+    /// The term with this index.
+    Term(usize),
+    Tombstone,
+    /// The record's timestamp is at most this.
+    Until(i64),
+    Not(Box<Condition>),
+    All(Vec<Condition>),
+    Any(Vec<Condition>),
 }
 
-/// One condition of a search.
-#[derive(Debug, Clone)]
-pub(super) struct Term {
-    pub(super) place: Place,
-    pub(super) text: String,
-    /// Whether the place must equal the text. Otherwise it must contain the text, in any case of the ASCII letters.
-    pub(super) is_exact: bool,
-    /// The text, in lower case unless it is exact. A text beyond ASCII also has the spelling that many writers of JSON
-    /// give it.
-    spellings: Vec<Finder<'static>>,
-    ignores_case: bool,
+/// Every record matches.
+impl Default for Condition {
+    fn default() -> Self {
+        Self::All(Vec::new())
+    }
 }
 
-/// A search. A record must match all its terms.
+impl Condition {
+    fn matches(&self, terms: &[Term], record: &Record) -> bool {
+        match self {
+            Self::Term(index) => terms[*index].matches(record),
+            Self::Tombstone => record.value.is_none(),
+            Self::Until(end) => record.timestamp.0 <= *end,
+            Self::Not(inner) => !inner.matches(terms, record),
+            Self::All(parts) => parts.iter().all(|part| part.matches(terms, record)),
+            Self::Any(parts) => parts.iter().any(|part| part.matches(terms, record)),
+        }
+    }
+
+    fn may_match(&self, term_may_match: &impl Fn(usize) -> bool) -> bool {
+        match self {
+            Self::Term(index) => term_may_match(*index),
+            Self::Tombstone | Self::Until(_) | Self::Not(_) => true,
+            Self::All(parts) => parts.iter().all(|part| part.may_match(term_may_match)),
+            Self::Any(parts) => parts.iter().any(|part| part.may_match(term_may_match)),
+        }
+    }
+}
+
+/// A search.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Filter {
     pub(super) terms: Vec<Term>,
+    pub(super) condition: Condition,
+    pub(super) needs: Needs,
     /// The partitions to read. Empty means all.
     pub(crate) partitions: BTreeSet<i32>,
 }
@@ -74,7 +63,14 @@ pub(crate) struct Filter {
 impl Filter {
     /// Whether the content of records matters.
     pub(crate) fn is_search(&self) -> bool {
-        !self.terms.is_empty()
+        self.condition != Condition::default()
+    }
+
+    /// Leaves out the records with a timestamp after `end`.
+    pub(crate) fn end_at(&mut self, end: i64) {
+        let mut parts = Vec::from_iter(self.is_search().then(|| self.condition.clone()));
+        parts.push(Condition::Until(end));
+        self.condition = Condition::All(parts);
     }
 
     /// Those of the topic's partitions that are to be read.
@@ -84,18 +80,19 @@ impl Filter {
     }
 
     /// Whether a record among these decompressed bytes of a batch can match. This is far quicker than decoding them.
-    pub(crate) fn may_match(&self, payload: &[u8]) -> bool {
-        self.terms.iter().all(|term| term.may_occur_in(payload))
+    pub(crate) fn may_match(&self, payload: &[u8], has_binary: bool) -> bool {
+        self.condition
+            .may_match(&|index: usize| self.terms[index].may_match(payload, has_binary))
     }
 
-    /// Whether the record matches all terms.
+    /// Whether the record is a hit.
     pub(crate) fn matches(&self, record: &Record) -> bool {
-        self.terms.iter().all(|term| term.matches(record))
+        self.condition.matches(&self.terms, record)
     }
 
     /// The places in a key or value that terms have matched, in ascending order and without overlaps.
     pub(crate) fn marks(&self, part: Part, bytes: &[u8]) -> Vec<Range<usize>> {
-        joined(self.terms.iter().flat_map(|term| match &term.place {
+        joined(self.marking().flat_map(|term| match &term.place {
             Place::Field(wanted, path) if *wanted == part => Vec::from_iter(term.field(bytes, path)),
             Place::Whole(wanted) if *wanted == part => term.places(bytes),
             Place::Anywhere => term.places(bytes),
@@ -105,111 +102,18 @@ impl Filter {
 
     /// As [`Filter::marks`], for the value of a header.
     pub(crate) fn header_marks(&self, header: &RecordHeader) -> Vec<Range<usize>> {
-        let terms = self.terms.iter().filter(|term| term.looks_at(header));
+        let terms = self.marking().filter(|term| term.looks_at(header));
         joined(terms.flat_map(|term| term.places(header.value.as_deref().unwrap_or_default())))
     }
 
     /// Whether a term matches this header.
     pub(crate) fn matches_header(&self, header: &RecordHeader) -> bool {
-        self.terms.iter().any(|term| term.matches_header(header))
-    }
-}
-
-impl Term {
-    pub(super) fn new(place: Place, text: String, is_exact: bool) -> Self {
-        let sought = if is_exact {
-            text.clone()
-        } else {
-            text.to_ascii_lowercase()
-        };
-        let mut spellings = vec![sought.clone(), escaped(&sought)];
-        spellings.dedup();
-        Self {
-            spellings: spellings.iter().map(|it| Finder::new(it).into_owned()).collect(),
-            ignores_case: !is_exact && text.bytes().any(|byte| byte.is_ascii_alphabetic() || !byte.is_ascii()),
-            place,
-            text,
-            is_exact,
-        }
+        self.marking().any(|term| term.matches_header(header))
     }
 
-    fn matches(&self, record: &Record) -> bool {
-        let in_part = |part: Part| part.of(record).is_some_and(|bytes| self.accepts(bytes));
-        let in_headers = || record.headers.iter().any(|header| self.matches_header(&header));
-        match &self.place {
-            Place::Anywhere => in_part(Part::Value) || in_part(Part::Key) || in_headers(),
-            Place::Whole(part) => in_part(*part),
-            Place::Field(part, path) => part.of(record).is_some_and(|bytes| self.field(bytes, path).is_some()),
-            Place::Header(_) => in_headers(),
-        }
+    fn marking(&self) -> impl Iterator<Item = &Term> {
+        self.terms.iter().filter(|term| !term.is_negated)
     }
-
-    fn looks_at(&self, header: &RecordHeader) -> bool {
-        self.place == Place::Anywhere || matches!(&self.place, Place::Header(name) if header.key == name.as_bytes())
-    }
-
-    fn matches_header(&self, header: &RecordHeader) -> bool {
-        self.looks_at(header) && self.accepts(header.value.as_deref().unwrap_or_default())
-    }
-
-    fn accepts(&self, bytes: &[u8]) -> bool {
-        if self.is_exact {
-            bytes == self.text.as_bytes()
-        } else {
-            self.occurs_in(bytes)
-        }
-    }
-
-    fn occurs_in(&self, bytes: &[u8]) -> bool {
-        let lowered = self.lowered(bytes);
-        self.spellings.iter().any(|spelling| spelling.find(&lowered).is_some())
-    }
-
-    fn may_occur_in(&self, bytes: &[u8]) -> bool {
-        // JSON may write any letter as `\u0041`, and some letters with a shorter escape.
-        let has_short_escape = |byte: u8| matches!(byte, b'"' | b'\\' | b'/') || byte.is_ascii_control();
-        let may_be_escaped = || self.text.bytes().any(has_short_escape) || memmem::find(bytes, b"\\u").is_some();
-        self.occurs_in(bytes) || (matches!(self.place, Place::Field(..)) && may_be_escaped())
-    }
-
-    fn field(&self, bytes: &[u8], path: &str) -> Option<Range<usize>> {
-        if !self.may_occur_in(bytes) {
-            return None;
-        }
-        let (_, document) = without_schema_id(bytes);
-        let start = bytes.len() - document.len();
-        let found = find_field(document, path, |content| self.accepts(content))?;
-        Some(start + found.start..start + found.end)
-    }
-
-    fn places(&self, bytes: &[u8]) -> Vec<Range<usize>> {
-        if self.text.is_empty() || (self.is_exact && !self.accepts(bytes)) {
-            return Vec::new();
-        }
-        let lowered = self.lowered(bytes);
-        let places = self.spellings.iter().flat_map(|spelling| {
-            let starts = spelling.find_iter(&lowered);
-            starts.map(|start| start..start + spelling.needle().len())
-        });
-        places.take(MARKS_MAX).collect()
-    }
-
-    fn lowered<'a>(&self, bytes: &'a [u8]) -> Cow<'a, [u8]> {
-        if self.ignores_case {
-            Cow::Owned(bytes.to_ascii_lowercase())
-        } else {
-            Cow::Borrowed(bytes)
-        }
-    }
-}
-
-/// The text with `\u00fc` for `ü`, as Python's `json.dumps` writes it.
-fn escaped(text: &str) -> String {
-    let unit = |unit| match u8::try_from(unit) {
-        Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
-        _ => format!("\\u{unit:04x}"),
-    };
-    text.encode_utf16().map(unit).collect()
 }
 
 fn joined(marks: impl Iterator<Item = Range<usize>>) -> Vec<Range<usize>> {
@@ -234,7 +138,7 @@ mod tests {
         let filter = Filter::parse("value.city=Zürich").unwrap();
         for (written, hits) in [("Zürich", 1), (r"Z\u00FCrich", 1), (r"\u005aürich", 1), ("zürich", 0)] {
             let value = format!(r#"{{"city":"{written}"}}"#);
-            assert_eq!(filter.may_match(value.as_bytes()), hits == 1, "{value}");
+            assert_eq!(filter.may_match(value.as_bytes(), false), hits == 1, "{value}");
             assert_eq!(filter.marks(Part::Value, value.as_bytes()).len(), hits, "{value}");
         }
     }
@@ -248,10 +152,10 @@ mod tests {
             ("🦀", r"\ud83e\udd80"),
         ] {
             let (filter, value) = (Filter::parse(search).unwrap(), format!(r#"{{"name":"{written}"}}"#));
-            assert!(filter.may_match(value.as_bytes()), "{value}");
+            assert!(filter.may_match(value.as_bytes(), false), "{value}");
             let marks = filter.marks(Part::Value, value.as_bytes());
             assert_eq!(Vec::from_iter(marks.into_iter().map(|mark| &value[mark])), [written]);
         }
-        assert!(!Filter::parse("müller").unwrap().may_match(br"M\u00f6ller"));
+        assert!(!Filter::parse("müller").unwrap().may_match(br"M\u00f6ller", false));
     }
 }
