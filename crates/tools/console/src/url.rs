@@ -79,6 +79,14 @@ impl Url {
         url
     }
 
+    /// The same query at another path.
+    pub(crate) fn at(&self, path: &str) -> Self {
+        Self {
+            path: Self::parse(path).path,
+            query: self.query.clone(),
+        }
+    }
+
     /// This URL without the parameter.
     pub(crate) fn without(&self, key: &str) -> Self {
         let mut url = self.clone();

@@ -61,7 +61,7 @@ pub(super) fn stored_forms(text: &str) -> Vec<Vec<u8>> {
 }
 
 /// Few numbers need their highest byte, whereas text, floats and Protobuf messages use their first one.
-fn plain_shape(bytes: &[u8]) -> Option<Shape> {
+pub(super) fn plain_shape(bytes: &[u8]) -> Option<Shape> {
     match (bytes.len(), bytes.first()?) {
         (2 | 4 | 8, 0 | 0xff) => Some(Shape::Number),
         (16, _) if without_schema_id(bytes).0.is_none() => {

@@ -92,6 +92,11 @@ impl<'a> Tokens<'a> {
     fn find_in(&mut self, value: Token, path: &[u8], depth: usize, test: &impl Fn(&[u8]) -> bool) -> Option<Token> {
         match value.kind {
             Kind::Object if depth < DEPTH_MAX && !path.is_empty() => self.find_in_object(path, depth + 1, test),
+            Kind::Object if path.is_empty() => {
+                self.skip_value(&value);
+                let span = value.span.start..self.at;
+                test(&self.bytes[span.clone()]).then_some(Token { kind: value.kind, span })
+            }
             Kind::Array if depth < DEPTH_MAX => self.find_in_array(path, depth + 1, test),
             Kind::Text | Kind::Number | Kind::Word if path.is_empty() => test(&self.content(&value)).then_some(value),
             _ => {
@@ -218,7 +223,7 @@ pub(super) fn looks_like_json(bytes: &[u8]) -> bool {
     }
 }
 
-/// The place of the first string, number or word at `path` whose content passes the test. A path has names with dots
+/// The place of the first value at `path` whose content passes the test. A path has names with dots
 /// between them. In an array, a number selects one item, and anything else applies to each item.
 pub(super) fn find_field(bytes: &[u8], path: &str, test: impl Fn(&[u8]) -> bool) -> Option<Range<usize>> {
     let mut tokens = Tokens::new(bytes);

@@ -54,7 +54,7 @@ pub(super) async fn follow(feed: &Feed, leaders: Leaders, first: Listing) -> Ans
         let mut listing = live.tick().await?;
         if !listing.rows.is_empty() {
             listing.rows.reverse();
-            let rows = view::rows(&feed.wish.url, &listing.rows);
+            let rows = view::rows(&feed.wish, &listing.rows);
             feed.send(Patch::prepend(ROWS, rows, ROWS_KEPT)).await;
             if std::mem::take(&mut is_empty) {
                 feed.send(Patch::replace(END, html! {})).await;
@@ -104,6 +104,7 @@ impl Live<'_> {
         reader.read(READ_TIME, Instant::now() + READ_TIME, TICK_BYTES).await?;
         let listing = reader.finish();
         self.notes.undecoded = self.notes.undecoded.take().or(listing.undecoded.clone());
+        self.notes.unread = self.notes.unread + listing.unread;
         let mut unread = 0;
         for lane in &listing.progress {
             match listing.troubles.get(&lane.partition) {

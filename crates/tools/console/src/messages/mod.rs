@@ -4,8 +4,11 @@
 //! * `read`: Fetch in both directions, merged over partitions. `tail`: what live reads.
 //! * `row`, `framing`, `json`: what is kept of a record, and what its bytes are. `readable`: decoding by schemas.
 //! * `show_as`, `protobuf`: decoding as the user says.
+//! * `columns`: fields as columns. `export`: the hits as a file.
 //! * `tab`, `feed`, `live`, `single`: the first render, the stream, and one record. `view`: their markup.
 
+mod columns;
+mod export;
 mod feed;
 mod framing;
 mod json;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use admin::schemas::{Decoder, Framed};
 use bytes::Bytes;
-use records::{Record, any_record};
+use records::Record;
 use schema::framing::{KEY_HEADER, SchemaId, VALUE_HEADER};
 
 use super::search::Part;
@@ -103,49 +103,12 @@ impl Readable {
     }
 }
 
-/// Whether a record among these decompressed bytes of a batch names a schema.
-pub(super) fn has_schemas(payload: &[u8]) -> bool {
-    // One search through the batch is quicker than reading each record's headers.
-    let is_framed = |bytes: Option<&[u8]>| {
-        bytes.is_some_and(|bytes| matches!(bytes, [0 | 1, ..]) && Framed::of(bytes, None).is_some())
-    };
-    any_record(payload, |record| is_framed(record.key) || is_framed(record.value)) == Some(true)
-        || memchr::memmem::find(payload, b"_schema_id").is_some()
-}
-
 #[cfg(test)]
 mod tests {
     use records::{Batch, BatchBuilder, NewRecord, RecordHeader};
     use types::TimestampMs;
 
     use super::*;
-
-    #[test]
-    fn only_a_batch_with_an_id_loses_the_quick_search() {
-        let record = |key: &'static [u8], header: &'static str| NewRecord {
-            timestamp: TimestampMs(0),
-            key: Some(Bytes::from_static(key)),
-            value: None,
-            headers: vec![RecordHeader {
-                key: Bytes::from(header),
-                value: None,
-            }],
-        };
-        for (last, expected) in [
-            (record(b"\0\0\0\0\0\0\0\x07", "trace"), false),
-            (record(b"\0\0\0\0\x07\x02", "trace"), true),
-            (record(b"\x02", KEY_HEADER), true),
-            (record(b"\x02", VALUE_HEADER), true),
-        ] {
-            let bytes = BatchBuilder::new()
-                .with(record(b"text", "trace"))
-                .with(last)
-                .finish()
-                .unwrap();
-            let payload = Batch::parse(&bytes).unwrap().records().unwrap().remaining();
-            assert_eq!(has_schemas(&payload), expected);
-        }
-    }
 
     fn shown(query: &str, key: &'static [u8], value: &'static [u8]) -> Readable {
         let mut record = NewRecord::new(TimestampMs(0), key, value);

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use bytes::Bytes;
 use schema::framing::SchemaId;
 
 use super::framing::{Format, guess, plain_value};
@@ -13,7 +14,7 @@ use super::show_as::Shape;
 /// The most bytes that a row has of a value.
 const VALUE_BYTES: usize = 1024;
 /// The most bytes that a row has of a key, or of a header's name or value.
-const KEY_BYTES: usize = 96;
+pub(super) const KEY_BYTES: usize = 96;
 /// The bytes that fit into the column of the value. If the first hit ends later, the excerpt starts near that hit.
 const VISIBLE_BYTES: usize = 72;
 /// The bytes before the hit in such an excerpt.
@@ -38,10 +39,14 @@ pub(crate) struct Row {
     pub(super) standing: Standing,
     /// The error says why a whole batch can't be decoded.
     pub(super) content: Result<Content, String>,
+    /// The columns that the user has added.
+    pub(super) cells: Vec<Option<Excerpt>>,
+    /// In a download, the record's line instead of the content, if the file has room for it.
+    pub(super) line: Option<Bytes>,
 }
 
 /// The key and value of a row. `None` is null.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Content {
     pub(super) key: Option<Excerpt>,
     pub(super) value: Option<Excerpt>,

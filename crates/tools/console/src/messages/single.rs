@@ -4,6 +4,7 @@ use bytes::Bytes;
 use maud::{Markup, html};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use super::export::{FORMAT, hits};
 use super::framing::{Format, guess};
 use super::read::{Stored, on_scanner, read_record};
 use super::readable::Readable;
@@ -49,8 +50,13 @@ pub(crate) async fn panel(visit: &Visit) -> Option<Markup> {
 }
 
 /// The file name and the bytes of a record's value, of its key with `part=key`, or of a header with `header=INDEX`.
+/// With `format`, the file has the hits of a list.
 pub(crate) async fn download(visit: &Visit) -> Answer<(String, Bytes)> {
     let place = DOWNLOADS.acquire().await.ok();
+    if visit.url.get(FORMAT).is_some() {
+        let (name, bytes) = Box::pin(hits(visit)).await?;
+        return Ok((name, Bytes::from_owner(Download { bytes, _place: place })));
+    }
     let stored = stored(visit).await?;
     let record = &stored.record;
     let (part, bytes) = match (visit.url.get("header"), visit.url.get("part")) {

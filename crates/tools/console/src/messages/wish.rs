@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admin::point_in_time::parse_time;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use super::columns::Column;
 use super::read::{Cursor, Leaders, Reader, Rules, Start};
 use super::search::Filter;
+use super::show_as::ShowAs;
 use crate::problem::{Answer, Problem};
+use crate::ui::zone::{self, ZONE};
 use crate::url::Url;
 use crate::viewer::Viewer;
 
@@ -18,6 +20,12 @@ pub(super) const SEARCH: &str = "q";
 pub(super) const FROM: &str = "from";
 /// The parameter with the offset or the time.
 pub(super) const START: &str = "start";
+/// The parameter with the end time.
+pub(super) const UNTIL: &str = "until";
+/// The parameter that reads beyond the end time, for records whose timestamps are out of order.
+pub(super) const LATE: &str = "late";
+/// The parameter with the fields that get a column.
+pub(super) const COLUMNS: &str = "columns";
 /// The parameter with the cursor of a later page.
 pub(super) const AT: &str = "at";
 /// The parameter that turns live on.
@@ -54,6 +62,8 @@ pub(super) struct Wish {
     pub(super) topic: String,
     pub(super) rules: Rules,
     pub(super) start: Start,
+    /// Each partition ends before its first record after this time.
+    pub(super) until: Option<i64>,
     pub(super) origin: Cursor,
     pub(super) is_live: bool,
 }
@@ -63,12 +73,25 @@ impl Wish {
     pub(super) fn of(url: &Url) -> Result<Self, Mistake> {
         let start = start_of(url)?;
         let origin = url.get(AT).map_or(Ok(Cursor::default()), str::parse);
+        let mut filter = Filter::parse(url.get(SEARCH).unwrap_or_default()).map_err(Mistake::Search)?;
+        let mut until = url.get(UNTIL).map(|text| time_of(url, text, "The end")).transpose()?;
+        if matches!((start, until), (Start::Time(first), Some(last)) if last < first) {
+            return Err(Mistake::Start("The end is before the start.".to_owned()));
+        }
+        if let Some(end) = until.take_if(|_| url.get(LATE).is_some()) {
+            filter.end_at(end);
+        }
         let rules = Rules {
             direction: start.direction(),
-            filter: Arc::new(Filter::parse(url.get(SEARCH).unwrap_or_default()).map_err(Mistake::Search)?),
+            filter: Arc::new(filter),
             shows_uncommitted: url.get(ALL).is_some(),
             rows_max: PAGE_ROWS,
             decoder: None,
+            show_as: ShowAs::of(url),
+            columns: Column::parse_all(url.get(COLUMNS).unwrap_or_default())
+                .map_err(Mistake::Start)?
+                .into(),
+            sheet: None,
         };
         Ok(Self {
             url: url.page().without(WAIT),
@@ -77,6 +100,7 @@ impl Wish {
             is_live: is_live(url),
             rules,
             start,
+            until,
         })
     }
 
@@ -109,13 +133,17 @@ impl Wish {
 
     /// Finds the offsets at which the list starts.
     pub(super) async fn open(&self, leaders: Leaders) -> Reader {
-        Reader::open(leaders, self.rules.clone(), self.start, self.origin.clone()).await
+        Reader::open(leaders, self.rules.clone(), self.start, self.until, self.origin.clone()).await
     }
 }
 
 /// Whether new records are added as they arrive. Only the first page of the newest records can be live.
 pub(super) fn is_live(url: &Url) -> bool {
-    url.get(LIVE).is_some() && url.get(FROM).is_none() && url.get(AT).is_none()
+    url.get(LIVE).is_some() && [FROM, UNTIL, AT].iter().all(|key| url.get(key).is_none())
+}
+
+fn time_of(url: &Url, text: &str, subject: &str) -> Result<i64, Mistake> {
+    zone::parse(text.trim(), url.get(ZONE)).map_err(|why| Mistake::Start(format!("{subject} isn't a time: {why}.")))
 }
 
 fn start_of(url: &Url) -> Result<Start, Mistake> {
@@ -132,13 +160,10 @@ fn start_of(url: &Url) -> Result<Start, Mistake> {
         }
         (Some("time"), None) => Err(Mistake::NoStart(
             "Enter a time",
-            "Give an age, as in 10m or 2h, or a time, as in 2026-01-31 12:00. A time is in UTC, unless it ends with \
-             a zone such as +01:00.",
+            "Give an age, as in 10m or 2h, or a time, as in 15:00 or 2026-01-31 12:00. A time is in the zone beside \
+             the field, unless it ends with one such as +01:00.",
         )),
-        (Some("time"), Some(text)) => {
-            let mistake = |why| Mistake::Start(format!("This isn't a time: {why}."));
-            parse_time(text).map(Start::Time).map_err(mistake)
-        }
+        (Some("time"), Some(text)) => time_of(url, text, "This").map(Start::Time),
         _ => Ok(Start::Newest),
     }
 }
@@ -156,6 +181,7 @@ mod tests {
         for (query, start, is_live) in [
             ("from=&start=5&live=1", Start::Newest, true),
             ("at=5&live=1", Start::Newest, false),
+            ("until=1h&live=1", Start::Newest, false),
             ("from=oldest&live=1", Start::Oldest, false),
             ("from=offset&start=1,200", Start::Offset(1200), false),
             ("from=time&start=1970-01-02", Start::Time(86_400_000), false),
@@ -166,7 +192,15 @@ mod tests {
                 "{query}"
             );
         }
-        for query in ["from=offset", "from=time", "from=time&start=soon", "at=x", "q=key:"] {
+        for query in [
+            "from=offset",
+            "from=time",
+            "from=time&start=soon",
+            "at=x",
+            "until=soon",
+            "from=time&start=1h&until=2h",
+            "q=key:",
+        ] {
             wish(query).unwrap_err();
         }
     }

@@ -79,3 +79,38 @@ fn the_list_follows_transactions_and_live_survives_a_failover() {
     produce(&cluster, "after");
     assert_eq!(next_rows("prepend"), ["0-7"]);
 }
+
+#[test]
+fn a_list_ends_at_a_time_and_its_download_can_be_written_again() {
+    let cluster = Cluster::start(1).unwrap();
+    let topic = TopicSpec::new("orders", 1, 1).config("retention.ms", "-1");
+    cluster.create_topic(&topic).unwrap();
+    let write = |lines: &str| {
+        let arguments = Vec::from_iter(
+            ["produce", "orders", "--input", "json"]
+                .into_iter()
+                .chain(lines.lines()),
+        );
+        let output = cluster.klamm(&arguments).unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    write(
+        r#"{"timestamp":1700000001000,"keyHex":"00000000000000ff","valueHex":"08ff01"}
+        {"timestamp":1700000003000,"key":"b","value":"{\"total\":7}"}
+        {"timestamp":1700000002000,"keyHex":"00000000000000ff","value":null}"#,
+    );
+    let console = ConsoleProcess::start(&cluster.bootstrap(), &[]).unwrap();
+    let visitor = &mut console.visitor();
+    list_with(visitor, "until=1700000002000&late=1", &["0-2", "0-0"]);
+    list_with(visitor, "until=1700000002000", &["0-0"]);
+    assert!(list_with(visitor, "q=value.total%3E5", &["0-1"]).contains("1 value isn't JSON"));
+
+    write(
+        &visitor
+            .get("/download?name=orders&q=key%3D255&format=jsonl")
+            .unwrap()
+            .body,
+    );
+    list_with(visitor, "q=key%3D255+is:tombstone", &["0-4", "0-2"]);
+    list_with(visitor, "q=value%3D08ff01&value-as=hex", &["0-3", "0-0"]);
+}

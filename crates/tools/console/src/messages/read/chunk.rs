@@ -10,9 +10,9 @@ use records::{AbortedFilter, Batch, BatchError, Record, Records, Tail, batches};
 
 use super::lane::Direction;
 use super::scan::Rules;
-use crate::messages::readable::{Label, Readable, has_schemas};
-use crate::messages::row::{Content, Row, Standing};
-use crate::messages::search::Part;
+use crate::messages::readable::{Label, Readable};
+use crate::messages::row::{Content, Excerpt, KEY_BYTES, Row, Standing};
+use crate::messages::search::{Part, Survey, Unread};
 
 /// The size to which one batch may decompress. A larger batch is listed as unreadable.
 const BATCH_BYTES_MAX: usize = 64 << 20;
@@ -52,23 +52,41 @@ pub(super) struct Scanned {
     pub(super) records: u64,
     /// The size of the records after decompression.
     pub(super) bytes: u64,
-    /// The first key or value that names a schema, and isn't decoded.
+    /// The first key or value that doesn't fit its schema or its chosen shape.
     pub(super) undecoded: Option<Label>,
+    pub(super) unread: Unread,
 }
 
 impl Scanned {
     /// Decodes a record. What it grows by counts as decompressed bytes.
     fn decode(&mut self, record: Record, rules: &Rules) -> Readable {
-        let readable = Readable::of(record, rules.decoder.as_ref());
+        let readable = Readable::shown(record, rules.decoder.as_ref(), rules.show_as);
         for part in [Part::Key, Part::Value] {
             if let Some((label, bytes)) = readable.label(part).zip(part.of(&readable.record)) {
                 self.bytes += bytes.len().saturating_sub(label.size) as u64;
-                if self.undecoded.is_none() && label.failure.is_some() {
+                if self.undecoded.is_none() && readable.is_unread(part) {
                     self.undecoded = Some(label.clone());
                 }
             }
         }
         readable
+    }
+
+    /// Fills in what a page or a file has of a hit.
+    fn add(&mut self, mut row: Row, record: &Record, rules: &Rules) {
+        match &rules.sheet {
+            Some(sheet) if sheet.is_full() => {}
+            Some(sheet) => row.line = sheet.line(row.partition, record, &self.decode(record.clone(), rules)),
+            None => {
+                let readable = self.decode(record.clone(), rules);
+                let cells = rules.columns.iter().map(|column| column.cell(&readable.record));
+                row.cells = cells
+                    .map(|cell| cell.map(|bytes| Excerpt::leading(&bytes, &[], KEY_BYTES)))
+                    .collect();
+                row.content = Ok(Content::of(&readable, &rules.filter));
+            }
+        }
+        self.rows.push(row);
     }
 }
 
@@ -129,6 +147,8 @@ impl Chunk {
                 timestamp,
                 standing,
                 content,
+                cells: Vec::new(),
+                line: None,
             };
             let before = scanned.position;
             scanned.position = direction.far(&offsets);
@@ -136,18 +156,18 @@ impl Chunk {
             match matches_in(&batch, &offsets, rules, room, &mut scanned) {
                 Ok(found) => {
                     if found.len() == room
-                        && let Some(last) = found.back()
+                        && let Some((last, _)) = found.back()
                     {
                         scanned.position = direction.far(&(last.offset.0..last.offset.0 + 1));
                         scanned.frontier = Some(last.timestamp.0);
                         scanned.is_cut = true;
                     }
-                    for record in found {
-                        let (offset, timestamp) = (record.offset.0, record.timestamp.0);
-                        let readable = scanned.decode(record, rules);
-                        scanned
-                            .rows
-                            .push(row(offset, timestamp, Ok(Content::of(&readable, &rules.filter))));
+                    for (record, _) in found {
+                        scanned.add(
+                            row(record.offset.0, record.timestamp.0, Ok(Content::default())),
+                            &record,
+                            rules,
+                        );
                     }
                 }
                 Err(error) => {
@@ -172,14 +192,15 @@ impl Chunk {
     }
 }
 
-/// The first `room` matches of a batch, in the direction of reading. Adds the decompressed size to `scanned`.
+/// The first `room` matches of a batch, in the direction of reading, each with what is unread before its offset. Adds
+/// the decompressed size and what is unread to `scanned`.
 fn matches_in(
     batch: &Batch,
     offsets: &Range<i64>,
     rules: &Rules,
     room: usize,
     scanned: &mut Scanned,
-) -> anyhow::Result<VecDeque<Record>> {
+) -> anyhow::Result<VecDeque<(Record, Unread)>> {
     let records = records_of(batch).inspect_err(|error| {
         if matches!(error, BatchError::DecompressedTooLarge { .. }) {
             scanned.bytes += BATCH_BYTES_MAX as u64;
@@ -188,12 +209,21 @@ fn matches_in(
     let payload = records.remaining();
     scanned.bytes += payload.len() as u64;
     let mut found = VecDeque::new();
+    let filter = &rules.filter;
+    let Survey {
+        unread,
+        has_binary,
+        has_schemas,
+    } = filter.survey(&payload);
     // Field names, symbols and numbers aren't in the bytes of a record with a schema.
-    let decoder = rules.decoder.as_ref();
-    let decodes = decoder.is_some_and(|it| rules.filter.is_search() && has_schemas(&payload) && !it.lacks_registry());
-    if !decodes && !rules.filter.may_match(&payload) {
+    let decodes = (has_schemas && rules.decoder.as_ref().is_some_and(|it| !it.lacks_registry()))
+        || (rules.show_as.converts() && filter.is_search());
+    let is_whole = *offsets == (batch.header.base_offset.0..batch.header.next_offset().0);
+    if !decodes && (is_whole || unread.is_empty()) && !filter.may_match(&payload, has_binary) {
+        scanned.unread = scanned.unread + unread;
         return Ok(found);
     }
+    let (counts, mut unread) = (decodes || !unread.is_empty(), Unread::default());
     let started = Instant::now();
     for record in records {
         let record = record?;
@@ -205,17 +235,30 @@ fn matches_in(
             "decoding it takes over {BATCH_TIME_MAX:?}"
         );
         let readable = decodes.then(|| scanned.decode(record.clone(), rules));
-        if !rules.filter.matches(readable.as_ref().map_or(&record, |it| &it.record)) {
+        let (shown, before) = (readable.as_ref().map_or(&record, |it| &it.record), unread);
+        if counts {
+            unread = unread + filter.unread_in(shown);
+        }
+        if !filter.matches(shown) {
             continue;
         }
-        match rules.direction {
-            Direction::Forward if found.len() == room => break,
-            Direction::Forward => found.push_back(record),
-            Direction::Backward => {
-                found.push_front(record);
-                found.truncate(room);
+        if rules.direction == Direction::Backward {
+            found.push_front((record, before));
+            found.truncate(room);
+        } else {
+            found.push_back((record, before));
+            if found.len() == room {
+                break;
             }
         }
     }
+    // The records beyond the last match of a full page are scanned again.
+    if rules.direction == Direction::Backward
+        && found.len() == room
+        && let Some((_, before)) = found.back()
+    {
+        unread = unread - *before;
+    }
+    scanned.unread = scanned.unread + unread;
     Ok(found)
 }

@@ -6,7 +6,8 @@
 //! - LISTING-1: within a partition, rows come in the order of their offsets. Timestamps only choose among partitions.
 //! - LISTING-2: a scan may stop at any time. Its cursor then divides each partition into offsets that were listed or
 //!   didn't match, and all others. So the next scan misses no record and repeats none.
-//! - LISTING-3: what can't be read is reported: a partition by its trouble, and a batch by a row.
+//! - LISTING-3: what can't be read is reported: a partition by its trouble, a batch by a row, and keys and values by
+//!   their number.
 
 mod chunk;
 mod cursor;

@@ -61,8 +61,15 @@ impl Reader {
         Self { leaders, scan }
     }
 
-    /// Finds the offsets of a list that begins at `start`, and has come as far as `origin`.
-    pub(crate) async fn open(mut leaders: Leaders, mut rules: Rules, start: Start, origin: Cursor) -> Self {
+    /// Finds the offsets of a list that begins at `start`, and has come as far as `origin`. Each partition ends before
+    /// its first record with a timestamp after `until`.
+    pub(crate) async fn open(
+        mut leaders: Leaders,
+        mut rules: Rules,
+        start: Start,
+        until: Option<i64>,
+        origin: Cursor,
+    ) -> Self {
         rules.decoder = Some(Arc::clone(&leaders.decoder));
         let mut listing = Listing {
             origin,
@@ -81,16 +88,20 @@ impl Reader {
             Start::Time(time) => ask.offsets(time, Isolation::Uncommitted).await,
             _ => Listed::default(),
         };
+        let later = match until {
+            Some(time) => ask.offsets(time.saturating_add(1).max(0), Isolation::Uncommitted).await,
+            None => Listed::default(),
+        };
         let partitions = ask.partitions;
         let mut newest = Listed::default();
-        if start == Start::Newest && partitions.len() > FEW_PARTITIONS && !rules.filter.is_search() {
+        if start == Start::Newest && until.is_none() && partitions.len() > FEW_PARTITIONS && !rules.filter.is_search() {
             let partitions = partitions.clone();
             newest = leaders.offsets(partitions, MAX_TIMESTAMP, Isolation::Uncommitted).await;
         }
         let mut lanes = Vec::new();
         for partition in partitions {
             let of = |offsets: &BTreeMap<i32, i64>| offsets.get(&partition).copied().filter(|found| *found >= 0);
-            let high = of(&high).unwrap_or(0);
+            let high = of(&high).unwrap_or(0).min(of(&later.offsets).unwrap_or(i64::MAX));
             let stable = of(&stable).unwrap_or(0).min(high);
             let end = if rules.shows_uncommitted { high } else { stable };
             let wanted = match start {

@@ -13,9 +13,12 @@ use admin::schemas::Decoder;
 use super::chunk::{Chunk, Fetched, Scanned};
 use super::cursor::Cursor;
 use super::lane::{Ask, Direction, Lane, Miss};
+use crate::messages::columns::Column;
+use crate::messages::export::Sheet;
 use crate::messages::readable::Label;
 use crate::messages::row::Row;
-use crate::messages::search::Filter;
+use crate::messages::search::{Filter, Unread};
+use crate::messages::show_as::ShowAs;
 
 /// The bytes that one round of Fetch requests asks for. A search holds two rounds: it scans one while the next arrives.
 const ROUND_BYTES: usize = 8 << 20;
@@ -39,6 +42,10 @@ pub(crate) struct Rules {
     pub(crate) rows_max: usize,
     /// The reader sets the decoder of its viewer.
     pub(crate) decoder: Option<Arc<Decoder>>,
+    pub(crate) show_as: ShowAs,
+    pub(crate) columns: Arc<[Column]>,
+    /// The file, if the list is downloaded.
+    pub(crate) sheet: Option<Arc<Sheet>>,
 }
 
 /// How far a scan has come in one partition.
@@ -62,8 +69,10 @@ pub(crate) struct Listing {
     pub(crate) troubles: BTreeMap<i32, String>,
     /// The number of offsets that an open transaction holds back, by partition.
     pub(crate) held_back: BTreeMap<i32, u64>,
-    /// The first key or value that a registry has failed to decode.
+    /// The first key or value that doesn't fit its schema or its chosen shape.
     pub(crate) undecoded: Option<Label>,
+    /// What the search couldn't look into, among the scanned records.
+    pub(crate) unread: Unread,
     /// The cursor with which the scan has started.
     pub(crate) origin: Cursor,
     pub(crate) scanned_records: u64,
@@ -155,7 +164,8 @@ impl Scan {
 
     /// Whether the page is full, or nothing more can be read.
     pub(super) fn is_finished(&self) -> bool {
-        self.rows_left() == 0 || !self.lanes.values().any(Lane::is_open)
+        let is_full = self.rules.sheet.as_ref().is_some_and(|sheet| sheet.is_full());
+        is_full || self.rows_left() == 0 || !self.lanes.values().any(Lane::is_open)
     }
 
     /// Whether fetched chunks wait for their scan.
@@ -208,6 +218,7 @@ impl Scan {
     pub(super) fn on_scanned(&mut self, all: Vec<Scanned>) {
         for mut scanned in all {
             self.listing.undecoded = self.listing.undecoded.take().or(scanned.undecoded.take());
+            self.listing.unread = self.listing.unread + scanned.unread;
             self.listing.scanned_records += scanned.records;
             self.listing.scanned_bytes += scanned.bytes;
             if let Some(lane) = self.lanes.get_mut(&scanned.partition) {
@@ -238,7 +249,7 @@ impl Scan {
         // Without a registry, bytes are what the user expects.
         listing
             .undecoded
-            .take_if(|_| self.rules.decoder.as_ref().is_some_and(|it| it.lacks_registry()));
+            .take_if(|label| label.id.is_some() && self.rules.decoder.as_ref().is_some_and(|it| it.lacks_registry()));
         let direction = self.rules.direction;
         for lane in self.lanes.values() {
             let position = lane.position(direction);

@@ -18,7 +18,8 @@ use super::leaders::Answers;
 use super::scan::Scan;
 use super::{Cursor, Direction, Lane, Listing, Rules};
 use crate::messages::row::{Row, Standing};
-use crate::messages::search::Filter;
+use crate::messages::search::{Filter, Unread};
+use crate::messages::show_as::ShowAs;
 
 const SEEDS: u64 = 150;
 
@@ -169,7 +170,12 @@ fn field(record: &NewRecord, name: &str) -> Value {
 
 /// Each search, with a naive test for the same.
 type Search = (&'static str, fn(&NewRecord) -> bool);
-const SEARCHES: [Search; 7] = [
+const SEARCHES: [Search; 10] = [
+    ("KÖLN OR is:tombstone", |it| {
+        field(it, "city") == "Köln" || it.value.is_none()
+    }),
+    ("-key:2", |it| !text(it.key.as_ref()).contains('2')),
+    ("value.to.id>=9", |it| field(it, "id").as_i64() >= Some(9)),
     ("OSLO", |it| text(it.value.as_ref()).to_lowercase().contains("oslo")),
     ("key:2", |it| text(it.key.as_ref()).contains('2')),
     ("key=2", |it| text(it.key.as_ref()) == "2"),
@@ -190,6 +196,9 @@ fn rules(direction: Direction, search: &str, shows_uncommitted: bool, rows_max: 
         shows_uncommitted,
         rows_max,
         decoder: None,
+        show_as: ShowAs::default(),
+        columns: Arc::default(),
+        sheet: None,
     }
 }
 
@@ -297,6 +306,26 @@ fn plain_log(batches: &[i64]) -> Log {
         log.append((0..*count).map(record).collect(), None, Compression::None, |_| true);
     }
     log
+}
+
+#[test]
+fn a_page_counts_each_unread_record_that_it_has_passed() {
+    let logs = [plain_log(&[5, 5])];
+    for direction in [Direction::Forward, Direction::Backward] {
+        let rest = if direction == Direction::Forward { 7 } else { 3 };
+        for (search, origin, count) in [
+            ("value.a=zz", "", 10),
+            ("value.a=zz", "3", rest),
+            ("-value.a=zz", "", 6),
+        ] {
+            let scan = scan_of(&logs, &rules(direction, search, false, 6), origin.parse().unwrap());
+            assert_eq!(
+                page(scan, &logs, 100, |_| false).unread,
+                Unread([0, count, 0]),
+                "{search}, {direction:?}"
+            );
+        }
+    }
 }
 
 #[test]

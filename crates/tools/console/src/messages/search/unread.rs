@@ -10,7 +10,7 @@ use records::{Record, any_record};
 
 use super::filter::Filter;
 use super::term::{Part, Place, Term};
-use crate::messages::framing::without_schema_id;
+use crate::messages::framing::{plain_shape, without_schema_id};
 use crate::messages::json::looks_like_json;
 
 /// What a search needs a key or value to be.
@@ -50,9 +50,7 @@ impl Need {
     fn is_unmet(self, bytes: &[u8], is_binary: bool) -> bool {
         match self {
             Self::Nothing => false,
-            Self::Plain => {
-                is_binary && (!matches!(bytes.len(), 2 | 4 | 8 | 16) || without_schema_id(bytes).0.is_some())
-            }
+            Self::Plain => is_binary && plain_shape(bytes).is_none(),
             Self::Text => is_binary,
             Self::Json => match without_schema_id(bytes).1.trim_ascii() {
                 [b'{', b'"', .., b'}'] => false,

@@ -8,10 +8,13 @@ use super::rows::rows;
 use super::status::{live_status, notes, progress};
 use super::toolbar::{syntax, toolbar};
 use crate::command_line::CommandLine;
+use crate::messages::columns::Column;
+use crate::messages::export::{BYTES_MAX, FORMAT, ROWS_MAX};
 use crate::messages::read::{Listing, Start};
-use crate::messages::wish::{AT, Mistake, WAIT, Wish};
+use crate::messages::wish::{AT, COLUMNS, Mistake, WAIT, Wish};
 use crate::problem::Problem;
 use crate::ui::{self, Icon, Tone, format};
+use crate::url::Url;
 use crate::visit::Visit;
 
 /// The id of the element above the rows.
@@ -51,7 +54,7 @@ impl List<'_> {
 
     /// The children of [`ROWS`].
     pub(crate) fn rows(&self) -> Markup {
-        rows(&self.wish.url, &self.listing.rows)
+        rows(self.wish, &self.listing.rows)
     }
 
     /// The children of [`STATUS`].
@@ -87,6 +90,7 @@ impl List<'_> {
             // The script doesn't ask for the feed of a complete list again.
             @if !self.wish.is_live { span hidden data-complete {} }
             @if self.listing.rows.is_empty() { (self.empty()) }
+            @if !self.wish.is_live && !self.listing.rows.is_empty() { (downloads(url)) }
             @if next.is_some() || is_later_page {
                 nav.pages aria-label="Pages of messages" {
                     @if is_later_page { a.button href=(url.without(AT)) data-top { (Icon::Left) (first) } }
@@ -111,8 +115,16 @@ impl List<'_> {
                 "Nothing to show",
                 "Some records can't be read now. The reason is above.",
             ),
+            _ if !self.listing.unread.is_empty() => (
+                "No hit in what could be read",
+                "The search couldn't look into some records. Their number is above.",
+            ),
             _ if wish.url.get(AT).is_some() => ("Nothing further", "The pages before this one have it all."),
-            _ if wish.is_search() => ("No record matches", "A record must match all terms of the search."),
+            _ if wish.is_search() => (
+                "No record matches",
+                "The line above says how the search was understood.",
+            ),
+            _ if wish.until.is_some() => ("No records up to this time", "Try a later end."),
             Start::Offset(_) | Start::Time(_) => ("No records from here on", "Try an earlier start."),
             Start::Newest | Start::Oldest => return self.without_records(),
         };
@@ -138,6 +150,20 @@ impl List<'_> {
     }
 }
 
+fn downloads(page: &Url) -> Markup {
+    let file = page.without(AT).at("/download");
+    html! {
+        p.downloads {
+            a.button href=(file.with(FORMAT, "jsonl")) { (Icon::Download) "JSON lines" }
+            a.button href=(file.with(FORMAT, "csv")) { (Icon::Download) "CSV" }
+            span.muted {
+                "All pages, up to " (format::plural(ROWS_MAX, "record")) " or " (BYTES_MAX / 1_000_000) " MB. "
+                "The file's name says if it is incomplete."
+            }
+        }
+    }
+}
+
 /// The card for a search or a start that can't be understood.
 pub(in crate::messages) fn mistake(visit: &Visit, mistake: &Mistake) -> Markup {
     let alert = |text| html! { div role="alert" { (ui::note(Tone::Warning, format::name(text))) } };
@@ -155,22 +181,26 @@ pub(crate) fn failure(visit: &Visit, problem: &Problem) -> Markup {
 }
 
 fn card(visit: &Visit, status: &Markup, rows: &Markup, end: &Markup) -> Markup {
+    let columns = Column::parse_all(visit.url.get(COLUMNS).unwrap_or_default()).unwrap_or_default();
     html! {
         section.card.messages {
             (toolbar(&visit.url.page()))
             div id=(STATUS) { (status) }
-            table {
-                thead {
-                    tr {
-                        th.when scope="col" { "Time" }
-                        th.partition scope="col" { "Partition" }
-                        th.offset scope="col" { "Offset" }
-                        th.key scope="col" { "Key" }
-                        th.value scope="col" { "Value" }
-                        th.size scope="col" { "Size" }
+            div.sideways[!columns.is_empty()] {
+                table {
+                    thead {
+                        tr {
+                            th.when scope="col" { "Time" }
+                            th.partition scope="col" { "Partition" }
+                            th.offset scope="col" { "Offset" }
+                            th.key scope="col" { "Key" }
+                            @for column in &columns { th.added scope="col" { (format::name(&column.name)) } }
+                            th.value scope="col" { "Value" }
+                            th.size scope="col" { "Size" }
+                        }
                     }
+                    tbody id=(ROWS) { (rows) }
                 }
-                tbody id=(ROWS) { (rows) }
             }
             div id=(END) { (end) }
         }

@@ -5,11 +5,13 @@ use schema::framing::SchemaId;
 
 use super::paint::line;
 use crate::messages::row::{Content, Excerpt, Row, Standing};
+use crate::messages::wish::Wish;
 use crate::ui::{self, Tone, format};
-use crate::url::{RECORD, Url};
+use crate::url::RECORD;
 
-/// The rows, each with a link to its side panel over `page`.
-pub(crate) fn rows(page: &Url, rows: &[Row]) -> Markup {
+/// The rows, each with a link to its side panel over the page.
+pub(in crate::messages) fn rows(wish: &Wish, rows: &[Row]) -> Markup {
+    let page = &wish.url;
     html! {
         @for row in rows {
             @let place = format!("{}-{}", row.partition, row.offset);
@@ -18,9 +20,10 @@ pub(crate) fn rows(page: &Url, rows: &[Row]) -> Markup {
                 td.partition { (row.partition) }
                 td.offset { a.row-link href=(page.with(RECORD, &place)) { (row.offset) } }
                 @match &row.content {
-                    Ok(content) => (cells(content, row.standing)),
+                    Ok(content) => (cells(content, row.standing, &fields(wish, row))),
                     Err(reason) => {
                         td.key {}
+                        (fields(wish, row))
                         td.value { (ui::badge(Tone::Bad, "unreadable")) (format::name(reason)) }
                         td.size {}
                     }
@@ -60,9 +63,19 @@ pub(super) fn excerpt(excerpt: Option<&Excerpt>) -> Markup {
     }
 }
 
-fn cells(content: &Content, standing: Standing) -> Markup {
+fn fields(wish: &Wish, row: &Row) -> Markup {
+    html! {
+        @for (index, column) in wish.rules.columns.iter().enumerate() {
+            @let cell = row.cells.get(index).and_then(Option::as_ref);
+            td.added data-name=(format::name(&column.name)) { (format::or_dash(cell.map(|it| excerpt(Some(it))))) }
+        }
+    }
+}
+
+fn cells(content: &Content, standing: Standing, fields: &Markup) -> Markup {
     html! {
         td.key { (excerpt(content.key.as_ref())) }
+        (fields)
         td.value {
             (standing_badge(standing))
             @if let Some((name, value)) = &content.header {

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use super::list::{List, Phase};
 use crate::messages::read::{Listing, Progress};
 use crate::messages::tail::ROWS_PER_SECOND;
-use crate::messages::wish::{ALL, AT, Wish};
+use crate::messages::wish::{ALL, AT, LATE, Wish};
 use crate::ui::{self, Tone, chart, format};
 
 /// The most partitions whose progress is shown.
@@ -95,6 +95,15 @@ pub(super) fn notes(wish: &Wish, listing: &Listing) -> Markup {
     }
     let held_back = listing.held_back.values().copied().fold(0, u64::saturating_add);
     html! {
+        (understood(wish))
+        @for (count, noun, needs_json) in wish.rules.filter.gaps(listing.unread) {
+            (ui::note(Tone::Warning, html! {
+                (format::plural(count, noun)) @if count == 1 { " is" } @else { " are" }
+                @if needs_json { "n't JSON, so the search can't look at fields there. " }
+                @else { " binary, so the search can miss numbers and names there. " }
+                "A schema registry, or “Show as” among the options, can decode them."
+            }))
+        }
         @for (reason, partitions) in by_reason {
             (ui::note(Tone::Bad, html! {
                 "The list lacks records of " (named(&partitions)) ": " (format::prose(reason.trim_end_matches('.'))) "."
@@ -102,7 +111,8 @@ pub(super) fn notes(wish: &Wish, listing: &Listing) -> Markup {
         }
         @if let Some(label) = &listing.undecoded {
             (ui::note(Tone::Warning, html! {
-                "Some records are shown and searched as bytes. Schema " (label.id.to_string()) ": "
+                "Some records are shown and searched as bytes"
+                @if let Some(id) = label.id { ". Schema " (id.to_string()) } ": "
                 (format::prose(label.failure.as_deref().unwrap_or_default()))
             }))
         }
@@ -112,6 +122,26 @@ pub(super) fn notes(wish: &Wish, listing: &Listing) -> Markup {
                 (named(&Vec::from_iter(listing.held_back.keys().copied()))) ". "
                 a href=(wish.url.without(AT).with(ALL, 1)) { "Show uncommitted records" }
             }))
+        }
+    }
+}
+
+fn understood(wish: &Wish) -> Markup {
+    let filter = &wish.rules.filter;
+    html! {
+        @if filter.is_search() {
+            p.understood {
+                span.muted { "Understood as: " } (format::name(&filter.meaning()))
+                @if !filter.partitions.is_empty() { ", in " (named(&Vec::from_iter(filter.partitions.iter().copied()))) }
+                ". "
+                @if let Some(hint) = filter.hint() { span.muted { (format::prose(&format::name(&hint))) } }
+            }
+        }
+        @if let Some(until) = wish.until {
+            p.understood.muted {
+                "Each partition ends before its first record after " (format::exact_time(until)) ". "
+                a href=(wish.url.without(AT).with(LATE, 1)) { "Also search for records that arrived late" }
+            }
         }
     }
 }

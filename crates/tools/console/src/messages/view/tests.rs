@@ -11,6 +11,7 @@ use super::{List, Phase, record_panel};
 use crate::messages::read::{Listing, Progress, Stored};
 use crate::messages::readable::Readable;
 use crate::messages::row::{Content, Row, Standing};
+use crate::messages::search::Unread;
 use crate::messages::wish::Wish;
 use crate::visit::Visit;
 
@@ -42,6 +43,8 @@ fn card(query: &str, value: Option<&[u8]>, mut listing: Listing, phase: Phase) -
         partition: 3,
         offset: 0,
         timestamp: -1,
+        cells: Vec::new(),
+        line: None,
         standing: Standing::Aborted,
         content: Ok(Content::of(
             &Readable::of(stored(value).record, None),
@@ -94,6 +97,7 @@ fn a_paused_search_offers_to_continue_and_names_what_it_lacks() {
         progress: vec![lane(0, 500, 500), lane(1, 0, 0)],
         troubles: BTreeMap::from([(2, "offline".to_owned()), (4, "offline".to_owned())]),
         held_back: BTreeMap::from([(1, 1200)]),
+        unread: Unread([2000, 0, 0]),
         ..Listing::default()
     };
     let shown = card("q=key:script", None, listing, Phase::Stopped);
@@ -103,6 +107,8 @@ fn a_paused_search_offers_to_continue_and_names_what_it_lacks() {
         "at 500",
         "at=1f4.-1f4",
         "Continue",
+        "the key contains “script”",
+        "2,000 keys are binary",
         "lacks records of partitions 2, 4: offline.",
         "holds back the last 1,200 offsets of partition 1.",
         "&lt;<mark>script</mark>&gt;",
