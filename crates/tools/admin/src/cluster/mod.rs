@@ -7,6 +7,7 @@ mod clocks;
 mod cut_off;
 mod damaged_records;
 mod description;
+pub mod events;
 mod failed_mirrors;
 mod findings;
 mod left_behind;

@@ -7,6 +7,7 @@ use tokio::runtime::Runtime;
 
 use super::describe::DescribeArgs;
 use super::elect::ElectArgs;
+use super::events::EventsArgs;
 use super::jobs::{BalanceArgs, BrokerArgs, DrainArgs, MaintenanceArgs, ReplaceArgs};
 use super::reassign::ReassignArgs;
 use super::safe_to_remove::SafeToRemoveArgs;
@@ -19,6 +20,8 @@ use super::versions::VersionsArgs;
 pub enum ClusterCommand {
     /// Show nodes, quorum, partitions, and each problem with its remedy. Exits with 1 if there is a problem.
     Describe(DescribeArgs),
+    /// Show what has happened: brokers that left and returned, elections, repairs, and who changed or deleted what.
+    Events(EventsArgs),
     /// Check whether a node can be stopped without losing a partition or the majority of the controllers. Exits with 0
     /// if so.
     SafeToStop(SafeToStopArgs),
@@ -52,6 +55,7 @@ impl ClusterCommand {
     pub fn run(self, runtime: &Runtime) -> Result<()> {
         match self {
             Self::Describe(args) => runtime.block_on(args.run()),
+            Self::Events(args) => runtime.block_on(args.run()),
             Self::SafeToStop(args) => runtime.block_on(args.run()),
             Self::SafeToRemove(args) => runtime.block_on(args.run()),
             Self::Reassign(args) => runtime.block_on(args.run()),

@@ -4,6 +4,7 @@ mod cluster_command;
 mod describe;
 mod drain;
 mod elect;
+mod events;
 mod jobs;
 mod reassign;
 mod safe_to_remove;
