@@ -18,12 +18,12 @@ export default [
       await until("four leaders on broker 1", async () => (await leaders("#node-1")) === 4);
 
       await nodes.kill(1);
-      await see(page.locator("main"), "broker 1 left: 4 leaders moved", "Broker 1 is down.", "Needs care");
+      await see(page.locator("main"), "broker 1 left:", "4 partitions got a new leader", "Broker 1 is down.", "Needs care");
       assert.deepEqual([await leaders("#node-1"), await leaders("main")], [0, 12]);
       await inspectPage(stage, page);
 
       nodes.startNode(1);
-      await see(page.locator("main"), "broker 1 joined", "All is well.");
+      await see(page.locator("main"), "broker 1 returned", "All is well.");
     },
   },
   {
@@ -68,7 +68,7 @@ export default [
       nodes.startNode(1);
       await banner.waitFor({ state: "hidden" });
       await nodes.run("topic create after");
-      await see(page.locator("main"), "topic after created");
+      await see(page.locator("main"), "created topic after");
     },
   },
 ];

@@ -44,7 +44,8 @@ pub(super) fn care_for_missing_parts(nodes: &[NodeDescription], bootstrap: &str)
             join_ids(&Vec::from_iter(ids))
         ),
         next: format!(
-            "before any node restarts, run `klamm user create {user} --mechanism {mechanism} -b {bootstrap}` with the nodes' password"
+            "before any node restarts, run `klamm user create {user} --mechanism {mechanism} -b {bootstrap}` with the nodes' password; \
+             if the user has another credential, write passwd for create"
         ),
     });
     topics.chain(users).collect()

@@ -1,6 +1,6 @@
 //! The table of pages, by their paths.
 
-use super::{access, group, groups, mirrors, nodes, overview, schemas, topic, topics, transactions};
+use super::{access, events, group, groups, mirrors, nodes, overview, schemas, topic, topics, transactions};
 use crate::ui::Page;
 use crate::visit::Visit;
 
@@ -8,6 +8,7 @@ use crate::visit::Visit;
 pub(crate) async fn page(visit: &Visit) -> Option<Page> {
     Some(match visit.url.path() {
         "/" => Box::pin(overview::page(visit)).await,
+        events::PATH => Box::pin(events::page(visit)).await,
         "/topics" => Box::pin(topics::page(visit)).await,
         "/topic" => Box::pin(topic::page(visit)).await,
         "/groups" => Box::pin(groups::page(visit)).await,

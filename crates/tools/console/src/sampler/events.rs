@@ -1,4 +1,6 @@
 //! What has happened in the cluster: the differences between two Metadata responses.
+//!
+//! They mark new leaders in the picture, and stand in for the events of a cluster that keeps none.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -49,9 +51,9 @@ pub(crate) enum Change {
     JoinedIsr(i32),
     /// Partitions have lost replicas, because their reassignments are done or cancelled.
     Reassigned,
-    /// A topic was deleted. `None` stands for the topics beyond the named ones.
+    /// A topic was deleted, or an ACL hides it now. `None` stands for the topics beyond the named ones.
     TopicDeleted(Option<String>),
-    /// A topic was created. `None` stands for the topics beyond the named ones.
+    /// A topic was created, or an ACL shows it now. `None` stands for the topics beyond the named ones.
     TopicCreated(Option<String>),
     /// A topic has more partitions. `None` stands for the topics beyond the named ones.
     PartitionsAdded(Option<String>),

@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use admin::cluster::events::RecentEvents;
 use admin::connection::Connection;
 use anyhow::anyhow;
 use tokio::sync::watch;
@@ -12,7 +13,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::snapshot::Snapshot;
 use super::stage::{Demand, PAUSE_MIN, Shared, Stage, State};
 use super::topology::{Broker, Topology};
-use super::{control, disks, groups, offsets, topology};
+use super::{control, disks, groups, kept_events, offsets, topology};
 use crate::problem::{Answer, Problem};
 
 /// How long the first page of a visit waits for the stages after Metadata. A small cluster's page is then complete.
@@ -72,6 +73,7 @@ struct Outline {
     has_outage: bool,
     is_complete: bool,
     topology: Option<Arc<Topology>>,
+    events: Option<Arc<RecentEvents>>,
 }
 
 impl Outline {
@@ -82,6 +84,7 @@ impl Outline {
             has_outage: state.outage.is_some(),
             is_complete: snapshot.is_some_and(Snapshot::is_complete),
             topology: snapshot.map(|snapshot| Arc::clone(&snapshot.topology)),
+            events: snapshot.and_then(|snapshot| snapshot.kept_events.clone()?.ok()?),
         }
     }
 }
@@ -167,6 +170,7 @@ impl Sampler {
         stages.spawn(groups::run(stage(PAUSE_MIN)));
         stages.spawn(disks::run(stage(disks::PAUSE_MIN)));
         stages.spawn(control::run(stage(control::PAUSE_MIN)));
+        stages.spawn(kept_events::run(stage(kept_events::PAUSE_MIN)));
         stages.spawn(control::run_settings(stage(control::SETTINGS_PAUSE_MIN)));
         stages
     }
@@ -250,6 +254,7 @@ mod tests {
         sampler.stages.set(JoinSet::new()).unwrap();
         let mut complete = snapshot(&[1, 2], Vec::new()).with_ends(0, &[]).with_health(&[1], 1);
         complete.groups = Some(Err(Problem::failed("no coordinator")));
+        complete.kept_events = Some(Ok(None));
         let mut watcher = sampler.watch();
         let mut delay_of = async |next: Snapshot| {
             tokio::time::sleep(EAGER_TIME).await;

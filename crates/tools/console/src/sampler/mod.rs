@@ -4,7 +4,7 @@
 //! part of the [`Snapshot`], which pages read.
 //!
 //! * `handle`: what pages and event streams call. `stage`: when a stage polls, and how it publishes.
-//! * `topology`: brokers and partitions. `events`: their differences.
+//! * `topology`: brokers and partitions. `events`: their differences. `kept_events`: the cluster's own list.
 //! * `offsets`: start and end offsets. `history`, `trail`: their past, which gives rates and ages.
 //! * `disks`: log directories and sizes. `control`: quorum, moves, min ISR and releases. `groups`: lag.
 //! * `health`: the parts as one description, with the problems that `klamm cluster describe` shows.
@@ -23,6 +23,7 @@ pub(crate) mod groups;
 mod handle;
 mod health;
 mod history;
+mod kept_events;
 mod link;
 mod offsets;
 mod snapshot;

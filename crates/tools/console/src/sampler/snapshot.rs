@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use admin::cluster::events::RecentEvents;
 use admin::cluster::{ClusterDescription, Versions};
 use admin::groups::TopicPartition;
 use admin::partitions::Reassignment;
@@ -40,6 +41,10 @@ pub(crate) struct Snapshot {
     pub(crate) versions: Option<Answer<Option<Arc<Versions>>>>,
     /// The problems of mirrors, drains and separate controllers.
     pub(crate) more_care: Option<Answer<Vec<admin::cluster::Care>>>,
+    /// The newest events of the cluster's own list. Apache Kafka and Klamm 0.3 have none.
+    pub(crate) kept_events: Option<Answer<Option<Arc<RecentEvents>>>>,
+    /// The console has polled without a break since this time.
+    pub(crate) watched_since_ms: i64,
     pub(super) bootstrap: String,
     pub(super) topology: Arc<Topology>,
     pub(super) events: Arc<Events>,
@@ -58,6 +63,7 @@ impl Snapshot {
     pub(super) fn new(topology: Topology, bootstrap: String, at_ms: i64) -> Self {
         Self {
             at_ms,
+            watched_since_ms: at_ms,
             bootstrap,
             topology: Arc::new(topology),
             ..Self::default()
@@ -71,6 +77,7 @@ impl Snapshot {
             self.clone()
         } else {
             Self {
+                watched_since_ms: at_ms,
                 bootstrap: self.bootstrap.clone(),
                 topology: Arc::clone(&self.topology),
                 events: Arc::clone(&self.events),
@@ -92,6 +99,7 @@ impl Snapshot {
         self.has_offsets()
             && self.has_health()
             && self.more_care.is_some()
+            && self.kept_events.is_some()
             && self.groups.as_ref().is_some_and(has_lags)
     }
 
@@ -126,7 +134,7 @@ impl Snapshot {
         partitions.get(partitions.binary_search_by_key(&partition, |it| it.partition).ok()?)
     }
 
-    /// The recent events, the newest first.
+    /// The changes that the console itself has seen, the newest first.
     pub(crate) fn events(&self) -> impl Iterator<Item = &Event> {
         self.events.list.iter()
     }
