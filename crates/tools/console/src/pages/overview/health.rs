@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use crate::problem::Problem;
 use crate::sampler::Snapshot;
 use crate::ui::format::{self, plural};
-use crate::ui::{self, Card, Tone};
+use crate::ui::{self, Card, Icon, Tone};
 
 /// The most problems that are shown. Damaged records make one for each replica.
 const PROBLEMS_MAX: usize = 12;
@@ -186,33 +186,76 @@ fn tone(kind: CareKind) -> Tone {
 
 /// The card with the problems. There is none while all is well.
 pub(super) fn problems(snapshot: &Snapshot) -> Markup {
-    let all = &snapshot.description().needs_care;
-    if all.is_empty() {
+    let cluster = snapshot.description();
+    if cluster.needs_care.is_empty() {
         return html! {};
     }
+    let all = cluster.needs_care.iter();
+    let (down, rest): (Vec<&Care>, Vec<&Care>) = all.partition(|care| care.kind == CareKind::BrokerDown);
+    let (effects, others): (Vec<&Care>, Vec<&Care>) = rest
+        .into_iter()
+        .partition(|care| !down.is_empty() && follows_from_down_brokers(care, cluster));
     Card::new("Needs care").with(html! {
-        ul.problems { @for care in all.iter().take(PROBLEMS_MAX) { (problem(care)) } }
-        @if all.len() > PROBLEMS_MAX {
-            p.muted { code { "klamm cluster describe" } " shows " (format::exact(all.len() - PROBLEMS_MAX)) " more." }
+        ul.problems {
+            @if !down.is_empty() { (problem(&down, &effects)) }
+            @for care in others.chunks(1).take(PROBLEMS_MAX) { (problem(care, &[])) }
+        }
+        @if others.len() > PROBLEMS_MAX {
+            p.muted { code { "klamm cluster describe" } " shows " (format::exact(others.len() - PROBLEMS_MAX)) " more." }
         }
     })
 }
 
-fn problem(care: &Care) -> Markup {
-    let (tone, (statement, names)) = (tone(care.kind), without_names(&care.problem));
+/// Whether the brokers that are down explain the whole problem.
+fn follows_from_down_brokers(care: &Care, cluster: &ClusterDescription) -> bool {
+    let down = cluster
+        .nodes
+        .iter()
+        .filter(|node| node.fenced == Some(true) && !node.cut_off);
+    let down: Vec<i32> = down.map(|node| node.id).collect();
+    match care.kind {
+        CareKind::PartitionsOffline | CareKind::PartitionsUnderMinIsr | CareKind::PartitionsUnderReplicated => {
+            cluster.partitions.lagging_nodes.iter().all(|id| down.contains(id))
+        }
+        CareKind::VoterSilent => down.iter().any(|id| care.problem.starts_with(&format!("voter {id} "))),
+        _ => false,
+    }
+}
+
+/// One entry of the card. The advice for an effect is folded, because it may lose records, and the cause comes first.
+fn problem(causes: &[&Care], effects: &[&Care]) -> Markup {
+    let worst = causes
+        .iter()
+        .chain(effects)
+        .map(|care| tone(care.kind))
+        .max()
+        .unwrap_or(Tone::Warning);
     html! {
         li {
-            span class=(tone.class()) { (tone.icon()) }
+            span class=(worst.class()) { (worst.icon()) }
             div {
-                strong { (format::name(&capitalized(&statement))) }
-                @if let Some(names) = names { small.cut title=(format::name(names)) { (format::name(names)) } }
-                @for (index, piece) in capitalized(&care.next).split('`').enumerate() {
-                    @let words = piece.trim_start_matches([',', ';']).trim();
-                    @if index % 2 == 1 { (ui::command(format::name(piece))) }
-                    @else if !words.is_empty() {
-                        p { (format::name(words.trim_end_matches(';'))) @if words.ends_with(';') { "." } }
-                    }
-                }
+                @for care in causes { strong { (statement(care)) } (advice(care)) }
+                @if !effects.is_empty() { p { "As a result:" } }
+                @for care in effects { details { summary { (statement(care)) } (advice(care)) } }
+            }
+        }
+    }
+}
+
+fn statement(care: &Care) -> String {
+    format::name(&capitalized(&without_names(&care.problem).0)).into_owned()
+}
+
+/// The partitions, and the next step as one sentence with its commands.
+fn advice(care: &Care) -> Markup {
+    let (_, names) = without_names(&care.problem);
+    let next = format::name(&capitalized(&care.next)).into_owned();
+    html! {
+        @if let Some(names) = names { small.cut title=(format::name(names)) { (format::name(names)) } }
+        p {
+            @for (index, piece) in next.split('`').enumerate() {
+                @if index % 2 == 1 { code { (piece) } (ui::copy(Icon::Copy, "Copy the command", piece)) }
+                @else { (piece) }
             }
         }
     }
@@ -258,6 +301,16 @@ mod tests {
         assert_eq!(said(&[1, 2], 1, &[1, 2]), "Warning: Broker 3 is down.");
         assert_eq!(said(&[1], 1, &[1]), "Bad: 1 partition is under min ISR.");
         assert_eq!(said(&[1], -1, &[]), "Bad: 1 partition is offline.");
+    }
+
+    #[test]
+    fn a_broker_that_is_down_comes_first_and_has_its_effects_below_it() {
+        let topics = vec![topic("t", &[(-1, &[2], &[]), (1, &[1, 2], &[1])])];
+        let page = problems(&snapshot(&[1], topics)).0;
+        assert_eq!(page.matches("<li>").count(), 1, "{page}");
+        assert!(page.find("Broker 2 is down").unwrap() < page.find("unclean").unwrap());
+        let also_lagging = problems(&cluster(&[1, 2], 1, &[1])).0;
+        assert_eq!(also_lagging.matches("<li>").count(), 2, "{also_lagging}");
     }
 
     #[test]
