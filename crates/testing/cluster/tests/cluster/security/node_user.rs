@@ -20,6 +20,12 @@ fn deleting_the_nodes_user_needs_force_and_the_failed_logins_are_named() {
     let create = "kafka-topics --create --topic t --replica-assignment 1:2:3";
     secured.run(create).unwrap();
     secured.run("user delete node --force").unwrap();
+    wait_until("the missing credential, before any restart", 60, || {
+        let text = secured.run("cluster describe").err().unwrap_or_default();
+        ensure!(text.contains("as node, who has no SCRAM-SHA-256 credential"), "{text}");
+        Ok(Some(()))
+    })
+    .unwrap();
     secured.cluster.terminate(3).unwrap();
     secured.cluster.restart(3).unwrap();
     wait_until("the failed logins", 60, || {

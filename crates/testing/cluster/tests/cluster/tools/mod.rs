@@ -7,6 +7,7 @@ mod careful_commands;
 mod console_changes;
 mod console_messages;
 mod dev;
+mod events;
 mod first_day;
 mod idle_memory;
 mod image;
