@@ -6,7 +6,7 @@
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
 //! * `schemas`: the client of a schema registry, and records as JSON.
 //! * `internal_records`, `json_text`: the records of internal topics, as JSON with ordered fields.
-//! * `one_record`: writes one record without librdkafka.
+//! * `one_record`: writes one record without librdkafka. `key_places`: the partitions that have a key.
 //! * `connection_options`, `profiles`: which cluster a command means.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `clients`: librdkafka's producers and consumers. `share_consumer`: a member of a share group.
@@ -38,6 +38,7 @@ pub mod file_limit;
 pub mod groups;
 pub mod internal_records;
 pub mod json_text;
+pub mod key_places;
 pub mod local_security;
 pub mod message_fields;
 pub mod mirrors;

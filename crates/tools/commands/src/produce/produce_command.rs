@@ -24,6 +24,7 @@ use tokio::runtime::Runtime;
 
 use super::encoding::Encoding;
 use super::input::{Input, Record};
+use super::tombstones::Tombstones;
 use crate::partition_faults::{TopicHealth, explain_failed_write};
 
 /// Which acknowledgement a record waits for.
@@ -52,7 +53,8 @@ pub struct ProduceArgs {
     input: Input,
     #[command(flatten)]
     encoding: Encoding,
-    /// The partition [default: by the key's hash, as in Java's client, or random without a key]
+    /// The partition [default: by the key's hash, as in Java's client, or random without a key. A tombstone goes to
+    /// each partition that has its key]
     #[arg(short, long, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
     /// A header for every record; may be given more than once
@@ -88,7 +90,7 @@ impl ProduceArgs {
         runtime.block_on(self.encoding.start(&self.connection, &self.topic))?;
         let context = Deliveries::new(self.verbose);
         let producer: ThreadedProducer<Deliveries> = self.connection.create(&self.config(), context)?;
-        let sent = self.send_all(&producer);
+        let sent = self.send_all(&producer, &Tombstones::new(runtime, &self.connection, &self.topic));
         // Each record is acknowledged or fails within its timeout. The extra time lets the delivery callbacks finish.
         let patience = self.connection.timeout().saturating_mul(2) + Duration::from_secs(1);
         let flushed = producer.flush(patience);
@@ -142,14 +144,14 @@ impl ProduceArgs {
     }
 
     /// Sends all records, and stops at the first one that can't be parsed.
-    fn send_all(&self, producer: &ThreadedProducer<Deliveries>) -> Result<()> {
+    fn send_all(&self, producer: &ThreadedProducer<Deliveries>, tombstones: &Tombstones<'_>) -> Result<()> {
         if let Some(record) = self.input.only_record() {
-            return self.send(producer, record);
+            return self.send(producer, tombstones, record);
         }
         let send_line = |line| {
             self.input
                 .record(line)?
-                .map_or(Ok(()), |record| self.send(producer, record))
+                .map_or(Ok(()), |record| self.send(producer, tombstones, record))
         };
         if self.records.is_empty() {
             let mut lines = InputLines::new(io::stdin().lock());
@@ -197,14 +199,30 @@ impl ProduceArgs {
         config
     }
 
-    fn send(&self, producer: &ThreadedProducer<Deliveries>, given: Record) -> Result<()> {
+    fn send(&self, producer: &ThreadedProducer<Deliveries>, tombstones: &Tombstones<'_>, given: Record) -> Result<()> {
         let Some(given) = self.encoding.encoded(given)? else {
             return Ok(());
         };
+        let named = self.partition.or(given.partition);
+        let is_placed = named.is_some() || self.properties.iter().any(|(name, _)| name.ends_with("partitioner"));
+        let found = if is_placed {
+            Vec::new()
+        } else {
+            tombstones.partitions(&given)?
+        };
+        if found.is_empty() {
+            return self.send_to(producer, &given, named);
+        }
+        found
+            .into_iter()
+            .try_for_each(|partition| self.send_to(producer, &given, Some(partition)))
+    }
+
+    fn send_to(&self, producer: &ThreadedProducer<Deliveries>, given: &Record, partition: Option<i32>) -> Result<()> {
         let mut record: BaseRecord<'_, [u8], [u8]> = BaseRecord::to(&self.topic);
         record.key = given.key.as_deref();
         record.payload = given.value.as_deref();
-        record.partition = self.partition.or(given.partition);
+        record.partition = partition;
         record.timestamp = given.timestamp;
         if given.timestamp == Some(0) {
             static WARNING: Once = Once::new();

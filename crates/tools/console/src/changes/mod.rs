@@ -10,6 +10,7 @@
 mod acls;
 mod balance;
 mod config;
+mod delivery;
 mod draft;
 mod effect;
 mod form;

@@ -2,32 +2,28 @@
 
 use std::sync::Arc;
 
-use admin::one_record::{Written, partition_of_key, write_record};
+use admin::key_places::Partitioner;
 use admin::pair::parse_pair;
-use admin::topics::TopicDescription;
 use bytes::Bytes;
 use maud::html;
-use rand::seq::IteratorRandom as _;
-use records::{NewRecord, RecordHeader};
+use records::{Compression, NewRecord, RecordHeader};
 use types::TimestampMs;
 
-use super::draft::{Done, Draft, Hold, Plan};
-use super::effect::{refused, warning};
+use super::delivery::Delivery;
+use super::draft::{Draft, Hold, Plan};
+use super::effect::warning;
 use super::form::Form;
 use super::topics::described;
 use crate::command_line::CommandLine;
-use crate::problem::Problem;
 use crate::sampler::now_ms;
 use crate::ui::form::{Field, checkbox};
-use crate::ui::format;
-use crate::url::{self, RECORD};
 use crate::visit::Visit;
 
 /// A longer value gets no command line, because nobody would read it.
 const COMMAND_VALUE_BYTES_MAX: usize = 2_048;
 
 /// The record in the form. An empty key is no key, and a tombstone has no value.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 struct Entered {
     key: Option<String>,
     value: Option<String>,
@@ -47,51 +43,33 @@ pub(super) async fn produce(visit: &Visit, form: &Form<'_>) -> Draft {
         (Field::new("headers", "Headers").placeholder("source=web").hint("One name=value in each line.")
             .area(form.raw("headers"), 2))
     };
-    let topic = described(visit, form).await.map_err(Hold::from);
-    let plan = topic.and_then(|topic| plan(visit, &topic, Entered::of(form)?));
+    let plan = plan(visit, form).await;
     Draft::new(format!("Produce to {}", form.subject("topic")), "Produce", fields, plan)
 }
 
-fn plan(visit: &Visit, topic: &TopicDescription, entered: Entered) -> Result<Plan, Hold> {
-    let partition = entered.partition_in(topic)?;
+async fn plan(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
+    let (viewer, topic) = (Arc::clone(&visit.viewer), described(visit, form).await?);
+    let mut entered = Entered::of(form)?;
+    let delivery = Delivery::plan(&viewer, form, &topic, entered.clone().into_record(), entered.partition).await?;
+    // The command looks for the key of a tombstone, but places a value as Java's client does.
+    if let (Some(key), Some(_), None) = (&entered.key, &entered.value, entered.partition) {
+        let by_command = Partitioner::Murmur2.partition(key.as_bytes(), topic.partitions.len());
+        entered.partition = delivery
+            .partitions
+            .first()
+            .copied()
+            .filter(|chosen| Some(*chosen) != by_command);
+    }
     let is_broken_json = entered.value.as_deref().is_some_and(|value| {
         value.trim_start().starts_with('{') && serde_json::from_str::<serde::de::IgnoredAny>(value).is_err()
     });
     let effect = html! {
-        p {
-            @match &entered.value {
-                Some(value) => { "Writes a value of " (format::plural(value.len(), "byte")) }
-                None => { "Writes a tombstone" }
-            }
-            @match (entered.partition, &entered.key) {
-                (Some(_), _) => { " to partition " (partition) "." }
-                (None, Some(_)) => { " to partition " (partition) ", which the key chooses." }
-                (None, None) => { " without a key to a random partition." }
-            }
-            @if entered.value.is_none() { " In a compacted topic, it deletes the key's earlier records." }
-        }
+        (delivery.effect)
         @if is_broken_json { (warning("The value isn't valid JSON. It is written anyway.")) }
     };
-    let (viewer, place) = (Arc::clone(&visit.viewer), (topic.topic.clone(), partition));
-    let command = entered.command(CommandLine::new(&viewer, ["produce"]).name(&place.0));
-    Ok(Plan::new(effect, command, async move {
-        let (mut brokers, timeout_ms) = (viewer.brokers().await?, viewer.connection.timeout_ms());
-        let written = write_record(&mut brokers, &place, entered.into_record(), timeout_ms).await;
-        let written = written.map_err(|error| match refused(error, format!("Write on topic {}", place.0)) {
-            Problem::Unreachable(text) => Problem::failed(format!("The record wasn't sent.\n{text}")),
-            problem => problem,
-        });
-        match written? {
-            Written::At(offset) => Ok(Done::at(
-                url::topic(&place.0).with(RECORD, format!("{partition}-{offset}")),
-                format!("Wrote offset {offset} of partition {partition}"),
-            )),
-            Written::Unknown(error) => Err(Problem::failed(format!(
-                "It is unknown whether the record was written. Look into partition {partition} before you send it \
-                 again.\n{error:#}"
-            ))),
-        }
-    }))
+    let command = entered.command(CommandLine::new(&viewer, ["produce"]).name(&topic.topic));
+    let premise = delivery.premise();
+    Ok(Plan::new(effect, command, delivery.send(viewer, Compression::None)).resting_on(premise))
 }
 
 impl Entered {
@@ -107,25 +85,6 @@ impl Entered {
             return Err(Hold::Incomplete("A tombstone needs a key.".to_owned()));
         }
         Ok(entered)
-    }
-
-    /// Chooses as `klamm produce` does. A record without a key avoids partitions without a leader.
-    fn partition_in(&self, topic: &TopicDescription) -> Result<i32, Hold> {
-        let all = || topic.partitions.iter();
-        let chosen = match (self.partition, &self.key) {
-            (Some(given), _) => Some(given),
-            (None, Some(key)) => partition_of_key(key.as_bytes(), topic.partitions.len()),
-            (None, None) => {
-                let led = all().filter(|one| one.leader.is_some()).choose(&mut rand::rng());
-                led.map(|one| one.partition)
-            }
-        };
-        let chosen = chosen.ok_or_else(|| Hold::Invalid("No partition has a leader.".to_owned()))?;
-        match all().find(|one| one.partition == chosen) {
-            Some(found) if found.leader.is_some() => Ok(chosen),
-            Some(_) => Err(Hold::Invalid(format!("Partition {chosen} has no leader."))),
-            None => Err(Hold::Invalid(format!("The topic has no partition {chosen}."))),
-        }
     }
 
     fn command(&self, line: CommandLine) -> Option<CommandLine> {
