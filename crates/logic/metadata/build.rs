@@ -18,6 +18,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "balancer.proto",
         "bucket.proto",
         "events.proto",
+        "group_activity.proto",
         "mirror_changes.proto",
         "mirror_calls.proto",
         "misfits.proto",

@@ -56,6 +56,10 @@ pub const MIRROR_TAG: i32 = 10_040;
 /// `MisfitsReply`.
 pub const MISFITS_TAG: i32 = 10_310;
 
+/// In a DescribeCluster request, this tag has an `ActivityCall` of `proto/group_activity.proto`. In the response, its
+/// value is the `ActivityReply`.
+pub const ACTIVITY_TAG: i32 = 10_340;
+
 /// In a DescribeCluster request, this tag has a `BalanceCall` of `proto/balance.proto`. In the response, its value is
 /// the `BalanceReply`.
 pub const BALANCE_TAG: i32 = 10_050;
@@ -113,6 +117,7 @@ own_calls! {
     SET_ASIDE_TAG in AlterReplicaLogDirsRequest: SetAsideCall => SetAsideReply,
     MIRROR_TAG in DescribeClusterRequest: MirrorCall => MirrorReply,
     BALANCE_TAG in DescribeClusterRequest: BalanceCall => BalanceReply,
+    ACTIVITY_TAG in DescribeClusterRequest: ActivityCall => ActivityReply,
     POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,
     EVENTS_TAG in DescribeClusterRequest: EventsCall => EventsReply,
     MISFITS_TAG in DescribeClusterRequest: MisfitsCall => MisfitsReply,

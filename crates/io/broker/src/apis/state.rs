@@ -10,6 +10,7 @@ use crate::apis::records::fetch_session_cache::FetchSessionCache;
 use crate::apis::records::producer_ids::ProducerIdAllocator;
 use crate::apis::records::schemas::{KnownSchemas, Misfits};
 use crate::apis::topics::metadata_cache::MetadataCache;
+use crate::clients::ThrottledReaders;
 
 /// The state that the API handlers of one broker keep between requests.
 #[derive(Debug)]
@@ -19,6 +20,7 @@ pub struct ApiState {
     pub(super) check_threads: CheckThreads,
     pub(super) schemas: Arc<KnownSchemas>,
     pub(crate) misfits: Misfits,
+    pub(super) throttled_readers: ThrottledReaders,
     pub(super) creation_warnings: RepeatedWarnings,
     pub(super) metadata: MetadataCache,
 }
@@ -33,6 +35,7 @@ impl ApiState {
             check_threads: CheckThreads::default(),
             schemas: Arc::default(),
             misfits: Misfits::default(),
+            throttled_readers: ThrottledReaders::default(),
             creation_warnings: RepeatedWarnings::default(),
             metadata: MetadataCache::default(),
         }

@@ -39,6 +39,8 @@ pub struct ClientConnection {
     pub(crate) pending_append: tokio::sync::Mutex<()>,
     /// Whether a stranded leader has refused a batch since the connection's last Metadata request (STALL-1).
     pub(crate) is_sent_away: AtomicBool,
+    /// Whether `request_percentage` has delayed the connection since its last fetch.
+    pub(crate) was_out_of_time: AtomicBool,
     /// The departures of brokers that need no further notice on this connection (DEPART-3).
     pub(crate) known_departures: KnownDepartures,
 }
@@ -68,6 +70,7 @@ impl ClientConnection {
             muted_until: Mutex::default(),
             pending_append: tokio::sync::Mutex::default(),
             is_sent_away: AtomicBool::new(false),
+            was_out_of_time: AtomicBool::new(false),
             known_departures: KnownDepartures::default(),
         }
     }

@@ -25,7 +25,8 @@ pub(crate) enum QuotaKind {
 }
 
 impl QuotaKind {
-    fn key(self) -> &'static str {
+    /// The quota's name in the configuration.
+    pub(crate) fn key(self) -> &'static str {
         match self {
             Self::Produce => "producer_byte_rate",
             Self::Fetch => "consumer_byte_rate",

@@ -4,8 +4,10 @@ mod client_connection;
 mod client_quotas;
 mod client_telemetry;
 mod departures;
+mod throttled_readers;
 
 pub use client_connection::{ClientConnection, ClientSoftware};
 pub(crate) use client_quotas::{Charge, ClientQuotas, QuotaClient, QuotaKind};
 pub use client_telemetry::ClientTelemetry;
 pub(crate) use departures::{Departures, KnownDepartures, Notice};
+pub(crate) use throttled_readers::ThrottledReaders;

@@ -4,6 +4,7 @@
 use std::fmt::Debug;
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -64,6 +65,8 @@ async fn metered(
     .await;
     let (image, now) = (broker.shared.image.load(), broker.shared.steady.now());
     let quota_client = client.quota_client(client_id.as_deref());
-    client.mute(broker.quotas.charge_time(&image, quota_client, spent, now));
+    let wait = broker.quotas.charge_time(&image, quota_client, spent, now);
+    client.was_out_of_time.fetch_or(!wait.is_zero(), Ordering::Relaxed);
+    client.mute(wait);
     handled
 }

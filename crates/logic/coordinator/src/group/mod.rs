@@ -1,6 +1,7 @@
 //! The group coordinator: classic groups, consumer groups (KIP-848), share groups (KIP-932), streams groups (KIP-1071)
 //! and committed offsets. Its state for one partition of `__consumer_offsets` is called a shard.
 
+mod activity;
 mod classic;
 mod config;
 mod consumer;
@@ -15,6 +16,7 @@ pub mod streams;
 mod timers;
 mod undo;
 
+pub use activity::ReadPace;
 pub use classic::GroupState;
 pub use config::GroupConfig;
 pub use consumer::{

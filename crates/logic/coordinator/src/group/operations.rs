@@ -121,6 +121,10 @@ operations! {
     GroupProgress(_request: ()) -> GroupProgressResponse {
         shard.group_progress(token)
     }
+    /// The rebalances and commits of the group with this id, for the diagnosis of lag.
+    GroupActivity(group_id: String) -> GroupActivityResponse {
+        shard.group_activity(now, token, &group_id)
+    }
     /// DeleteGroups for the groups of one shard. The request is the list of group ids.
     DeleteGroups(groups: Vec<String>) -> DeleteGroupsResponse {
         shard.delete_groups(token, groups)

@@ -11,11 +11,13 @@ use metadata::schemas::registry_of;
 use types::ErrorCode;
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
-use wire::{BALANCE_TAG, EVENTS_TAG, MIRROR_TAG, MISFITS_TAG, SCHEMA_REGISTRY_TAG, UNREACHABLE_BROKER_TAG};
+use wire::{
+    ACTIVITY_TAG, BALANCE_TAG, EVENTS_TAG, MIRROR_TAG, MISFITS_TAG, SCHEMA_REGISTRY_TAG, UNREACHABLE_BROKER_TAG,
+};
 
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
-use crate::apis::own_calls::{balance_call, events_call, mirror_call, misfits_call};
+use crate::apis::own_calls::{activity_call, balance_call, events_call, mirror_call, misfits_call};
 use crate::context::{ApiRequest, BrokerContext};
 
 /// The endpoint type for brokers (KIP-919).
@@ -42,6 +44,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             &header,
             &events_call::handle(&broker, &request.client, &access, call.clone()),
         );
+    }
+    if let Some(call) = body.unknown_tagged_fields.get(&ACTIVITY_TAG) {
+        let response = activity_call::handle(&broker, &access, call.clone()).await;
+        return respond(&header, &response);
     }
     if let Some(call) = body.unknown_tagged_fields.get(&MISFITS_TAG) {
         return respond(&header, &misfits_call::handle(&broker, &access, call.clone()));

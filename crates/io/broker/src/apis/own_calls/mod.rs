@@ -1,5 +1,6 @@
 //! The handlers of Klamm's own administration calls. [`wire::OwnCall`] names the request of Kafka that carries each.
 
+pub(super) mod activity_call;
 pub(super) mod balance_call;
 pub(super) mod events_call;
 pub(super) mod make_point;

@@ -7,6 +7,7 @@
 //! consumer could never pass a large batch.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use access::{Operation, Resource};
@@ -93,6 +94,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let now = broker.shared.steady.now();
     let charge = broker.quotas.charge(&image, QuotaKind::Fetch, client, read, now);
     let throttle_time_ms = charge.as_ref().map_or(0, Charge::throttle_time_ms);
+    note_throttle(&broker, &request.client, client.client_id, &answers, throttle_time_ms);
     if let Some(charge) = charge.filter(|charge| !charge.wait().is_zero()) {
         request.client.mute(charge.wait());
         if !charge.is_alone() {
@@ -134,6 +136,24 @@ fn count_by_topic(broker: &BrokerContext, image: &MetadataImage, answers: &Answe
                     .iter()
                     .map(|(_, answer)| (answer.error, answer.records_bytes())),
             );
+        }
+    }
+}
+
+/// Remembers the topics whose records a quota delays, for the diagnosis of lag.
+fn note_throttle(broker: &BrokerContext, client: &ClientConnection, client_id: &str, answers: &Answers, delay_ms: i32) {
+    let kind = if delay_ms > 0 {
+        QuotaKind::Fetch
+    } else if client.was_out_of_time.swap(false, Ordering::Relaxed) {
+        QuotaKind::Request
+    } else {
+        return;
+    };
+    let (image, now) = (broker.shared.image.load(), broker.shared.steady.now());
+    for (target, _) in answers.iter().filter(|(_, answer)| answer.records_bytes() > 0) {
+        if let Ok(topic) = fetch_response::find_topic(&image, target) {
+            let reader = (client_id, client.address, topic.id);
+            broker.apis.throttled_readers.note(reader, kind, now, delay_ms);
         }
     }
 }

@@ -20,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use types::{Offset, PartitionIndex, TimestampMs, TopicName};
 
+use crate::group::activity::Activity;
 use crate::group::classic::{ClassicGroup, GroupId, Turn};
 use crate::group::kinds::Groups;
 use crate::group::pending_offsets::PendingOffsets;
@@ -48,7 +49,11 @@ pub struct GroupShard {
     pub(super) active: bool,
     /// The value of `last_offset` when loading had finished.
     pub(super) loaded_until: Option<Offset>,
+    pub(super) loaded_at: TimestampMs,
+    /// The time of the latest request or timer, and so of the records that are replayed next.
+    pub(super) decided_at: TimestampMs,
     pub(crate) groups: Groups,
+    pub(super) activities: BTreeMap<GroupId, Activity>,
     /// The timers of all groups but the classic ones. A group's first timer starts before its records are replayed.
     pub(super) member_timers: BTreeMap<GroupId, MemberTimers>,
     pub(super) streams_memory: BTreeMap<GroupId, StreamsMemory>,
@@ -80,7 +85,10 @@ impl GroupShard {
             last_offset: None,
             active: false,
             loaded_until: None,
+            loaded_at: TimestampMs::default(),
+            decided_at: TimestampMs::default(),
             groups: Groups::default(),
+            activities: BTreeMap::new(),
             member_timers: BTreeMap::new(),
             streams_memory: BTreeMap::new(),
             unused_since: BTreeMap::new(),
@@ -157,6 +165,7 @@ impl GroupShard {
     pub(super) fn remove_if_unused(&mut self, group_id: &str) {
         if self.groups.classic(group_id).is_some_and(|group| self.is_unused(group)) {
             self.groups.remove(group_id);
+            self.forget_activity(group_id);
             self.arm(group_id);
         }
     }

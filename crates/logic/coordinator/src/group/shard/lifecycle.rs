@@ -52,6 +52,7 @@ impl CoordinatorShard for GroupShard {
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &dyn ClusterView) -> GroupEffects {
         self.active = true;
         self.loaded_until = self.last_offset;
+        (self.loaded_at, self.decided_at) = (now, now);
         let mut turn = self.turn(now);
         let max_size = usize::try_from(self.config.max_size).unwrap_or(0);
         for (id, record) in &self.metadata {
@@ -87,10 +88,12 @@ impl CoordinatorShard for GroupShard {
         request: GroupRequest,
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
+        self.decided_at = now;
         request.decide(self, now, token, cluster)
     }
 
     fn tick(&mut self, now: TimestampMs, cluster: &dyn ClusterView) -> GroupEffects {
+        self.decided_at = now;
         self.run_timers(now, cluster)
     }
 

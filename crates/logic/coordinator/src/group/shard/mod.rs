@@ -8,6 +8,7 @@ mod classic;
 mod consumer;
 mod delete_groups;
 mod describe_group;
+mod group_activity;
 mod group_progress;
 mod group_shard;
 mod invariants;
@@ -30,6 +31,7 @@ pub use consumer::{
 };
 pub use delete_groups::DeleteGroupsResponse;
 pub use describe_group::{DescribeGroupRequest, DescribeGroupResponse, DescribedMember};
+pub use group_activity::{GroupActivity, GroupActivityResponse, StandingOffset};
 pub use group_progress::{GroupProgress, GroupProgressResponse};
 pub use group_shard::GroupShard;
 pub use invariants::BrokenInvariant;

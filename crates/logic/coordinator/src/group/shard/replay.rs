@@ -67,14 +67,22 @@ impl GroupShard {
     }
 
     pub(super) fn set_offset(&mut self, group_id: GroupId, (topic, partition): ReadPartition, offset: CommittedOffset) {
-        let topics = self.offsets.entry(group_id).or_default();
-        topics.entry(topic).or_default().insert(partition, offset);
+        let (topics, new) = (self.offsets.entry(group_id.clone()).or_default(), offset.offset);
+        let old = topics.entry(topic.clone()).or_default().insert(partition, offset);
+        let distance = old.map(|old| new.0.saturating_sub(old.offset.0));
+        if self.active && distance != Some(0) {
+            let activity = self.activities.entry(group_id).or_default();
+            activity.on_move(self.decided_at, (topic, partition), distance.unwrap_or(0));
+        }
     }
 
     /// Removes a committed offset. Pending transactional offsets with the same key are removed too, because compaction
     /// will drop their records, which precede the tombstone.
     fn replay_offset_tombstone(&mut self, group_id: &str, key: &ReadPartition) {
         self.pending_offsets.remove(group_id, key);
+        if let Some(activity) = self.activities.get_mut(group_id) {
+            activity.moved.remove(key);
+        }
         let (topic, partition) = key;
         if let Some(topics) = self.offsets.get_mut(group_id) {
             if let Some(partitions) = topics.get_mut(topic) {
@@ -147,6 +155,7 @@ impl GroupShard {
         self.unused_since.remove(group_id);
         self.deleting_state.remove(group_id);
         self.forget_timers(group_id);
+        self.forget_activity(group_id);
         if self.active && self.has_offsets(group_id) {
             let group = ClassicGroup::new(self.group_id(group_id), self.last_commit_of(group_id));
             self.groups.insert_classic(group);
@@ -184,6 +193,13 @@ impl GroupShard {
             group.on_assignment_appended(offset);
             self.uncommitted.insert((offset, id.clone()));
         }
+        if self
+            .metadata
+            .get(group_id)
+            .is_none_or(|old| old.generation != record.generation)
+        {
+            self.note_new_epoch(group_id);
+        }
         self.metadata.insert(id, record);
     }
 
@@ -199,6 +215,7 @@ impl GroupShard {
                 *group = ClassicGroup::new(group.id.clone(), group.current_state_timestamp.unwrap_or_default());
             } else {
                 self.groups.remove(group_id);
+                self.forget_activity(group_id);
             }
             self.arm(group_id);
         }

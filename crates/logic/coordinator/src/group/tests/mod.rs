@@ -1,5 +1,6 @@
 //! Tests of the group coordinator. They call `GroupShard` in the same way as the broker does.
 
+mod activity;
 mod cluster;
 mod consumer_groups;
 mod full_groups;

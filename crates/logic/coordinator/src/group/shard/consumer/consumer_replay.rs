@@ -17,7 +17,10 @@ impl GroupShard {
     ) -> Result<(), RecordError> {
         match key {
             RecordKey::ConsumerGroup { group_id } => match value.map(GroupEpoch::decode).transpose()? {
-                Some(epoch) => self.consumer_group_mut(&group_id).epoch = epoch,
+                Some(epoch) => {
+                    self.consumer_group_mut(&group_id).epoch = epoch;
+                    self.note_new_epoch(&group_id);
+                }
                 None if self.groups.consumer(&group_id).is_some() => self.remove_group(&group_id),
                 None => {}
             },

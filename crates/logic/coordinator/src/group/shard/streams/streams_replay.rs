@@ -20,7 +20,10 @@ impl GroupShard {
     ) -> Result<(), RecordError> {
         match key {
             StreamsKey::Group { group_id } => match value.map(StreamsGroupEpoch::decode).transpose()? {
-                Some(epoch) => self.streams_group_mut(&group_id).epoch = epoch,
+                Some(epoch) => {
+                    self.streams_group_mut(&group_id).epoch = epoch;
+                    self.note_new_epoch(&group_id);
+                }
                 None if self.groups.streams(&group_id).is_some() => self.remove_group(&group_id),
                 None => {}
             },
