@@ -105,6 +105,7 @@ fn advice(error: ErrorCode) -> Option<&'static str> {
             "the broker reaches no active controller: retry, because an election takes about a second. \
              If the error persists, `klamm cluster describe` asks all brokers and shows the next step"
         }
+        ErrorCode::GroupSubscribedToTopic => "a member still subscribes to this topic: stop it first",
         ErrorCode::TopicDeletionDisabled => "the brokers run with delete.topic.enable=false",
         ErrorCode::TopicAuthorizationFailed
         | ErrorCode::GroupAuthorizationFailed

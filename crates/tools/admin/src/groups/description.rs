@@ -58,6 +58,9 @@ pub struct GroupPartition {
     pub topic: String,
     /// The partition's number.
     pub partition: i32,
+    /// The id of the partition's leader.
+    #[serde(skip)]
+    pub leader: Option<i32>,
     /// The offset of the next record that the group reads.
     pub committed: Option<i64>,
     /// The high watermark.
@@ -143,6 +146,7 @@ async fn partitions(
             Backlog::Denied | Backlog::Unknown => (lag, None),
         };
         described.push(GroupPartition {
+            leader: leaders.get(&place).copied().filter(|leader| *leader >= 0),
             topic: place.0,
             partition: place.1,
             committed: offset,

@@ -5,6 +5,7 @@ mod commit;
 mod coordinator;
 mod delete;
 mod description;
+mod diagnosis;
 mod listing;
 mod members;
 mod offsets;
@@ -23,8 +24,11 @@ pub use commit::commit_offsets;
 pub(crate) use commit::commit_with_metadata;
 pub use coordinator::{at_coordinator, at_transaction_coordinator};
 pub(crate) use coordinator::{find_group_coordinator, found_group_coordinator};
-pub use delete::delete_group;
+pub use delete::{delete_group, delete_offsets};
 pub use description::{Ages, GroupDescription, GroupPartition, Progress, describe_group};
+pub use diagnosis::{
+    Cause, CauseKind, Diagnosis, Patience, RecordPlace, Subject, SubjectPartition, diagnose, unread_topics,
+};
 pub use listing::{CONSUMER, ListedGroup, SHARE, STREAMS, groups_of_broker, listed_groups};
 pub use members::{GroupMember, classic_assignment, members_of};
 pub use offsets::{

@@ -1,12 +1,20 @@
 //! `klamm group describe`.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::groups::{Ages, GroupDescription, GroupPartition, Progress, describe_group, listed_groups};
+use admin::duration::parse_duration;
+use admin::groups::{
+    Ages, CauseKind, Diagnosis, GroupDescription, GroupPartition, Patience, Progress, RecordPlace, Subject,
+    describe_group, diagnose, listed_groups,
+};
 use admin::output::{Output, note, or_dash, table};
 use admin::printable::printable;
 use anyhow::{Result, ensure};
 use clap::Args;
+use serde::Serialize;
 
 use super::age::age;
 use super::{queue, streams};
@@ -16,10 +24,22 @@ use super::{queue, streams};
 pub struct DescribeArgs {
     /// The groups [default: all]
     names: Vec<String>,
+    /// Call a partition stuck if its offset has stood for this long while records wait [default: 40s]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    stuck_after: Option<Duration>,
     #[command(flatten)]
     connection: Connection,
     #[command(flatten)]
     output: Output,
+}
+
+#[derive(Debug, Serialize)]
+struct DiagnosedGroup {
+    #[serde(flatten)]
+    description: GroupDescription,
+    /// A share group has its own problems instead.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    diagnosis: Option<Diagnosis>,
 }
 
 impl DescribeArgs {
@@ -39,10 +59,49 @@ impl DescribeArgs {
             }
             described.push(group);
         }
-        self.output.write(&described, |groups| {
-            let texts = groups.iter().map(text);
+        let subjects = described.iter().filter_map(Subject::of).collect();
+        let patience = self.stuck_after.map(Patience).unwrap_or_default();
+        let mut diagnoses = diagnose(&mut brokers, BTreeSet::new(), subjects, patience).await;
+        let groups = Vec::from_iter(described.into_iter().map(|description| DiagnosedGroup {
+            diagnosis: diagnoses.remove(&description.group),
+            description,
+        }));
+        self.output.write(&groups, |groups| {
+            let texts = groups.iter().map(|group| {
+                let causes = group.diagnosis.as_ref().map(|found| causes(found, &self.connection));
+                text(&group.description) + &causes.unwrap_or_default()
+            });
             texts.collect::<Vec<_>>().join("\n\n")
         })
+    }
+}
+
+/// The lines below the table. There are none for a group that keeps up.
+fn causes(diagnosis: &Diagnosis, connection: &Connection) -> String {
+    let mut lines = Vec::new();
+    for cause in &diagnosis.causes {
+        lines.push(format!("Why: {}\n  {}", cause.problem, cause.next));
+        if cause.kind == CauseKind::StuckPartition
+            && let Some(RecordPlace {
+                topic,
+                partition,
+                offset,
+            }) = cause.partitions.first()
+        {
+            let (topic, mut cluster) = (printable(topic), connection.bootstrap());
+            if !connection.connector().is_plaintext() {
+                cluster.push_str(" --command-config FILE");
+            }
+            lines.push(format!(
+                "  The record: klamm consume -b {cluster} -p {partition} --offset {offset} -n 1 -- {topic}"
+            ));
+        }
+    }
+    lines.extend(diagnosis.unchecked.iter().map(|what| format!("Not checked: {what}")));
+    if lines.is_empty() {
+        String::new()
+    } else {
+        format!("\n\n{}", lines.join("\n"))
     }
 }
 

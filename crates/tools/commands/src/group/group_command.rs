@@ -5,6 +5,7 @@ use clap::Subcommand;
 use tokio::runtime::Runtime;
 
 use super::delete::DeleteArgs;
+use super::delete_offsets::DeleteOffsetsArgs;
 use super::describe::DescribeArgs;
 use super::list::ListArgs;
 use super::redrive::RedriveArgs;
@@ -15,12 +16,14 @@ use super::reset_offsets::ResetOffsetsArgs;
 pub enum GroupCommand {
     /// List the groups.
     List(ListArgs),
-    /// Show members, offsets and lag. Also a share group's records in flight, and a streams group's tasks.
+    /// Show members, offsets, lag and its causes. Also a share group's records in flight, and a streams group's tasks.
     Describe(DescribeArgs),
     /// Change the offsets of a group that has no members.
     ResetOffsets(ResetOffsetsArgs),
     /// Delete groups and their offsets. The groups must have no members.
     Delete(DeleteArgs),
+    /// Delete a group's offsets in one topic that it no longer reads.
+    DeleteOffsets(DeleteOffsetsArgs),
     /// Send a share group's dead letters back to their topic and partition. The next run sends only newer ones.
     Redrive(RedriveArgs),
 }
@@ -33,6 +36,7 @@ impl GroupCommand {
             Self::Describe(args) => runtime.block_on(args.run()),
             Self::ResetOffsets(args) => runtime.block_on(args.run()),
             Self::Delete(args) => runtime.block_on(args.run()),
+            Self::DeleteOffsets(args) => runtime.block_on(args.run()),
             Self::Redrive(args) => runtime.block_on(args.run()),
         }
     }

@@ -2,6 +2,7 @@
 
 mod age;
 mod delete;
+mod delete_offsets;
 mod describe;
 mod group_command;
 mod list;

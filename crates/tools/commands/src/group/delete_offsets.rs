@@ -1,0 +1,51 @@
+//! `klamm group delete-offsets`.
+
+use admin::brokers::Brokers;
+use admin::connection::Connection;
+use admin::groups::{delete_offsets, listed_groups};
+use admin::mirrors::counted;
+use admin::output::Output;
+use admin::printable::printable;
+use anyhow::{Context as _, Result};
+use clap::Args;
+use serde::Serialize;
+
+/// `klamm group delete-offsets`.
+#[derive(Debug, Args)]
+pub struct DeleteOffsetsArgs {
+    /// The group
+    name: String,
+    /// The topic. No member may subscribe to it, and a share group must have no members
+    #[arg(short, long)]
+    topic: String,
+    #[command(flatten)]
+    connection: Connection,
+    #[command(flatten)]
+    output: Output,
+}
+
+#[derive(Debug, Serialize)]
+struct DeletedOffsets {
+    group: String,
+    topic: String,
+    partitions: Vec<i32>,
+}
+
+impl DeleteOffsetsArgs {
+    pub(crate) async fn run(self) -> Result<()> {
+        let mut brokers = Brokers::reach(&self.connection).await?;
+        let groups = listed_groups(&mut brokers).await?;
+        let group = groups.iter().find(|group| group.group == self.name);
+        let group = group.with_context(|| format!("no group {}; see `klamm group list`", printable(&self.name)))?;
+        let result = DeletedOffsets {
+            partitions: delete_offsets(&mut brokers, group, &self.topic).await?,
+            group: self.name,
+            topic: self.topic,
+        };
+        self.output.write(&result, |result| {
+            let (group, topic) = (printable(&result.group), printable(&result.topic));
+            let partitions = counted(result.partitions.len(), "partition");
+            format!("deleted the offsets of {group} in {partitions} of {topic}")
+        })
+    }
+}
