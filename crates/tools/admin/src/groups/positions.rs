@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Error, Result};
 
 use super::listing::{ListedGroup, SHARE};
-use super::members::members_at;
+use super::members::{GroupMember, members_at};
 use super::offsets::{OFFSET_FETCH_VERSION_MAX, TopicPartition, committed_in, committed_offsets_request};
 use super::share::{share_offsets_request, windows_in};
 use crate::brokers::Brokers;
@@ -25,8 +25,8 @@ pub struct Position {
 /// The members and the positions of one group.
 #[derive(Debug, Default)]
 pub struct GroupPositions {
-    /// The number of members. `None` if the coordinator didn't describe the group.
-    pub members: Option<usize>,
+    /// The members. `None` if the coordinator didn't describe the group.
+    pub members: Option<Vec<GroupMember>>,
     /// The partitions that have an offset or are assigned.
     pub partitions: BTreeMap<TopicPartition, Position>,
     /// Why the offsets are missing.
@@ -44,7 +44,7 @@ pub async fn positions_at(
     for group in groups {
         let names = by_kind.entry((&group.kind, group.is_empty())).or_default();
         names.push(&group.group);
-        found.entry(group.group.clone()).or_default().members = group.is_empty().then_some(0);
+        found.entry(group.group.clone()).or_default().members = group.is_empty().then(Vec::new);
     }
     for ((kind, is_empty), names) in by_kind {
         for names in names.chunks(GROUPS_AT_ONCE) {
@@ -78,10 +78,10 @@ async fn add_members(
     for (name, members) in members_at(brokers, coordinator, kind, names).await? {
         let Ok(members) = members else { continue };
         let group = found.entry(name).or_default();
-        group.members = Some(members.len());
         for place in members.iter().flat_map(|member| member.places()) {
             group.partitions.entry(place).or_default();
         }
+        group.members = Some(members);
     }
     Ok(())
 }

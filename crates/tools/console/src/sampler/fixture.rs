@@ -115,6 +115,7 @@ impl Snapshot {
         let min_isrs = self.topics().iter().map(|topic| (topic.topic.clone(), min_isr));
         self.min_isrs = Some(Ok(Arc::new(min_isrs.collect())));
         self.more_care = Some(Ok(Vec::new()));
+        self.groups = Some(Ok(Arc::new(super::groups::GroupsSample::of(Vec::new()))));
         (self.disks, self.description) = (Some(Arc::default()), Arc::default());
         self
     }

@@ -28,7 +28,7 @@ type Step = (&'static str, &'static [(&'static str, &'static str)], &'static str
 
 const CONFIRMED: &[(&str, &str)] = &[("confirmation", "NAME")];
 #[rustfmt::skip]
-const STEPS: [Step; 15] = [
+const STEPS: [Step; 16] = [
     ("create-topic", &[("topic", "NAME"), ("partitions", "3"),
         ("retention.ms", "7d"), ("configs", "segment.bytes=50MB")], TOPIC),
     ("add-partitions&topic=NAME", &[("partitions", "7")], TOPIC),
@@ -38,6 +38,7 @@ const STEPS: [Step; 15] = [
     ("produce&topic=NAME", &[("value", ""), ("partition", "5")], RECORDS),
     ("produce&topic=NAME", &[("key", "order-4711"), ("tombstone", "1")], RECORDS),
     ("reset-offsets&group=NAME", &[("to", "earliest")], GROUP),
+    ("delete-offsets&group=NAME&topic=NAME", CONFIRMED, GROUP),
     ("delete-group&group=NAME", CONFIRMED, GROUP),
     ("create-user", &[("user", "NAME"), ("password", PASSWORD), ("repeated", PASSWORD)], USER),
     ("add-acl", &[("user", "NAME"), ("purpose", "both"), ("topic", "or*"), ("group", ODD), ("id", "*")], ACLS),
@@ -102,7 +103,7 @@ fn each_dialog_does_what_its_command_line_does() {
     let console = ConsoleProcess::start(&cluster.bootstrap(), &["--write"]).unwrap();
     let mut visitor = console.visitor();
     for step @ (query, _, probe) in STEPS {
-        if query.starts_with("reset-offsets") {
+        if query.starts_with("reset-offsets") || query.starts_with("delete-group") {
             for name in [BY_DIALOG, BY_SHELL] {
                 let line = format!("klamm group reset-offsets --topic={name} --to-latest --execute -- {name}");
                 shell(&cluster, &line).unwrap();

@@ -11,6 +11,7 @@ mod events;
 mod first_day;
 mod idle_memory;
 mod image;
+mod lag_causes;
 pub(crate) mod metrics;
 mod queue_commands;
 mod reassign_tool;

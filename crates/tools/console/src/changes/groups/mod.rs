@@ -1,8 +1,10 @@
-//! Changes of groups. Both need a group without members.
+//! Changes of groups.
 
 mod delete;
+mod delete_offsets;
 mod reset;
 mod subject;
 
 pub(super) use delete::delete_group;
+pub(super) use delete_offsets::delete_offsets;
 pub(super) use reset::reset_offsets;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use admin::groups::{
     Ages, GroupDescription, ListedGroup, Position, Progress, TopicPartition, describe_group, listed_groups,
+    unread_topics,
 };
 
 use crate::problem::{Answer, Problem};
@@ -116,6 +117,19 @@ fn uncertain(partitions: &[Partition]) -> Vec<Unread<'_>> {
     let mut uncertain: Vec<_> = partitions.iter().filter(is_uncertain).collect();
     uncertain.sort_by_key(|it| Reverse((it.lag.precision, it.lag)));
     uncertain.into_iter().filter_map(Partition::unread).collect()
+}
+
+impl GroupAnswer {
+    /// The partitions of the topics that the group still reads.
+    pub(super) fn read_partitions(&self) -> Vec<&Partition> {
+        let (group, places) = (&self.description, self.partitions.iter().map(|it| &it.place));
+        let left = unread_topics(&group.state, &group.members, places);
+        let is_queue = matches!(group.progress, Progress::Queue(_));
+        self.partitions
+            .iter()
+            .filter(|it| is_queue || !left.contains(it.place.0.as_str()))
+            .collect()
+    }
 }
 
 impl Partition {

@@ -1,6 +1,7 @@
-//! The page of one group. `answer` gathers it, and `summary`, `partitions`, `members` and `queue` draw its cards.
+//! The page of one group. `answer` gathers it, and the other files draw its cards.
 
 mod answer;
+mod causes;
 mod members;
 mod page;
 mod partitions;

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use tokio::time::timeout;
 
 use super::answer::{GroupAnswer, answer};
-use super::{members, partitions, queue, summary};
+use super::{causes, members, partitions, queue, summary};
 use crate::pages::groups::cells;
 use crate::problem::Problem;
 use crate::ui::{self, Card, Icon, Page, Section, Tone, format};
@@ -53,6 +53,7 @@ pub(super) fn render(visit: &Visit, name: &str, answer: Option<&GroupAnswer>, pl
         .actions(part(buttons));
     let body = html! {
         (page.live(STATE, if answer.is_some() { part(problems) } else { placeholder }))
+        (page.live("group-causes", part(causes::causes)))
         (page.live("group-figures", part(|_, answer| summary::figures(answer))))
         (page.live("group-charts", part(|_, answer| summary::charts(answer))))
         (page.live("group-topics", part(partitions::topics)))

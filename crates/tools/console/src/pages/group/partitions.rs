@@ -23,19 +23,25 @@ pub(super) fn topics(visit: &Visit, answer: &GroupAnswer) -> Markup {
         Column::main("Share of the unread records").wide(),
         Column::number("Partitions").wide(),
         Column::number("Lag"),
-        Column::number("Records"),
+        Column::number("Records").wide(),
+        Column::number("Actions").unlabelled(),
     ];
     let table = Table::new(&visit.url, "Lag by topic", "").prefixed("topics-");
     let all = total(&answer.partitions).records.max(1) as f64;
     Card::new("Topics").with(table.render(columns, &topics, |partitions| {
         let (name, lag) = (partitions.first().map_or("", |it| &it.place.0), total(*partitions));
         let share = lag.records as f64 / all;
+        let group = &answer.description;
+        let is_read = group.members.iter().any(|member| member.partitions.contains_key(name));
+        let parameters = [("group", group.group.as_str()), ("topic", name)];
+        let label = format!("Delete the offsets in {}", format::name(name));
         [
             html! { a.row-link href=(url::topic(name)) { (format::name(name)) } },
             chart::bar(&format!("{:.0} %", share * 100.0), &[(share, Tone::Accent)]),
             html! { (format::exact(partitions.len())) },
             cells::lag_time(lag),
             cells::lag_records(lag),
+            html! { @if !is_read { (ui::action_icon(visit, "delete-offsets", &parameters, Icon::Trash, &label)) } },
         ]
     }))
 }
@@ -74,8 +80,12 @@ pub(super) fn partitions(visit: &Visit, answer: &GroupAnswer) -> Markup {
     ];
     let table = table.render(columns, &rows, |partition| {
         let member = partition.member.as_ref().and_then(|id| by_id.get(id));
+        let cause = answer.sampled.diagnosis.cause_in(&partition.place.0, partition.place.1);
         [
-            html! { a href=(url::topic(&partition.place.0)) { (name(&partition.place.0, partition.place.1)) } },
+            html! {
+                a href=(url::topic(&partition.place.0)) { (name(&partition.place.0, partition.place.1)) }
+                @if let Some(cause) = cause { span.cause-mark { (ui::badge(Tone::Warning, cause.label())) } }
+            },
             bar(partition),
             offset(partition),
             format::or_dash(partition.end.map(format::exact)),

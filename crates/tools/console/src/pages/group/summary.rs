@@ -22,8 +22,12 @@ pub(super) fn loading() -> Markup {
 /// The lag with its trend, the members and the coordinator.
 pub(super) fn figures(answer: &GroupAnswer) -> Markup {
     let [time, records, members, coordinator] = LABELS;
-    let (group, lag) = (&answer.description, total(&answer.partitions));
-    let behind = answer.partitions.iter().filter(|it| it.lag.records > 0).count();
+    let read = answer.read_partitions();
+    let (group, lag) = (&answer.description, total(read.iter().copied()));
+    let behind = read
+        .iter()
+        .filter(|it| it.lag.records > 0 && !it.lag.is_fresh())
+        .count();
     let mut hosts: Vec<_> = group.members.iter().map(|member| &member.host).collect();
     hosts.sort_unstable();
     hosts.dedup();
@@ -32,10 +36,17 @@ pub(super) fn figures(answer: &GroupAnswer) -> Markup {
         Trend::Unknown => html! { "a trend needs a few commits" },
         trend => cells::trend(trend),
     };
-    let partitions = format::plural(answer.partitions.len(), "partition");
+    let spread = match behind {
+        0 if lag.records > 0 => "all of them recent".to_owned(),
+        _ => format!(
+            "in {} of {}",
+            format::exact(behind),
+            format::plural(read.len(), "partition")
+        ),
+    };
     ui::stats([
         Stat::new(time, cells::lag_time(lag)).remark(trend),
-        Stat::new(records, cells::lag_records(lag)).remark(format!("in {} of {partitions}", format::exact(behind))),
+        Stat::new(records, cells::lag_records(lag)).remark(spread),
         Stat::new(members, format::exact(group.members.len())).remark(match hosts.len() {
             0 => "none has joined".to_owned(),
             hosts => format!("on {}", format::plural(hosts, "host")),
@@ -53,7 +64,7 @@ pub(super) fn charts(answer: &GroupAnswer) -> Markup {
         let points = history.series(span_ms, POINTS, value);
         Card::new(title).with(Chart::new(title, unit, &points))
     };
-    let lag = total(&answer.partitions);
+    let lag = total(answer.read_partitions());
     let has_ages = || {
         history
             .series(span_ms, POINTS, Lag::known_age_ms)

@@ -1,8 +1,10 @@
 //! The page of each type of group, from answers without a cluster.
 
+use std::sync::Arc;
+
 use admin::groups::{
-    ACQUIRED, GroupDescription, GroupMember, GroupPartition, InFlight, Progress, Queue, QueuePartition, Streams,
-    StreamsMember,
+    ACQUIRED, Cause, CauseKind, GroupDescription, GroupMember, GroupPartition, InFlight, Progress, Queue,
+    QueuePartition, RecordPlace, Streams, StreamsMember,
 };
 use maud::html;
 
@@ -96,6 +98,25 @@ async fn a_partition_has_its_bar_its_member_and_a_link_to_the_next_record() {
         ],
     );
     assert!(!shown.contains("<client>") && !shown.contains("deleted"));
+}
+
+#[tokio::test]
+async fn a_stuck_partition_is_marked_and_its_cause_leads_to_the_record() {
+    let mut answer = answer(committed(400, None));
+    let place = RecordPlace {
+        topic: "orders".to_owned(),
+        partition: 3,
+        offset: 400,
+    };
+    Arc::make_mut(&mut answer.sampled.diagnosis).causes.push(Cause {
+        kind: CauseKind::StuckPartition,
+        problem: "Its member is <b>.".to_owned(),
+        next: "",
+        partitions: vec![place],
+        catch_up_ms: None,
+    });
+    let shown = String::from_iter(page(Some(&answer)).into_parts().iter().map(Patch::to_json));
+    assert_has(&shown, &["is &lt;b&gt;.", "record=3-400\\\">Show the record", "stuck<"]);
 }
 
 #[tokio::test]

@@ -53,6 +53,7 @@ pub(in crate::pages) fn trend(trend: Trend) -> Markup {
         Trend::CatchesUp { in_ms } => format!("catches up in {}", duration(in_ms.max(1_000))),
         Trend::Steady => "stays behind".to_owned(),
         Trend::FallsBehind => "falling behind".to_owned(),
+        Trend::Held(cause) => cause.label().to_owned(),
         Trend::Stalled { for_ms: 0..5_000, .. } => "stalled".to_owned(),
         Trend::Stalled { for_ms, is_lower_bound } => {
             let sign = if is_lower_bound { "≥ " } else { "" };
@@ -101,7 +102,7 @@ fn tone(trend: Trend) -> Tone {
     match trend {
         Trend::Unknown | Trend::Idle | Trend::KeepsUp | Trend::Steady => Tone::Plain,
         Trend::CatchesUp { .. } => Tone::Good,
-        Trend::FallsBehind | Trend::Stalled { .. } => Tone::Warning,
+        Trend::FallsBehind | Trend::Stalled { .. } | Trend::Held(_) => Tone::Warning,
     }
 }
 

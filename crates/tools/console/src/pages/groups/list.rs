@@ -65,13 +65,13 @@ fn figures(sample: Option<&GroupsSample>) -> Markup {
         Some(None) => Stat::new("Worst lag", cells::lag_time(Lag::default())).remark("no record is unread"),
         Some(Some((group, lag))) => Stat::new("Worst lag", cells::lag_time(lag)).remark(link(group, "")),
     };
-    let is_stalled = |group: &Group| matches!(group.trend, Trend::Stalled { .. });
+    let is_held = |group: &Group| matches!(group.trend, Trend::Stalled { .. } | Trend::Held(_));
     let active = count(sample, |group| !group.listed.is_empty());
     ui::stats([
         Stat::new("Groups", count(sample, |_| true)).remark(html! { (active) " with members" }),
         worst,
         Stat::new("Falling behind", count(described, |it| it.trend == Trend::FallsBehind)).remark("read too slowly"),
-        Stat::new("Stalled", count(described, is_stalled)).remark("commit nothing"),
+        Stat::new("Held up", count(described, is_held)).remark("by another cause"),
     ])
 }
 
@@ -126,7 +126,7 @@ fn table(visit: &Visit, sample: &GroupsSample, topic: Option<&str>) -> Markup {
         Column::text("State").by("state").wide(),
         Column::number("Members").by("members").wide(),
         Column::number("Lag").by("lag"),
-        Column::number("Records").by("records"),
+        Column::number("Records").by("records").wide(),
         Column::text("Lag over time").unlabelled().wide(),
         Column::text(if topic.is_some() {
             "Trend in all topics"
@@ -138,7 +138,10 @@ fn table(visit: &Visit, sample: &GroupsSample, topic: Option<&str>) -> Markup {
     ];
     table.render(columns, &rows, |&(group, lag)| {
         [
-            html! { (link(group, "row-link")) @if topic.is_none() { (topics(group)) } },
+            html! {
+                (link(group, "row-link")) @if topic.is_none() { (topics(group)) }
+                div.group-brief { (cells::state(&group.listed)) (cells::trend(group.trend)) }
+            },
             html! { (cells::kind(&group.listed)) },
             cells::state(&group.listed),
             format::or_dash(group.members),
@@ -158,7 +161,7 @@ fn row<'a>(group: &'a Group, topic: Option<&str>) -> Option<Row<'a>> {
     Some((group, Some(*lag)))
 }
 
-fn link(group: &Group, class: &str) -> Markup {
+pub(super) fn link(group: &Group, class: &str) -> Markup {
     let name = &group.listed.group;
     let shown = if name.is_empty() {
         "(no name)".into()

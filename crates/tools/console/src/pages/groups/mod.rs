@@ -2,6 +2,8 @@
 
 pub(super) mod cells;
 mod list;
+mod verdict;
 
 pub(crate) use cells::lag_time;
 pub(crate) use list::{of_topic, page};
+pub(crate) use verdict::{needing_care, verdict};

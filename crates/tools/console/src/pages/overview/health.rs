@@ -3,6 +3,7 @@
 use admin::cluster::{Care, CareKind, ClusterDescription, QuorumState};
 use maud::{Markup, html};
 
+use crate::pages::groups;
 use crate::problem::Problem;
 use crate::sampler::Snapshot;
 use crate::ui::format::{self, plural};
@@ -65,7 +66,10 @@ fn without_problems(snapshot: &Snapshot) -> (Tone, String, String) {
             (Tone::Plain, "Checking the quorum and the disks.".to_owned())
         }
         None => match (unknown.first(), snapshot.description().check.unchecked().first()) {
-            (None, None) => return (Tone::Good, "All is well.".to_owned(), detail),
+            (None, None) => {
+                let (tone, verdict) = groups::verdict(snapshot).unwrap_or((Tone::Good, "All is well.".to_owned()));
+                return (tone, verdict, detail);
+            }
             (Some((part, _)), _) => (
                 Tone::Plain,
                 format!("No problem found, but this user can't check {part}."),
@@ -321,6 +325,27 @@ mod tests {
             ("2 partitions without a leader", Some("a-0, a-1"))
         );
         assert_eq!(without_names("logs of 3 partition(s) of a").1, None);
+    }
+
+    #[test]
+    fn a_group_that_needs_care_is_not_well() {
+        use admin::groups::{Cause, CauseKind};
+
+        use crate::sampler::groups::{Group, GroupsSample};
+
+        let mut group = Group::default();
+        std::sync::Arc::make_mut(&mut group.diagnosis).causes.push(Cause {
+            kind: CauseKind::OpenTransaction,
+            problem: String::new(),
+            next: "",
+            partitions: Vec::new(),
+            catch_up_ms: None,
+        });
+        let mut snapshot = cluster(&[1, 2, 3], 1, &[1, 2, 3]).with_health(&[1], 2);
+        snapshot.groups = Some(Ok(GroupsSample::of(vec![group]).into()));
+        assert_eq!(sentence(&snapshot).1, "The brokers are well, but 1 group needs care.");
+        snapshot.groups = None;
+        assert_eq!(sentence(&snapshot).0, Tone::Plain);
     }
 
     #[test]

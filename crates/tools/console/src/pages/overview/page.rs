@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 
 use super::{events, figures, health, picture};
+use crate::pages::groups;
 use crate::pages::topic::traffic;
 use crate::problem::Answer;
 use crate::sampler::Snapshot;
@@ -40,6 +41,7 @@ fn body(visit: &Visit, page: &mut Page, latest: &Answer<&Snapshot>, chart: Marku
     };
     html! {
         (page.live("headline", headline))
+        (page.live("troubled-groups", part(&groups::needing_care)))
         (page.live("figures", part(&figures::figures)))
         div.overview {
             (page.live("problems", part(&health::problems)))

@@ -2,13 +2,14 @@
 //!
 //! * `poll`: asks each coordinator for its groups, and publishes a `sample`.
 //! * `next_records`: the age of a partition's next unread record, which gives a `lag` in time.
-//! * `history`: a group's lag over the last hour. `trend`: where it is heading.
+//! * `history`: a group's lag over the last hour. `trend`: where it is heading. `standing`: which offsets don't move.
 
 mod history;
 mod lag;
 mod next_records;
 mod poll;
 mod sample;
+mod standing;
 mod trend;
 
 pub(crate) use history::History;

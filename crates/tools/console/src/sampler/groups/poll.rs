@@ -1,13 +1,16 @@
-//! One poll: the list of groups, their positions, and the next unread records that matter most.
+//! One poll: the list of groups, their positions, the next unread records that matter most, and the diagnoses.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::groups::{GroupPositions, ListedGroup, groups_of_broker, positions_at};
+use admin::groups::{
+    GroupPositions, ListedGroup, Patience, SHARE, Subject, SubjectPartition, diagnose, groups_of_broker, positions_at,
+    unread_topics,
+};
 use anyhow::Result;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
@@ -16,6 +19,7 @@ use super::history::{GAP_MS, History};
 use super::lag::{Lag, Precision};
 use super::next_records::{FETCH_TIME, Unread};
 use super::sample::{Group, GroupsSample, Shared};
+use super::standing::Standing;
 use super::trend::{Pace, Reading};
 use crate::problem::Problem;
 use crate::sampler::{Snapshot, Stage, now_ms};
@@ -65,6 +69,7 @@ struct Coordinator {
 #[derive(Default)]
 struct Memory {
     pace: Pace,
+    standing: Standing,
     history: Arc<History>,
     seen_ms: i64,
 }
@@ -97,7 +102,8 @@ impl Poller {
             // Many groups make polls rare, so each poll may fetch more.
             let time = FETCH_TIME.max(started.elapsed() / 2);
             self.fetch_next_records(&snapshot, time).await;
-            let groups = self.described_groups(&snapshot, now_ms());
+            let (mut groups, subjects) = self.described_groups(&snapshot, now_ms());
+            self.add_diagnoses(&snapshot, subjects, &mut groups).await;
             self.publish(stage, groups);
         }
     }
@@ -147,8 +153,36 @@ impl Poller {
         }
     }
 
-    fn described_groups(&mut self, snapshot: &Snapshot, now_ms: i64) -> Vec<Group> {
-        let mut groups = Vec::new();
+    async fn add_diagnoses(&mut self, snapshot: &Snapshot, subjects: Vec<Subject>, groups: &mut [Group]) {
+        let (mut silent, mut connected) = (BTreeSet::new(), None);
+        for (id, coordinator) in &mut self.coordinators {
+            if coordinator.problem.is_some() {
+                silent.insert(*id);
+            } else {
+                connected = connected.or(coordinator.brokers.as_mut());
+            }
+        }
+        let Some(brokers) = connected else { return };
+        // The connections may be older than the list of brokers.
+        let is_current = brokers.ids().len() == snapshot.brokers().len()
+            && snapshot
+                .brokers()
+                .iter()
+                .all(|it| brokers.address(it.id) == Some(it.address().as_str()));
+        if !is_current && brokers.refresh(Some(&[])).await.is_err() {
+            silent.extend(brokers.ids());
+        }
+        let mut diagnoses = diagnose(brokers, silent, subjects, Patience::default()).await;
+        for group in groups {
+            if let Some(diagnosis) = diagnoses.remove(&group.listed.group) {
+                group.trend = group.trend.explained_by(&diagnosis);
+                group.diagnosis = Arc::new(diagnosis);
+            }
+        }
+    }
+
+    fn described_groups(&mut self, snapshot: &Snapshot, now_ms: i64) -> (Vec<Group>, Vec<Subject>) {
+        let (mut groups, mut subjects) = (Vec::new(), Vec::new());
         for coordinator in self.coordinators.values_mut() {
             for listed in coordinator.listed.drain(..) {
                 let Some(positions) = coordinator.positions.remove(&listed.group) else {
@@ -156,7 +190,12 @@ impl Poller {
                 };
                 let memory = self.memories.entry(listed.group.clone()).or_default();
                 let lag_of = |unread: &Unread<'_>| self.shared.next_records.lag(snapshot, unread, now_ms);
-                let (topics, lag) = lags(snapshot, &positions, lag_of);
+                let (topics, lag) = lags(snapshot, &listed, &positions, lag_of);
+                if listed.kind != SHARE {
+                    let mut subject = subject(snapshot, &listed, &positions, lag_of);
+                    memory.standing.on_sample(&mut subject, now_ms);
+                    subjects.push(subject);
+                }
                 let offsets = positions.partitions.values().filter_map(|position| position.offset);
                 let reading = Reading {
                     at_ms: now_ms,
@@ -168,16 +207,17 @@ impl Poller {
                 memory.seen_ms = now_ms;
                 groups.push(Group {
                     listed,
-                    members: positions.members,
+                    members: positions.members.as_ref().map(Vec::len),
                     lag: Some(lag),
                     topics,
                     trend: trend.unwrap_or_default(),
+                    diagnosis: Arc::default(),
                     history: Arc::clone(&memory.history),
                 });
             }
         }
         self.memories.retain(|_, memory| now_ms - memory.seen_ms <= GAP_MS);
-        groups
+        (groups, subjects)
     }
 }
 
@@ -236,8 +276,43 @@ fn unread<'a>(snapshot: &Snapshot, group: &'a GroupPositions) -> impl Iterator<I
     })
 }
 
-/// The lag in each topic, and in all.
-fn lags(snapshot: &Snapshot, group: &GroupPositions, lag_of: impl Fn(&Unread<'_>) -> Lag) -> (Vec<(String, Lag)>, Lag) {
+/// What the diagnosis needs of a group.
+fn subject(
+    snapshot: &Snapshot,
+    listed: &ListedGroup,
+    group: &GroupPositions,
+    lag_of: impl Fn(&Unread<'_>) -> Lag,
+) -> Subject {
+    let partitions = group.partitions.iter().filter_map(|(place, position)| {
+        let extent = snapshot.extent(&place.0, place.1);
+        let unread = Unread::new(place, *position, extent.start_offset, extent.end_offset);
+        let lag = unread.as_ref().map_or(Lag::UNKNOWN, &lag_of);
+        let partition = SubjectPartition {
+            leader: snapshot.partition(&place.0, place.1)?.leader,
+            committed: position.offset,
+            end: extent.end_offset,
+            lag: lag.records,
+            age_ms: lag.known_age_ms().and_then(|ms| i64::try_from(ms).ok()),
+            standing_ms: None,
+        };
+        Some((place.clone(), partition))
+    });
+    Subject {
+        group: listed.group.clone(),
+        state: listed.state.clone(),
+        coordinator: listed.coordinator,
+        members: group.members.clone(),
+        partitions: partitions.collect(),
+    }
+}
+
+/// The lag in each topic, and in all that the group still reads.
+fn lags(
+    snapshot: &Snapshot,
+    listed: &ListedGroup,
+    group: &GroupPositions,
+    lag_of: impl Fn(&Unread<'_>) -> Lag,
+) -> (Vec<(String, Lag)>, Lag) {
     let mut by_topic: BTreeMap<&str, Vec<Lag>> = BTreeMap::new();
     for (topic, _) in group.partitions.keys() {
         by_topic.entry(topic).or_default();
@@ -246,7 +321,10 @@ fn lags(snapshot: &Snapshot, group: &GroupPositions, lag_of: impl Fn(&Unread<'_>
         let lag = unread.as_ref().map_or(Lag::UNKNOWN, &lag_of);
         by_topic.entry(topic).or_default().push(lag);
     }
-    let total = Lag::total(by_topic.values().flatten().copied());
+    let members = group.members.as_deref().filter(|_| listed.kind != SHARE);
+    let left = unread_topics(&listed.state, members.unwrap_or_default(), group.partitions.keys());
+    let read = by_topic.iter().filter(|(topic, _)| !left.contains(**topic));
+    let total = Lag::total(read.flat_map(|(_, lags)| lags).copied());
     let topics = by_topic
         .into_iter()
         .map(|(topic, lags)| (topic.to_owned(), Lag::total(lags)));

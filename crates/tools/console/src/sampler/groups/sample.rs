@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use admin::brokers::Brokers;
-use admin::groups::ListedGroup;
+use admin::groups::{Diagnosis, ListedGroup};
 use parking_lot::Mutex;
 
 use super::history::History;
@@ -26,12 +26,14 @@ pub(crate) struct Group {
     pub(crate) listed: ListedGroup,
     /// The number of members. `None` if the group isn't described.
     pub(crate) members: Option<usize>,
-    /// The lag in all partitions. `None` if the group isn't described.
+    /// The lag in the topics that it still reads. `None` if the group isn't described.
     pub(crate) lag: Option<Lag>,
     /// The lag in each topic that the group has an offset for or is assigned, by name.
     pub(crate) topics: Vec<(String, Lag)>,
     /// Where the lag is heading.
     pub(crate) trend: Trend,
+    /// Why it is behind.
+    pub(crate) diagnosis: Arc<Diagnosis>,
     /// The lag over time.
     pub(crate) history: Arc<History>,
 }

@@ -4,6 +4,8 @@
 
 use std::collections::VecDeque;
 
+use admin::groups::{CauseKind, Diagnosis};
+
 use super::history::GAP_MS;
 use super::lag::Lag;
 
@@ -38,6 +40,31 @@ pub(crate) enum Trend {
     FallsBehind,
     /// The group has a lag and commits nothing. With `is_lower_bound`, that began before the samples.
     Stalled { for_ms: u64, is_lower_bound: bool },
+    /// The diagnosis has found another cause than the group's pace.
+    Held(CauseKind),
+}
+
+impl Trend {
+    /// The trend in the light of the diagnosis. The samples decide the direction, because they need no timestamps.
+    pub(super) fn explained_by(self, diagnosis: &Diagnosis) -> Self {
+        let Some(cause) = diagnosis.causes.first() else {
+            return self;
+        };
+        match (cause.kind, self) {
+            (CauseKind::TooSlow, Self::Unknown) => Self::FallsBehind,
+            (CauseKind::StaysBehind, Self::Unknown) => Self::Steady,
+            (CauseKind::CatchingUp, Self::Unknown | Self::CatchesUp { .. }) => Self::CatchesUp {
+                in_ms: cause.catch_up_ms.unwrap_or_default(),
+            },
+            (CauseKind::TooSlow | CauseKind::StaysBehind | CauseKind::CatchingUp | CauseKind::TopicNotRead, _) => self,
+            (kind, _) => Self::Held(kind),
+        }
+    }
+
+    /// Whether the lag grows, or the group stands still.
+    pub(crate) fn is_bad(self) -> bool {
+        self >= Self::FallsBehind && self != Self::Held(CauseKind::Rebalances)
+    }
 }
 
 /// One sample of a group.
