@@ -26,6 +26,7 @@ mod node;
 mod node_console;
 mod node_registry;
 mod node_tools;
+mod one_cluster;
 mod open_files;
 mod pod_secrets;
 mod quorum_command;
@@ -39,7 +40,7 @@ mod systemd;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 /// Klamm: an event-streaming cluster that every Kafka client knows how to use.
 #[derive(Debug, Parser)]
@@ -69,9 +70,12 @@ fn main() -> ExitCode {
         return called.run();
     }
     let words = leading_options::move_behind_command(std::env::args_os().collect(), &Arguments::command());
-    match Arguments::parse_from(words).command {
+    let matches = Arguments::command().get_matches_from(words);
+    let arguments = Arguments::from_arg_matches(&matches);
+    let arguments = arguments.unwrap_or_else(|error| error.format(&mut Arguments::command()).exit());
+    match arguments.command {
         Command::Server(arguments) => server::run(&arguments),
         Command::Dev(arguments) => dev::run(arguments),
-        Command::Operator(command) => command::run(*command, Arguments::command()),
+        Command::Operator(command) => command::run(*command, &matches, Arguments::command()),
     }
 }

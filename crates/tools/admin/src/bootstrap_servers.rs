@@ -15,6 +15,15 @@ pub(crate) fn addresses(list: &str) -> Vec<String> {
         .collect()
 }
 
+/// Whether two lists have a server in common, and so name one cluster.
+pub(crate) fn share_an_address(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|list| {
+        let plain = |address: String| address.to_lowercase().replace("localhost:", "127.0.0.1:");
+        Vec::from_iter(addresses(list).into_iter().map(plain))
+    });
+    one.iter().any(|address| other.contains(address))
+}
+
 /// Adds what is missing: `localhost` for an empty host, as in Java, and the port 9092, as in librdkafka.
 fn complete(address: &str) -> String {
     let parts = address.rsplit_once(':');

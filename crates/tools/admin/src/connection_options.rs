@@ -1,6 +1,7 @@
 //! The options with which Klamm's commands name a cluster, and which of them wins.
 //!
 //! Options and variables win over a profile. The address and the security are decided separately.
+//! `cluster_choice` finds the cases in which the user may expect another winner.
 //!
 //! PROFILE-1: the profile that `klamm profile use` has chosen applies only if nothing else names an address. So its
 //! password never goes to another cluster, and a script with `-b` does the same for every user.
@@ -12,10 +13,10 @@ use anyhow::{Context as _, Result};
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 
+use crate::bootstrap_servers::share_an_address;
 use crate::command_config::{self, CommandConfig};
 use crate::connection::{BOOTSTRAP_VARIABLE, Connection};
 use crate::explain::explain;
-use crate::output::note;
 use crate::profiles::{self, Profiles, SERVERS};
 use crate::relay::OnRefusal;
 use crate::schemas::{URL, is_registry_key, name_registry, registry_properties};
@@ -74,16 +75,12 @@ impl ConnectionOptions {
             return Ok(connection);
         };
         let properties = profiles.read(&name)?;
-        if let Some(address) = address.filter(|_| self.bootstrap_server.is_none()) {
-            note(&format!(
-                "warning: using {address} from {BOOTSTRAP_VARIABLE} or --command-config, not the address of profile {name}"
-            ));
-        }
         let mut config = match connection.command_config.take() {
             Some(given) => given,
             None => CommandConfig::of(&properties).with_context(|| format!("profile {name}"))?,
         };
-        if config.properties.get(URL).is_none() && address.is_none() {
+        let is_its_cluster = address.is_none_or(|it| share_an_address(it, properties.get(SERVERS).unwrap_or_default()));
+        if config.properties.get(URL).is_none() && is_its_cluster {
             let given = std::mem::replace(&mut config.properties, registry_properties(&properties));
             config.properties.merge(given);
         }

@@ -7,7 +7,7 @@
 //! * `schemas`: the client of a schema registry, and records as JSON.
 //! * `internal_records`, `json_text`: the records of internal topics, as JSON with ordered fields.
 //! * `one_record`: writes one record without librdkafka. `key_places`: the partitions that have a key.
-//! * `connection_options`, `profiles`: which cluster a command means.
+//! * `connection_options`, `profiles`, `cluster_choice`: which cluster a command means.
 //! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `clients`: librdkafka's producers and consumers. `share_consumer`: a member of a share group.
 //! * `command_config`, `relay`, `local_security`: TLS and SASL for commands, librdkafka and local clusters.
@@ -25,6 +25,7 @@ pub mod brokers;
 pub mod client_properties;
 pub mod clients;
 pub mod cluster;
+pub mod cluster_choice;
 pub mod cluster_state;
 pub mod command_config;
 pub mod configs;
