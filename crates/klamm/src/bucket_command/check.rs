@@ -7,7 +7,7 @@ use admin::output::{Output, table};
 use anyhow::{Result, bail, ensure};
 use bucket::{Bucket, BucketError, PART_BYTES};
 use clap::Args;
-use config::{BucketConfig, RestoreChoice};
+use config::BucketConfig;
 use futures::TryStreamExt as _;
 use serde::Serialize;
 use types::{Answer, Check, TimestampMs, random_uuid};
@@ -29,7 +29,8 @@ pub(crate) struct CheckOptions {
     /// Check a point of this generation [default: the one that a restore would take, or else this broker's].
     #[arg(long, value_name = "NAME")]
     pub(super) generation: Option<String>,
-    /// Check the last point at or before this time, as in 2026-01-31T12:00:00Z, or in milliseconds [default: the latest].
+    /// Check the last point at or before this time: an age as in 10m, 2026-01-31T12:00 (UTC, or add a zone), or
+    /// milliseconds since 1970 [default: the latest].
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(super) time: Option<TimestampMs>,
     /// Download every byte of the point, and compare it with its checksum.
@@ -105,14 +106,8 @@ pub(super) async fn check<'a>(bucket: &dyn Bucket, request: &CheckRequest<'a>) -
     report
 }
 
-fn parse_time(text: &str) -> Result<TimestampMs> {
-    match RestoreChoice::parse(text) {
-        Some(RestoreChoice::Point {
-            until: Some(time),
-            generation: None,
-        }) => Ok(time),
-        _ => bail!("expected a time with its zone, as in 2026-01-31T12:00:00Z, or milliseconds since 1970"),
-    }
+fn parse_time(text: &str) -> Result<TimestampMs, String> {
+    admin::point_in_time::parse_time(text).map(TimestampMs)
 }
 
 async fn put(bucket: &dyn Bucket, name: &str, lines: usize) -> Result<String> {

@@ -133,13 +133,21 @@ async fn lost_objects_are_named_for_a_point_of_any_time() {
     store.point("g", 20, true, |content| content.truncate(2));
     store.point("g", 30, true, |content| content[5] ^= 1);
     store.point("g", NOW, true, |content| content[0] ^= 1);
-    store.answers("--time 19 --read", Answer::Yes, "every byte").await;
-    store.answers("--time 20", Answer::No, "2 bytes instead of").await;
-    store.answers("--time 30", Answer::No, "g/journals/30").await;
+    store
+        .answers("--time 1970-01-01T00:00:00.019 --read", Answer::Yes, "every byte")
+        .await;
+    store
+        .answers("--time 1970-01-01T00:00:00.020", Answer::No, "2 bytes instead of")
+        .await;
+    store
+        .answers("--time 1970-01-01T00:00:00.030", Answer::No, "g/journals/30")
+        .await;
     store.answers("", Answer::Yes, "--read checks").await;
     store.answers("--read", Answer::No, "block at byte 0").await;
     fs::remove_file(store.folder.path().join("g/snapshots/10")).unwrap();
-    store.answers("--time 10", Answer::No, "missing").await;
+    store
+        .answers("--time 1970-01-01T00:00:00.010", Answer::No, "missing")
+        .await;
 }
 
 #[tokio::test]
@@ -149,9 +157,13 @@ async fn an_old_incomplete_or_unsealed_point_does_not_pass() {
     store.answers("", Answer::No, "is 16 min old").await;
     store.point("g", NOW, false, |_| {});
     store.answers("", Answer::No, "incomplete").await;
-    store.answers("--time 1000000", Answer::No, "incomplete").await;
+    store
+        .answers("--time 1970-01-01T00:16:40", Answer::No, "incomplete")
+        .await;
     store.config.seal_key = Some(config::security::Secret::new("key"));
-    store.answers("--time 10", Answer::No, "isn't sealed").await;
+    store
+        .answers("--time 1970-01-01T00:00:00.010", Answer::No, "isn't sealed")
+        .await;
 }
 
 #[tokio::test]

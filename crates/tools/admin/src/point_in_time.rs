@@ -173,9 +173,9 @@ fn offset_text(ms: i64) -> String {
 fn milliseconds(number: i64) -> Result<i64, String> {
     let looks_like = |unit: &str, ms: i64| format!("this looks like {unit}: give milliseconds, {ms}");
     let advice = match number {
-        ..0 => return Err(EXPECTED.to_owned()),
+        ..=-1 => return Err(EXPECTED.to_owned()),
         1..SMALL_NUMBERS_END => {
-            format!("this number has no unit: give an age as in {number}s, or a date as in 2026-01-31")
+            format!("this number has no unit: give an age as in {number}s, a date as in 2026-01-31, or 0 for the start")
         }
         SMALL_NUMBERS_END..10_000_000_000 => looks_like("seconds", number * 1000),
         200_001_010_000..210_001_010_000 | 20_000_101_000_000..21_000_101_000_000 => {

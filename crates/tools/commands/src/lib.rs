@@ -22,6 +22,7 @@ mod question;
 mod quorum;
 mod quota;
 mod record_format;
+mod record_time;
 mod schemas;
 mod topic;
 mod transaction;

@@ -12,7 +12,6 @@ use admin::groups::TopicPartition;
 use admin::message_fields::str_bytes;
 use admin::output::{Output, note};
 use admin::pair::parse_pair;
-use admin::point_in_time::parse_time;
 use admin::stop_signal::StopSignal;
 use admin::topics::{TopicDescription, describe_topics};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -32,6 +31,7 @@ use super::start::Start;
 use super::stream::Stream;
 use crate::partition_faults::missing_partition;
 use crate::record_format::{RecordFormat, json_of, write_json};
+use crate::record_time::RecordTime;
 
 /// The broker decides which records a share group gets. A filter would accept records that nobody has seen.
 const NOT_WITH_SHARE: [&str; 9] = [
@@ -66,8 +66,8 @@ pub struct ConsumeArgs {
         group = "start",
         conflicts_with = "group"
     )]
-    #[arg(allow_hyphen_values = true, value_parser = parse_time)]
-    since: Option<i64>,
+    #[arg(allow_hyphen_values = true, value_parser = RecordTime::parse)]
+    since: Option<RecordTime>,
     /// Print the newest N records of all partitions together, and stop
     #[arg(long, alias = "tail", value_name = "N", group = "start", conflicts_with = "group")]
     last: Option<u32>,
@@ -148,6 +148,9 @@ impl ConsumeArgs {
             check_coordinator(&mut cluster, group).await?;
         }
         drop(cluster);
+        if let Some(time) = &self.since {
+            time.check("--since", &self.connection, &places).await?;
+        }
         self.decoding.start(&self.connection).await?;
         if let Some(count) = self.last {
             print_last(&self, &places, count).await?;
@@ -207,9 +210,9 @@ impl ConsumeArgs {
     }
 
     pub(super) fn start(&self) -> Start {
-        match (self.offset, self.since) {
+        match (self.offset, &self.since) {
             (Some(offset), _) => Start::Offset(offset),
-            (None, Some(time)) => Start::Time(time),
+            (None, Some(time)) => Start::Time(time.ms),
             (None, None) if self.from_beginning || self.last.is_some() => Start::Beginning,
             (None, None) => Start::End,
         }

@@ -8,8 +8,11 @@ use admin::connection::Connection;
 use admin::duration::parse_duration;
 use admin::groups::{Reset, ResetTarget};
 use admin::output::{Output, note, or_dash, table};
+use admin::point_in_time::utc_text;
 use anyhow::Result;
 use clap::{ArgGroup, Args};
+
+use crate::record_time::RecordTime;
 
 /// `klamm group reset-offsets`.
 #[derive(Debug, Args)]
@@ -40,9 +43,10 @@ pub struct ResetOffsetsArgs {
     /// Move the offsets forward by this many records, or back if negative
     #[arg(long, group = "target", value_name = "RECORDS", allow_negative_numbers = true)]
     shift_by: Option<i64>,
-    /// Reset to the first record at or after this time, in milliseconds since 1970
-    #[arg(long, group = "target", value_name = "MS")]
-    to_timestamp: Option<i64>,
+    /// Reset to the first record at or after this time: an age as in 10m, 2026-01-31T12:00 (UTC, or add a zone), or
+    /// milliseconds since 1970
+    #[arg(long, group = "target", value_name = "TIME", value_parser = RecordTime::parse)]
+    to_timestamp: Option<RecordTime>,
     /// Reset to the first record that is younger than this, as in 90s, 10m, 2h
     #[arg(long, group = "target", value_name = "TIME", value_parser = parse_duration)]
     by_duration: Option<Duration>,
@@ -68,6 +72,11 @@ impl ResetOffsetsArgs {
             share: self.share,
         };
         let mut result = reset.plan(&mut brokers).await?;
+        if let Some(time) = &self.to_timestamp {
+            let places = Vec::from_iter(result.partitions.iter().map(|one| (one.topic.clone(), one.partition)));
+            time.check("--to-timestamp", &self.connection, &places).await?;
+            note(&format!("to the first record at or after {}", utc_text(time.ms)));
+        }
         result.warnings.iter().for_each(|warning| note(warning));
         if self.execute {
             result.execute(&mut brokers).await?;
@@ -96,7 +105,7 @@ impl ResetOffsetsArgs {
             self.to_earliest.then_some(ResetTarget::Earliest),
             self.to_offset.map(ResetTarget::Offset),
             self.shift_by.map(ResetTarget::Shift),
-            self.to_timestamp.map(ResetTarget::Timestamp),
+            self.to_timestamp.as_ref().map(|time| ResetTarget::Timestamp(time.ms)),
             self.by_duration.map(ResetTarget::Duration),
         ];
         given.into_iter().flatten().next().unwrap_or(ResetTarget::Latest)
