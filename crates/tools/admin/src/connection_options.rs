@@ -95,6 +95,13 @@ impl ConnectionOptions {
 impl Connection {
     /// Takes the settings for TLS, SASL and the registry out of the properties of `-X`. They override those of `--command-config`.
     pub fn take_security(&mut self, properties: &mut Vec<(String, String)>) -> Result<()> {
+        // librdkafka goes there, so the command's own requests must, too.
+        if let Some((_, servers)) = properties
+            .iter()
+            .rfind(|(key, _)| key == SERVERS || key == "metadata.broker.list")
+        {
+            self.bootstrap_server = Some(servers.clone());
+        }
         let is_security = |key: &str| is_registry_key(key) || (key != SERVERS && command_config::reads(key));
         if !properties.iter().any(|(key, _)| is_security(key)) {
             return Ok(());

@@ -1,5 +1,6 @@
 //! Sends records with librdkafka's producer and counts the delivery reports.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -25,6 +26,7 @@ pub struct Deliveries {
     delivered: AtomicU64,
     failed: AtomicU64,
     refusal: Mutex<Option<RDKafkaErrorCode>>,
+    first_error: OnceLock<Option<RDKafkaErrorCode>>,
 }
 
 impl Deliveries {
@@ -44,6 +46,11 @@ impl Deliveries {
     /// The error with which a topic has refused a batch for its content, since the last call.
     pub fn take_refusal(&self) -> Option<RDKafkaErrorCode> {
         self.refusal.lock().take()
+    }
+
+    /// The error of the first failed record. Later errors are often only its effects.
+    pub fn first_error(&self) -> Option<RDKafkaErrorCode> {
+        self.first_error.get().copied().flatten()
     }
 
     /// The number of failed records.
@@ -83,6 +90,7 @@ impl ProducerContext<NoCustomPartitioner> for Deliveries {
             Err((error, _)) => {
                 use RDKafkaErrorCode::{InvalidMessage, InvalidRecord, MessageBatchTooLarge, MessageSizeTooLarge};
                 let code = error.rdkafka_error_code();
+                self.first_error.get_or_init(|| code);
                 if let Some(InvalidMessage | InvalidRecord | MessageBatchTooLarge | MessageSizeTooLarge) = code {
                     *self.refusal.lock() = code;
                 }

@@ -4,9 +4,8 @@
 use std::collections::BTreeSet;
 
 use anyhow::Result;
-use metadata::proto::MirrorState;
 
-use super::{Call, MirrorClient, NoArguments};
+use super::mirrors_by_topic;
 use crate::brokers::Brokers;
 use crate::connection::Connection;
 use crate::groups::{SHARE, committed_offsets, listed_groups, start_offsets};
@@ -14,12 +13,8 @@ use crate::output::table;
 
 /// A warning with the groups' offsets in those of `names` that a mirror copies. `None` if there are none.
 pub async fn offsets_lost_with(connection: &Connection, names: &[String]) -> Option<String> {
-    // Apache Kafka has no mirrors, and a user who may not list them doesn't follow their advice.
-    let mut client = MirrorClient::new(connection, "", "");
-    let mirrors = client.call_once(&Call::List(NoArguments {})).await.ok()?.mirrors;
-    let topics = mirrors.into_iter().flat_map(|mirror| mirror.topics);
-    let topics = topics.filter(|topic| topic.state() != MirrorState::Stopped && names.contains(&topic.name));
-    let topics: BTreeSet<String> = topics.map(|topic| topic.name).collect();
+    let mirrored = mirrors_by_topic(connection).await.into_keys();
+    let topics: BTreeSet<String> = mirrored.filter(|topic| names.contains(topic)).collect();
     if topics.is_empty() {
         return None;
     }

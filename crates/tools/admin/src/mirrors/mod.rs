@@ -4,6 +4,7 @@
 
 mod client;
 mod compare;
+mod copied_topics;
 mod copy_back;
 mod deletion;
 mod description;
@@ -18,6 +19,7 @@ mod words;
 
 pub use client::{MirrorClient, MirrorError, is_passing, reply_in, request_for};
 pub use compare::{Compared, compare_records};
+pub use copied_topics::mirrors_by_topic;
 pub use copy_back::{CopiedBack, Further, ReturnedTopic, ReturningGroups, copy_back};
 pub use deletion::offsets_lost_with;
 pub use description::{MirrorStatus, PartitionStatus, State, TopicStatus, Totals, describe_mirrors};

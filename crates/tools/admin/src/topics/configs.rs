@@ -35,6 +35,17 @@ pub async fn min_isr_of(cluster: &mut Cluster, topics: &[TopicDescription]) -> R
     Ok(values)
 }
 
+/// All configurations of a topic, with the defaults. Empty if the broker refuses to show them.
+pub async fn effective_configs(cluster: &mut Cluster, topic: &TopicDescription) -> Result<BTreeMap<String, String>> {
+    let response = cluster
+        .call(&configs_request(std::slice::from_ref(topic), None))
+        .await?;
+    let configs = response.results.into_iter().flat_map(|result| result.configs);
+    Ok(configs
+        .filter_map(|it| Some((it.name.to_string(), it.value?.to_string())))
+        .collect())
+}
+
 /// A request for the configuration `key` of each topic, or for all its configurations.
 pub(super) fn configs_request(topics: &[TopicDescription], key: Option<&str>) -> DescribeConfigsRequest {
     let resources = topics.iter().map(|topic| {

@@ -9,7 +9,7 @@ mod internal;
 mod listing;
 
 pub use changes::{add_partitions, creatable_topic, delete_topics};
-pub use configs::{MIN_ISR, min_isr_of};
+pub use configs::{MIN_ISR, effective_configs, min_isr_of};
 pub use description::{PartitionDescription, TopicDescription, add_configs, describe_one, describe_topics, topics_in};
 pub use extents::{Extent, extents_of};
 pub use history::records_between;

@@ -4,6 +4,8 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{Args, ValueEnum};
 use serde_json::{Map, Value};
 
+use crate::record_time::RecordTime;
+
 /// The format of the input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum InputFormat {
@@ -40,7 +42,7 @@ pub(super) struct Record {
     pub(super) key: Option<Vec<u8>>,
     pub(super) value: Option<Vec<u8>>,
     pub(super) headers: Vec<(String, Option<Vec<u8>>)>,
-    pub(super) timestamp: Option<i64>,
+    pub(super) timestamp: Option<RecordTime>,
     pub(super) partition: Option<i32>,
 }
 
@@ -77,7 +79,7 @@ impl Input {
         })
     }
 
-    /// The record in a line. `None` for an empty line among keys or JSON objects.
+    /// The record in a line. `None` for an empty line among keys, pairs or JSON objects.
     pub(super) fn record(&self, line: Vec<u8>) -> Result<Option<Record>> {
         let mut record = Record::default();
         if self.input == InputFormat::Json {
@@ -92,6 +94,9 @@ impl Input {
             record.key = Some(line);
         } else if let Some(separator) = self.key_separator.as_deref().filter(|it| !it.is_empty()) {
             let Some((key, value)) = split_once(&line, separator.as_bytes()) else {
+                if line.trim_ascii().is_empty() {
+                    return Ok(None);
+                }
                 bail!("no {separator:?} between key and value in {:?}", shortened(&line));
             };
             (record.key, record.value) = (Some(key.to_vec()), Some(value.to_vec()));
@@ -119,11 +124,18 @@ fn from_json(line: &[u8], keep_partition: bool) -> Result<Record> {
     };
     let timestamp = match object.remove("timestamp") {
         None | Some(Value::Null) => None,
-        Some(time) => {
-            let time = time.as_i64().filter(|time| *time >= -1);
-            Some(time.context("timestamp must be milliseconds since 1970")?).filter(|time| *time >= 0)
-        }
+        Some(Value::String(text)) => Some(RecordTime::parse(&text)),
+        Some(time) => match time
+            .as_i64()
+            .context("timestamp must be milliseconds since 1970, or a time in quotes")?
+        {
+            -1 => None,
+            // A copy keeps the timestamp that its original has.
+            ms @ 0.. if object.contains_key("offset") => Some(Ok(RecordTime { ms, doubt: None })),
+            ms => Some(RecordTime::parse(&ms.to_string())),
+        },
     };
+    let timestamp = timestamp.transpose().map_err(|why| anyhow!("timestamp: {why}"))?;
     let partition = object
         .remove("partition")
         .and_then(|it| i32::try_from(it.as_u64()?).ok());
@@ -134,6 +146,7 @@ fn from_json(line: &[u8], keep_partition: bool) -> Result<Record> {
     let ignored = [
         "topic",
         "offset",
+        "deliveryCount",
         "keyDecoded",
         "keyError",
         "valueDecoded",
@@ -237,6 +250,7 @@ mod tests {
             let expected = (key.map(Vec::from), value.map(Vec::from));
             assert_eq!((record.key, record.value), expected, "{options}");
         }
+        assert_eq!(input("-k ,").record(Vec::new()).unwrap(), None);
         let tombstone = input("--fixed-key a --tombstone");
         assert_eq!(tombstone.only_record().unwrap().value, None);
         tombstone.check(true).unwrap_err();
@@ -257,7 +271,7 @@ mod tests {
             key: Some(vec![0xff, 0]),
             value: None,
             headers: headers.map(|(name, value)| (name.to_owned(), value)).into(),
-            timestamp: Some(5),
+            timestamp: Some(RecordTime { ms: 5, doubt: None }),
             partition: Some(2),
         };
         assert_eq!(from_json(line, true).unwrap(), expected);
@@ -273,7 +287,9 @@ mod tests {
             (r#"{"value":{"a":1}}"#, "must be a string"),
             (r#"{"valueHex":"abc"}"#, "two hexadecimal digits"),
             (r#"{"value":"","valueHex":""}"#, "not both"),
-            (r#"{"value":"","timestamp":"now"}"#, "milliseconds"),
+            (r#"{"value":"","timestamp":"soon"}"#, "milliseconds"),
+            (r#"{"value":"","timestamp":1798553840}"#, "1798553840000"),
+            (r#"{"value":"","timestamp":1798553840.5}"#, "milliseconds"),
             (r#"{"value":"","headers":{"a":"b"}}"#, "must be a list"),
         ] {
             let error = from_json(line.as_bytes(), false).unwrap_err().to_string();

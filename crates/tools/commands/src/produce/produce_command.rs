@@ -25,6 +25,7 @@ use tokio::runtime::Runtime;
 use super::encoding::Encoding;
 use super::input::{Input, Record};
 use super::tombstones::Tombstones;
+use super::topic_rules::TopicRules;
 use crate::partition_faults::{TopicHealth, explain_failed_write};
 
 /// Which acknowledgement a record waits for.
@@ -74,6 +75,8 @@ pub struct ProduceArgs {
     verbose: bool,
     #[command(flatten)]
     connection: Connection,
+    #[arg(skip)]
+    rules: TopicRules,
 }
 
 impl ProduceArgs {
@@ -86,7 +89,9 @@ impl ProduceArgs {
             note(&warning);
         }
         self.connection.take_security(&mut self.properties)?;
-        drop(runtime.block_on(self.connection.connect())?);
+        let mut cluster = runtime.block_on(self.connection.connect())?;
+        self.rules = runtime.block_on(TopicRules::ask(&mut cluster, &self.topic))?;
+        drop(cluster);
         runtime.block_on(self.encoding.start(&self.connection, &self.topic))?;
         let context = Deliveries::new(self.verbose);
         let producer: ThreadedProducer<Deliveries> = self.connection.create(&self.config(), context)?;
@@ -97,13 +102,11 @@ impl ProduceArgs {
         let deliveries = producer.context();
         let (delivered, failed) = (deliveries.delivered(), deliveries.failed());
         if failed > 0 {
-            let is_invalid = deliveries.take_refusal() == Some(RDKafkaErrorCode::InvalidRecord);
-            let misfit = is_invalid.then(|| runtime.block_on(self.explain_misfit())).flatten();
             bail!(
                 "{failed} of {} records were not written to {}{}",
                 failed + delivered,
                 self.topic,
-                misfit.unwrap_or_else(|| runtime.block_on(self.explain_failure()))
+                runtime.block_on(self.explain_failure(deliveries.take_refusal().or(deliveries.first_error())))
             );
         }
         flushed.with_context(|| {
@@ -116,7 +119,7 @@ impl ProduceArgs {
             // librdkafka may refuse a record without sending it, for example if its partition is unknown. In that case,
             // look for the cause in the topic's state.
             let is_refusal = error.chain().any(|cause| cause.is::<KafkaError>());
-            let cause = is_refusal.then(|| runtime.block_on(self.explain_failure()));
+            let cause = is_refusal.then(|| runtime.block_on(self.explain_failure(code_of(&error))));
             anyhow!(
                 "{error:#} (records written to {} before this error: {delivered}){}",
                 self.topic,
@@ -125,8 +128,18 @@ impl ProduceArgs {
         })
     }
 
-    /// Asks the cluster why the writes failed, because librdkafka reports only a timeout.
-    async fn explain_failure(&self) -> String {
+    /// Asks the cluster why the writes failed, because librdkafka reports only a code or a timeout.
+    async fn explain_failure(&self, code: Option<RDKafkaErrorCode>) -> String {
+        if code == Some(RDKafkaErrorCode::InvalidRecord)
+            && let Some(misfit) = self.explain_misfit().await
+        {
+            return misfit;
+        }
+        if let Some(code) = code
+            && let Some(cause) = self.rules.explain(&self.connection, &self.topic, code).await
+        {
+            return format!(": {cause}");
+        }
         let health = TopicHealth::ask(&self.connection, &self.topic).await;
         let faults = health.map(|health| health.write_faults(self.partition, self.acks == Acks::All));
         explain_failed_write(&self.connection, faults)
@@ -193,6 +206,7 @@ impl ProduceArgs {
             )
             .set("retry.backoff.ms", "50")
             .set("linger.ms", "5");
+        self.rules.configure(&mut config);
         for (key, value) in &self.properties {
             config.set(key, value);
         }
@@ -203,6 +217,7 @@ impl ProduceArgs {
         let Some(given) = self.encoding.encoded(given)? else {
             return Ok(());
         };
+        self.rules.check(&given)?;
         let named = self.partition.or(given.partition);
         let is_placed = named.is_some() || self.properties.iter().any(|(name, _)| name.ends_with("partitioner"));
         let found = if is_placed {
@@ -223,8 +238,8 @@ impl ProduceArgs {
         record.key = given.key.as_deref();
         record.payload = given.value.as_deref();
         record.partition = partition;
-        record.timestamp = given.timestamp;
-        if given.timestamp == Some(0) {
+        record.timestamp = given.timestamp.as_ref().map(|time| time.ms);
+        if record.timestamp == Some(0) {
             static WARNING: Once = Once::new();
             WARNING.call_once(|| note("warning: librdkafka replaces the timestamp 0 with the current time"));
         }
@@ -234,6 +249,17 @@ impl ProduceArgs {
             let headers = record.headers.take().unwrap_or_default();
             record.headers = Some(headers.insert(Header { key, value }));
         }
-        enqueue(producer, record)
+        enqueue(producer, record).map_err(|error| match code_of(&error) {
+            // librdkafka's text blames the broker.
+            Some(RDKafkaErrorCode::MessageSizeTooLarge) => {
+                let bytes = given.key.iter().chain(&given.value).map(Vec::len).sum();
+                anyhow!(self.rules.too_large(&self.topic, bytes))
+            }
+            _ => error,
+        })
     }
+}
+
+fn code_of(error: &anyhow::Error) -> Option<RDKafkaErrorCode> {
+    error.downcast_ref::<KafkaError>()?.rdkafka_error_code()
 }

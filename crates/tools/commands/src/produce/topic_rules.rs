@@ -1,0 +1,159 @@
+//! What a topic accepts and keeps. librdkafka knows neither, and drops the broker's reason for a refusal.
+
+use std::collections::BTreeMap;
+use std::sync::Once;
+
+use admin::connection::{Cluster, Connection};
+use admin::error_advice::is_refused_with;
+use admin::mirrors::mirrors_by_topic;
+use admin::output::note;
+use admin::point_in_time::utc_text;
+use admin::topics::{describe_one, effective_configs};
+use admin::transactions::now_ms;
+use anyhow::{Result, bail, ensure};
+use rdkafka::config::ClientConfig;
+use rdkafka::error::RDKafkaErrorCode;
+use types::ErrorCode;
+
+use super::input::Record;
+
+/// librdkafka's default limit for a record and for a batch, and the highest one that it allows.
+const DEFAULT_BYTES: i64 = 1_000_000;
+const BYTES_MAX: i64 = 1_000_000_000;
+const GIVE_KEYS: &str = "give -k SEPARATOR or --fixed-key KEY, or the field key in JSON";
+
+/// The default stands for a topic whose settings are unknown. The broker then decides alone.
+#[derive(Debug, Default)]
+pub(super) struct TopicRules {
+    is_visible: bool,
+    is_compacted: Option<bool>,
+    bytes_max: Option<i64>,
+    /// The retention deletes records with an earlier timestamp.
+    kept_since: Option<i64>,
+}
+
+impl TopicRules {
+    /// Reads the topic's settings, and says if there is no such topic.
+    pub(super) async fn ask(cluster: &mut Cluster, name: &str) -> Result<Self> {
+        match describe_one(cluster, name).await {
+            Ok(topic) => Ok(Self::of(
+                &effective_configs(cluster, &topic).await.unwrap_or_default(),
+                now_ms()?,
+            )),
+            Err(error) => {
+                if is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) {
+                    note(&format!(
+                        "note: topic {name} is new: the first record creates it, if the cluster allows that"
+                    ));
+                }
+                Ok(Self::default())
+            }
+        }
+    }
+
+    fn of(configs: &BTreeMap<String, String>, now: i64) -> Self {
+        let number = |key: &str| configs.get(key)?.trim().parse::<i64>().ok();
+        let has = |key: &str, word: &str| configs.get(key).map(|value| value.contains(word));
+        let expires = has("cleanup.policy", "delete") == Some(true)
+            && has("message.timestamp.type", "LogAppendTime") != Some(true);
+        Self {
+            is_visible: true,
+            is_compacted: has("cleanup.policy", "compact"),
+            bytes_max: number("max.message.bytes"),
+            kept_since: number("retention.ms")
+                .filter(|ms| expires && *ms >= 0)
+                .map(|ms| now - ms),
+        }
+    }
+
+    /// Lets librdkafka send the largest record that the topic takes, and no larger batch of small ones.
+    pub(super) fn configure(&self, config: &mut ClientConfig) {
+        if let Some(bytes) = self.bytes_max {
+            config.set("message.max.bytes", bytes.clamp(DEFAULT_BYTES, BYTES_MAX).to_string());
+            config.set("batch.size", bytes.clamp(1, DEFAULT_BYTES).to_string());
+        }
+    }
+
+    /// Refuses a record that would fail its whole batch, or that would be deleted because of a mistaken timestamp.
+    pub(super) fn check(&self, record: &Record) -> Result<()> {
+        ensure!(
+            record.key.is_some() || self.is_compacted != Some(true),
+            "the topic is compacted, so each record needs a key: {GIVE_KEYS}"
+        );
+        let Some(time) = record.timestamp.as_ref().filter(|time| time.ms > 0) else {
+            return Ok(());
+        };
+        let is_expired = self.kept_since.is_some_and(|since| time.ms < since);
+        if let Some(why) = time.doubt.as_ref().filter(|_| is_expired) {
+            bail!("timestamp: {why}");
+        }
+        if is_expired || (time.doubt.is_some() && self.is_compacted.is_none()) {
+            static WARNING: Once = Once::new();
+            WARNING.call_once(|| {
+                let time = utc_text(time.ms);
+                note(&format!(
+                    "warning: a record has the timestamp {time}, so retention.ms may delete it at once"
+                ));
+            });
+        }
+        Ok(())
+    }
+
+    /// Why librdkafka itself refuses a record whose key and value have this size.
+    pub(super) fn too_large(&self, topic: &str, bytes: usize) -> String {
+        let limit = self
+            .bytes_max
+            .map_or_else(|| "unknown".to_owned(), |max| max.to_string());
+        format!(
+            "the record has {bytes} bytes without its headers, and wasn't sent: the topic's max.message.bytes is {limit}\n\
+             {} raises it. -X message.max.bytes=BYTES sends the record anyway, as for one that -z makes small enough",
+            raise_limit(topic)
+        )
+    }
+
+    /// The cause of a broker's refusal. `None` if the state of the cluster may be the cause.
+    pub(super) async fn explain(&self, connection: &Connection, topic: &str, code: RDKafkaErrorCode) -> Option<String> {
+        let settings = format!("`klamm config describe topic {topic}` shows its settings");
+        Some(match code {
+            RDKafkaErrorCode::MessageSizeTooLarge => {
+                let limit = self.bytes_max.map(|max| format!(", {max}")).unwrap_or_default();
+                format!(
+                    "a batch is larger than the topic's max.message.bytes{limit}\n{} raises it",
+                    raise_limit(topic)
+                )
+            }
+            RDKafkaErrorCode::MessageBatchTooLarge => {
+                format!("a batch is larger than the topic's segment.bytes\n{settings}")
+            }
+            RDKafkaErrorCode::InvalidTimestamp => format!(
+                "a timestamp is outside the topic's message.timestamp.before.max.ms or message.timestamp.after.max.ms\n{settings}"
+            ),
+            RDKafkaErrorCode::InvalidRecord if self.is_compacted.is_none() => {
+                format!("the topic refuses their content\nif it is compacted, {GIVE_KEYS}")
+            }
+            RDKafkaErrorCode::InvalidRecord => format!("the topic refuses their content\n{settings}"),
+            RDKafkaErrorCode::InvalidTopic if self.is_visible => "only brokers write to this internal topic".to_owned(),
+            RDKafkaErrorCode::TopicAuthorizationFailed | RDKafkaErrorCode::ClusterAuthorizationFailed
+                if self.is_visible =>
+            {
+                format!(
+                    "the user isn't authorized, and needs WRITE on the topic\n`klamm acl allow USER write --topic {topic}` allows it"
+                )
+            }
+            RDKafkaErrorCode::PolicyViolation => match mirrors_by_topic(connection).await.remove(topic) {
+                Some(mirror) => format!(
+                    "mirror {mirror} copies this topic from another cluster\n\
+                     write there, or end the copy with `klamm mirror stop {mirror} --topics {topic}`"
+                ),
+                None => "the topic is read-only, as those of a mirror and of the schema registry are\n\
+                         `klamm mirror list` shows the mirrors"
+                    .to_owned(),
+            },
+            _ => return None,
+        })
+    }
+}
+
+fn raise_limit(topic: &str) -> String {
+    format!("`klamm config alter topic {topic} -c max.message.bytes=BYTES`")
+}
