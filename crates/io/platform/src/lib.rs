@@ -3,6 +3,7 @@
 //! `linux` and `portable` have the same functions. Both compile on Linux, so the tests run both there. A feature that
 //! can't work without Linux calls [`require_linux`] first.
 
+mod closed_pipe;
 mod hangup;
 #[cfg(target_os = "linux")]
 mod linux;
@@ -11,6 +12,7 @@ pub mod portable;
 #[cfg(target_os = "linux")]
 mod tests;
 
+pub use closed_pipe::is_reader_gone;
 pub use hangup::is_hangup_ignored;
 #[cfg(target_os = "linux")]
 pub use linux::*;

@@ -1,6 +1,7 @@
 //! Creates the async runtime for a command, and recognises errors from a closed output pipe.
 
 use std::io;
+use std::os::fd::AsFd as _;
 
 use anyhow::Context as _;
 use tokio::runtime::Runtime;
@@ -19,4 +20,9 @@ pub fn is_broken_pipe(error: &anyhow::Error) -> bool {
         .chain()
         .filter_map(|cause| cause.downcast_ref::<io::Error>())
         .any(|cause| cause.kind() == io::ErrorKind::BrokenPipe)
+}
+
+/// Whether the reader of standard output has exited. No write fails if all output had room in the pipe.
+pub fn is_output_closed() -> bool {
+    platform::is_reader_gone(io::stdout().as_fd())
 }

@@ -25,6 +25,7 @@ const RECORDS_MAX: usize = 10_000;
 pub struct Printed {
     bytes: Vec<u8>,
     records: usize,
+    flushed: u64,
     /// The last record's offset, by topic and partition.
     offsets: BTreeMap<String, BTreeMap<i32, i64>>,
 }
@@ -55,6 +56,11 @@ impl Printed {
         }
     }
 
+    /// The number of records that have been flushed.
+    pub fn flushed(&self) -> u64 {
+        self.flushed
+    }
+
     /// Whether no record is waiting for a flush.
     pub fn is_empty(&self) -> bool {
         self.records == 0
@@ -80,6 +86,7 @@ impl Printed {
         out.write_all(&self.bytes)?;
         out.flush()?;
         self.bytes.clear();
+        self.flushed += self.records as u64;
         self.records = 0;
         for (topic, partitions) in std::mem::take(&mut self.offsets) {
             for (partition, offset) in partitions {

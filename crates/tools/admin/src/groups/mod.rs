@@ -32,8 +32,8 @@ pub use diagnosis::{
 pub use listing::{CONSUMER, ListedGroup, SHARE, STREAMS, groups_of_broker, listed_groups};
 pub use members::{GroupMember, classic_assignment, members_of};
 pub use offsets::{
-    CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, committed_offsets, current_leaders, offsets_at,
-    stable_offsets,
+    CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, committed_offsets, current_leaders, leaders_of,
+    offsets_at, stable_offsets,
 };
 pub use positions::{GroupPositions, Position, positions_at};
 pub use queue::{ACQUIRED, ARCHIVING, DELAYED, Queue, QueuePartition};

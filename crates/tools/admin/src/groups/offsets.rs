@@ -77,10 +77,7 @@ pub async fn current_leaders(brokers: &mut Brokers) -> Result<BTreeMap<TopicPart
 }
 
 /// Like [`current_leaders`], for some topics. `None` means all topics.
-pub(super) async fn leaders_of(
-    brokers: &mut Brokers,
-    topics: Option<&[&str]>,
-) -> Result<BTreeMap<TopicPartition, i32>> {
+pub async fn leaders_of(brokers: &mut Brokers, topics: Option<&[&str]>) -> Result<BTreeMap<TopicPartition, i32>> {
     let retry = Retry::new(brokers);
     loop {
         match brokers.refresh(topics).await {

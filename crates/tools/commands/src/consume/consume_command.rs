@@ -23,6 +23,7 @@ use tokio::runtime::Runtime;
 use types::ErrorCode;
 use wire::messages::FindCoordinatorRequest;
 
+use super::advice::{note_older_records, with_group_type};
 use super::decoding::Decoding;
 use super::filter::Filter;
 use super::last::print_last;
@@ -68,7 +69,7 @@ pub struct ConsumeArgs {
     )]
     #[arg(allow_hyphen_values = true, value_parser = RecordTime::parse)]
     since: Option<RecordTime>,
-    /// Print the newest N records of all partitions together, and stop
+    /// Print the last N records, and stop. Within a partition the offsets decide, and between partitions the timestamps
     #[arg(long, alias = "tail", value_name = "N", group = "start", conflicts_with = "group")]
     last: Option<u32>,
     /// Join this consumer group and commit offsets
@@ -131,7 +132,7 @@ impl ConsumeArgs {
         runtime.block_on(self.consume())
     }
 
-    fn share_group(&self) -> Option<&str> {
+    pub(super) fn share_group(&self) -> Option<&str> {
         self.group.as_deref().filter(|_| self.share)
     }
 
@@ -159,11 +160,29 @@ impl ConsumeArgs {
             return Ok(ExitCode::SUCCESS);
         }
         let stop = StopSignal::listen_for_consumer()?;
-        let printed = match self.share_group() {
-            Some(group) => take_from_queue(&self, group, &places, &stop).await,
-            None => Stream::new(&self, &stop, leaderless).read(&places).await,
+        let advice = async {
+            if self.start() == Start::End && self.properties.iter().all(|(key, _)| key != "auto.offset.reset") {
+                note_older_records(&self, &places).await;
+            }
+        };
+        let reading = Box::pin(async {
+            match self.share_group() {
+                Some(group) => take_from_queue(&self, group, &places, &stop).await,
+                None => Stream::new(&self, &stop, leaderless).read(&places).await,
+            }
+        });
+        // The advice must see a group before it has read. Without a group, it must not delay the start.
+        let printed = if self.group.is_some() {
+            advice.await;
+            reading.await
+        } else {
+            tokio::join!(reading, advice).0
         };
         self.warn_of_unread();
+        let printed = match printed {
+            Err(error) if !stop.requested() => Err(with_group_type(&self, error).await),
+            other => other,
+        };
         // Ctrl-C is the usual way to end this command. After another signal, a script must see that it was cut short.
         match stop.exit_code() {
             Some(code) if !stop.is_interrupt() => Ok(ExitCode::from(code)),

@@ -2,8 +2,9 @@
 //!
 //! `consume_command` has the options, `stream` prints records as they arrive, and `last` finds the newest ones. `start`
 //! decides where reading begins, and `filter` which records are printed. `queue` reads as a member of a share group.
-//! `decoding` turns records with a schema into JSON.
+//! `decoding` turns records with a schema into JSON. `advice` has the notes on standard error.
 
+mod advice;
 mod consume_command;
 mod decoding;
 mod filter;

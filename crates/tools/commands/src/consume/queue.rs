@@ -8,12 +8,14 @@ use std::time::Duration;
 use admin::brokers::Brokers;
 use admin::groups::{LATEST, TopicPartition, current_leaders, offsets_at, share_offsets};
 use admin::output::{note, write_bytes};
+use admin::program::is_output_closed;
 use admin::share_consumer::{Ack, AckOutcome, AcquireMode, ShareConsumer, ShareOptions, ShareRecord};
 use admin::stop_signal::StopSignal;
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
 use rdkafka::message::{Header, OwnedHeaders, OwnedMessage, Timestamp};
 
+use super::advice::note_closed_output;
 use super::consume_command::ConsumeArgs;
 
 /// With `--exit-at-end`, the lag is checked after this time without a record.
@@ -37,6 +39,7 @@ struct Queue<'a> {
     args: &'a ConsumeArgs,
     group: &'a str,
     consumer: ShareConsumer,
+    printed: u64,
     /// The number of printed records whose acknowledgement has failed.
     unacknowledged: usize,
 }
@@ -58,10 +61,17 @@ pub(super) async fn take_from_queue(
         args,
         group,
         consumer: ShareConsumer::join(&args.connection, options).await?,
+        printed: 0,
         unacknowledged: 0,
     };
     let printed = queue.print(places, poll_records, stop).await;
     let unacknowledged = queue.unacknowledged + warn_of_failures(&queue.consumer.close().await);
+    let done = match args.acknowledge {
+        None | Some(Acknowledgement::Accept) => "acknowledged",
+        Some(Acknowledgement::Release) => "released",
+        Some(Acknowledgement::Reject) => "rejected",
+    };
+    note_closed_output(args, queue.printed.saturating_sub(unacknowledged as u64), done);
     printed?;
     ensure!(
         unacknowledged == 0,
@@ -91,6 +101,9 @@ impl Queue<'_> {
             };
             self.unacknowledged += warn_of_failures(&polled.outcomes);
             if polled.records.is_empty() {
+                if self.printed > 0 && is_output_closed() {
+                    break;
+                }
                 if args.exit_at_end && is_finished(&mut brokers, self.group, places).await? {
                     break;
                 }
@@ -98,6 +111,7 @@ impl Queue<'_> {
             }
             polled.records.truncate(usize::try_from(left).unwrap_or(usize::MAX));
             self.write(&polled.records).await?;
+            self.printed += polled.records.len() as u64;
             left -= polled.records.len() as u64;
             for record in &polled.records {
                 self.consumer.acknowledge(record, ack);

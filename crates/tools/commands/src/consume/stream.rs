@@ -6,17 +6,21 @@ use std::time::Duration;
 use admin::clients::{Printed, Quiet, is_group_refused, is_passing};
 use admin::groups::TopicPartition;
 use admin::output::note;
+use admin::program::is_output_closed;
 use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail};
 use rdkafka::consumer::{CommitMode, Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Message as _;
 
+use super::advice::note_closed_output;
 use super::consume_command::{ConsumeArgs, topics_of};
 use crate::partition_faults::TopicHealth;
 
 /// Shortest pause between two checks of partitions that can't be read.
 const CHECK_PAUSE_MIN: Duration = Duration::from_millis(100);
+/// How often an idle member looks whether its output is still read.
+const OUTPUT_CHECK: Duration = Duration::from_millis(500);
 
 /// One run of the command.
 pub(super) struct Stream<'a> {
@@ -40,6 +44,7 @@ impl<'a> Stream<'a> {
     /// Reads these partitions, which are sorted.
     pub(super) async fn read(mut self, places: &[TopicPartition]) -> Result<()> {
         let args = self.args;
+        let mut gathered = Printed::default();
         // The end of a partition is reported without the topic's name. So with `--exit-at-end`, each topic has its own
         // consumer.
         for places in places.chunk_by(|one, other| !args.exit_at_end || one.0 == other.0) {
@@ -53,10 +58,13 @@ impl<'a> Stream<'a> {
             } else {
                 args.start().assign(&consumer, places, args.connection.timeout())?;
             }
-            let printed = self.print(&consumer, topics.first().copied().unwrap_or_default()).await;
+            let topic = topics.first().copied().unwrap_or_default();
+            let printed = self.print(&consumer, topic, &mut gathered).await;
             if args.group.is_some() {
                 match consumer.commit_consumer_state(CommitMode::Sync) {
-                    Ok(()) | Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset)) => {}
+                    Ok(()) | Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset)) => {
+                        note_closed_output(args, gathered.flushed().min(self.printed), "committed");
+                    }
                     Err(error) => note(&format!("warning: the offsets were not committed: {error}")),
                 }
             }
@@ -71,13 +79,13 @@ impl<'a> Stream<'a> {
 
     /// Prints records until the requested end, or until a stop signal arrives. With `--exit-at-end`, the consumer
     /// reads only `topic`.
-    async fn print(&mut self, consumer: &StreamConsumer<Quiet>, topic: &str) -> Result<()> {
+    async fn print(&mut self, consumer: &StreamConsumer<Quiet>, topic: &str, gathered: &mut Printed) -> Result<()> {
         let (args, stop) = (self.args, self.stop);
         let format = args.record_format();
         let leaderless = self.leaderless.iter().filter(|(name, _)| name == topic);
         let leaderless = leaderless.map(|(_, index)| *index).collect();
         let mut ended: BTreeSet<i32> = BTreeSet::new();
-        let mut gathered = Printed::default();
+        let mut output_check = tokio::time::interval(OUTPUT_CHECK);
         let mut stuck = std::pin::pin!(wait_for_unreadable(args, consumer, topic, leaderless));
         loop {
             let received = tokio::select! {
@@ -88,6 +96,12 @@ impl<'a> Stream<'a> {
                 // No record is waiting, so print the buffered ones before sleeping.
                 () = std::future::ready(()), if !gathered.is_empty() => {
                     gathered.flush(consumer)?;
+                    continue;
+                }
+                _ = output_check.tick(), if args.group.is_some() && self.printed > 0 => {
+                    if is_output_closed() {
+                        return Err(std::io::Error::from(std::io::ErrorKind::BrokenPipe).into());
+                    }
                     continue;
                 }
                 // librdkafka would wait forever for a missing leader, without an error. So with `--exit-at-end`, this
