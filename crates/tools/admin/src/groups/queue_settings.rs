@@ -47,7 +47,7 @@ impl QueueSettings {
     }
 
     /// Says why the dead-letter topic takes no letters. `None` if it does, or if the user may not see the settings.
-    pub(super) async fn dead_letter_fault(&self, brokers: &mut Brokers, broker: i32) -> Option<String> {
+    pub async fn dead_letter_fault(&self, brokers: &mut Brokers, broker: i32) -> Option<String> {
         let topic = self.dead_letter_topic.as_deref()?;
         let of_broker = entries_of(brokers, ResourceType::Broker, &broker.to_string()).await;
         let prefix: String = value(&of_broker.unwrap_or_default(), DEAD_LETTER_PREFIX).unwrap_or_default();

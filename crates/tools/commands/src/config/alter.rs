@@ -3,7 +3,8 @@
 use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigOperation, ResourceType, alter_configs};
 use admin::connection_options::BrokerOrController;
-use admin::output::Output;
+use admin::groups::{DEAD_LETTER_TOPIC, QueueSettings};
+use admin::output::{Output, note};
 use admin::pair::parse_config;
 use admin::printable::printable;
 use anyhow::{Result, bail};
@@ -70,6 +71,17 @@ impl AlterArgs {
         };
         let title = resource.title();
         alter_configs(&mut brokers, &[(resource, changes)], self.dry_run).await?;
+        if let Some((_, topic)) = self.configs.iter().rfind(|(key, _)| key == DEAD_LETTER_TOPIC)
+            && let Some(broker) = brokers.ids().first().copied()
+        {
+            let settings = QueueSettings {
+                dead_letter_topic: Some(topic.trim().to_owned()).filter(|name| !name.is_empty()),
+                ..QueueSettings::default()
+            };
+            if let Some(fault) = settings.dead_letter_fault(&mut brokers, broker).await {
+                note(&format!("warning: {fault}"));
+            }
+        }
         self.output.write(&result, |result| {
             let done = if result.altered { "altered" } else { "would alter" };
             printable(&format!("{done} {title}: {}", result.changes.join(", "))).into_owned()
