@@ -3,7 +3,12 @@
 use std::fs;
 use std::path::Path;
 
+use admin::output::note;
 use anyhow::{Context as _, Result, ensure};
+use processes::LocalCluster;
+
+/// The active controller's log line, which has the point's time.
+const RESTORING: &str = "restoring the cluster from the bucket";
 
 /// Creates the directory, and returns the properties that make it the bucket. Blank nodes return to its latest point.
 pub(super) fn properties(directory: &Path, data: &Path, nodes: u16) -> Result<Vec<String>> {
@@ -38,7 +43,22 @@ pub(super) fn hints(directory: &Path, data: &Path, is_ephemeral: bool) -> String
     };
     format!(
         "  klamm bucket describe --override 'klamm.bucket.url=file://{}'\n\n\
-         Try a restore: press Ctrl-C,{delete} and repeat this command. There is a restore point every 2 s.",
+         Try a restore: press Ctrl-C,{delete} and repeat this command. There is a restore point every 2 s, and one at the stop.",
         absolute.display()
     )
+}
+
+/// Says to which time a cluster that began without data was restored, if it was.
+pub(super) fn note_restore(cluster: &LocalCluster) {
+    let time_in = |id| {
+        let log = fs::read_to_string(cluster.log_file(id)).ok()?;
+        let (_, rest) = log
+            .lines()
+            .rfind(|line| line.contains(RESTORING))?
+            .split_once(" time=")?;
+        Some(rest.split(' ').next()?.trim_matches('"').to_owned())
+    };
+    if let Some(time) = (1..=cluster.nodes().len()).filter_map(time_in).max() {
+        note(&format!("restored to {time} from the bucket"));
+    }
 }

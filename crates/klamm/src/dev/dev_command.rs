@@ -104,6 +104,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     };
     let layout = Layout::of(&data, arguments.nodes, choice)?;
     let has_run = data.join("node1.properties").exists();
+    let is_blank = (1..=arguments.nodes).all(|id| !data.join(format!("node{id}")).exists());
     let security = security(arguments, &layout, &data, has_run)?;
     let registry = DevRegistry::plan(&arguments.registry, &overrides, &layout, arguments.secure)?;
     let mut connection = Connection::to(layout.servers().join(","), ANSWER_WITHIN);
@@ -128,6 +129,9 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         },
     )?;
     cluster.wait_until_ready(commands::is_ready, || stop.requested())?;
+    if is_blank {
+        dev_bucket::note_restore(&cluster);
+    }
     // These ports are bound last, so that a free one can't be a port that a node is about to bind.
     let has_console = !arguments.quiet || arguments.console_port.is_some();
     let console = has_console.then(|| dev_console::start(arguments.console_port, &connection));
