@@ -10,7 +10,7 @@ use admin::connection::Connection;
 use admin::local_security::{self, ADMIN, LocalSecurity};
 use admin::output::{note, report_error};
 use admin::stop_signal::StopSignal;
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::Args;
 use console::Console;
 use processes::{Layout, LocalCluster, NodeOptions, PortChoice};
@@ -19,6 +19,7 @@ use super::dev_registry::{self, DevRegistry, RegistryArguments};
 use super::supervisor::{ANSWER_WITHIN, Supervisor};
 use super::{dev_bucket, dev_console, secure_clients};
 use crate::server::DEBUG_BUILD;
+use crate::settings::{Settings, SettingsSource};
 
 /// The first client port, unless the user chooses another one or it is in use.
 const DEFAULT_PORT: u16 = 9092;
@@ -128,7 +129,13 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
             ..NodeOptions::default()
         },
     )?;
-    cluster.wait_until_ready(commands::is_ready, || stop.requested())?;
+    let ready = cluster.wait_until_ready(commands::is_ready, || stop.requested());
+    if ready.is_err() && arguments.stop_with_stdin && stop.is_hangup() {
+        bail!("standard input was closed during the start: with --stop-with-stdin, give a pipe that stays open");
+    }
+    ready?;
+    overrides.extend(registry.iter().flat_map(DevRegistry::overrides).take(1));
+    warn_of_settings(&data, &overrides);
     if is_blank {
         dev_bucket::note_restore(&cluster);
     }
@@ -182,6 +189,21 @@ fn security(
         .secure
         .then(|| LocalSecurity::prepare(data, &layout.servers()))
         .transpose()
+}
+
+/// Prints what the first node has logged about its settings. The other nodes differ only in ids, ports and directories.
+fn warn_of_settings(data: &Path, overrides: &[String]) {
+    let file = data.join("node1.properties");
+    let source = SettingsSource {
+        file: Some(&file),
+        overrides,
+        strict: false,
+    };
+    // The nodes don't inherit a bucket.
+    let variables = std::env::vars().filter(|(name, _)| !name.contains("KLAMM_BUCKET_"));
+    for warning in Settings::read(&source, variables).warnings {
+        note(&format!("warning: {warning}"));
+    }
 }
 
 /// Prints a note if the first broker's port isn't the requested or default one. Clients that are configured with that

@@ -106,6 +106,11 @@ impl StopSignal {
         self.number.get() == Some(&SIGINT)
     }
 
+    /// Whether the terminal or the watched standard input was closed.
+    pub fn is_hangup(&self) -> bool {
+        self.number.get() == Some(&SIGHUP)
+    }
+
     /// Waits for a stop signal, and returns its [`exit_code`](Self::exit_code).
     pub async fn received(&self) -> u8 {
         exit_code_after(*self.number.wait().await)

@@ -85,3 +85,49 @@ fn a_wrong_setting_is_named_although_the_log_is_deleted() {
         "{error}"
     );
 }
+
+#[test]
+fn a_misspelt_key_and_a_restore_are_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |line: &str, said: &str| {
+        let output = tempfile::NamedTempFile::new().unwrap();
+        let appended = || File::options().append(true).open(&output).unwrap();
+        let mut dev = Command::new(klamm_binary().unwrap())
+            .args("dev --ephemeral --free-ports --stop-with-stdin --quiet --nodes 1 --bucket".split(' '))
+            .arg(folder.path())
+            .arg("--override=num.partition=3")
+            .stdin(Stdio::piped())
+            .stdout(appended())
+            .stderr(appended())
+            .spawn()
+            .unwrap();
+        let bootstrap = printed(output.path(), "bootstrap.servers=", 1);
+        printed(output.path(), said, 1);
+        let mut command = Command::new(klamm_binary().unwrap());
+        let done = command
+            .args(line.split(' '))
+            .args(["--timeout=60s", "-b", &bootstrap])
+            .output()
+            .unwrap();
+        assert!(dev.wait().unwrap().success() && done.status.success(), "{done:?}");
+    };
+    run("bucket point", "did you mean num.partitions?");
+    run("topic list", "restored to 2");
+}
+
+#[test]
+fn an_input_that_is_closed_during_the_start_is_named() {
+    // The node waits for a restore point, and so never becomes ready.
+    let folder = tempfile::tempdir().unwrap();
+    let done = Command::new(klamm_binary().unwrap())
+        .args("dev --ephemeral --free-ports --stop-with-stdin --nodes 1 --bucket".split(' '))
+        .arg(folder.path())
+        .arg("--override=klamm.bucket.restore=latest,strict")
+        .stdin(Stdio::null())
+        .output()
+        .unwrap();
+    assert!(
+        String::from_utf8_lossy(&done.stderr).contains("standard input was closed"),
+        "{done:?}"
+    );
+}
