@@ -49,7 +49,7 @@ impl Progress {
         }
         self.last = Some((now, count));
         let rate = count.saturating_sub(before) as f64 / (now - since).as_secs_f64();
-        let line = format!("{} {:>3.0} %  {}", bar(done), done * 100.0, describe(rate));
+        let line = format!("{}  {}", bar(done), describe(rate));
         if terminal {
             self.line.set_message(line);
             // `reset` makes the line visible again if `clear` has hidden it.
@@ -84,8 +84,10 @@ impl Progress {
 
 /// Draws the progress bar as plain text, so that it also works in output that doesn't go to a terminal.
 fn bar(done: f64) -> String {
-    let full = (done.clamp(0.0, 1.0) * WIDTH as f64) as usize;
-    format!("[{:<WIDTH$}]", "=".repeat(full))
+    // A run goes on after its planned time while it waits for answers.
+    let done = done.clamp(0.0, 1.0);
+    let full = (done * WIDTH as f64) as usize;
+    format!("[{:<WIDTH$}] {:>3.0} %", "=".repeat(full), done * 100.0)
 }
 
 /// A number with a comma after every three digits.
@@ -102,7 +104,7 @@ mod tests {
         assert_eq!(thousands(0), "0");
         assert_eq!(thousands(999), "999");
         assert_eq!(thousands(1_234_567), "1,234,567");
-        assert_eq!(bar(0.5).len(), WIDTH + 2);
-        assert_eq!(bar(7.0), format!("[{}]", "=".repeat(WIDTH)));
+        assert_eq!(bar(0.5).len(), WIDTH + "[]  50 %".len());
+        assert_eq!(bar(7.0), format!("[{}] 100 %", "=".repeat(WIDTH)));
     }
 }
