@@ -1,10 +1,13 @@
 //! `klamm quorum add`: AddRaftVoter (KIP-853).
 
+use std::time::{Duration, Instant};
+
+use admin::connection::Cluster;
 use admin::connection_options::BrokerOrController;
 use admin::error_advice::accepted;
 use admin::message_fields::str_bytes;
-use admin::output::Output;
-use admin::quorum::{describe_quorum, directory_of};
+use admin::output::{Output, note};
+use admin::quorum::{QuorumDescription, describe_quorum, directory_of};
 use anyhow::{Result, anyhow};
 use clap::Args;
 use wire::messages::AddRaftVoterRequest;
@@ -19,6 +22,7 @@ const LISTENER: &str = "CONTROLLER";
 /// before the command gives up.
 const GRACE_MS: i32 = 3_000;
 const WAIT_MIN_MS: i32 = 1_000;
+const POLL_PAUSE: Duration = Duration::from_millis(100);
 
 /// `klamm quorum add`.
 #[derive(Debug, Args)]
@@ -40,7 +44,7 @@ pub struct AddArgs {
 impl AddArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let mut cluster = self.connection.connect().await?;
-        let quorum = describe_quorum(&mut cluster).await?;
+        let quorum = self.wait_for_node(&mut cluster).await?;
         let directory = directory_of(&quorum, self.node, false, self.directory_id.as_deref())?;
         let listeners = match &self.controller_address {
             Some(address) => vec![listener(address)?],
@@ -63,6 +67,26 @@ impl AddArgs {
         self.output.write(&added, |added| {
             format!("node {} is a voter (directory {})", added.node, added.directory_id)
         })
+    }
+
+    /// The quorum, once it knows the node's address or `--timeout` has passed. A voter that was just removed needs some
+    /// seconds to notice that, and to join as an observer.
+    async fn wait_for_node(&self, cluster: &mut Cluster) -> Result<QuorumDescription> {
+        let (began, mut has_waited) = (Instant::now(), false);
+        loop {
+            let quorum = describe_quorum(cluster).await?;
+            let is_member = quorum
+                .replicas
+                .iter()
+                .any(|it| it.node == self.node && (it.role.votes() || it.address.is_some()));
+            if is_member || self.controller_address.is_some() || began.elapsed() >= self.connection.timeout() {
+                return Ok(quorum);
+            }
+            if !std::mem::replace(&mut has_waited, true) {
+                note(&format!("waiting for node {} to join as an observer …", self.node));
+            }
+            tokio::time::sleep(POLL_PAUSE).await;
+        }
     }
 }
 

@@ -140,11 +140,12 @@ fn voters_are_removed_and_added_one_by_one_and_the_majority_is_never_given_away(
     assert_eq!(voters(&cluster).unwrap(), sorted(&[active, others[1]]));
     refused(&cluster, &["quorum", "remove", &first], &["not a voter"]);
     refused(&cluster, &["quorum", "add", &second], &["voter already"]);
-    refused(
-        &cluster,
-        &["quorum", "add", "9"],
-        &["isn't in the metadata quorum", "process.roles=controller"],
-    );
+    // The short timeout, which ends the wait for this node, also limits each answer.
+    wait_until("the refusal of an unknown node", 60, || {
+        let said = said(&cluster.klamm(&["quorum", "add", "9", "--timeout=1s"])?);
+        Ok((said.contains("isn't in the metadata quorum") && said.contains("process.roles=controller")).then_some(()))
+    })
+    .unwrap();
     add(&cluster, others[0]);
     wait_for_voters(&cluster, &[1, 2, 3]);
     load.wait_for_acks(PROGRESS, RECOVERY_SECONDS).unwrap();
@@ -194,6 +195,8 @@ fn a_node_is_safe_to_remove_after_its_drain_and_without_its_vote() {
     let expected = format!("node {node} is safe to remove\nnode 9 isn't in the cluster\n");
     let text = run(&cluster, &check);
     assert!(text.starts_with(&expected), "{text}");
+    // The node hasn't joined as an observer yet.
+    run(&cluster, &["quorum", "add", &node, "--timeout=60s"]);
 }
 
 /// Adds a voter. The command is repeated, because a node that has just started may not be an observer yet.
