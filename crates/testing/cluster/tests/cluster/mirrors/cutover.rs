@@ -20,6 +20,10 @@ fn a_stop_gives_up_or_waits_with_its_producers_and_a_late_producer_is_reported()
     };
     new.refuses(&format!("{STOP} --within 500ms"), "MIRRORING again");
     assert_eq!(refusal(&[]), Some(RDKafkaErrorCode::PolicyViolation));
+    new.refuses(
+        "produce orders x --timeout=60s",
+        "klamm mirror stop old --topics orders",
+    );
     let stop = new.spawn(STOP);
     stop.wait_for(OPEN);
     stop.interrupt().end(1, "MIRRORING again");

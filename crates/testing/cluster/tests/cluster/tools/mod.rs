@@ -9,6 +9,7 @@ mod console_messages;
 mod dev;
 mod events;
 mod first_day;
+mod first_mistakes;
 mod idle_memory;
 mod image;
 mod lag_causes;

@@ -1,0 +1,132 @@
+//! What the commands say about a new user's mistakes, on one node.
+
+use std::io::{Read as _, Write as _};
+use std::process::{Child, Command, Stdio};
+
+use cluster::{Cluster, ClusterBuilder, TopicSpec, klamm_binary};
+use tempfile::TempDir;
+
+/// A node, and a user whose `KLAMM_BOOTSTRAP` names it.
+struct User {
+    cluster: Cluster,
+    home: TempDir,
+}
+
+impl User {
+    fn with(topics: &[TopicSpec]) -> Self {
+        let cluster = ClusterBuilder::new(1)
+            .property("auto.create.topics.enable", "true")
+            .property("offsets.topic.num.partitions", "1")
+            .property("share.coordinator.state.topic.num.partitions", "1")
+            .property("group.initial.rebalance.delay.ms", "0")
+            .start()
+            .unwrap();
+        for topic in topics {
+            cluster.create_topic(topic).unwrap();
+        }
+        let home = tempfile::tempdir().unwrap();
+        Self { cluster, home }
+    }
+
+    fn spawn(&self, line: &str) -> Child {
+        Command::new(klamm_binary().unwrap())
+            .args(line.split(' '))
+            .args((!line.starts_with("profile")).then_some("--timeout=120s"))
+            .env("XDG_CONFIG_HOME", self.home.path())
+            .env("KLAMM_BOOTSTRAP", self.cluster.bootstrap())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap()
+    }
+
+    #[track_caller]
+    fn hears(&self, line: &str, code: i32, text: &str) {
+        ends(self.spawn(line), code, text);
+    }
+}
+
+#[track_caller]
+fn ends(command: Child, code: i32, text: &str) {
+    let done = command.wait_with_output().unwrap();
+    let said = String::from_utf8_lossy(&done.stderr);
+    assert!(
+        done.status.code() == Some(code) && said.contains(text),
+        "{text}: {done:?}"
+    );
+    assert!(
+        !said.contains("cluster describe") && !said.contains("--to-earliest --execute"),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_change_between_two_clusters_is_refused() {
+    let [user, other] = [(); 2].map(|()| User::with(&[TopicSpec::new("t", 1, 1)]));
+    user.hears(&format!("profile create b -b {}", other.cluster.bootstrap()), 0, "");
+    for change in ["topic delete t", "produce t x", "consume t -e -g g", "schema delete s"] {
+        user.hears(&format!("--profile b {change}"), 1, "but --profile b names");
+    }
+    user.hears("--profile b topic describe t", 0, "using the first");
+    user.hears(
+        &format!("--profile b topic delete t -b {}", other.cluster.bootstrap()),
+        0,
+        "",
+    );
+}
+
+#[test]
+fn produce_follows_the_rules_of_the_topic() {
+    let user = User::with(&[
+        TopicSpec::new("large", 1, 1).config("max.message.bytes", "1500000"),
+        TopicSpec::new("small", 1, 1).config("max.message.bytes", "300"),
+        TopicSpec::new("table", 1, 1).config("cleanup.policy", "compact"),
+    ]);
+    for (topic, input, code, text) in [
+        ("large", "x".repeat(1_200_000), 0, ""),
+        ("large", "x".repeat(1_600_000), 1, "max.message.bytes is 1500000"),
+        ("small", "record\n".repeat(100), 0, ""),
+        ("small", "x".repeat(400), 1, "max.message.bytes, 300"),
+    ] {
+        let mut command = user.spawn(&format!("produce {topic}"));
+        command.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+        ends(command, code, text);
+    }
+    user.hears("produce table x", 1, "compacted, so each record needs a key");
+    user.hears("produce lrage x", 0, "topic lrage is new");
+    for (time, code, text) in [("10", 1, "no unit"), ("\"2001-01-01\"", 0, "retention.ms may delete")] {
+        user.hears(
+            &format!(r#"produce large -i json {{"value":"","timestamp":{time}}}"#),
+            code,
+            text,
+        );
+    }
+}
+
+#[test]
+fn records_that_are_left_out_repeated_or_taken_unread_are_named() {
+    let user = User::with(&[TopicSpec::new("t", 1, 1)]);
+    user.hears("produce t a b c", 0, "");
+    user.hears("consume t -e", 0, "up to 3 older ones");
+    user.hears("consume t -e --since 10", 1, "as in 10s");
+    let reset = |rest: &str| format!("group reset-offsets -t t --execute {rest}");
+    user.hears(&reset("g --to-timestamp 1798553840"), 2, "1798553840000");
+    user.hears(&reset("g --to-timestamp 3600"), 1, "as in 3600s");
+    user.hears(&reset("g --to-timestamp 2001-01-01T10:00+01"), 0, "T09:00:00Z");
+    user.hears(&reset("w --share --to-earliest"), 0, "");
+    for (group, done) in [("g", "were committed"), ("w --share", "were acknowledged")] {
+        let mut command = user.spawn(&format!("consume t -g {group}"));
+        command.stdout.take().unwrap().read_exact(&mut [0; 2]).unwrap();
+        ends(command, 0, done);
+    }
+    user.hears("consume t -e -g w", 1, "add --share");
+    user.hears("consume t -e -g g --share", 1, "leave out --share");
+    for (topic, text) in [("dlq.missing", "doesn't exist"), ("t", "doesn't begin with dlq.")] {
+        user.hears(
+            &format!("config alter group w -c errors.deadletterqueue.topic.name={topic}"),
+            0,
+            text,
+        );
+    }
+}
