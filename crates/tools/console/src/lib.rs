@@ -1,6 +1,6 @@
 //! The console: pages about any Kafka cluster, rendered on the server.
 //!
-//! * `server`, `console_command`: the listener, sign-in, and each tab's event stream.
+//! * `server`, `console_command`: the listener, sign-in, and each tab's event stream. `shares`: the limits.
 //! * `viewer`, `pool`, `recent`, `sampler`: what the tabs of one user share. The sampler polls while a tab is open.
 //! * `pages`, `messages`: the pages. `changes`, `command_line`: the dialogs.
 //! * `ui`, `url`, `visit`, `problem`: the parts from which both are made.
@@ -17,6 +17,7 @@ mod problem;
 mod recent;
 mod sampler;
 mod server;
+mod shares;
 mod ui;
 mod url;
 mod viewer;

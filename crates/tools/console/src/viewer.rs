@@ -13,6 +13,7 @@ use crate::pool::Pool;
 use crate::problem::Answer;
 use crate::recent::Recent;
 use crate::sampler::Sampler;
+use crate::shares::Share;
 
 /// How long schemas are kept for decoding. A cluster that is created anew gives the same ids to other schemas.
 const DECODER_AGE: Duration = Duration::from_secs(60);
@@ -28,13 +29,15 @@ pub(crate) struct Viewer {
     pub(crate) sampler: Sampler,
     /// The cluster's own registry gets the principal's credentials. Another gets only the login that is set for it.
     pub(crate) registry: Registry,
+    /// The user's part of the console's limits.
+    pub(crate) share: Arc<Share>,
     pool: Pool,
     recent: Recent,
 }
 
 impl Viewer {
     /// Creates a viewer. It sends no request until a page asks for something.
-    pub(crate) fn new(connection: Connection, user: Option<String>) -> Arc<Self> {
+    pub(crate) fn new(connection: Connection, user: Option<String>, share: Arc<Share>) -> Arc<Self> {
         Arc::new(Self {
             sampler: Sampler::new(connection.clone()),
             pool: Pool::new(connection.clone()),
@@ -42,6 +45,7 @@ impl Viewer {
             recent: Recent::default(),
             connection,
             user,
+            share,
         })
     }
 

@@ -24,7 +24,7 @@ impl Visit {
         let connection = admin::connection::Connection::to("127.0.0.1:1".to_owned(), timeout);
         Self {
             url: Url::parse(url),
-            viewer: Viewer::new(connection, None),
+            viewer: Viewer::new(connection, None, crate::shares::Shares::new(2).whole()),
             may_write: true,
             is_update: false,
         }

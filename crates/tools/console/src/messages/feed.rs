@@ -11,8 +11,9 @@ use tokio::time::{Instant, sleep};
 use super::live;
 use super::read::{Leaders, Listing};
 use super::view::{END, List, Phase, ROWS, STATUS};
-use super::wish::{SCAN_BYTES, SCAN_TIME, SEARCHES, Wish};
+use super::wish::{SCAN_BYTES, SCAN_TIME, Wish};
 use crate::problem::{Answer, Problem};
+use crate::shares::Work;
 use crate::ui::Patch;
 use crate::visit::Visit;
 
@@ -78,11 +79,11 @@ impl Feed {
     }
 
     async fn scan(&self, leaders: Leaders) -> Answer<Listing> {
-        if self.wish.is_search() && SEARCHES.available_permits() == 0 {
+        if self.wish.is_search() && self.visit.viewer.share.is_full(Work::Search) {
             self.show(&Listing::default(), Phase::Waiting, Instant::now(), false)
                 .await;
         }
-        let turn = self.wish.turn().await;
+        let turn = self.wish.turn(&self.visit.viewer).await;
         let mut reader = self.wish.open(leaders).await;
         let started = Instant::now();
         let deadline = started

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use maud::{Markup, html};
-use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::export::{FORMAT, hits};
 use super::framing::{Format, guess};
@@ -11,19 +10,15 @@ use super::readable::Readable;
 use super::show_as::ShowAs;
 use super::view;
 use crate::problem::{Answer, Problem};
+use crate::shares::{Place, Work};
 use crate::ui;
 use crate::url::RECORD;
 use crate::visit::Visit;
 
-/// The panels that are being read, for all users together. Each holds a whole decompressed batch.
-static PANELS: Semaphore = Semaphore::const_new(4);
-/// Likewise for downloads. One holds its batch until the browser has read it, so a slow one must not delay panels.
-static DOWNLOADS: Semaphore = Semaphore::const_new(4);
-
 /// The bytes of a download, which keep its place until they are sent.
 struct Download {
     bytes: Bytes,
-    _place: Option<SemaphorePermit<'static>>,
+    _place: Place,
 }
 
 impl AsRef<[u8]> for Download {
@@ -36,10 +31,11 @@ impl AsRef<[u8]> for Download {
 pub(crate) async fn panel(visit: &Visit) -> Option<Markup> {
     visit.url.get(RECORD).filter(|_| visit.url.path() == "/topic")?;
     let shown = async {
-        let _place = PANELS.acquire().await;
+        let share = &visit.viewer.share;
+        let _place = share.take(Work::Panel).await;
         let (visit, stored) = (visit.clone(), stored(visit).await?);
         let decoder = visit.viewer.decoder().await?;
-        on_scanner(move || {
+        on_scanner(share, move || {
             let readable = Readable::shown(stored.record.clone(), Some(&decoder), ShowAs::of(&visit.url));
             view::record_panel(&visit, &stored, &readable)
         })
@@ -52,7 +48,7 @@ pub(crate) async fn panel(visit: &Visit) -> Option<Markup> {
 /// The file name and the bytes of a record's value, of its key with `part=key`, or of a header with `header=INDEX`.
 /// With `format`, the file has the hits of a list.
 pub(crate) async fn download(visit: &Visit) -> Answer<(String, Bytes)> {
-    let place = DOWNLOADS.acquire().await.ok();
+    let place = visit.viewer.share.take(Work::Download).await;
     if visit.url.get(FORMAT).is_some() {
         let (name, bytes) = Box::pin(hits(visit)).await?;
         return Ok((name, Bytes::from_owner(Download { bytes, _place: place })));

@@ -57,7 +57,7 @@ pub(crate) async fn tab(visit: &Visit, page: &mut Page) -> Markup {
 
 /// Reads for `time`. The phase is `unfinished` if that isn't enough.
 async fn read(visit: &Visit, wish: &Wish, time: Duration, unfinished: Phase) -> Answer<(Listing, Phase)> {
-    let _turn = wish.turn().await;
+    let _turn = wish.turn(&visit.viewer).await;
     let deadline = Instant::now() + time;
     let mut reader = wish.open(wish.leaders(&visit.viewer).await?).await;
     reader.read(time, deadline, SCAN_BYTES).await?;

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Semaphore, SemaphorePermit};
-
 use super::columns::Column;
 use super::read::{Cursor, Leaders, Reader, Rules, Start};
 use super::search::Filter;
 use super::show_as::ShowAs;
 use crate::problem::{Answer, Problem};
+use crate::shares::{Place, Work};
 use crate::ui::zone::{self, ZONE};
 use crate::url::Url;
 use crate::viewer::Viewer;
@@ -41,9 +40,6 @@ const PAGE_ROWS: usize = 50;
 pub(super) const SCAN_TIME: Duration = Duration::from_secs(10);
 /// A scan stops after this many bytes, fetched or decompressed.
 pub(super) const SCAN_BYTES: u64 = 1 << 30;
-
-/// The searches that run at a time, for all users together. Each keeps a thread busy, and holds about 16 MB.
-pub(super) static SEARCHES: Semaphore = Semaphore::const_new(2);
 
 /// Why a URL names no list, in sentences for the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,9 +106,9 @@ impl Wish {
     }
 
     /// Waits until a search may run. Other lists needn't wait.
-    pub(super) async fn turn(&self) -> Option<SemaphorePermit<'static>> {
+    pub(super) async fn turn(&self, viewer: &Viewer) -> Option<Place> {
         if self.is_search() {
-            SEARCHES.acquire().await.ok()
+            Some(viewer.share.take(Work::Search).await)
         } else {
             None
         }

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::sessions::{Session, Sessions};
 use super::visitor::Visitor;
+use crate::shares::Work;
 use crate::ui::{Page, Patch, shell};
 use crate::url::Url;
 use crate::visit::Visit;
@@ -34,8 +35,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Starts the stream for `/events?page=URL&feed=URL`. The feed is optional.
 pub(super) fn stream(visitor: &Visitor) -> Response {
-    let places = [&visitor.caller.site.streams, &visitor.account.streams];
-    let [Ok(of_site), Ok(of_account)] = places.map(|places| Arc::clone(places).try_acquire_owned()) else {
+    let Some(place) = visitor.account.viewer.share.try_take(Work::Stream) else {
         return (StatusCode::SERVICE_UNAVAILABLE, "Too many tabs are open.\n").into_response();
     };
     let visit_of = |key, is_update| {
@@ -53,7 +53,7 @@ pub(super) fn stream(visitor: &Visitor) -> Response {
     let (sender, mut receiver) = mpsc::channel(WAITING_MAX);
     // A task of its own goes on while the browser doesn't read. It may hold an answer that other tabs wait for.
     let task = tokio::spawn(async move {
-        let _places = (of_site, of_account);
+        let _place = place;
         tokio::select! {
             () = sender.closed() => false,
             () = ended(session, &site.sessions) => true,

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use admin::connection::Connection;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use config::security::{ClientSecurity, Mechanism, OAuthLogin, SaslLogin, Secret, Setting, TokenSource};
 
 use super::sessions::Account;
+use super::site::Site;
 use crate::problem::Problem;
 use crate::viewer::Viewer;
 
@@ -30,8 +30,9 @@ pub(super) enum Failure {
     Problem(Problem),
 }
 
-/// Tries `logins` in turn on the cluster of `connection`.
-pub(super) async fn log_in(connection: &Connection, logins: Vec<SaslLogin>) -> Result<Arc<Account>, Failure> {
+/// Tries `logins` in turn on the console's cluster.
+pub(super) async fn log_in(site: &Site, logins: Vec<SaslLogin>) -> Result<Arc<Account>, Failure> {
+    let connection = &site.settings.connection;
     let failed = |error: anyhow::Error| Failure::Problem(error.into());
     for login in logins {
         let security = ClientSecurity {
@@ -42,7 +43,11 @@ pub(super) async fn log_in(connection: &Connection, logins: Vec<SaslLogin>) -> R
         let secured = tokio::task::spawn_blocking(move || cluster.secured_by(security)).await;
         let secured = secured.map_err(anyhow::Error::from).flatten().map_err(failed)?;
         match secured.connect().await {
-            Ok(_) => return Ok(Account::new(Viewer::new(secured, user_of(&login)), Some(login))),
+            Ok(_) => {
+                let user = user_of(&login);
+                let share = site.shares.of(user.as_deref());
+                return Ok(Account::new(Viewer::new(secured, user, share), Some(login)));
+            }
             Err(_) if secured.connector().was_refused() => {}
             Err(error) => return Err(failed(error)),
         }
@@ -88,7 +93,7 @@ impl Entered {
     }
 }
 
-/// The user's name, for display. That of an OAuth token is its claim `sub`.
+/// The user's name, for display and for its limits. That of an OAuth token is its claim `sub`.
 pub(super) fn user_of(login: &SaslLogin) -> Option<String> {
     match login {
         SaslLogin::Scram { is_token: true, .. } => None,

@@ -16,6 +16,7 @@ use super::cookie::Cookie;
 use super::site::Site;
 use super::visitor::{Caller, Visitor};
 use super::{events, guard, responses, show, sign_in, submit};
+use crate::shares::Work;
 use crate::ui::assets;
 use crate::url::Url;
 
@@ -78,6 +79,10 @@ pub(super) async fn respond(site: Arc<Site>, address: IpAddr, request: Request) 
 }
 
 async fn admitted(visitor: Visitor, posted: Option<Body>) -> Response {
+    let Some(_place) = visitor.account.viewer.share.try_take(Work::Request) else {
+        let text = "Your other requests are still running. Close some tabs or downloads, and try again.";
+        return responses::message(StatusCode::TOO_MANY_REQUESTS, "Too many requests", text);
+    };
     if let Some(body) = posted {
         return submit::change(visitor, body).await;
     }

@@ -13,6 +13,7 @@ use config::security::Mechanism;
 use super::routes::{contained, respond};
 use super::site::Site;
 use super::{Access, ConsoleSettings};
+use crate::shares::Work;
 
 fn site(access: Access) -> Arc<Site> {
     let nowhere = Connection::to(",".to_owned(), Duration::from_secs(60));
@@ -84,7 +85,7 @@ async fn the_link_opens_a_session_and_signing_out_ends_it_with_its_stream() {
     assert_eq!(send(&site, "GET /events?page=/nothing", cookie).await.status(), 503);
     send(&site, "POST /sign-out", cookie).await;
     assert!(text(stream).await.ends_with("event: reload\ndata: {}\n\n"));
-    assert_eq!(site.streams.available_permits(), 1);
+    assert!(!site.shares.whole().is_full(Work::Stream));
     assert_eq!(send(&site, "GET /nothing", cookie).await.status(), 303);
 }
 

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use config::security::SaslLogin;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::viewer::Viewer;
@@ -22,8 +21,6 @@ const LIFE_MAX: Duration = Duration::from_secs(12 * 60 * 60);
 const ACCOUNTS_MAX: usize = 64;
 /// The most sessions of one account.
 const SESSIONS_MAX: usize = 64;
-/// The most event streams of one signed-in user.
-const STREAMS_MAX: usize = 32;
 /// How often an account in use logs in again. Open connections outlive a changed password or a deleted user.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -31,8 +28,6 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub(super) struct Account {
     pub(super) viewer: Arc<Viewer>,
-    /// The places for this account's event streams.
-    pub(super) streams: Arc<Semaphore>,
     /// What the visitor has entered. `None` if the account is the console's own.
     login: Option<SaslLogin>,
     checked_at: Mutex<Instant>,
@@ -60,10 +55,8 @@ pub(super) fn random_secret() -> String {
 
 impl Account {
     pub(super) fn new(viewer: Arc<Viewer>, login: Option<SaslLogin>) -> Arc<Self> {
-        let streams = login.as_ref().map_or(Semaphore::MAX_PERMITS, |_| STREAMS_MAX);
         Arc::new(Self {
             viewer,
-            streams: Arc::new(Semaphore::new(streams)),
             login,
             checked_at: Mutex::new(Instant::now()),
         })
@@ -179,10 +172,15 @@ mod tests {
     use tokio::time::advance;
 
     use super::*;
+    use crate::shares::Shares;
 
     /// The connection has no address, so a repeated login reaches nothing.
     fn viewer() -> Arc<Viewer> {
-        Viewer::new(Connection::to(",".to_owned(), Duration::ZERO), None)
+        Viewer::new(
+            Connection::to(",".to_owned(), Duration::ZERO),
+            None,
+            Shares::new(2).whole(),
+        )
     }
 
     fn account(user: &str, password: &str) -> Arc<Account> {

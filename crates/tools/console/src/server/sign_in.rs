@@ -73,7 +73,7 @@ pub(super) async fn submit(caller: Caller, body: Body) -> Response {
     let has_left_out_plain = entered.mechanism.is_none()
         && offered.contains(&Mechanism::Plain)
         && logins.iter().all(|login| login.mechanism() != Mechanism::Plain);
-    let outcome = log_in(connection, logins).await;
+    let outcome = log_in(site, logins).await;
     if !matches!(outcome, Err(Failure::Refused)) {
         site.throttle.refund(caller.address);
     }

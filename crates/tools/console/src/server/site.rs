@@ -3,16 +3,13 @@
 use std::sync::Arc;
 
 use config::security::Secret;
-use tokio::sync::Semaphore;
 
 use super::login::user_of;
 use super::sessions::{Account, Sessions, random_secret};
 use super::settings::{Access, ConsoleSettings};
 use super::throttle::Throttle;
+use crate::shares::Shares;
 use crate::viewer::Viewer;
-
-/// The most requests with a large body, or with a change that is still running.
-const CHANGES_MAX: usize = 8;
 
 /// A console's settings, sessions and limits.
 #[derive(Debug)]
@@ -24,25 +21,22 @@ pub(super) struct Site {
     pub(super) shared: Option<Arc<Account>>,
     pub(super) sessions: Sessions,
     pub(super) throttle: Throttle,
-    /// The places for event streams. They leave connections for pages.
-    pub(super) streams: Arc<Semaphore>,
-    /// The places for changes.
-    pub(super) changes: Arc<Semaphore>,
+    pub(super) shares: Shares,
 }
 
 impl Site {
     pub(super) fn new(settings: ConsoleSettings) -> Self {
+        let shares = Shares::new(settings.connections_max);
         let shared = || {
             let user = settings.connection.security().sasl.as_ref().and_then(user_of);
-            Account::new(Viewer::new(settings.connection.clone(), user), None)
+            Account::new(Viewer::new(settings.connection.clone(), user, shares.whole()), None)
         };
         Self {
             token: (settings.access == Access::Token).then(|| Secret::new(random_secret())),
             shared: (!matches!(settings.access, Access::SignIn(_))).then(shared),
             sessions: Sessions::default(),
             throttle: Throttle::default(),
-            streams: Arc::new(Semaphore::new(settings.connections_max / 2)),
-            changes: Arc::new(Semaphore::new(CHANGES_MAX)),
+            shares,
             settings,
         }
     }

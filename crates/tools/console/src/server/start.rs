@@ -13,13 +13,14 @@ use tokio::time::sleep;
 use super::routes;
 use super::settings::ConsoleSettings;
 use super::site::Site;
+use crate::shares::SCANNERS;
 
 /// The name of all the console's threads. A node's panic hook spares them.
 pub const THREAD_NAME: &str = "console";
 /// With two threads, pages are still answered while a search keeps one busy.
 const WORKERS: usize = 2;
-/// The most threads for hashing passwords, reading certificates and searching.
-const BLOCKING_THREADS_MAX: usize = 4;
+/// Each scanner may wait for a thread that parses its schema. Two more hash passwords and read certificates.
+const BLOCKING_THREADS_MAX: usize = 2 * SCANNERS + 2;
 /// Connections beyond the regular ones. Each gets one response.
 const SPARE_CONNECTIONS: usize = 8;
 /// How often expired sessions are dropped, and the certificate's file is checked for a new one.

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use http_server::read_body;
 
 use super::visitor::Visitor;
 use super::{responses, show};
 use crate::changes::{self, Outcome};
+use crate::shares::Work;
 use crate::url::{Query, Url};
 
 /// The largest form. It holds a record of 1 MiB, whose bytes can take three characters each.
@@ -22,9 +23,7 @@ pub(super) async fn change(visitor: Visitor, body: Body) -> Response {
         let text = "Start the console with --write, or set klamm.console.write=true in the node.";
         return responses::message(StatusCode::FORBIDDEN, "Changes are turned off", text);
     }
-    let Ok(place) = Arc::clone(&site.changes).acquire_owned().await else {
-        return StatusCode::SERVICE_UNAVAILABLE.into_response();
-    };
+    let place = visitor.account.viewer.share.take(Work::Change).await;
     let form = match read_body(body, FORM_BYTES_MAX).await {
         Ok(bytes) => Query::parse(bytes),
         Err(status) => {

@@ -34,7 +34,7 @@ pub(crate) async fn hits(visit: &Visit) -> Answer<(String, Bytes)> {
     ));
     wish.rules.rows_max = ROWS_MAX;
     wish.rules.sheet = Some(Arc::clone(&sheet));
-    let _turn = wish.turn().await;
+    let _turn = wish.turn(&visit.viewer).await;
     let mut reader = wish.open(wish.leaders(&visit.viewer).await?).await;
     reader.read(SCAN_TIME, Instant::now() + SCAN_TIME, SCAN_BYTES).await?;
     let mut listing = reader.finish();

@@ -53,7 +53,7 @@ pub(super) type Answers = Vec<(Ask, Result<Fetched, Miss>)>;
 #[derive(Debug, Clone)]
 pub(crate) struct Leaders {
     pub(super) decoder: Arc<Decoder>,
-    viewer: Arc<Viewer>,
+    pub(super) viewer: Arc<Viewer>,
     topic: String,
     topic_id: Uuid,
     /// The leader is -1 for an offline partition.

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use client::{EARLIEST, Isolation, LATEST};
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 use super::chunk::Scanned;
@@ -15,14 +14,12 @@ use super::lane::{Direction, Lane};
 use super::leaders::{Leaders, Listed};
 use super::scan::{Listing, Rules, Scan, Work};
 use crate::problem::Answer;
+use crate::shares::{self, Share};
 
 /// The special timestamp that asks ListOffsets for the record with the largest timestamp.
 const MAX_TIMESTAMP: i64 = -3;
 /// With more partitions than this, a list asks for their largest timestamps first. Most then needn't be fetched.
 const FEW_PARTITIONS: usize = 64;
-
-/// The threads that decompress and scan, for all users together. Each holds one decompressed batch at a time.
-static SCANNERS: Semaphore = Semaphore::const_new(4);
 
 /// Where a list starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -160,7 +157,8 @@ impl Reader {
 
     async fn round(&mut self, bytes_left: u64) -> Answer<()> {
         let asks = self.scan.plan(usize::try_from(bytes_left).unwrap_or(usize::MAX));
-        let (scanned, answers) = tokio::join!(scan(self.scan.take_work()), self.leaders.fetch(asks));
+        let share = Arc::clone(&self.leaders.viewer.share);
+        let (scanned, answers) = tokio::join!(scan(&share, self.scan.take_work()), self.leaders.fetch(asks));
         self.scan.on_scanned(scanned?);
         self.scan.on_fetched(answers?);
         Ok(())
@@ -187,16 +185,19 @@ impl Asking<'_> {
     }
 }
 
-async fn scan(work: Work) -> Answer<Vec<Scanned>> {
+async fn scan(share: &Arc<Share>, work: Work) -> Answer<Vec<Scanned>> {
     if work.is_empty() {
         return Ok(Vec::new());
     }
-    on_scanner(move || work.run()).await
+    on_scanner(share, move || work.run()).await
 }
 
 /// Runs work that may take long on a thread of its own.
-pub(crate) async fn on_scanner<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Answer<T> {
-    let permit = SCANNERS.acquire().await.context("waiting for a thread")?;
+pub(crate) async fn on_scanner<T: Send + 'static>(
+    share: &Arc<Share>,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Answer<T> {
+    let permit = share.take(shares::Work::Scan).await;
     // The thread keeps the permit, because it runs on when the request is cancelled.
     let task = tokio::task::spawn_blocking(move || (work(), drop(permit)).0);
     Ok(task.await.context("decoding records")?)

@@ -53,7 +53,7 @@ pub(crate) async fn read_record(viewer: &Arc<Viewer>, topic: &str, partition: i3
         unfetched: offset..offset.saturating_add(1),
     };
     match leaders.fetch(vec![ask]).await?.pop() {
-        Some((_, Ok(fetched))) => on_scanner(move || record_in(&fetched, partition, offset)).await?,
+        Some((_, Ok(fetched))) => on_scanner(&viewer.share, move || record_in(&fetched, partition, offset)).await?,
         Some((_, Err(Miss::StartsAt(start)))) if start > offset => Err(Problem::missing(format!(
             "This record has been deleted. Partition {partition} now starts at offset {start}."
         ))),

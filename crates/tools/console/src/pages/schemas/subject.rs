@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use admin::printable::printable_lines;
-use admin::schemas::{Change, Definition, Level, Registry, difference, lines_of};
+use admin::schemas::{Change, Definition, Level, difference, lines_of};
 use anyhow::Context as _;
 use maud::{Markup, html};
 use schema::framing::SchemaId;
@@ -14,8 +14,10 @@ use super::list::type_name;
 use crate::command_line::CommandLine;
 use crate::pages::at_hand::at_hand;
 use crate::problem::{Answer, Problem};
+use crate::shares::Work;
 use crate::ui::{self, Card, Icon, Page, Section, format};
 use crate::url::{self, Url};
+use crate::viewer::Viewer;
 use crate::visit::Visit;
 
 /// How soon a new version shows.
@@ -43,7 +45,7 @@ struct Shown {
 pub(crate) async fn page(visit: &Visit) -> Page {
     let (viewer, asked) = (Arc::clone(&visit.viewer), visit.url.page());
     let key = asked.to_string();
-    let loading = async move { load(&viewer.registry, &asked).await };
+    let loading = async move { load(&viewer, &asked).await };
     let content = match at_hand(&visit.viewer, &key, MAX_AGE, loading).await {
         None => Card::default().with(html! { div.empty { (ui::loading()) } }),
         Some(Err(problem)) => Card::default().with(problem),
@@ -58,7 +60,8 @@ pub(crate) async fn page(visit: &Visit) -> Page {
     page.body(body)
 }
 
-async fn load(registry: &Registry, asked: &Url) -> Answer<Shown> {
+async fn load(viewer: &Viewer, asked: &Url) -> Answer<Shown> {
+    let registry = &viewer.registry;
     let plain = |id: i32, definition: Definition| Shown {
         id,
         lines: lines_of(&definition)
@@ -89,7 +92,8 @@ async fn load(registry: &Registry, asked: &Url) -> Answer<Shown> {
             registry.version(subject, Some(against)).await?,
             shown.definition.clone(),
         );
-        let compared = tokio::task::spawn_blocking(move || difference(&old.definition, &new));
+        let place = viewer.share.take(Work::Scan).await;
+        let compared = tokio::task::spawn_blocking(move || (difference(&old.definition, &new), drop(place)).0);
         shown.lines = compared.await.context("comparing schemas")?;
     }
     Ok(shown)
