@@ -3,6 +3,7 @@
 //! VIEWER-2: two sessions share a viewer only if each has logged in to the cluster with the same credentials.
 
 use std::collections::HashMap;
+use std::hash::Hash;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -17,9 +18,11 @@ use crate::viewer::Viewer;
 const IDLE_MAX: Duration = Duration::from_secs(60 * 60);
 /// The longest life of a session.
 const LIFE_MAX: Duration = Duration::from_secs(12 * 60 * 60);
-/// The most accounts. Each has its own connections and samples.
-const ACCOUNTS_MAX: usize = 64;
-/// The most sessions of one account.
+/// The most users, counted by name.
+const USERS_MAX: usize = 64;
+/// The most accounts of one user, such as its tokens. Each has its own connections and samples.
+const ACCOUNTS_MAX: usize = 4;
+/// The most sessions of one user.
 const SESSIONS_MAX: usize = 64;
 /// How often an account in use logs in again. Open connections outlive a changed password or a deleted user.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
@@ -102,7 +105,7 @@ impl Session {
 
 impl Sessions {
     /// Opens a session for an account whose login has just succeeded, and returns its id. At a limit, the least recently
-    /// used session or account gives way.
+    /// used session, account or user gives way. Only a new user displaces another.
     pub(super) fn open(&self, account: Arc<Account>) -> (String, Arc<Session>) {
         self.expire();
         let mut all = self.0.lock();
@@ -148,21 +151,35 @@ impl Sessions {
 
 /// Closes sessions, so that `account` can have one more.
 fn make_room(all: &HashMap<String, Arc<Session>>, account: &Arc<Account>) {
-    let used_at = |session: &Session| *session.used_at.lock();
-    let mut by_account: HashMap<*const Account, Vec<&Session>> = HashMap::new();
-    for session in all.values() {
-        by_account
-            .entry(Arc::as_ptr(&session.account))
-            .or_default()
-            .push(session);
-    }
-    let last_use = |sessions: &Vec<&Session>| sessions.iter().map(|session| used_at(session)).max();
-    let closed = match by_account.remove(&Arc::as_ptr(account)) {
-        Some(own) if own.len() >= SESSIONS_MAX => Vec::from_iter(own.into_iter().min_by_key(|it| used_at(it))),
-        None if by_account.len() >= ACCOUNTS_MAX => by_account.into_values().min_by_key(last_use).unwrap_or_default(),
-        _ => Vec::new(),
+    let user = &account.viewer.user;
+    let own = || {
+        all.values()
+            .filter(|it| it.account.viewer.user == *user && it.is_open())
     };
-    closed.into_iter().for_each(Session::close);
+    // Tokens without a subject may belong to many people.
+    let accounts_max = if user.is_some() { ACCOUNTS_MAX } else { USERS_MAX };
+    let other_users = all.values().filter(|it| it.account.viewer.user != *user);
+    close_idlest(other_users, USERS_MAX, |it| it.account.viewer.user.clone());
+    let other_accounts = own().filter(|it| !Arc::ptr_eq(&it.account, account));
+    close_idlest(other_accounts, accounts_max, |it| Arc::as_ptr(&it.account));
+    close_idlest(own(), SESSIONS_MAX, Arc::as_ptr);
+}
+
+/// Groups sessions by `key`. If there are `groups_max` groups, it closes the least recently used one.
+fn close_idlest<'a, K: Eq + Hash>(
+    sessions: impl Iterator<Item = &'a Arc<Session>>,
+    groups_max: usize,
+    key: impl Fn(&'a Arc<Session>) -> K,
+) {
+    let mut groups: HashMap<K, Vec<&Session>> = HashMap::new();
+    for session in sessions {
+        groups.entry(key(session)).or_default().push(session);
+    }
+    if groups.len() >= groups_max {
+        let last_use = |group: &Vec<&Session>| group.iter().map(|session| *session.used_at.lock()).max();
+        let idlest = groups.into_values().min_by_key(last_use);
+        idlest.into_iter().flatten().for_each(Session::close);
+    }
 }
 
 #[cfg(test)]
@@ -175,17 +192,17 @@ mod tests {
     use crate::shares::Shares;
 
     /// The connection has no address, so a repeated login reaches nothing.
-    fn viewer() -> Arc<Viewer> {
+    fn viewer(user: Option<String>) -> Arc<Viewer> {
         Viewer::new(
             Connection::to(",".to_owned(), Duration::ZERO),
-            None,
+            user,
             Shares::new(2).whole(),
         )
     }
 
     fn account(user: &str, password: &str) -> Arc<Account> {
         let (user, password) = (user.to_owned(), Secret::new(password));
-        Account::new(viewer(), Some(SaslLogin::Plain { user, password }))
+        Account::new(viewer(Some(user.clone())), Some(SaslLogin::Plain { user, password }))
     }
 
     #[tokio::test]
@@ -206,7 +223,7 @@ mod tests {
         let (idle, session) = sessions.open(account("a", "1"));
         let credentials = Arc::downgrade(&session.account);
         drop(session);
-        let (busy, _) = sessions.open(Account::new(viewer(), None));
+        let (busy, _) = sessions.open(Account::new(viewer(None), None));
         for half_hours in 1..=24 {
             advance(IDLE_MAX / 2).await;
             assert_eq!(sessions.find(&busy).is_some(), half_hours < 24);
@@ -224,11 +241,16 @@ mod tests {
             sessions.open(account("a", "1"));
         }
         assert_eq!(sessions.0.lock().len(), SESSIONS_MAX + 1);
+        for password in 0..2 * USERS_MAX {
+            advance(Duration::from_millis(1)).await;
+            sessions.open(account("a", &password.to_string()));
+        }
+        assert_eq!(sessions.0.lock().len(), ACCOUNTS_MAX + 1);
         assert!(sessions.find(&other).is_some());
-        for user in 0..2 * ACCOUNTS_MAX {
+        for user in 0..2 * USERS_MAX {
             advance(Duration::from_millis(1)).await;
             sessions.open(account(&user.to_string(), "1"));
         }
-        assert_eq!(sessions.0.lock().len(), ACCOUNTS_MAX);
+        assert_eq!(sessions.0.lock().len(), USERS_MAX);
     }
 }
