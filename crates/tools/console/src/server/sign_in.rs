@@ -8,7 +8,7 @@ use axum::response::{IntoResponse as _, Response};
 use config::security::{Mechanism, Secret};
 use http_server::read_body;
 
-use super::login::{Entered, Failure, log_in};
+use super::login::{Entered, Failure, log_in, user_of};
 use super::responses;
 use super::sessions::Account;
 use super::settings::Access;
@@ -63,19 +63,20 @@ pub(super) async fn submit(caller: Caller, body: Body) -> Response {
         Err(status) => return status.into_response(),
     };
     let again = |status, text: &str| form(&caller, offered, &entered, Some((status, text)));
-    if let Err(wait) = site.throttle.charge(caller.address) {
+    let connection = &site.settings.connection;
+    let logins = entered.logins(offered, connection.security().tls.is_some());
+    let user = logins.first().and_then(user_of).unwrap_or_default();
+    if let Err(wait) = site.throttle.charge(caller.address, &user) {
         let wait = format::duration(i64::try_from(wait.as_millis()).unwrap_or(i64::MAX));
         let text = format!("Too many sign-ins from your address have failed. Try again in {wait}.");
         return again(StatusCode::TOO_MANY_REQUESTS, &text);
     }
-    let connection = &site.settings.connection;
-    let logins = entered.logins(offered, connection.security().tls.is_some());
     let has_left_out_plain = entered.mechanism.is_none()
         && offered.contains(&Mechanism::Plain)
         && logins.iter().all(|login| login.mechanism() != Mechanism::Plain);
     let outcome = log_in(site, logins).await;
     if !matches!(outcome, Err(Failure::Refused)) {
-        site.throttle.refund(caller.address);
+        site.throttle.refund(caller.address, &user);
     }
     match outcome {
         Ok(account) => {

@@ -1,16 +1,19 @@
 //! Limits the failed sign-ins of each browser address. Brokers see only the console's address, so they can't.
 
 use std::collections::HashMap;
+use std::hash::BuildHasher as _;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// The most failed sign-ins of one address within [`WINDOW`].
-const FAILURES_MAX: u32 = 10;
+/// The most failed sign-ins of one user name from one address within [`WINDOW`].
+const FAILURES_MAX: usize = 10;
+/// The most for all names together. Many people may share an address.
+const ADDRESS_FAILURES_MAX: usize = 200;
 const WINDOW: Duration = Duration::from_secs(5 * 60);
-/// The most addresses with failures. While the table is full, other addresses must wait, too.
+/// The most addresses with failures. The one with the fewest gives way, so a full table refuses nobody.
 const ADDRESSES_MAX: usize = 16_384;
 
 /// The recent failures by address.
@@ -19,7 +22,8 @@ pub(super) struct Throttle(Mutex<HashMap<IpAddr, Failures>>);
 
 #[derive(Debug)]
 struct Failures {
-    count: u32,
+    /// The hash of each failure's user name.
+    names: Vec<u64>,
     until: Instant,
 }
 
@@ -27,26 +31,37 @@ impl Throttle {
     /// Counts an attempt as failed, before it is made, so that parallel attempts can't pass the limit.
     ///
     /// # Errors
-    /// How long the address must wait.
-    pub(super) fn charge(&self, address: IpAddr) -> Result<(), Duration> {
+    /// How long the user must wait at this address.
+    pub(super) fn charge(&self, address: IpAddr, user: &str) -> Result<(), Duration> {
         let (mut all, now, key) = (self.0.lock(), Instant::now(), network(address));
         all.retain(|_, failures| failures.until > now);
-        if all.len() >= ADDRESSES_MAX && !all.contains_key(&key) {
-            return Err(WINDOW);
+        if all.len() >= ADDRESSES_MAX
+            && !all.contains_key(&key)
+            && let Some((_, mildest)) = all.iter().map(|(key, it)| (it.names.len(), *key)).min()
+        {
+            all.remove(&mildest);
         }
-        let until = now + WINDOW;
-        let failures = all.entry(key).or_insert(Failures { count: 0, until });
-        if failures.count >= FAILURES_MAX {
+        let (name, until) = (all.hasher().hash_one(user), now + WINDOW);
+        let failures = all.entry(key).or_insert(Failures {
+            names: Vec::new(),
+            until,
+        });
+        let of_name = failures.names.iter().filter(|it| **it == name).count();
+        if of_name >= FAILURES_MAX || failures.names.len() >= ADDRESS_FAILURES_MAX {
             return Err(failures.until - now);
         }
-        failures.count += 1;
+        failures.names.push(name);
         Ok(())
     }
 
     /// Takes back the charge of an attempt that wasn't refused. Earlier failures stay.
-    pub(super) fn refund(&self, address: IpAddr) {
-        if let Some(failures) = self.0.lock().get_mut(&network(address)) {
-            failures.count = failures.count.saturating_sub(1);
+    pub(super) fn refund(&self, address: IpAddr, user: &str) {
+        let mut all = self.0.lock();
+        let name = all.hasher().hash_one(user);
+        if let Some(failures) = all.get_mut(&network(address))
+            && let Some(index) = failures.names.iter().position(|it| *it == name)
+        {
+            failures.names.swap_remove(index);
         }
     }
 }
@@ -64,17 +79,25 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn an_address_waits_after_ten_failures_whatever_succeeded_between_them() {
+    async fn a_name_waits_after_ten_failures_whatever_succeeded_between_them() {
         let throttle = Throttle::default();
         let [one, neighbour, other] = ["2001:db8::1", "2001:db8::2", "192.0.2.1"].map(|it| it.parse().unwrap());
         for _ in 0..FAILURES_MAX {
-            throttle.charge(one).unwrap();
-            throttle.refund(one);
-            throttle.charge(one).unwrap();
+            throttle.charge(one, "ann").unwrap();
+            throttle.refund(one, "ann");
+            throttle.charge(one, "ann").unwrap();
         }
-        assert_eq!(throttle.charge(neighbour), Err(WINDOW));
-        assert_eq!(throttle.charge(other), Ok(()));
+        assert_eq!(throttle.charge(neighbour, "ann"), Err(WINDOW));
+        assert_eq!(throttle.charge(other, "ann"), Ok(()));
+        assert_eq!(throttle.charge(one, "bob"), Ok(()));
         tokio::time::advance(WINDOW).await;
-        assert_eq!(throttle.charge(one), Ok(()));
+        assert_eq!(throttle.charge(one, "ann"), Ok(()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_address_cant_try_any_number_of_names() {
+        let (throttle, address) = (Throttle::default(), IpAddr::from([192, 0, 2, 1]));
+        let tried = (0..1000).filter(|name: &i32| throttle.charge(address, &name.to_string()).is_ok());
+        assert_eq!(tried.count(), ADDRESS_FAILURES_MAX);
     }
 }

@@ -144,9 +144,9 @@ fn users_sign_in_and_see_only_what_their_acls_allow() {
     assert!(events.contains("event: reload"), "{events}");
     assert_eq!(bob.get("/topics").unwrap().status, 303);
 
-    let statuses = Vec::from_iter((0..10).map(|_| sign_in(&mut bob, "bob", "of-bob")));
-    assert_eq!(statuses[8..], [403, 429]);
-    assert_eq!(sign_in(&mut bob, "ann", "of-ann"), 429);
+    let statuses = Vec::from_iter((0..11).map(|_| sign_in(&mut bob, "bob", "of-bob")));
+    assert_eq!(statuses[9..], [403, 429]);
+    assert_eq!(sign_in(&mut bob, "ann", "of-ann"), 303);
 
     let fixed = ConsoleProcess::start(&cluster.bootstrap(), &as_node).unwrap();
     let mut owner = fixed.visitor();
