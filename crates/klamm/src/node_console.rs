@@ -82,6 +82,7 @@ fn settings(
             .chain([host_name.to_owned()])
             .chain(config.hosts.clone())
             .collect(),
+        proxies: config.proxies.clone(),
         connections_max,
         is_in_node: true,
     })

@@ -107,6 +107,7 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.console.hosts",
     "klamm.console.insecure",
     "klamm.console.listener",
+    "klamm.console.proxies",
     "klamm.console.write",
     "klamm.dead.broker.redirect",
     "klamm.empty.log.dirs.enable",

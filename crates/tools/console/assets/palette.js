@@ -12,7 +12,7 @@ export function watchPalette() {
     asking.abort();
     asking = new AbortController();
     const { signal } = asking;
-    answered = fetch(`/find?${new URLSearchParams({ q: input.value })}`, { signal })
+    answered = fetch(`./find?${new URLSearchParams({ q: input.value })}`, { signal })
       .then(async (response) =>
         list.replaceChildren(response.ok && !response.redirected ? parse(await response.text()) : ""),
       )

@@ -41,7 +41,8 @@ function markLinked(event) {
 async function copy(event) {
   const button = around(event, "[data-copy]");
   if (!button) return;
-  const text = (button.hasAttribute("data-is-link") ? location.origin : "") + button.dataset.copy;
+  const given = button.dataset.copy ?? "";
+  const text = button.hasAttribute("data-is-link") ? new URL(`.${given}`, location.href).href : given;
   try {
     await navigator.clipboard.writeText(text);
   } catch {

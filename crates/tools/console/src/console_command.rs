@@ -14,7 +14,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::Args;
 use client::ConnectError;
 use config::Endpoint;
-use config::security::{Mechanism, Secret, Setting, Store, TlsConfig};
+use config::security::{Mechanism, Secret, Setting, Store, Subnet, TlsConfig};
 use futures::future::select_ok;
 use tokio::time::timeout;
 use wire::{FrameError, NotKafka};
@@ -51,6 +51,9 @@ pub struct ConsoleArguments {
     /// A further host name under which browsers reach a console without TLS, such as that of a proxy
     #[arg(long = "host", value_name = "NAME")]
     hosts: Vec<String>,
+    /// The address or range, such as 10.0.0.0/8, of a proxy whose X-Forwarded-For is believed
+    #[arg(long = "proxy", value_name = "ADDRESS")]
+    proxies: Vec<Subnet>,
     /// Listen beyond loopback even without TLS or sign-in
     #[arg(long)]
     insecure: bool,
@@ -76,6 +79,7 @@ impl ConsoleArguments {
             is_insecure: self.insecure,
             tls: self.server_tls()?,
             hosts: own_name.chain(self.hosts.clone()).collect(),
+            proxies: self.proxies.clone(),
             ..ConsoleSettings::new(connection, access)
         };
         let stop = StopSignal::listen()?;

@@ -58,6 +58,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "Whether the console may listen beyond loopback without TLS or without sign-in. Kafka doesn't have this key.";
     "klamm.console.listener": String = null, Any; ReadOnly Acts;
         "The address of the console in the browser, as host:port or https://host:port. By default, or with an empty value, there is none. Kafka doesn't have this key.";
+    "klamm.console.proxies": List = "", List; ReadOnly Acts;
+        "The addresses or ranges, such as 10.0.0.0/8, of proxies whose X-Forwarded-For the console believes. Kafka doesn't have this key.";
     "klamm.console.write": Boolean = "false", Any; ReadOnly Acts;
         "Whether the console offers changes. The user's ACLs still apply. Kafka doesn't have this key.";
     "klamm.dead.broker.redirect": Boolean = "false", Any; ReadOnly Acts;

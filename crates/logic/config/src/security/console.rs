@@ -5,11 +5,12 @@
 use sasl::Mechanism;
 
 use super::view::View;
-use super::{ClientAuth, SecurityConfig, TlsConfig};
+use super::{ClientAuth, SecurityConfig, Subnet, TlsConfig};
 use crate::listeners::{Endpoint, Listener, Listeners, SecurityProtocol};
 use crate::server::ServerConfig;
 
 const LISTENER: &str = "klamm.console.listener";
+const PROXIES: &str = "klamm.console.proxies";
 const CLIENT_LISTENER: &str = "klamm.console.client.listener";
 
 /// The console of a node.
@@ -25,6 +26,8 @@ pub struct ConsoleConfig {
     pub is_insecure: bool,
     /// `klamm.console.hosts`.
     pub hosts: Vec<String>,
+    /// `klamm.console.proxies`.
+    pub proxies: Vec<Subnet>,
     /// The name of the broker's listener to which the console connects.
     pub client_listener: String,
     /// How the console checks the certificates of that listener, if it has TLS. There is no keystore.
@@ -62,6 +65,7 @@ impl ConsoleConfig {
             may_write: view.reader.boolean("klamm.console.write"),
             is_insecure: view.reader.boolean("klamm.console.insecure"),
             hosts: hosts.into_iter().map(str::to_owned).collect(),
+            proxies: proxies(view),
             client_listener: client.name.clone(),
             client_tls: client_tls.map(|own| TlsConfig {
                 truststore: own.truststore.clone(),
@@ -109,6 +113,17 @@ fn client_listener<'a>(view: &mut View<'_, '_>, listeners: &'a Listeners) -> Opt
         (!listener.protocol.has_sasl(), is_inter_broker != is_open)
     });
     view.broker_listener(CLIENT_LISTENER, listeners, default)
+}
+
+fn proxies(view: &mut View<'_, '_>) -> Vec<Subnet> {
+    let mut proxies = Vec::new();
+    for text in view.reader.list(PROXIES) {
+        match text.parse::<Subnet>() {
+            Ok(subnet) => proxies.push(subnet),
+            Err(expected) => view.reader.invalid(PROXIES, text, expected),
+        }
+    }
+    proxies
 }
 
 /// The certificate for browsers: that of `listener.name.console.ssl.*`, of the client listener, or of `ssl.*`.
@@ -182,6 +197,7 @@ mod tests {
             ("localhost:4", &certificates, "requires client certificates"),
             ("localhost:4", "klamm.console.client.listener=c", "of the broker: A, B"),
             ("localhost:3", "", "klamm.http.listener has the port 3"),
+            ("localhost:4", "klamm.console.proxies=::1,a", "an IP address"),
             ("ftp://localhost:4", "", "expected host:port"),
         ] {
             let error = read(listener, more).unwrap_err();

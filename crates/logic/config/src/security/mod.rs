@@ -23,6 +23,7 @@ mod read_tls;
 mod read_web;
 mod registry;
 mod review;
+mod subnet;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -40,4 +41,5 @@ pub use node::{
 pub use oauth::{JwksConfig, OAuthLogin, OAuthValidation, TokenSource};
 pub use registry::RegistryConfig;
 pub use sasl::{Mechanism, Secret};
+pub use subnet::Subnet;
 pub use tls::{ClientAuth, Setting, Store, TlsConfig};

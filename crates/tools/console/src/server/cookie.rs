@@ -2,6 +2,11 @@
 //!
 //! Browsers keep cookies by host and ignore the port. So the name has the port, and two consoles on one host keep their
 //! own sessions. An id is worth nothing at another console.
+//!
+//! Consoles may also share a port, under different paths of a proxy. A cookie without `Path` belongs to the console's
+//! folder. One with the prefix `__Host-` must have the path `/`, so its name tells the clusters apart.
+
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use axum::http::HeaderMap;
 use axum::http::header::COOKIE;
@@ -15,13 +20,16 @@ pub(super) struct Cookie {
 }
 
 impl Cookie {
-    pub(super) fn new(host: &Authority, is_secure: bool) -> Self {
-        // With this prefix, browsers let neither another subdomain nor plain HTTP set the cookie.
-        let prefix = if is_secure { "__Host-" } else { "" };
-        Self {
-            name: format!("{prefix}klamm-{}", host.port_u16().unwrap_or_default()),
-            is_secure,
+    pub(super) fn new(host: &Authority, is_secure: bool, cluster: &str) -> Self {
+        let mut name = format!("klamm-{}", host.port_u16().unwrap_or_default());
+        if is_secure {
+            // With this prefix, browsers let neither another subdomain nor plain HTTP set the cookie.
+            name = format!(
+                "__Host-{name}-{:x}",
+                BuildHasherDefault::<DefaultHasher>::default().hash_one(cluster)
+            );
         }
+        Self { name, is_secure }
     }
 
     /// The session id that the browser has sent.
@@ -35,8 +43,8 @@ impl Cookie {
 
     /// The `Set-Cookie` header that stores `id` until the browser closes.
     pub(super) fn set(&self, id: &str) -> String {
-        let secure = if self.is_secure { "; Secure" } else { "" };
-        format!("{}={id}; Path=/; HttpOnly; SameSite=Strict{secure}", self.name)
+        let secure = if self.is_secure { "; Secure; Path=/" } else { "" };
+        format!("{}={id}; HttpOnly; SameSite=Strict{secure}", self.name)
     }
 
     /// The `Set-Cookie` header that deletes the cookie.
@@ -53,13 +61,17 @@ mod tests {
 
     #[test]
     fn each_port_has_its_own_cookie() {
-        let cookie = |host: &str, is_secure| Cookie::new(&host.parse().unwrap(), is_secure);
+        let cookie = |host: &str, is_secure| Cookie::new(&host.parse().unwrap(), is_secure, "a:9092");
         let line = HeaderValue::from_bytes(b"other=\xff; klamm-1=a; klamm-2=b").unwrap();
         let headers = HeaderMap::from_iter([(COOKIE, line)]);
         let ids = ["h:1", "h:2", "h:3"].map(|host| cookie(host, false).read(&headers));
         assert_eq!(ids, [Some("a"), Some("b"), None]);
         assert_eq!(cookie("h:1", true).read(&headers), None);
-        let expected = "__Host-klamm-1=a; Path=/; HttpOnly; SameSite=Strict; Secure";
-        assert_eq!(cookie("h:1", true).set("a"), expected);
+        assert_eq!(cookie("h:1", false).set("a"), "klamm-1=a; HttpOnly; SameSite=Strict");
+        let secure = cookie("h:1", true).set("a");
+        assert!(
+            secure.starts_with("__Host-klamm-1-") && secure.ends_with("=a; HttpOnly; SameSite=Strict; Secure; Path=/")
+        );
+        assert_ne!(Cookie::new(&"h:1".parse().unwrap(), true, "b:9092").set("a"), secure);
     }
 }

@@ -14,6 +14,7 @@ use futures::{StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
+use super::proxy::with_relative_links;
 use super::sessions::{Session, Sessions};
 use super::visitor::Visitor;
 use crate::shares::Work;
@@ -62,7 +63,10 @@ pub(super) fn stream(visitor: &Visitor) -> Response {
         }
     });
     let patches = stream::poll_fn(move |context| receiver.poll_recv(context));
-    let events = patches.map(|patch: Patch| Event::default().data(patch.to_json()));
+    let events = patches.map(|mut patch: Patch| {
+        patch.html = with_relative_links(&patch.html);
+        Event::default().data(patch.to_json())
+    });
     let last = stream::once(task).filter_map(|has_ended| ready(matches!(has_ended, Ok(true)).then(reload_event)));
     // The comment sends the headers at once, so that the script knows that it is connected.
     let all = stream::once(ready(Event::default().comment("open")))

@@ -2,11 +2,13 @@
 //!
 //! `start` runs it. `routes` passes each request through `guard` and finds its `visitor`. It then answers with `show`,
 //! `submit` or `events`. `sign_in`, `login`, `sessions`, `cookie` and `throttle` decide who gets in.
+//! `proxy` has what differs behind a proxy.
 
 mod cookie;
 mod events;
 mod guard;
 mod login;
+mod proxy;
 mod responses;
 mod routes;
 #[cfg(test)]

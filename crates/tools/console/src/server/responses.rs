@@ -5,6 +5,7 @@ use axum::http::{HeaderValue, StatusCode};
 use axum::response::{Html, IntoResponse as _, Redirect, Response};
 use maud::{Markup, html};
 
+use super::proxy::with_relative_links;
 use crate::ui::assets::Asset;
 use crate::ui::shell;
 use crate::url::Url;
@@ -34,7 +35,7 @@ pub(super) fn protected(mut response: Response) -> Response {
 }
 
 pub(super) fn markup(status: StatusCode, markup: Markup) -> Response {
-    (status, Html(markup.into_string())).into_response()
+    (status, Html(with_relative_links(&markup.into_string()))).into_response()
 }
 
 /// A page that says only one thing.
@@ -54,7 +55,7 @@ pub(super) fn not_found() -> Response {
 }
 
 pub(super) fn redirect(url: &Url) -> Response {
-    Redirect::to(&url.to_string()).into_response()
+    Redirect::to(&format!(".{url}")).into_response()
 }
 
 pub(super) fn with_cookie(response: Response, cookie: String) -> Response {

@@ -15,7 +15,7 @@ use http_server::Peer;
 use super::cookie::Cookie;
 use super::site::Site;
 use super::visitor::{Caller, Visitor};
-use super::{events, guard, responses, show, sign_in, submit};
+use super::{events, guard, proxy, responses, show, sign_in, submit};
 use crate::shares::Work;
 use crate::ui::assets;
 use crate::url::Url;
@@ -39,7 +39,7 @@ pub(super) async fn contained(answer: impl Future<Output = Response>) -> Respons
     responses::protected(response)
 }
 
-pub(super) async fn respond(site: Arc<Site>, address: IpAddr, request: Request) -> Response {
+pub(super) async fn respond(site: Arc<Site>, peer: IpAddr, request: Request) -> Response {
     let (head, body) = request.into_parts();
     let is_post = match head.method {
         Method::GET | Method::HEAD => false,
@@ -53,9 +53,15 @@ pub(super) async fn respond(site: Arc<Site>, address: IpAddr, request: Request) 
     if let Some(asset) = assets::find(head.uri.path()) {
         return responses::asset(asset);
     }
-    let cookie = Cookie::new(&host, site.settings.tls.is_some());
+    let path = proxy::own_path(head.uri.path());
+    let address = proxy::browser_address(&site.settings.proxies, peer, &head.headers);
+    let cookie = Cookie::new(
+        &host,
+        site.settings.tls.is_some(),
+        &site.settings.connection.bootstrap(),
+    );
     let caller = Caller {
-        url: Url::parse(head.uri.path_and_query().map_or("/", |it| it.as_str())),
+        url: Url::parse(&format!("{path}?{}", head.uri.query().unwrap_or_default())),
         session_id: cookie.read(&head.headers).map(str::to_owned),
         wants_overlay: head.headers.get(PART).is_some_and(|part| part == "overlay"),
         site,
@@ -63,7 +69,7 @@ pub(super) async fn respond(site: Arc<Site>, address: IpAddr, request: Request) 
         address,
         cookie,
     };
-    match (is_post, head.uri.path()) {
+    match (is_post, path) {
         (false, "/sign-in") => sign_in::show(&caller),
         (true, "/sign-in") => sign_in::submit(caller, body).await,
         (true, "/sign-out") => sign_in::sign_out(&caller),

@@ -51,7 +51,7 @@ async fn without_a_session_there_is_only_the_sign_in() {
             "GET /a/b",
         ] {
             let response = send(&site, line, "klamm-1=guessed").await;
-            assert!(header(&response, "location").starts_with("/sign-in"), "{line}");
+            assert!(header(&response, "location").starts_with("./sign-in"), "{line}");
         }
         assert_eq!(send(&site, "GET /find?q=a", "").await.status(), 401);
         assert!(
@@ -71,7 +71,7 @@ async fn the_link_opens_a_session_and_signing_out_ends_it_with_its_stream() {
     let site = site(Access::Token);
     let token = site.token.as_ref().unwrap().expose();
     let entered = send(&site, &format!("GET /sign-in?token={token}&next=//example.org"), "").await;
-    assert_eq!(header(&entered, "location"), "/-example-org");
+    assert_eq!(header(&entered, "location"), "./-example-org");
     let cookie = header(&entered, "set-cookie").split(';').next().unwrap();
     assert_eq!(send(&site, "GET /nothing", cookie).await.status(), 404);
     assert_eq!(
@@ -107,4 +107,22 @@ async fn an_unreachable_cluster_is_no_failed_sign_in_and_the_password_stays_out_
 async fn a_panic_ends_only_its_request() {
     let response = contained(async { panic!("a bug in a page") }).await;
     assert_eq!(response.status(), 500);
+}
+
+#[tokio::test]
+async fn a_proxy_may_pass_on_its_path() {
+    let site = site(Access::SignIn(vec![Mechanism::Plain]));
+    for (line, location) in [
+        ("GET /a/b/", "./sign-in"),
+        ("GET /a/b/topics?q=/", "./sign-in?next=%2Ftopics%3Fq%3D%252F"),
+    ] {
+        assert_eq!(header(&send(&site, line, "").await, "location"), location);
+    }
+    let page = text(send(&site, "GET /a/b/sign-in", "").await).await;
+    assert!(
+        page.contains("action=\"./sign-in\"") && !page.contains("=\"/"),
+        "{page}"
+    );
+    let style = page.split('"').find(|it| it.ends_with("console.css")).unwrap();
+    assert_eq!(send(&site, &format!("GET /a/b{}", &style[1..]), "").await.status(), 200);
 }

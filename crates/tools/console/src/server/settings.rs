@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use admin::connection::Connection;
 use anyhow::{Result, bail};
-use config::security::{Mechanism, TlsConfig};
+use config::security::{Mechanism, Subnet, TlsConfig};
 
 /// The console's port, unless the user chooses another.
 pub const DEFAULT_PORT: u16 = 9680;
@@ -52,6 +52,8 @@ pub struct ConsoleSettings {
     pub tls: Option<TlsConfig>,
     /// The names under which browsers may reach a console without TLS, beside `localhost` and IP addresses.
     pub hosts: Vec<String>,
+    /// The proxies that may name a browser's address.
+    pub proxies: Vec<Subnet>,
     /// The most connections of browsers. Half of them can be event streams.
     pub connections_max: usize,
     /// Whether a node serves the console. Its pages then link to those of the other nodes.
@@ -69,6 +71,7 @@ impl ConsoleSettings {
             is_insecure: false,
             tls: None,
             hosts: Vec::new(),
+            proxies: Vec::new(),
             connections_max: CONNECTIONS_MAX,
             is_in_node: false,
         }

@@ -73,9 +73,9 @@ static FOLDER: LazyLock<String> = LazyLock::new(|| {
     format!("/assets/{:016x}/", hasher.finish())
 });
 
-/// The asset with this whole path.
+/// The asset with this path, which may begin with a proxy's.
 pub(crate) fn find(path: &str) -> Option<&'static Asset> {
-    let name = path.strip_prefix(FOLDER.as_str())?;
+    let (_, name) = path.rsplit_once(FOLDER.as_str())?;
     ASSETS.iter().find(|asset| asset.name == name)
 }
 

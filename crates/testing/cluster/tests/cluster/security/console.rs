@@ -121,7 +121,7 @@ fn users_sign_in_and_see_only_what_their_acls_allow() {
         let (mut ann, mut bob) = (stranger.clone(), stranger.clone());
         assert_eq!(
             ann.get("/topics").unwrap().header("location"),
-            Some("/sign-in?next=%2Ftopics")
+            Some("./sign-in?next=%2Ftopics")
         );
         assert_eq!(sign_in(&mut ann, "ann", "of-ann"), 303);
         assert_eq!(sign_in(&mut bob, "ann", "of-bob"), 403);
