@@ -134,7 +134,10 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Profile(command) => command.run(),
         Command::Produce(args) => args.run(&runtime()?),
         Command::Consume(args) => return args.run(&runtime()?),
-        Command::Console(args) => args.run(),
+        Command::Console(args) => {
+            crate::logging::start_for_console();
+            args.run()
+        }
         Command::Verify(args) => args.run(),
         Command::Bench(command) => command.run(),
         Command::Healthcheck(args) => args.run(),

@@ -25,3 +25,8 @@ pub(crate) fn start(format: LogFormat, filter: &str) {
         LogFormat::Json => builder.json().init(),
     }
 }
+
+/// Starts logging in a command that serves the console. It shows sign-ins and changes.
+pub(crate) fn start_for_console() {
+    start(LogFormat::Text, "console=info");
+}

@@ -31,5 +31,6 @@ pub(super) fn start(port: Option<u16>, connection: &Connection) -> Result<Consol
             Access::by_mechanisms(Vec::from_iter(mechanisms)),
         )
     };
+    crate::logging::start_for_console();
     Console::start(bind(port)?, settings)
 }

@@ -50,6 +50,11 @@ impl CommandLine {
         self.options("--registry", viewer.registry.named_url())
     }
 
+    /// Whether the line holds the content of a record.
+    pub(crate) fn has_record(&self) -> bool {
+        self.command.iter().any(|word| word == "produce")
+    }
+
     /// Adds a positional argument.
     pub(crate) fn name(mut self, name: impl Display) -> Self {
         self.names.push(name.to_string());

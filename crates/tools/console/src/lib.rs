@@ -2,11 +2,12 @@
 //!
 //! * `server`, `console_command`: the listener, sign-in, and each tab's event stream. `shares`: the limits.
 //! * `viewer`, `pool`, `recent`, `sampler`: what the tabs of one user share. The sampler polls while a tab is open.
-//! * `pages`, `messages`: the pages. `changes`, `command_line`: the dialogs.
+//! * `pages`, `messages`: the pages. `changes`, `command_line`: the dialogs. `audit`: their log lines.
 //! * `ui`, `url`, `visit`, `problem`: the parts from which both are made.
 //!
 //! This crate talks to nodes only through Kafka's protocol, and only as the signed-in user.
 
+mod audit;
 mod changes;
 mod command_line;
 mod console_command;

@@ -1,5 +1,6 @@
 //! What a page knows about the request that it answers.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use crate::url::Url;
@@ -10,6 +11,8 @@ use crate::viewer::Viewer;
 pub(crate) struct Visit {
     pub(crate) url: Url,
     pub(crate) viewer: Arc<Viewer>,
+    /// The browser's address.
+    pub(crate) address: IpAddr,
     /// Whether changes are turned on.
     pub(crate) may_write: bool,
     /// Whether the tab shows the page already. Then only the live parts are used.
@@ -25,6 +28,7 @@ impl Visit {
         Self {
             url: Url::parse(url),
             viewer: Viewer::new(connection, None, crate::shares::Shares::new(2).whole()),
+            address: IpAddr::from([127, 0, 0, 1]),
             may_write: true,
             is_update: false,
         }

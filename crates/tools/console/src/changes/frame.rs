@@ -7,6 +7,7 @@ use maud::{Markup, Render, html};
 use super::draft::{Done, Draft, Hold, Plan};
 use super::form::Form;
 use super::table;
+use crate::audit;
 use crate::problem::Problem;
 use crate::ui::form::Field;
 use crate::ui::{self, Dialog, Tone, format};
@@ -66,7 +67,12 @@ async fn conclude(visit: &Visit, form: &Form<'_>, draft: Draft) -> Outcome {
                 let result = match confirmation.as_deref().filter(|name| name.trim() != typed) {
                     Some(name) => Err(Problem::failed(format!("To go on, type the name: {name}"))),
                     None if stamp.as_ref().is_some_and(|it| form.contradicts(SEEN, it)) => Err(Problem::failed(UNSEEN)),
-                    None => apply.await,
+                    None => {
+                        let result = apply.await;
+                        let outcome = result.as_ref().map(|done| done.notice.as_str());
+                        audit::change(visit, &draft.title, command.as_ref(), outcome);
+                        result
+                    }
                 };
                 match result {
                     Ok(Done { next, notice }) => {

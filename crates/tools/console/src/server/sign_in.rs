@@ -14,6 +14,7 @@ use super::sessions::Account;
 use super::settings::Access;
 use super::sign_in_page::{self, SignInForm};
 use super::visitor::Caller;
+use crate::audit;
 use crate::ui::format;
 use crate::url::{Query, Url};
 
@@ -75,15 +76,13 @@ pub(super) async fn submit(caller: Caller, body: Body) -> Response {
         && offered.contains(&Mechanism::Plain)
         && logins.iter().all(|login| login.mechanism() != Mechanism::Plain);
     let outcome = log_in(site, logins).await;
-    if !matches!(outcome, Err(Failure::Refused)) {
+    if matches!(outcome, Err(Failure::Refused)) {
+        audit::refused_sign_in(&user, caller.address);
+    } else {
         site.throttle.refund(caller.address, &user);
     }
     match outcome {
-        Ok(account) => {
-            let user = account.viewer.user.as_deref();
-            tracing::info!(user = ?user.unwrap_or_default(), address = %caller.address, "signed in to the console");
-            enter(&caller, account)
-        }
+        Ok(account) => enter(&caller, account),
         Err(Failure::Refused) if !entered.token.expose().is_empty() => {
             again(StatusCode::FORBIDDEN, "The cluster has refused this token.")
         }
@@ -126,6 +125,7 @@ fn form(caller: &Caller, offered: &[Mechanism], entered: &Entered, failure: Opti
 /// Opens a session under a new id, in place of the browser's earlier one.
 fn enter(caller: &Caller, account: Arc<Account>) -> Response {
     leave(caller);
+    audit::signed_in(account.viewer.user.as_deref().unwrap_or_default(), caller.address);
     let (id, _) = caller.site.sessions.open(account);
     responses::with_cookie(responses::redirect(&next(caller)), caller.cookie.set(&id))
 }

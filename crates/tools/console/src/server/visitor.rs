@@ -58,6 +58,7 @@ impl Visitor {
         Visit {
             url: self.caller.url.clone(),
             viewer: Arc::clone(&self.account.viewer),
+            address: self.caller.address,
             may_write: self.caller.site.settings.may_write,
             is_update: false,
         }

@@ -147,6 +147,12 @@ fn users_sign_in_and_see_only_what_their_acls_allow() {
     let statuses = Vec::from_iter((0..11).map(|_| sign_in(&mut bob, "bob", "of-bob")));
     assert_eq!(statuses[9..], [403, 429]);
     assert_eq!(sign_in(&mut bob, "ann", "of-ann"), 303);
+    assert_eq!(sign_in(&mut bob, "a\nb", "guess"), 403);
+    let line = r#"failed sign-in to the console user="a\nb" address=127.0.0.1"#;
+    wait_until(line, SECONDS, || {
+        Ok(cluster.nodes()[0].log().contains(line).then_some(()))
+    })
+    .unwrap();
 
     let fixed = ConsoleProcess::start(&cluster.bootstrap(), &as_node).unwrap();
     let mut owner = fixed.visitor();
