@@ -3,7 +3,7 @@
 //! * `server`, `console_command`: the listener, sign-in, and each tab's event stream. `shares`: the limits.
 //! * `viewer`, `pool`, `recent`, `sampler`: what the tabs of one user share. The sampler polls while a tab is open.
 //! * `pages`, `messages`: the pages. `changes`, `command_line`: the dialogs. `audit`: their log lines.
-//! * `ui`, `url`, `visit`, `problem`: the parts from which both are made.
+//! * `ui`, `url`, `visit`, `rights`, `problem`: the parts from which both are made.
 //!
 //! This crate talks to nodes only through Kafka's protocol, and only as the signed-in user.
 
@@ -16,6 +16,7 @@ mod pages;
 mod pool;
 mod problem;
 mod recent;
+mod rights;
 mod sampler;
 mod server;
 mod shares;

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use crate::rights::Rights;
 use crate::url::Url;
 use crate::viewer::Viewer;
 
@@ -15,6 +16,8 @@ pub(crate) struct Visit {
     pub(crate) address: IpAddr,
     /// Whether changes are turned on.
     pub(crate) may_write: bool,
+    /// What the user may change on this page.
+    pub(crate) rights: Rights,
     /// Whether the tab shows the page already. Then only the live parts are used.
     pub(crate) is_update: bool,
 }
@@ -30,6 +33,7 @@ impl Visit {
             viewer: Viewer::new(connection, None, crate::shares::Shares::new(2).whole()),
             address: IpAddr::from([127, 0, 0, 1]),
             may_write: true,
+            rights: Rights::default(),
             is_update: false,
         }
     }

@@ -9,6 +9,7 @@ mod diagnosis;
 mod listing;
 mod members;
 mod offsets;
+mod operations;
 mod positions;
 mod queue;
 mod queue_settings;
@@ -35,6 +36,7 @@ pub use offsets::{
     CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, committed_offsets, current_leaders, leaders_of,
     offsets_at, stable_offsets,
 };
+pub use operations::authorized_operations;
 pub use positions::{GroupPositions, Position, positions_at};
 pub use queue::{ACQUIRED, ARCHIVING, DELAYED, Queue, QueuePartition};
 pub use queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};

@@ -1,11 +1,16 @@
 //! The table of pages, by their paths.
 
 use super::{access, events, group, groups, mirrors, nodes, overview, schemas, topic, topics, transactions};
+use crate::rights::Rights;
 use crate::ui::Page;
 use crate::visit::Visit;
 
 /// The page at the visit's path.
 pub(crate) async fn page(visit: &Visit) -> Option<Page> {
+    let visit = &Visit {
+        rights: Rights::of(visit).await.unwrap_or_default(),
+        ..visit.clone()
+    };
     Some(match visit.url.path() {
         "/" => Box::pin(overview::page(visit)).await,
         events::PATH => Box::pin(events::page(visit)).await,

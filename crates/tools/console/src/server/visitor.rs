@@ -9,6 +9,7 @@ use super::cookie::Cookie;
 use super::sessions::{Account, Session};
 use super::settings::Access;
 use super::site::Site;
+use crate::rights::Rights;
 use crate::url::Url;
 use crate::visit::Visit;
 
@@ -60,6 +61,7 @@ impl Visitor {
             viewer: Arc::clone(&self.account.viewer),
             address: self.caller.address,
             may_write: self.caller.site.settings.may_write,
+            rights: Rights::default(),
             is_update: false,
         }
     }

@@ -11,15 +11,19 @@ fn dialog_url(visit: &Visit, change: &str, parameters: &[(&str, &str)]) -> Url {
     parameters.iter().fold(url, |url, (key, value)| url.with(key, value))
 }
 
-/// A button that opens the dialog of a change. It is left out if changes are turned off.
+/// A button that opens the dialog of a change. It is left out if changes are turned off, or if the user lacks the right.
 pub(crate) fn action(visit: &Visit, change: &str, parameters: &[(&str, &str)], icon: Icon, label: &str) -> Markup {
-    html! { @if visit.may_write { a.button href=(dialog_url(visit, change, parameters)) { (icon) (label) } } }
+    html! {
+        @if visit.may_write && visit.rights.allow(change) {
+            a.button href=(dialog_url(visit, change, parameters)) { (icon) (label) }
+        }
+    }
 }
 
 /// Like [`action`], but shows only the icon. For the rows of a table, and for deleting.
 pub(crate) fn action_icon(visit: &Visit, change: &str, parameters: &[(&str, &str)], icon: Icon, label: &str) -> Markup {
     html! {
-        @if visit.may_write {
+        @if visit.may_write && visit.rights.allow(change) {
             a.button.quiet href=(dialog_url(visit, change, parameters)) aria-label=(label) title=(label) { (icon) }
         }
     }
