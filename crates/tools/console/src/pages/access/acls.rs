@@ -86,7 +86,10 @@ fn content(visit: &Visit, acls: &Acls, topic: &str) -> Markup {
         Column::text("From").wide(),
         Column::text("Actions").unlabelled(),
     ];
-    table.render(columns, &rows, |acl| cells(visit, acl))
+    html! {
+        (table.render(columns, &rows, |acl| cells(visit, acl)))
+        p.muted { "ACLs don't apply to the users in " code { "super.users" } ". Brokers don't show who they are." }
+    }
 }
 
 fn cells(visit: &Visit, acl: &Acl) -> [Markup; 6] {
@@ -132,6 +135,7 @@ pub(super) mod tests {
         for (url, acls, present, absent) in [
             ("/access", two(), "&lt;b&gt;", "<b>"),
             ("/access?q=deny", two(), "topics with the prefix", "&lt;b&gt;"),
+            ("/access", two(), "super.users", "No ACLs"),
             ("/access?q=zed", two(), "No ACL matches", "eve"),
             ("/access", Ok(Some(Vec::new())), "klamm acl allow", "<table"),
             ("/access", Ok(None), "no authorizer", "No ACLs"),

@@ -63,16 +63,18 @@ fn decide(visit: &Visit, acls: &[Acl]) -> Result<Markup, String> {
     let (tone, verdict) = match decision.check.answer() {
         types::Answer::Yes => (Tone::Good, "Yes"),
         types::Answer::Unchecked => (Tone::Warning, "From some addresses"),
-        types::Answer::No => (Tone::Bad, "No"),
+        // Brokers don't show their super users, so only the ACLs' answer is known.
+        types::Answer::No if decision.acl.is_some() => (Tone::Bad, "Denied"),
+        types::Answer::No => (Tone::Warning, "No ACL allows it"),
     };
     let reasons = html! {
         p {
             strong { (verdict) }
-            @if decision.acl.is_some() { ", by this ACL:" } @else { ", because " (decision.reason) "." }
+            @if decision.acl.is_some() { ", by this ACL:" } @else { "." }
         }
         @if let Some(acl) = &decision.acl { p { (words::rule(acl)) } }
         @for condition in &decision.unless {
-            p.muted { "Unless " (format::name(&condition.replace("give --host", "enter an address"))) "." }
+            p { "The answer differs if " (format::name(&condition.replace("give --host", "enter an address"))) "." }
         }
     };
     Ok(html! { (ui::note(tone, html! { div.verdict { (reasons) } })) (ui::command(line.options("--host", host))) })
@@ -93,14 +95,14 @@ mod tests {
                 "who=bob&on=orders",
                 ["Yes", "every user", "klamm acl check bob read --topic orders"],
             ),
-            ("who=User:eve&on=orders&from=::1", ["No", "Deny", "--host ::1"]),
+            ("who=User:eve&on=orders&from=::1", ["Denied", "Deny", "--host ::1"]),
             (
                 "who=bob&on=orders&may=WRITE",
-                ["No", "no ACL of the resource allows", "super.users"],
+                ["No ACL allows it", "The answer differs", "super.users"],
             ),
             (
                 "who=bob&kind=CLUSTER&may=ALTER",
-                ["No", "has no ACL", "alter --cluster"],
+                ["No", "allow.everyone", "alter --cluster"],
             ),
             (
                 "who=bob&kind=GROUP&on=g&may=WRITE",
