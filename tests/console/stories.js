@@ -12,12 +12,13 @@ import pages from "./stories/pages.js";
 import schemas from "./stories/schemas.js";
 import search from "./stories/search.js";
 import security from "./stories/security.js";
+import times from "./stories/times.js";
 
 const { values, positionals: words } = parseArgs({
   allowPositionals: true,
   options: { short: { type: "boolean" }, kafka: { type: "string" } },
 });
-const all = [messages, search, pages, groups, changes, security, schemas, failures, mirrors, balance].flat();
+const all = [messages, search, pages, groups, times, changes, security, schemas, failures, mirrors, balance].flat();
 const stories = all.filter(
   ({ name, isShort, isReading }) =>
     (isShort || !values.short) &&
