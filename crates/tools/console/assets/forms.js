@@ -48,7 +48,25 @@ async function preview(form) {
   if (old && fresh) morphChildren(old, fresh);
 }
 
+/**
+ * Asks before Escape closes a dialog with a typed text.
+ * @param {KeyboardEvent} event
+ */
+function keepText(event) {
+  const form = document.querySelector("dialog[open] form[data-preview]");
+  const asked = form?.querySelector("#discard");
+  asked?.remove();
+  if (!form || asked || event.key !== "Escape") return;
+  if (![...form.querySelectorAll("textarea")].some((area) => area.value)) return;
+  event.preventDefault();
+  const textContent = "Press Escape again to discard what you have typed.";
+  const question = Object.assign(document.createElement("p"), { id: "discard", role: "alert", textContent });
+  form.querySelector(".buttons")?.before(question);
+  question.scrollIntoView({ block: "nearest" });
+}
+
 export function watchForms() {
+  document.addEventListener("keydown", keepText);
   document.addEventListener("input", (event) => {
     const form = around(event, "form[data-filter], form[data-preview]");
     if (!(form instanceof HTMLFormElement) || around(event, "[data-on-enter]")) return;

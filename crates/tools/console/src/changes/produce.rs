@@ -38,7 +38,10 @@ pub(super) async fn produce(visit: &Visit, form: &Form<'_>) -> Draft {
             (Field::new("key", "Key").placeholder("None").text(form.raw("key")))
             (Field::new("partition", "Partition").placeholder("By the key").number(form.text("partition")))
         }
-        div.unless-tombstone { (Field::new("value", "Value").area(form.raw("value"), 6)) }
+        div.unless-tombstone {
+            (Field::new("value", "Value").placeholder("Text or JSON").area(form.raw("value"), 6))
+            div.if-empty { (checkbox("empty", "Write an empty value", form.is_on("empty"))) }
+        }
         (checkbox("tombstone", "Tombstone: a record without a value", form.is_on("tombstone")))
         (Field::new("headers", "Headers").placeholder("source=web").hint("One name=value in each line.")
             .area(form.raw("headers"), 2))
@@ -83,6 +86,12 @@ impl Entered {
         };
         if entered.key.is_none() && entered.value.is_none() {
             return Err(Hold::Incomplete("A tombstone needs a key.".to_owned()));
+        }
+        // Enter in the key's field sends the form. In a compacted topic, that would replace the key's value.
+        if entered.value.as_deref() == Some("") && !form.is_on("empty") {
+            return Err(Hold::Incomplete(
+                "Enter a value, or choose an empty value or a tombstone.".to_owned(),
+            ));
         }
         Ok(entered)
     }
@@ -131,9 +140,17 @@ mod tests {
         };
         let fields = "key=+k&value=a%0D%0Ab+&headers=h%3D1%3D2%0D%0A%0D%0Ah%3D&partition=";
         assert_eq!(entered(fields).unwrap(), expected);
-        assert_eq!(entered("key=&value=").unwrap().into_record().value, Some(Bytes::new()));
+        assert_eq!(
+            entered("key=&value=&empty=1").unwrap().into_record().value,
+            Some(Bytes::new())
+        );
         assert_eq!(entered("key=k&value=x&tombstone=1").unwrap().value, None);
-        for wrong in ["tombstone=1", "headers=h", "partition=x"] {
+        for wrong in [
+            "tombstone=1",
+            "key=k&value=",
+            "value=v&headers=h",
+            "value=v&partition=x",
+        ] {
             entered(wrong).unwrap_err();
         }
     }

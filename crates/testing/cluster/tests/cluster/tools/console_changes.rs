@@ -35,7 +35,7 @@ const STEPS: [Step; 16] = [
     ("edit-config&topic=NAME&key=retention.ms", &[("value", "-1")], TOPIC),
     ("edit-config&topic=NAME", &[("key", "segment.bytes"), ("unset", "1")], TOPIC),
     ("produce&topic=NAME", &[("key", ODD), ("value", "-{\r\n\t'a'}"), ("headers", "a=b=c\r\n-d=")], RECORDS),
-    ("produce&topic=NAME", &[("value", ""), ("partition", "5")], RECORDS),
+    ("produce&topic=NAME", &[("empty", "1"), ("partition", "5")], RECORDS),
     ("produce&topic=NAME", &[("key", "order-4711"), ("tombstone", "1")], RECORDS),
     ("reset-offsets&group=NAME", &[("to", "earliest")], GROUP),
     ("delete-offsets&group=NAME&topic=NAME", CONFIRMED, GROUP),
