@@ -6,15 +6,12 @@ use std::process::ExitCode;
 
 use admin::brokers::Brokers;
 use admin::groups::TopicPartition;
-use admin::message_fields::topic_name;
 use admin::output::write_line;
 use admin::partitions::leaders;
 use admin::text_files::{parse_json, read_text};
+use admin::topics::delete_records;
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
-use types::ErrorCode;
-use wire::messages::DeleteRecordsRequest;
-use wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::exception;
@@ -55,45 +52,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
     let offsets = parse(&read_text(Path::new(path))?).with_context(|| path.to_owned())?;
     write_line("Executing records delete operation")?;
     let (mut brokers, metadata) = Brokers::of(&connection).await?;
-    let leaders = leaders(&metadata);
-    let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<DeleteRecordsPartition>>> = BTreeMap::new();
-    let mut results: BTreeMap<TopicPartition, Result<i64, i16>> = BTreeMap::new();
-    for (place, offset) in &offsets {
-        match leaders.get(place) {
-            Some(leader) if *leader >= 0 => {
-                let asked = DeleteRecordsPartition::default()
-                    .with_partition_index(place.1)
-                    .with_offset(*offset);
-                let topics = by_leader.entry(*leader).or_default();
-                topics.entry(&place.0).or_default().push(asked);
-            }
-            Some(_) => {
-                results.insert(place.clone(), Err(ErrorCode::LeaderNotAvailable.code()));
-            }
-            None => {
-                results.insert(place.clone(), Err(ErrorCode::UnknownTopicOrPartition.code()));
-            }
-        }
-    }
-    for (leader, topics) in by_leader {
-        let topics = topics.into_iter().map(|(topic, partitions)| {
-            DeleteRecordsTopic::default()
-                .with_name(topic_name(topic))
-                .with_partitions(partitions)
-        });
-        let request = DeleteRecordsRequest::default()
-            .with_topics(topics.collect())
-            .with_timeout_ms(connection.timeout_ms());
-        for topic in brokers.call(leader, &request).await?.topics {
-            for partition in topic.partitions {
-                let result = match partition.error_code {
-                    0 => Ok(partition.low_watermark),
-                    code => Err(code),
-                };
-                results.insert((topic.name.to_string(), partition.partition_index), result);
-            }
-        }
-    }
+    let results = delete_records(&mut brokers, &leaders(&metadata), &offsets, connection.timeout_ms()).await?;
     write_line("Records delete operation completed:")?;
     for ((topic, partition), result) in results {
         write_line(&match result {
