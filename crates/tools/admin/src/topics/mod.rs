@@ -3,6 +3,7 @@
 mod changes;
 mod configs;
 mod description;
+mod emptying;
 mod extents;
 mod history;
 mod internal;
@@ -12,6 +13,7 @@ mod record_deletion;
 pub use changes::{add_partitions, creatable_topic, delete_topics};
 pub use configs::{MIN_ISR, effective_configs, min_isr_of};
 pub use description::{PartitionDescription, TopicDescription, add_configs, describe_one, describe_topics, topics_in};
+pub use emptying::{Emptied, Emptying};
 pub use extents::{Extent, extents_of};
 pub use history::records_between;
 pub use internal::deletion_warning;

@@ -1,4 +1,4 @@
-//! Deletes the oldest records of partitions, or all of them.
+//! Deletes the oldest records of partitions.
 
 use std::collections::BTreeMap;
 

@@ -4,6 +4,7 @@ mod alter;
 mod create;
 mod delete;
 mod describe;
+mod empty;
 mod list;
 mod replication_factor;
 mod topic_command;

@@ -8,6 +8,7 @@ use super::alter::AlterArgs;
 use super::create::CreateArgs;
 use super::delete::DeleteArgs;
 use super::describe::DescribeArgs;
+use super::empty::EmptyArgs;
 use super::list::ListArgs;
 
 /// Commands for topics.
@@ -21,6 +22,8 @@ pub enum TopicCommand {
     Describe(DescribeArgs),
     /// Add partitions, change the replication factor, set or delete configurations.
     Alter(AlterArgs),
+    /// Delete all records of a topic, and keep the topic.
+    Empty(EmptyArgs),
     /// Delete topics and all their records.
     Delete(DeleteArgs),
 }
@@ -33,6 +36,7 @@ impl TopicCommand {
             Self::List(args) => runtime.block_on(args.run()),
             Self::Describe(args) => runtime.block_on(args.run()),
             Self::Alter(args) => runtime.block_on(args.run()),
+            Self::Empty(args) => runtime.block_on(args.run()),
             Self::Delete(args) => runtime.block_on(args.run()),
         }
     }

@@ -13,6 +13,7 @@ mod config;
 mod delivery;
 mod draft;
 mod effect;
+mod empty_topic;
 mod form;
 mod frame;
 mod groups;

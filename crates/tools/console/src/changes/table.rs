@@ -4,7 +4,7 @@ use admin::balance::Job;
 
 use super::draft::Draft;
 use super::form::Form;
-use super::{acls, balance, config, groups, leaders, produce, topics, users};
+use super::{acls, balance, config, empty_topic, groups, leaders, produce, topics, users};
 use crate::url::DIALOG;
 use crate::visit::Visit;
 
@@ -13,6 +13,7 @@ pub(super) async fn draft(visit: &Visit, form: &Form<'_>) -> Option<Draft> {
     Some(match visit.url.get(DIALOG).filter(|_| visit.may_write)? {
         "create-topic" => Box::pin(topics::create(visit, form)).await,
         "add-partitions" => Box::pin(topics::add_partitions(visit, form)).await,
+        "empty-topic" => Box::pin(empty_topic::empty_topic(visit, form)).await,
         "delete-topic" => Box::pin(topics::delete(visit, form)).await,
         "edit-config" => Box::pin(config::edit(visit, form)).await,
         "produce" => Box::pin(produce::produce(visit, form)).await,

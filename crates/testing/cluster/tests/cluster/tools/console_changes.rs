@@ -28,7 +28,7 @@ type Step = (&'static str, &'static [(&'static str, &'static str)], &'static str
 
 const CONFIRMED: &[(&str, &str)] = &[("confirmation", "NAME")];
 #[rustfmt::skip]
-const STEPS: [Step; 16] = [
+const STEPS: [Step; 18] = [
     ("create-topic", &[("topic", "NAME"), ("partitions", "3"),
         ("retention.ms", "7d"), ("configs", "segment.bytes=50MB")], TOPIC),
     ("add-partitions&topic=NAME", &[("partitions", "7")], TOPIC),
@@ -40,6 +40,8 @@ const STEPS: [Step; 16] = [
     ("reset-offsets&group=NAME", &[("to", "earliest")], GROUP),
     ("delete-offsets&group=NAME&topic=NAME", CONFIRMED, GROUP),
     ("delete-group&group=NAME", CONFIRMED, GROUP),
+    ("empty-topic&topic=NAME", &[("partition", "5"), ("confirmation", "NAME")], TOPIC),
+    ("empty-topic&topic=NAME", CONFIRMED, TOPIC),
     ("create-user", &[("user", "NAME"), ("password", PASSWORD), ("repeated", PASSWORD)], USER),
     ("add-acl", &[("user", "NAME"), ("purpose", "both"), ("topic", "or*"), ("group", ODD), ("id", "*")], ACLS),
     ("add-acl", &[("user", "NAME"), ("purpose", "deny"),

@@ -87,6 +87,7 @@ fn actions(visit: &Visit, topic: &Summary<'_>) -> Markup {
         @if !topic.is_internal {
             (ui::action(visit, "produce", &subject, Icon::Send, "Produce"))
             (ui::action(visit, "add-partitions", &subject, Icon::Plus, "Add partitions"))
+            (ui::action_icon(visit, "empty-topic", &subject, Icon::Eraser, "Empty topic"))
             (ui::action_icon(visit, "delete-topic", &subject, Icon::Trash, "Delete topic"))
         }
     }
