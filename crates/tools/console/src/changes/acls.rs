@@ -55,7 +55,8 @@ pub(super) async fn add(visit: &Visit, form: &Form<'_>) -> Draft {
     Draft::new("Add ACLs", "Add", html! { (fields(form)) (suggestions) }, plan)
 }
 
-fn suggestions<'a>(id: &str, names: impl Iterator<Item = &'a String>) -> Markup {
+/// The names that a field offers.
+pub(super) fn suggestions<'a>(id: &str, names: impl Iterator<Item = &'a String>) -> Markup {
     html! { datalist id=(id) { @for name in names.take(SUGGESTIONS_MAX) { option value=(name) {} } } }
 }
 

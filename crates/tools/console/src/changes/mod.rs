@@ -19,6 +19,7 @@ mod frame;
 mod groups;
 mod leaders;
 mod produce;
+mod send_again;
 mod table;
 mod topics;
 mod users;

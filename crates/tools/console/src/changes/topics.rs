@@ -45,7 +45,11 @@ const LOOK_PAUSE: Duration = Duration::from_millis(50);
 
 /// The topic that the URL names, with its partitions.
 pub(super) async fn described(visit: &Visit, form: &Form<'_>) -> Answer<Arc<TopicDescription>> {
-    let name = form.subject("topic");
+    described_by_name(visit, form, form.subject("topic")).await
+}
+
+/// Any topic, with its partitions.
+pub(super) async fn described_by_name(visit: &Visit, form: &Form<'_>, name: &str) -> Answer<Arc<TopicDescription>> {
     let load = async {
         let described = describe_one(&mut visit.viewer.any_broker().await?, name).await;
         described.map_err(|error| match refused(error, format!("Describe on topic {name}")) {

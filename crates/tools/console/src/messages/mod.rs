@@ -26,5 +26,6 @@ mod view;
 mod wish;
 
 pub(crate) use feed::feed;
-pub(crate) use single::{download, panel};
+pub(crate) use row::Standing;
+pub(crate) use single::{download, panel, record_at};
 pub(crate) use tab::tab;

@@ -76,6 +76,13 @@ pub(crate) async fn download(visit: &Visit) -> Answer<(String, Bytes)> {
     Ok((name, Bytes::from_owner(Download { bytes, _place: place })))
 }
 
+/// The record at `PARTITION-OFFSET`, for a dialog.
+pub(crate) async fn record_at(visit: &Visit, topic: &str, place: &str) -> Answer<Stored> {
+    let (partition, offset) = place_in(place).ok_or_else(|| Problem::missing("The link names no record."))?;
+    let _place = visit.viewer.share.take(Work::Panel).await;
+    read_record(&visit.viewer, topic, partition, offset).await
+}
+
 async fn stored(visit: &Visit) -> Answer<Stored> {
     let place = visit.url.get(RECORD).and_then(place_in);
     let (topic, (partition, offset)) = visit.url.get("name").zip(place).ok_or_else(|| {

@@ -16,6 +16,7 @@ mod lag_causes;
 pub(crate) mod metrics;
 mod queue_commands;
 mod reassign_tool;
+mod record_changes;
 mod settings_check;
 mod stopped_consumers;
 mod strimzi;

@@ -52,12 +52,12 @@ pub(crate) fn record_panel(visit: &Visit, stored: &Stored, readable: &Readable) 
             section { div.part-head { h3 { "In a terminal" } } (ui::command(consume)) }
         }
     };
-    ui::panel(
-        &visit.url,
-        title,
-        ui::copy(Icon::Link, "Copy the link to this record", &link),
-        content,
-    )
+    let source = [("topic", topic), ("source", place.as_str())];
+    let buttons = html! {
+        (ui::action(visit, "send-again", &source, Icon::Send, "Send again"))
+        (ui::copy(Icon::Link, "Copy the link to this record", &link))
+    };
+    ui::panel(&visit.url, title, buttons, content)
 }
 
 fn facts(stored: &Stored) -> Markup {

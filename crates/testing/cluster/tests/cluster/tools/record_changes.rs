@@ -1,0 +1,97 @@
+//! Tombstones reach their keys, copies keep their bytes, and topics are emptied.
+
+use std::collections::BTreeSet;
+
+use cluster::{Cluster, ClusterBuilder, ConsoleProcess, TopicSpec, wait_until};
+use serde_json::{Value, json};
+
+/// The command's output, or its error.
+fn run(cluster: &Cluster, line: &str) -> Result<String, String> {
+    let output = cluster.klamm(&line.split(' ').collect::<Vec<_>>()).unwrap();
+    let [printed, error] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    if output.status.success() {
+        Ok(printed)
+    } else {
+        Err(error)
+    }
+}
+
+fn records(cluster: &Cluster, topic: &str) -> Vec<Value> {
+    let printed = run(cluster, &format!("consume {topic} --from-beginning -e -o json")).unwrap();
+    printed.lines().map(|line| line.parse().unwrap()).collect()
+}
+
+#[test]
+fn a_tombstone_goes_to_each_partition_with_its_key() {
+    let cluster = ClusterBuilder::new(1).start().unwrap();
+    cluster.create_topic(&TopicSpec::new("t", 3, 1)).unwrap();
+    for line in [
+        "-k : -X partitioner=consistent c1:v c2:v c3:v c7:v",
+        "-k : -X partitioner=fnv1a c4:v c5:v c6:v",
+        "-k : -p 1 -z zstd c1:v c7:v",
+        "--tombstone c1 c2 c4 c5",
+        "-k : -Z c3: c6:",
+    ] {
+        run(&cluster, &format!("produce t {line}")).unwrap();
+    }
+    let console = ConsoleProcess::start(&cluster.bootstrap(), &["--write"]).unwrap();
+    let (mut visitor, path) = (console.visitor(), "/topics?do=produce&topic=t");
+    let fields = [("key", "c7"), ("tombstone", "1")];
+    // The search for the key has a time limit, which a busy machine may reach. `seen` then prevents the change.
+    wait_until("the tombstones of a complete search", 60, || {
+        let preview = visitor.post(path, &fields)?.body;
+        anyhow::ensure!(preview.contains("to partitions 0, 1, where the key is"), "{preview}");
+        let (_, rest) = preview.split_once(r#"name="seen" value=""#).unwrap();
+        let seen = rest.split('"').next().unwrap();
+        let applied = visitor.post(path, &[fields[0], fields[1], ("seen", seen), ("apply", "1")])?;
+        Ok((applied.status == 303).then_some(()))
+    })
+    .unwrap();
+
+    let all = records(&cluster, "t");
+    let [values, tombstones] = [false, true].map(|is_null| {
+        let records = all.iter().filter(|record| record["value"].is_null() == is_null);
+        BTreeSet::from_iter(records.map(|record| format!("{} in {}", record["key"], record["partition"])))
+    });
+    assert_eq!(tombstones, values);
+}
+
+#[test]
+fn a_dead_letter_is_sent_again_and_its_topic_is_emptied() {
+    let cluster = ClusterBuilder::new(1).start().unwrap();
+    cluster.create_topic(&TopicSpec::new("dead", 2, 1)).unwrap();
+    cluster
+        .create_topic(&TopicSpec::new("orders", 2, 1).config("cleanup.policy", "compact"))
+        .unwrap();
+    let headers =
+        json!([{"name": "h", "value": null}, {"name": "h", "value": "a\r\n"}, {"name": "i", "valueHex": "80"}]);
+    let letter = json!({"keyHex": "ff00", "valueHex": "800d0a", "headers": headers});
+    run(&cluster, &format!("produce dead -p 1 -z lz4 -i json {letter}")).unwrap();
+
+    let console = ConsoleProcess::start(&cluster.bootstrap(), &["--write"]).unwrap();
+    let (mut visitor, path) = (console.visitor(), "/topics?do=send-again&topic=dead&source=1-0");
+    let mut send = |target: &str| visitor.post(path, &[("target", target), ("apply", "1")]).unwrap();
+    assert!(send("ordres").body.contains("There is no topic ordres"));
+    assert_eq!(send("orders").status, 303);
+    assert!(send("dead").header("location").unwrap().ends_with("record=1-1"));
+    let copies = records(&cluster, "orders");
+    assert_eq!(copies.len(), 1);
+    for field in ["keyHex", "valueHex", "headers"] {
+        assert_eq!(copies[0][field], letter[field]);
+    }
+
+    for (line, reason) in [
+        ("orders -y", "compact,delete"),
+        ("dead -p 2 -y", "no partition 2"),
+        ("dead", "add --yes"),
+    ] {
+        let error = run(&cluster, &format!("topic empty {line}")).unwrap_err();
+        assert!(error.contains(reason), "{error}");
+    }
+    let emptied: Value = run(&cluster, "topic empty dead -y -o json").unwrap().parse().unwrap();
+    assert_eq!(
+        emptied,
+        json!([{"partition": 0, "startOffset": 0}, {"partition": 1, "startOffset": 2}])
+    );
+    assert!(send("orders").body.contains("This record has been deleted"));
+}
