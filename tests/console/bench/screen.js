@@ -78,14 +78,14 @@ export async function failover(stage, nodes, count) {
   const page = await stage.open(stage.own(await startConsole(nodes)).link);
   const durations = await rounds(count, async (round) => {
     const id = 1 + (round % 3);
-    await see(page.locator("#headline"), "All is well.");
+    await see(page.locator("#headline"), "every partition is in sync");
     await nodes.run("cluster elect");
     const duration = await untilShown(page, "#events", `broker ${id} left:`, () => nodes.kill(id));
     await see(page.locator("#headline"), `Broker ${id} is down.`);
     nodes.startNode(id);
     return duration;
   });
-  await see(page.locator("#headline"), "All is well.");
+  await see(page.locator("#headline"), "every partition is in sync");
   timeRow("a failover on the screen, from `kill -9`", 1000, durations);
 }
 

@@ -18,7 +18,13 @@ export default [
       await until("four leaders on broker 1", async () => (await leaders("#node-1")) === 4);
 
       await nodes.kill(1);
-      await see(page.locator("main"), "broker 1 left:", "4 partitions got a new leader", "Broker 1 is down.", "Needs care");
+      await see(
+        page.locator("main"),
+        "broker 1 left:",
+        "4 partitions got a new leader",
+        "Broker 1 is down.",
+        "Needs care",
+      );
       assert.deepEqual([await leaders("#node-1"), await leaders("main")], [0, 12]);
       await inspectPage(stage, page);
 

@@ -1,5 +1,9 @@
-// Lag, trends, queues, and a reset.
+// Lag and its causes, trends, queues, and a reset.
 import assert from "node:assert/strict";
+import { PHONE } from "../lib/browser.js";
+import { Nodes, startConsole } from "../lib/cluster.js";
+import { inspectPage } from "../lib/inspection.js";
+import { PATIENCE_MS, until } from "../lib/processes.js";
 import { rowOf, see } from "../lib/stage.js";
 
 /**
@@ -18,17 +22,72 @@ async function tabTo(target) {
 /** @type {import("../lib/stage.js").Story[]} */
 export default [
   {
-    name: "tell a healthy, a lagging and a stalled group apart",
+    name: "tell a healthy, a lagging and a stuck group apart",
     isReading: true,
     async run(stage) {
       const page = await stage.open(`${(await stage.shop()).origin}/groups`);
+      page.setDefaultTimeout(3 * PATIENCE_MS);
       await see(rowOf(page, "billing"), "keeps up");
       await see(rowOf(page, "analytics"), /\d min/, "falling behind");
-      await see(rowOf(page, "warehouse-sync"), /\d\d min/, "stalled");
+      await see(rowOf(page, "warehouse-sync"), /\d\d min/, "stuck");
+      await see(rowOf(page, "nightly-export"), "no members");
       await page.getByRole("searchbox").pressSequentially("analy");
       await rowOf(page, "billing").waitFor({ state: "detached" });
       await page.getByRole("link", { name: "analytics", exact: true }).click();
       await see(page.locator("#group-partitions"), "web.clickstream", "analytics-3");
+    },
+  },
+  {
+    name: "find the record at which a consumer is stuck, and delete the offsets of an old topic",
+    async run(stage) {
+      const node = stage.own(await Nodes.start({ count: 1 }));
+      await node.run("topic create orders --partitions 6");
+      await node.run("topic create old --partitions 1");
+      await node.run("produce old", "unread\n");
+      await until("a coordinator", () =>
+        node.run("group reset-offsets billing --topic old --topic orders --to-earliest --execute"),
+      );
+      await node.run("produce orders --partition 0", "fine\n");
+      await node.run("produce orders --partition 3", "fine\npoison\nfine\n");
+      const consumer = node.client("billing-1").consumer({ groupId: "billing", maxWaitTimeInMs: 500 });
+      stage.own({ stop: () => consumer.disconnect() });
+      await consumer.subscribe({ topic: "orders" });
+      await consumer.run({
+        autoCommit: false,
+        async eachMessage({ topic, partition, message, pause }) {
+          if (`${message.value}` === "poison") pause();
+          else await consumer.commitOffsets([{ topic, partition, offset: `${Number(message.offset) + 1}` }]);
+        },
+      });
+      const { origin } = stage.own(await startConsole(node));
+      const page = await stage.open(origin);
+      // A partition is stuck only after 40 s.
+      page.setDefaultTimeout(3 * PATIENCE_MS);
+      await see(page.locator("main"), "1 group needs care", "billing (stuck)");
+      await inspectPage(stage, page);
+
+      const phone = await stage.open(`${origin}/groups`, { viewport: PHONE });
+      await see(rowOf(phone, "billing").locator(".group-brief"), "Stable", "stuck");
+      await inspectPage(stage, phone);
+
+      await page.getByRole("link", { name: "billing", exact: true }).first().click();
+      const stuck = /orders-3 has stood at 1 for at least/;
+      await see(page.locator("main"), stuck, "No member reads old", "in 1 of 6 partitions");
+      await see(rowOf(page, "orders-3"), "stuck");
+      assert.match(await node.run("group describe billing"), stuck);
+      await inspectPage(stage, page);
+
+      await page.getByRole("link", { name: "Delete these offsets" }).click();
+      const dialog = page.getByRole("dialog");
+      await see(dialog, "klamm group delete-offsets billing --topic old");
+      await inspectPage(stage, page);
+      await dialog.getByRole("textbox").fill("old");
+      await dialog.getByRole("button", { name: "Delete", exact: true }).click();
+      await see(page.getByRole("status"), "Deleted the offsets of billing in old");
+      await page.getByText("No member reads old").waitFor({ state: "detached" });
+
+      await page.getByRole("link", { name: "Show the record" }).click();
+      await see(page.getByRole("complementary"), "Partition 3, offset 1", "poison");
     },
   },
   {
