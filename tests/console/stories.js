@@ -9,6 +9,7 @@ import groups from "./stories/groups.js";
 import messages from "./stories/messages.js";
 import mirrors from "./stories/mirrors.js";
 import pages from "./stories/pages.js";
+import records from "./stories/records.js";
 import schemas from "./stories/schemas.js";
 import search from "./stories/search.js";
 import security from "./stories/security.js";
@@ -18,7 +19,20 @@ const { values, positionals: words } = parseArgs({
   allowPositionals: true,
   options: { short: { type: "boolean" }, kafka: { type: "string" } },
 });
-const all = [messages, search, pages, groups, times, changes, security, schemas, failures, mirrors, balance].flat();
+const all = [
+  messages,
+  search,
+  pages,
+  groups,
+  times,
+  changes,
+  records,
+  security,
+  schemas,
+  failures,
+  mirrors,
+  balance,
+].flat();
 const stories = all.filter(
   ({ name, isShort, isReading }) =>
     (isShort || !values.short) &&
