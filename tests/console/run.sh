@@ -51,7 +51,8 @@ lint() {
   tsc --project "$work/tests/console/tsconfig.json" || status=1
   tsc --project "$work/tests/console/tsconfig.script.json" || status=1
   biome check --error-on-warnings || status=1
-  size=$(cat "$root/$assets"/*.js | wc -c)
+  # The server sends neither imports nor comments.
+  size=$(grep -hvE '^import |^ *(//|\* |(/\*\*|\*|\*/|/\*\*.*\*/)$)' "$root/$assets"/*.js | wc -c)
   echo "the console's script has $size bytes, and must stay under $script_limit"
   [ "$size" -lt "$script_limit" ] || status=1
   return "$status"

@@ -48,11 +48,20 @@ const MODULES: &str = joined!(
 );
 
 /// All modules as one, which saves the browser a request for each. So an import must fit on one line and rename nothing, and
-/// top-level names must be unique.
+/// top-level names must be unique. Lines with only a comment are left out.
 static SCRIPT: LazyLock<String> = LazyLock::new(|| {
     let lines = MODULES.split_inclusive('\n');
-    lines.filter(|line| !line.starts_with("import ")).collect()
+    lines
+        .filter(|line| !line.starts_with("import ") && !is_comment(line.trim()))
+        .collect()
 });
+
+fn is_comment(line: &str) -> bool {
+    matches!(line, "/**" | "*" | "*/")
+        || line.starts_with("//")
+        || line.starts_with("* ")
+        || (line.starts_with("/**") && line.ends_with("*/"))
+}
 
 static ASSETS: LazyLock<[Asset; 3]> = LazyLock::new(|| {
     let asset = |name, content_type, text| Asset {
@@ -105,5 +114,6 @@ mod tests {
             }
         }
         assert!(!SCRIPT.contains("\nimport "));
+        assert_eq!(SCRIPT.matches("/**").count(), SCRIPT.matches("*/").count());
     }
 }
