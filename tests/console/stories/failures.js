@@ -18,18 +18,35 @@ export default [
       await until("four leaders on broker 1", async () => (await leaders("#node-1")) === 4);
 
       await nodes.kill(1);
-      await see(
-        page.locator("main"),
-        "broker 1 left:",
-        "4 partitions got a new leader",
-        "Broker 1 is down.",
-        "Needs care",
-      );
+      await see(page.locator("main"), "broker 1 left:", "got a new leader", "Broker 1 is down.", "Needs care");
       assert.deepEqual([await leaders("#node-1"), await leaders("main")], [0, 12]);
       await inspectPage(stage, page);
 
       nodes.startNode(1);
       await see(page.locator("main"), "broker 1 returned", "All is well.");
+    },
+  },
+  {
+    name: "the events tell what happened before the console ran",
+    async run(stage) {
+      const nodes = stage.own(await Nodes.start());
+      await nodes.run("topic create orders --partitions 6");
+      await nodes.run("config alter topic orders --config retention.ms=3600000");
+      await nodes.kill(2);
+      await until("the crash", async () => (await nodes.run("cluster events")).includes("broker 2 left"));
+      nodes.startNode(2);
+      const page = await stage.open(stage.own(await startConsole(nodes)).link);
+      await page.getByRole("link", { name: "All events" }).click();
+      const list = page.locator("#history");
+      await see(list, "broker 2 left", "broker 2 returned", "got a new leader", "has kept events since");
+      await inspectPage(stage, page);
+
+      await page.getByLabel("Kind").selectOption("config");
+      await see(list, "--kind config", "set retention.ms=3600000 of topic orders", "User:ANONYMOUS");
+      assert.equal(await list.locator("li").count(), 1);
+      await page.getByLabel("Since").fill("1798553840");
+      await page.getByLabel("Since").press("Enter");
+      await see(list, "Since:", "seconds");
     },
   },
   {

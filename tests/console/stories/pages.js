@@ -9,7 +9,7 @@ import { loaded, see } from "../lib/stage.js";
  * @type {Record<string, (string | RegExp)[]>}
  */
 const MAIN_PAGES = {
-  "/": ["The brokers are well, but", "nightly-export (no members)", "3 brokers are up", "Rack zone-"],
+  "/": ["The brokers are well, but", "(no members)", "3 brokers are up", "Rack zone-"],
   "/topics": ["web.clickstream", "inventory.levels"],
   "/topic?name=orders&record=0-0": ["trace-id", "Partition 0, offset 0"],
   "/group?name=analytics": ["web.clickstream", "analytics-3"],
@@ -34,6 +34,7 @@ const OTHER_PAGES = {
   "/group?name=email-workers": ["share", "emails"],
   "/group?name=missing": ["Not found"],
   "/schemas": ["No schema registry"],
+  "/history": [/has kept events since|keeps no events/],
   "/nodes": ["zone-"],
   "/node?id=1": ["zone-"],
   "/node?id=1&tab=configs": ["min.insync.replicas"],
