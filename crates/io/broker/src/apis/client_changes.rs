@@ -56,7 +56,7 @@ impl<'a> ClientChanges<'a> {
     pub(super) fn reset_offsets(self, group: &str, topic: &str, targets: &[(i32, i64)]) {
         if !targets.is_empty() {
             let subject = format!("group {group} in topic {topic} to {}", offsets(targets));
-            let event = ClusterEvent::new(EventKind::Group, format!("reset {subject}"));
+            let event = ClusterEvent::new(EventKind::Reset, format!("reset {subject}"));
             self.note("reset offsets", &subject, event.of_group(group).of_topic(topic));
         }
     }

@@ -139,10 +139,13 @@ pub fn decide_batch(
             let reports = kind.map_or_else(Vec::new, |kind| report_changes(kind, &decision.records, before, &after));
             if context.defaults.keeps_events {
                 let events = event_records(request, &decision.records, &reports, (before, &after), context.now);
-                after.replay_all(&events).map_err(invalid)?;
-                own_bytes += events.iter().map(encoded_len).sum::<usize>();
-                decision.records.extend(events);
-                check_fits(request, &decision, own_bytes)?;
+                let with_events = own_bytes + events.iter().map(encoded_len).sum::<usize>();
+                // A request that fills a whole entry is carried out without its events (EVENT-1).
+                if check_fits(request, &decision, with_events).is_ok() {
+                    after.replay_all(&events).map_err(invalid)?;
+                    decision.records.extend(events);
+                    own_bytes = with_events;
+                }
             }
             Ok((decision, own_bytes, after, reports))
         });

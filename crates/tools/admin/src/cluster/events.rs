@@ -11,7 +11,7 @@ use wire::messages::DescribeClusterResponse;
 use crate::error_advice::accepted;
 
 /// Each kind with its name in options and in JSON.
-pub const KINDS: [(&str, EventKind); 11] = [
+pub const KINDS: [(&str, EventKind); 12] = [
     ("cluster", EventKind::Cluster),
     ("broker", EventKind::Broker),
     ("election", EventKind::Election),
@@ -21,6 +21,7 @@ pub const KINDS: [(&str, EventKind); 11] = [
     ("deletion", EventKind::Deletion),
     ("records", EventKind::Records),
     ("group", EventKind::Group),
+    ("reset", EventKind::Reset),
     ("config", EventKind::Config),
     ("access", EventKind::Access),
 ];

@@ -10,13 +10,16 @@ use crate::apis::access::RequestAccess;
 use crate::clients::ClientConnection;
 use crate::context::BrokerContext;
 
+/// It bounds the decoded list of kinds.
+const CALL_BYTES_MAX: usize = 1_024;
+
 pub(crate) fn handle(
     broker: &BrokerContext,
     client: &ClientConnection,
     access: &RequestAccess<'_>,
     call: Bytes,
 ) -> DescribeClusterResponse {
-    let Ok(call) = EventsCall::decode(call) else {
+    let Some(Ok(call)) = (call.len() <= CALL_BYTES_MAX).then(|| EventsCall::decode(call)) else {
         return EventsCall::response(&EventsReply {
             error_code: ErrorCode::InvalidRequest.code().into(),
             ..EventsReply::default()

@@ -97,6 +97,11 @@ fn readers_and_the_scrub_find_damage_and_the_replicas_repair_each_other() {
     wait_until_healed(&mut cluster, &good);
     let is_well = || Ok(cluster.klamm(&["cluster", "describe"])?.status.success().then_some(()));
     wait_until("a cluster that needs no care", 30, is_well).unwrap();
+    wait_until("the event of a repair", 60, || {
+        let text = String::from_utf8(cluster.klamm(&["cluster", "events"])?.stdout)?;
+        Ok(text.contains("repaired a damaged segment of t-0").then_some(()))
+    })
+    .unwrap();
 }
 
 #[test]
