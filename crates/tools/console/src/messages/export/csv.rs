@@ -27,8 +27,10 @@ fn quoted(text: &str) -> String {
 
 /// Whether a spreadsheet would lose something by reading a number or a date, as in `007`, `1e5`, `1-2` and long ids.
 fn would_be_rewritten(text: &str) -> bool {
-    let is_numeric = text.starts_with(|it: char| it.is_ascii_digit())
-        && text.chars().all(|it| it.is_ascii_digit() || ".,:/+-eE% ".contains(it));
+    let is_numeric = text.contains(|it: char| it.is_ascii_digit())
+        && text
+            .chars()
+            .all(|it| it.is_ascii_digit() || ".,:/+-eE%() ".contains(it));
     is_numeric && (text.len() > DIGITS_MAX || !text.parse::<f64>().is_ok_and(|number| number.to_string() == text))
 }
 

@@ -72,14 +72,14 @@ impl Sheet {
         let line = if self.is_csv {
             self.csv_line(partition, shown)
         } else {
-            self.json_line(partition, stored, shown)
+            self.json_line(partition, stored, readable)
         };
         self.bytes.fetch_add(line.len(), Ordering::Relaxed);
         (!self.is_full()).then(|| Bytes::from(line))
     }
 
     /// The stored bytes, which `klamm produce` writes again, and the JSON that they decode to.
-    fn json_line(&self, partition: i32, stored: &Record, shown: &Record) -> String {
+    fn json_line(&self, partition: i32, stored: &Record, readable: &Readable) -> String {
         let fields = RecordJson {
             topic: &self.topic,
             partition,
@@ -93,11 +93,15 @@ impl Sheet {
             .to_string();
         line.pop();
         for part in [Part::Key, Part::Value] {
-            if let Some(bytes) = part.of(shown).filter(|bytes| Some(*bytes) != part.of(stored)) {
+            if let Some(bytes) = part
+                .of(&readable.record)
+                .filter(|bytes| Some(*bytes) != part.of(stored))
+            {
                 let text = String::from_utf8_lossy(bytes);
+                let has_schema = readable.label(part).is_some_and(|label| label.id.is_some());
                 let json = match serde_json::from_str::<IgnoredAny>(&text) {
-                    Ok(_) => text.replace(['\n', '\r'], " "),
-                    Err(_) => serde_json::Value::String(text.to_string()).to_string(),
+                    Ok(_) if has_schema || text.starts_with('{') => text.replace(['\n', '\r'], " "),
+                    _ => serde_json::Value::String(text.to_string()).to_string(),
                 };
                 line.push_str(&format!(r#","{}Decoded":{json}"#, part.name()));
             }

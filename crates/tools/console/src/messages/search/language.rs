@@ -6,7 +6,7 @@
 //! ```
 //!
 //! `:` means "contains", and `=` means "equals". A word with any other start is plain text, so a URL needs no quotes.
-//! So are `-5`, `--help`, an operator that lacks a term, and the brackets of a search without operators.
+//! So are `-5`, `--help`, an operator that lacks a term, and the brackets around plain text without operators.
 
 use super::filter::{Condition, Filter};
 use super::needle::other_cases;
@@ -40,8 +40,11 @@ impl Filter {
             return Err(format!("A search can have at most {TEXT_BYTES_MAX} bytes."));
         }
         let is_operator = |word: &str| {
+            let opens_term = ["(key:", "(key=", "(key.", "(value.", "(header."]
+                .iter()
+                .any(|start| word.starts_with(start));
             let word = word.trim_start_matches('(');
-            matches!(word, "OR" | "AND" | "NOT") || word.starts_with("-(") || word.starts_with("NOT(")
+            opens_term || matches!(word, "OR" | "AND" | "NOT") || word.starts_with("-(") || word.starts_with("NOT(")
         };
         let mut parser = Parser {
             rest: text.trim(),

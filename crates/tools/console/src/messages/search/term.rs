@@ -94,7 +94,7 @@ pub(super) struct Term {
     /// Whether hits lack this term, so that it marks nothing.
     pub(super) is_negated: bool,
     needle: Needle,
-    /// For plain text, the binary numbers or the UUID that are shown as it.
+    /// The binary numbers or the UUID that are shown as the text.
     stored_forms: Vec<Vec<u8>>,
 }
 
@@ -105,7 +105,7 @@ impl Term {
             number: Number::parse(&text),
             is_digits: text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-'),
             is_negated: false,
-            stored_forms: if place == Place::Anywhere {
+            stored_forms: if matches!(sign, Sign::Contains | Sign::Equals) {
                 stored_forms(&text)
             } else {
                 Vec::new()
@@ -117,11 +117,7 @@ impl Term {
     }
 
     pub(super) fn matches(&self, record: &Record) -> bool {
-        let in_part = |part: Part| {
-            part.of(record).is_some_and(|bytes| {
-                self.accepts_shown(bytes) || self.stored_forms.iter().any(|form| form[..] == bytes[..])
-            })
-        };
+        let in_part = |part: Part| part.of(record).is_some_and(|bytes| self.accepts_shown(bytes));
         let in_headers = || record.headers.iter().any(|header| self.matches_header(&header));
         match &self.place {
             Place::Anywhere => in_part(Part::Value) || in_part(Part::Key) || in_headers(),
@@ -141,15 +137,16 @@ impl Term {
 
     /// Whether a record among these decompressed bytes of a batch can match.
     pub(super) fn may_match(&self, payload: &[u8], has_binary: bool) -> bool {
-        let may_be_shown = || match self.place {
+        let may_be_shown = match self.place {
+            // The shortest form is the end of the others.
             Place::Anywhere => self
                 .stored_forms
-                .iter()
-                .any(|form| memmem::find(payload, form).is_some()),
-            Place::Whole(_) | Place::Header(_) => self.is_digits,
+                .last()
+                .is_some_and(|form| memmem::find(payload, form).is_some()),
+            Place::Whole(_) | Place::Header(_) => has_binary && self.is_digits,
             Place::Field(..) => false,
         };
-        (has_binary && may_be_shown()) || self.may_occur_in(payload)
+        may_be_shown || self.may_occur_in(payload)
     }
 
     pub(super) fn field(&self, bytes: &[u8], path: &str) -> Option<Range<usize>> {
@@ -165,8 +162,8 @@ impl Term {
     pub(super) fn places(&self, bytes: &[u8]) -> Vec<Range<usize>> {
         match self.sign {
             _ if self.text.is_empty() => Vec::new(),
-            Sign::Contains => self.needle.places(bytes),
-            _ => Vec::from_iter(self.accepts(bytes).then_some(0..bytes.len())),
+            Sign::Contains if plain_value(bytes).is_none() => self.needle.places(bytes),
+            _ => Vec::from_iter(self.accepts_shown(bytes).then_some(0..bytes.len())),
         }
     }
 
@@ -174,8 +171,11 @@ impl Term {
         !matches!(self.sign, Sign::Contains | Sign::Equals)
     }
 
-    /// A term that names its place also tests a binary number or UUID as the list shows it.
+    /// A binary number or UUID is tested as the list shows it. Plain text finds it only as a whole.
     fn accepts_shown(&self, bytes: &[u8]) -> bool {
+        if self.stored_forms.iter().any(|form| form.as_slice() == bytes) {
+            return true;
+        }
         if self.place != Place::Anywhere
             && (self.is_digits || self.is_comparison())
             && let Some((_, shown)) = plain_value(bytes)

@@ -46,6 +46,7 @@ fn terms_are_combined_and_compared() {
         ("bergen (oslo OR total)", false),
         (r#"(bergen OR g(x)) AND (value.to.city="Oslo")"#, true),
         ("-oslo", false),
+        ("(key=9 value.total=99.5)", true),
         ("NOT bergen -5", true),
         ("-(bergen OR oslo)", false),
         ("value.to.city!=Bergen value.absent!=1", true),
@@ -82,6 +83,12 @@ fn what_a_search_cannot_read_is_counted() {
     ] {
         assert_eq!(judge(search, &long, Some(avro)), (is_hit, Unread(unread)), "{search}");
     }
+    let (filter, record) = (
+        Filter::parse("42").unwrap(),
+        batch(&long, None, "id").next().unwrap().unwrap(),
+    );
+    assert_eq!(filter.marks(Part::Key, &long).pop(), Some(0..8));
+    assert!(record.headers.iter().all(|header| filter.matches_header(&header)));
     assert_eq!(judge("header.id=7", avro, None).1, Unread([0, 0, 1]));
     for value in ["<id>7</id>", "[INFO] id=7 [x]", r#"{"cut":"#, ""] {
         assert_eq!(
