@@ -77,6 +77,15 @@ install_node() {
   [ -f /usr/include/openssl/ssl.h ] || install no-openssl-headers libssl-dev
 }
 
+# Debian's nginx is only unpacked, because installing it would start its service.
+install_nginx() {
+  PATH=$PATH:$tools/nginx/usr/sbin
+  if ! nginx -v 2>/dev/null; then
+    mkdir -p "$tools/nginx"
+    (cd "$logs" && apt-get update -qq && apt-get -qq download nginx && dpkg-deb -x nginx_*.deb "$tools/nginx")
+  fi
+}
+
 # For tests/console. Playwright needs Node 20, and Debian 12 has 18.
 install_browser() {
   install chromium chromium fonts-dejavu-core

@@ -164,6 +164,7 @@ section_schemas() {
 # All stories of the console in Chromium. Those that only read run against Apache Kafka, too.
 section_console() {
   install_browser
+  install_nginx
   install_java
   use_shipped_binary
   step stories bash tests/console/run.sh

@@ -13,6 +13,7 @@ import records from "./stories/records.js";
 import schemas from "./stories/schemas.js";
 import search from "./stories/search.js";
 import security from "./stories/security.js";
+import sharing from "./stories/sharing.js";
 import times from "./stories/times.js";
 
 const { values, positionals: words } = parseArgs({
@@ -28,6 +29,7 @@ const all = [
   changes,
   records,
   security,
+  sharing,
   schemas,
   failures,
   mirrors,

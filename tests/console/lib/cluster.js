@@ -49,8 +49,8 @@ export class Nodes extends Cluster {
   #running = new Map();
   #folder = scratchFolder();
 
-  /** @param {{count?: number, settings?: string[] | ((id: number) => string[])}} options */
-  static async start({ count = 3, settings = [] } = {}) {
+  /** @param {{count?: number, settings?: string[] | ((id: number) => string[]), listeners?: string[]}} options */
+  static async start({ count = 3, settings = [], listeners = [] } = {}) {
     const ids = Array.from({ length: count }, (_, index) => index + 1);
     const places = await Promise.all(
       ids.map(async (id) => ({ id, client: await freePort(), controller: await freePort() })),
@@ -64,7 +64,7 @@ export class Nodes extends Cluster {
         `node.id=${id}`,
         `broker.rack=zone-${"abc"[(id - 1) % 3]}`,
         `controller.quorum.voters=${voters}`,
-        `listeners=PLAINTEXT://127.0.0.1:${client},CONTROLLER://127.0.0.1:${controller}`,
+        [`listeners=PLAINTEXT://127.0.0.1:${client},CONTROLLER://127.0.0.1:${controller}`, ...listeners].join(","),
         "controller.listener.names=CONTROLLER",
         `log.dirs=${join(nodes.#folder, `node${id}`)}`,
         `default.replication.factor=${replicas}`,

@@ -23,7 +23,14 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exi
 export function spawnKlamm(words) {
   const { KLAMM_BIN, KLAMM_BOOTSTRAP, KLAMM_COMMAND_CONFIG, ...rest } = process.env;
   if (!KLAMM_BIN) throw new Error("KLAMM_BIN must name the binary");
-  const child = spawn(KLAMM_BIN, words, { env: { ...rest, KLAMM_PROFILE: "" } });
+  return adopt(spawn(KLAMM_BIN, words, { env: { ...rest, KLAMM_PROFILE: "" } }));
+}
+
+/**
+ * Makes a child end with this program.
+ * @param {Child} child
+ */
+export function adopt(child) {
   children.add(child);
   child.on("exit", () => children.delete(child));
   // A child that ends early closes its input. Its exit code reports the failure.

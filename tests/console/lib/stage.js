@@ -148,3 +148,13 @@ export async function search(page, text) {
     await page.goto((await further.getAttribute("href")) ?? "");
   }
 }
+
+/**
+ * @param {Page} page
+ * @param {string} user
+ */
+export async function signIn(page, user, password = `password of ${user}`) {
+  await page.getByLabel("User").fill(user);
+  await page.getByLabel("Password").fill(password);
+  await page.getByRole("button", { name: "Sign in" }).click();
+}

@@ -3,17 +3,7 @@ import assert from "node:assert/strict";
 import { scratchFolder, serve } from "../lib/cluster.js";
 import { inspectPage } from "../lib/inspection.js";
 import { klamm } from "../lib/processes.js";
-import { loaded, records, rowOf, see } from "../lib/stage.js";
-
-/**
- * @param {import("playwright-core").Page} page
- * @param {string} user
- */
-async function signIn(page, user, password = `password of ${user}`) {
-  await page.getByLabel("User").fill(user);
-  await page.getByLabel("Password").fill(password);
-  await page.getByRole("button", { name: "Sign in" }).click();
-}
+import { loaded, records, rowOf, see, signIn } from "../lib/stage.js";
 
 /** @type {import("../lib/stage.js").Story[]} */
 export default [
