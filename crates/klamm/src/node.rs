@@ -58,7 +58,6 @@ pub(crate) async fn start(mut config: ServerConfig, agent: Option<&AgentPorts>) 
         boot_id: boot_id(),
         host_name,
         threads: NodeThreads::Own,
-        keeps_events: true,
     };
     let sockets = Arc::new(Sockets {
         config: Arc::clone(&config),

@@ -79,9 +79,7 @@ impl<P: Ports> BrokerRole<P> {
         broker.start_mirrors();
         broker.start_tier();
         broker.start_load_reports();
-        if environment.keeps_events {
-            broker.start_event_reports();
-        }
+        broker.start_event_reports();
         let state = session.state();
         session_runtime.spawn(session.run());
         Ok(Self {

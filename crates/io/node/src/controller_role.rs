@@ -106,7 +106,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
             min_insync_replicas: min_insync_replicas.and_then(|value| value.parse().ok()).unwrap_or(1),
             unclean_leader_election_enable: config.defaults.get("unclean.leader.election.enable") == Some("true"),
             authorizer: environment.security.authorizer().cloned(),
-            keeps_events: environment.keeps_events,
+            keeps_events: true,
             balance: BalanceSettings::of_node(&config.defaults),
         },
         config_rules: Arc::new(KafkaConfigRules::new(config.defaults.clone())),

@@ -42,8 +42,6 @@ pub struct NodeEnvironment {
     pub threads: NodeThreads,
     /// The release that the node reports to other nodes.
     pub release: Release,
-    /// Whether the node adds events to the metadata. Their records and calls would change a simulation's known seeds.
-    pub keeps_events: bool,
 }
 
 /// Where ids and random choices come from.

@@ -111,7 +111,6 @@ impl Node {
                 disk_answers: gate.clone(),
                 snapshot_entries: SNAPSHOT_ENTRIES,
             },
-            keeps_events: false,
         };
         let parts = Arc::new(Mutex::new(Parts::default()));
         let ports = SimPorts {
