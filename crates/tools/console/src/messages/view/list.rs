@@ -153,7 +153,7 @@ impl List<'_> {
 fn downloads(page: &Url) -> Markup {
     let file = page.without(AT).at("/download");
     html! {
-        p.downloads {
+        div.downloads {
             a.button href=(file.with(FORMAT, "jsonl")) { (Icon::Download) "JSON lines" }
             a.button href=(file.with(FORMAT, "csv")) { (Icon::Download) "CSV" }
             span.muted {

@@ -101,7 +101,7 @@ pub(super) fn notes(wish: &Wish, listing: &Listing) -> Markup {
                 (format::plural(count, noun)) @if count == 1 { " is" } @else { " are" }
                 @if needs_json { "n't JSON, so the search can't look at fields there. " }
                 @else { " binary, so the search can miss numbers and names there. " }
-                "A schema registry, or “Show as” among the options, can decode them."
+                "A schema registry, or “Show as” among the options, may help."
             }))
         }
         @for (reason, partitions) in by_reason {
