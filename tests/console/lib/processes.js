@@ -6,8 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 /** @typedef {import('node:child_process').ChildProcessWithoutNullStreams} Child */
 
-/** The longest wait for anything. It only ends a run that has failed. */
-export const PATIENCE_MS = 60_000;
+/** The longest wait for anything. It only ends a run that has failed. A busy console may poll once a minute. */
+export const PATIENCE_MS = 180_000;
 
 /** @type {Set<Child>} */
 const children = new Set();

@@ -19,7 +19,8 @@ export default [
 
       await nodes.kill(1);
       await see(page.locator("main"), "broker 1 left:", "got a new leader", "Broker 1 is down.", "Needs care");
-      assert.deepEqual([await leaders("#node-1"), await leaders("main")], [0, 12]);
+      // The events and the picture come from separate polls, which may ask different brokers.
+      await until("the moved leaders", async () => (await leaders("#node-1")) === 0 && (await leaders("main")) === 12);
       await inspectPage(stage, page);
 
       nodes.startNode(1);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { PHONE } from "../lib/browser.js";
 import { Nodes, startConsole } from "../lib/cluster.js";
 import { inspectPage } from "../lib/inspection.js";
-import { PATIENCE_MS, until } from "../lib/processes.js";
+import { until } from "../lib/processes.js";
 import { rowOf, see } from "../lib/stage.js";
 
 /**
@@ -26,7 +26,6 @@ export default [
     isReading: true,
     async run(stage) {
       const page = await stage.open(`${(await stage.shop()).origin}/groups`);
-      page.setDefaultTimeout(3 * PATIENCE_MS);
       await see(rowOf(page, "billing"), "keeps up");
       await see(rowOf(page, "analytics"), /\d min/, "falling behind");
       await see(rowOf(page, "warehouse-sync"), /\d\d min/, "stuck");
@@ -62,7 +61,6 @@ export default [
       const { origin } = stage.own(await startConsole(node));
       const page = await stage.open(origin);
       // A partition is stuck only after 40 s.
-      page.setDefaultTimeout(3 * PATIENCE_MS);
       await see(page.locator("main"), "1 group needs care", "billing (stuck)");
       await inspectPage(stage, page);
 

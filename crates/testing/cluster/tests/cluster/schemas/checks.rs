@@ -23,9 +23,10 @@ impl Site {
     pub(crate) fn register_type(&self, name: &str) -> Option<i32> {
         let file = tempfile::Builder::new().suffix(".avsc").tempfile().unwrap();
         std::fs::write(&file, format!("\"{name}\"")).unwrap();
+        let path = file.path().to_str().unwrap();
         let output = self
             .0
-            .klamm(&["schema", "register", "orders-value", file.path().to_str().unwrap()])
+            .klamm(&["schema", "register", "orders-value", path, "--timeout=60s"])
             .unwrap();
         eprintln!("{output:?}");
         output.status.code()

@@ -27,6 +27,7 @@ impl Rest {
     pub(super) fn of(cluster: &Cluster, id: i32) -> Self {
         let node = cluster.nodes().iter().find(|node| node.id() == id).unwrap();
         node.wait_until_ready(SECONDS).unwrap();
+        node.wait_for_log("schema_registry=http", SECONDS).unwrap();
         let log = node.log();
         let (_, rest) = log.rsplit_once("schema_registry=http").unwrap();
         let address = rest.split_once("://").unwrap().1.split_whitespace().next();

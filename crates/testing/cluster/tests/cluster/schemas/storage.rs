@@ -117,7 +117,14 @@ fn write_as_client(cluster: &Cluster, id: i32) -> bool {
     let schema = record_with(&format!("f{id}"));
     let value = json!({"subject": "theirs", "version": id, "id": id, "schema": schema, "deleted": false});
     cluster
-        .klamm(&["produce", TOPIC, "--fixed-key", &key, &value.to_string()])
+        .klamm(&[
+            "produce",
+            TOPIC,
+            "--timeout=60s",
+            "--fixed-key",
+            &key,
+            &value.to_string(),
+        ])
         .unwrap()
         .status
         .success()

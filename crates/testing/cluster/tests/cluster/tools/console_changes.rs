@@ -19,7 +19,8 @@ const VOLATILE: [&str; 4] = ["topicId", "sizeBytes", "Ms\"", "coordinator"];
 const TOPIC: &str = "klamm topic describe -o json -- NAME";
 const RECORDS: &str =
     "klamm consume --from-beginning -e -o json -- NAME | sed -E 's/\"timestamp\":[0-9]+//' | LC_ALL=C sort";
-const GROUP: &str = "klamm group describe -o json -- NAME";
+/// With the default `--stuck-after`, the diagnosis would change as the records age.
+const GROUP: &str = "klamm group describe --stuck-after 1h -o json -- NAME";
 const USER: &str = "klamm kafka-configs --bootstrap-server $KLAMM_BOOTSTRAP --describe --user=NAME";
 const ACLS: &str = "klamm acl list -o json -- NAME";
 

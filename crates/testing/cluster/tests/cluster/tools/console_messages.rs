@@ -87,7 +87,7 @@ fn a_list_ends_at_a_time_and_its_download_can_be_written_again() {
     cluster.create_topic(&topic).unwrap();
     let write = |lines: &str| {
         let arguments = Vec::from_iter(
-            ["produce", "orders", "--input", "json"]
+            ["produce", "orders", "--timeout=60s", "--input", "json"]
                 .into_iter()
                 .chain(lines.lines()),
         );
@@ -105,12 +105,14 @@ fn a_list_ends_at_a_time_and_its_download_can_be_written_again() {
     list_with(visitor, "until=1700000002000", &["0-0"]);
     assert!(list_with(visitor, "q=value.total%3E5", &["0-1"]).contains("1 value isn't JSON"));
 
-    write(
-        &visitor
-            .get("/download?name=orders&q=key%3D255&format=jsonl")
-            .unwrap()
-            .body,
-    );
+    // The console waits only 2 s for a leader. The file's name then says that it is incomplete.
+    let download = wait_until("a complete download", SECONDS, || {
+        let reply = visitor.get("/download?name=orders&q=key%3D255&format=jsonl")?;
+        let name = reply.header("content-disposition").unwrap_or_default();
+        anyhow::ensure!(name.contains("orders.jsonl"), "{name}: {}", reply.body);
+        Ok(Some(reply.body))
+    });
+    write(&download.unwrap());
     list_with(visitor, "q=key%3D255+is:tombstone", &["0-4", "0-2"]);
     list_with(visitor, "q=value%3D08ff01&value-as=hex", &["0-3", "0-0"]);
 }

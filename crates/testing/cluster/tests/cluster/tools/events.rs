@@ -33,9 +33,15 @@ fn deletions_are_logged_with_their_user_and_listed_after_a_crash() {
         r#"{"version":1,"partitions":[{"topic":"t","partition":0,"offset":-1}]}"#,
     )
     .unwrap();
-    run(&cluster, "group reset-offsets g -t t --execute --to-offset 0");
+    run(
+        &cluster,
+        "group reset-offsets g -t t --execute --to-offset 0 --timeout=60s",
+    );
     run(&cluster, "kafka-consumer-groups --delete-offsets --group g --topic t");
-    run(&cluster, "group reset-offsets h -t t --execute --to-offset 0");
+    run(
+        &cluster,
+        "group reset-offsets h -t t --execute --to-offset 0 --timeout=60s",
+    );
     run(&cluster, "kafka-consumer-groups --delete --group h");
     run(
         &cluster,

@@ -77,7 +77,8 @@ impl Story<'_> {
     }
 
     fn run(&self, line: &str) -> Result<Value> {
-        self.cluster.klamm_json(&Vec::from_iter(line.split(' ')))
+        self.cluster
+            .klamm_json(&Vec::from_iter(line.split(' ').chain(["--timeout=60s"])))
     }
 
     /// Repeats `step` until the command names this cause and no other.

@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 
 /// The command's output, or its error.
 fn run(cluster: &Cluster, line: &str) -> Result<String, String> {
-    let output = cluster.klamm(&line.split(' ').collect::<Vec<_>>()).unwrap();
+    let output = cluster
+        .klamm(&Vec::from_iter(line.split(' ').chain(["--timeout=60s"])))
+        .unwrap();
     let [printed, error] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     if output.status.success() {
         Ok(printed)
