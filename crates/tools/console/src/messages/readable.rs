@@ -28,6 +28,8 @@ pub(crate) struct Readable {
     pub(super) record: Record,
     /// For the key and the value.
     labels: [Option<Label>; 2],
+    /// The bytes that the chosen shape has added to the headers.
+    pub(super) header_growth: usize,
 }
 
 impl Readable {
@@ -81,16 +83,23 @@ impl Readable {
             }
             Some(label)
         });
+        let mut header_growth: usize = 0;
         if let Some(shape) = show_as.headers {
             let converted = record.headers.iter().map(|mut header| {
+                let stored = header.value.as_ref().map_or(0, Bytes::len);
                 header.value = header
                     .value
                     .map(|value| shape.text_of(&value).map_or(value, Bytes::from));
+                header_growth += header.value.as_ref().map_or(0, Bytes::len).saturating_sub(stored);
                 header
             });
             record.headers = converted.collect();
         }
-        Self { record, labels }
+        Self {
+            record,
+            labels,
+            header_growth,
+        }
     }
 
     /// Whether the part doesn't fit its schema or its chosen shape, and has kept its bytes.
@@ -130,6 +139,7 @@ mod tests {
         assert_eq!(readable.record.value.unwrap(), "short");
         let headers = Vec::from_iter(readable.record.headers.iter().map(|header| header.value));
         assert_eq!(headers, [Some(Bytes::from("6162")), None]);
+        assert_eq!(readable.header_growth, 2);
     }
 
     #[test]

@@ -61,6 +61,7 @@ impl Scanned {
     /// Decodes a record. What it grows by counts as decompressed bytes.
     fn decode(&mut self, record: Record, rules: &Rules) -> Readable {
         let readable = Readable::shown(record, rules.decoder.as_ref(), rules.show_as);
+        self.bytes += readable.header_growth as u64;
         for part in [Part::Key, Part::Value] {
             if let Some((label, bytes)) = readable.label(part).zip(part.of(&readable.record)) {
                 self.bytes += bytes.len().saturating_sub(label.size) as u64;
