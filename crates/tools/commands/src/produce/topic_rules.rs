@@ -20,6 +20,8 @@ use super::input::Record;
 /// librdkafka's default limit for a record and for a batch, and the highest one that it allows.
 const DEFAULT_BYTES: i64 = 1_000_000;
 const BYTES_MAX: i64 = 1_000_000_000;
+/// The limit if the topic's is unknown. A broker closes the connection for a request of over 100 MiB.
+const UNKNOWN_BYTES: i64 = 100_000_000;
 const GIVE_KEYS: &str = "give -k SEPARATOR or --fixed-key KEY, or the field key in JSON";
 
 /// The default stands for a topic whose settings are unknown. The broker then decides alone.
@@ -71,6 +73,8 @@ impl TopicRules {
         if let Some(bytes) = self.bytes_max {
             config.set("message.max.bytes", bytes.clamp(DEFAULT_BYTES, BYTES_MAX).to_string());
             config.set("batch.size", bytes.clamp(1, DEFAULT_BYTES).to_string());
+        } else {
+            config.set("message.max.bytes", UNKNOWN_BYTES.to_string());
         }
     }
 

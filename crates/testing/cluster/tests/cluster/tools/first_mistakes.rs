@@ -86,6 +86,7 @@ fn produce_follows_the_rules_of_the_topic() {
     for (topic, input, code, text) in [
         ("large", "x".repeat(1_200_000), 0, ""),
         ("large", "x".repeat(1_600_000), 1, "max.message.bytes is 1500000"),
+        ("new -z lz4", "x".repeat(1_200_000), 0, ""),
         ("small", "record\n".repeat(100), 0, ""),
         ("small", "x".repeat(400), 1, "max.message.bytes, 300"),
     ] {
