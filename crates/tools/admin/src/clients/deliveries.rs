@@ -1,7 +1,7 @@
 //! Sends records with librdkafka's producer and counts the delivery reports.
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
@@ -22,6 +22,7 @@ const QUEUE_FULL_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug, Default)]
 pub struct Deliveries {
     verbose: bool,
+    hides_errors: AtomicBool,
     unreachable: UnreachableNote,
     delivered: AtomicU64,
     failed: AtomicU64,
@@ -36,6 +37,11 @@ impl Deliveries {
             verbose,
             ..Self::default()
         }
+    }
+
+    /// Stops printing librdkafka's errors, for a caller that is about to give their cause.
+    pub fn hide_errors(&self) {
+        self.hides_errors.store(true, Ordering::Relaxed);
     }
 
     /// The number of delivered records.
@@ -95,7 +101,7 @@ impl ProducerContext<NoCustomPartitioner> for Deliveries {
                     *self.refusal.lock() = code;
                 }
                 // Print only the first five errors, because later ones tend to repeat them.
-                if self.failed.fetch_add(1, Ordering::Release) < 5 {
+                if self.failed.fetch_add(1, Ordering::Release) < 5 && !self.hides_errors.load(Ordering::Relaxed) {
                     note(&format!("a record was not delivered: {error}"));
                 }
             }

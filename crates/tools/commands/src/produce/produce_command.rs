@@ -96,17 +96,21 @@ impl ProduceArgs {
         let context = Deliveries::new(self.verbose);
         let producer: ThreadedProducer<Deliveries> = self.connection.create(&self.config(), context)?;
         let sent = self.send_all(&producer, &Tombstones::new(runtime, &self.connection, &self.topic));
+        producer.context().hide_errors();
         // Each record is acknowledged or fails within its timeout. The extra time lets the delivery callbacks finish.
         let patience = self.connection.timeout().saturating_mul(2) + Duration::from_secs(1);
         let flushed = producer.flush(patience);
         let deliveries = producer.context();
         let (delivered, failed) = (deliveries.delivered(), deliveries.failed());
+        // After a fatal error, such as a refused producer id, the records' errors are only its effects.
+        let fatal = producer.client().fatal_error().map(|(code, _)| code);
         if failed > 0 {
+            let code = deliveries.take_refusal().or(fatal).or(deliveries.first_error());
             bail!(
                 "{failed} of {} records were not written to {}{}",
                 failed + delivered,
                 self.topic,
-                runtime.block_on(self.explain_failure(deliveries.take_refusal().or(deliveries.first_error())))
+                runtime.block_on(self.explain_failure(code))
             );
         }
         flushed.with_context(|| {
@@ -118,13 +122,14 @@ impl ProduceArgs {
         sent.map_err(|error| {
             // librdkafka may refuse a record without sending it, for example if its partition is unknown. In that case,
             // look for the cause in the topic's state.
-            let is_refusal = error.chain().any(|cause| cause.is::<KafkaError>());
-            let cause = is_refusal.then(|| runtime.block_on(self.explain_failure(code_of(&error))));
-            anyhow!(
-                "{error:#} (records written to {} before this error: {delivered}){}",
-                self.topic,
-                cause.unwrap_or_default()
-            )
+            let written = format!("records written to {} before this error: {delivered}", self.topic);
+            match code_of(&error) {
+                Some(code) => {
+                    let cause = runtime.block_on(self.explain_failure(Some(fatal.unwrap_or(code))));
+                    anyhow!("{error} ({written}){cause}")
+                }
+                None => anyhow!("{error:#} ({written})"),
+            }
         })
     }
 
@@ -142,7 +147,10 @@ impl ProduceArgs {
         }
         let health = TopicHealth::ask(&self.connection, &self.topic).await;
         let faults = health.map(|health| health.write_faults(self.partition, self.acks == Acks::All));
-        explain_failed_write(&self.connection, faults)
+        let reported = code
+            .map(|code| format!("\nlibrdkafka reports {code}"))
+            .unwrap_or_default();
+        format!("{}{reported}", explain_failed_write(&self.connection, faults))
     }
 
     /// Asks the brokers for the reason of a refusal by the topic's schema, because librdkafka drops it.
@@ -158,6 +166,10 @@ impl ProduceArgs {
 
     /// Sends all records, and stops at the first one that can't be parsed.
     fn send_all(&self, producer: &ThreadedProducer<Deliveries>, tombstones: &Tombstones<'_>) -> Result<()> {
+        // A pipe may stay open for days, so until it ends, its errors are printed as they come.
+        if !self.records.is_empty() {
+            producer.context().hide_errors();
+        }
         if let Some(record) = self.input.only_record() {
             return self.send(producer, tombstones, record);
         }

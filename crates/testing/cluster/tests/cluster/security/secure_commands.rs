@@ -205,6 +205,8 @@ fn acls(dev: &Dev<'_>) {
         1,
         "TOPIC_AUTHORIZATION_FAILED",
     );
+    dev.run("acl allow alice describe --topic orders", "");
+    dev.says("produce orders refused --command-config alice", 1, "needs WRITE");
     dev.run(
         "kafka-acls --add --allow-principal User:alice --producer --consumer --topic orders --group g",
         "",

@@ -94,6 +94,12 @@ fn produce_follows_the_rules_of_the_topic() {
         command.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
         ends(command, code, text);
     }
+    let refused = user.spawn(&format!("produce small {}", "x".repeat(400)));
+    let said = refused.wait_with_output().unwrap();
+    assert!(
+        !said.status.success() && !String::from_utf8_lossy(&said.stderr).contains("Broker:"),
+        "{said:?}"
+    );
     user.hears("produce table x", 1, "compacted, so each record needs a key");
     user.hears("produce lrage x", 0, "topic lrage is new");
     for (time, code, text) in [("10", 1, "no unit"), ("\"2001-01-01\"", 0, "retention.ms may delete")] {
