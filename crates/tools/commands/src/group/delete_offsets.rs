@@ -36,7 +36,12 @@ impl DeleteOffsetsArgs {
         let mut brokers = Brokers::reach(&self.connection).await?;
         let groups = listed_groups(&mut brokers).await?;
         let group = groups.iter().find(|group| group.group == self.name);
-        let group = group.with_context(|| format!("no group {}; see `klamm group list`", printable(&self.name)))?;
+        let group = group.with_context(|| {
+            format!(
+                "no group {}, or you may not describe it; see `klamm group list`",
+                printable(&self.name)
+            )
+        })?;
         let result = DeletedOffsets {
             partitions: delete_offsets(&mut brokers, group, &self.topic).await?,
             group: self.name,

@@ -48,7 +48,11 @@ impl DescribeArgs {
         let mut groups = listed_groups(&mut brokers).await?;
         for name in &self.names {
             let known = groups.iter().any(|group| group.group == *name);
-            ensure!(known, "no group {}; see `klamm group list`", printable(name));
+            ensure!(
+                known,
+                "no group {}, or you may not describe it; see `klamm group list`",
+                printable(name)
+            );
         }
         groups.retain(|group| self.names.is_empty() || self.names.contains(&group.group));
         let mut described = Vec::new();

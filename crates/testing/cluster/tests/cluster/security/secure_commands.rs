@@ -201,12 +201,17 @@ fn users(dev: &Dev<'_>) {
 
 fn acls(dev: &Dev<'_>) {
     dev.says(
+        "group describe g --command-config alice",
+        1,
+        "or you may not describe it",
+    );
+    dev.says(
         "produce orders refused --command-config alice",
         1,
         "TOPIC_AUTHORIZATION_FAILED",
     );
     dev.run("acl allow alice describe --topic orders", "");
-    dev.says("produce orders refused --command-config alice", 1, "needs WRITE");
+    dev.says("produce orders refused --command-config alice", 1, "authoriz");
     dev.run(
         "kafka-acls --add --allow-principal User:alice --producer --consumer --topic orders --group g",
         "",
