@@ -21,7 +21,12 @@ pub(crate) fn check(whole: &ArgMatches) -> Result<()> {
         Some(both) if is_change => bail!(
             "{both}, so nothing was changed\nunset or leave out one of them, or name the cluster with -b HOST:PORT"
         ),
-        Some(both) => note(&format!("warning: {both}: using the first")),
+        Some(both) => {
+            let source = choice.login_source().unwrap_or_default();
+            note(&format!(
+                "warning: {both}: using the first, with any login from {source}"
+            ));
+        }
         None => {}
     }
     let uses_registry = is_schema_command || is_given(matches, "schema") || is_given(matches, "key_schema");

@@ -103,6 +103,11 @@ impl ClusterChoice {
         ))
     }
 
+    /// Names the source of the settings for TLS and SASL, whichever address wins.
+    pub fn login_source(&self) -> Option<&str> {
+        self.file.as_ref().or(self.profile.as_ref()).map(|it| it.name.as_str())
+    }
+
     /// Names a source whose schema registry may not be the one of the named cluster.
     pub fn two_registries(&self) -> Option<String> {
         let (name, address) = self.winner()?;

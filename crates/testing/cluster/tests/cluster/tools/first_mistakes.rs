@@ -68,7 +68,11 @@ fn a_change_between_two_clusters_is_refused() {
     for change in ["topic delete t", "produce t x", "consume t -e -g g", "schema delete s"] {
         user.hears(&format!("--profile b {change}"), 1, "but --profile b names");
     }
-    user.hears("--profile b topic describe t", 0, "using the first");
+    user.hears(
+        "--profile b topic describe t",
+        0,
+        "using the first, with any login from --profile b",
+    );
     user.hears(
         &format!("--profile b topic delete t -b {}", other.cluster.bootstrap()),
         0,
