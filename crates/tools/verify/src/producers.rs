@@ -2,6 +2,7 @@
 //!
 //! The producers differ in codec, linger time and batch size. Keys, partitions, record sizes and bursts are random.
 
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
@@ -25,6 +26,9 @@ use super::recorder::Recorder;
 const IN_FLIGHT: usize = 1_000;
 /// The limit of one producer's unacknowledged records in all partitions. It is just below librdkafka's queue size.
 const IN_FLIGHT_OF_ALL: usize = 90_000;
+/// A partition gets no new records while one has waited this long. On a slow cluster they would time out in the queue.
+/// librdkafka then resends others with a new producer epoch, and no broker can recognise those duplicates.
+const WAIT_MAX: Duration = Duration::from_secs(10);
 /// The pause between two rounds of a producer's send loop. Each round sends bursts of records.
 const PAUSE: Duration = Duration::from_millis(4);
 /// The most time that a delayed producer catches up on. Without this limit, it would send a flood of records after a
@@ -61,6 +65,7 @@ impl Producers {
                 client: client(plan, &answers)?,
                 answers,
                 next: vec![0; plan.partitions as usize],
+                send_times: vec![SendTimes::default(); plan.partitions as usize],
                 random: SmallRng::seed_from_u64(seed ^ u64::from(number)),
                 value: Vec::new(),
             };
@@ -236,6 +241,22 @@ impl ProducerContext<NoCustomPartitioner> for Context {
     }
 }
 
+/// When the unanswered records of one partition were sent, oldest first.
+#[derive(Debug, Clone, Default)]
+struct SendTimes(VecDeque<Instant>);
+
+impl SendTimes {
+    /// Notes `count` new records, unless one of the last `waiting` has waited too long.
+    fn admit(&mut self, count: usize, waiting: usize, now: Instant) -> bool {
+        self.0.drain(..self.0.len().saturating_sub(waiting));
+        let keeps_up = self.0.front().is_none_or(|oldest| now - *oldest < WAIT_MAX);
+        if keeps_up {
+            self.0.extend(std::iter::repeat_n(now, count));
+        }
+        keeps_up
+    }
+}
+
 struct Sending {
     number: u16,
     plan: Plan,
@@ -245,6 +266,7 @@ struct Sending {
     /// The number of this producer's next record, by partition. It identifies the record in the history, and isn't
     /// Kafka's idempotence sequence number.
     next: Vec<u64>,
+    send_times: Vec<SendTimes>,
     random: SmallRng,
     value: Vec<u8>,
 }
@@ -302,7 +324,11 @@ impl Sending {
             return;
         };
         let limit = IN_FLIGHT.min(IN_FLIGHT_OF_ALL / self.plan.partitions as usize).max(50);
-        if waiting.load(Ordering::Relaxed) + count as usize > limit {
+        let (unanswered, times) = (
+            waiting.load(Ordering::Relaxed),
+            &mut self.send_times[partition as usize],
+        );
+        if unanswered + count as usize > limit || !times.admit(count as usize, unanswered, Instant::now()) {
             return;
         }
         waiting.fetch_add(count as usize, Ordering::Relaxed);
@@ -366,5 +392,20 @@ impl Sending {
         self.answers.flush();
         self.client = client(&self.plan, &self.answers)?;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_partition_gets_no_records_until_its_old_ones_are_answered() {
+        let (mut times, start) = (SendTimes::default(), Instant::now());
+        assert!(times.admit(3, 0, start));
+        assert!(times.admit(2, 3, start + WAIT_MAX / 2));
+        assert!(!times.admit(1, 3, start + WAIT_MAX));
+        assert!(times.admit(1, 2, start + WAIT_MAX));
+        assert!(times.admit(1, 0, start + WAIT_MAX * 9));
     }
 }
