@@ -4,7 +4,7 @@
 
 use libfuzzer_sys::fuzz_target;
 
-#[allow(dead_code)]
+#[allow(dead_code, reason = "other targets and the seeded tests use the rest")]
 #[path = "../../../crates/logic/schema/tests/fuzz/any_json.rs"]
 mod any_json;
 
