@@ -4,7 +4,7 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::output::{Output, table};
 use admin::topics::{Emptying, describe_one};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Args;
 
 use crate::question::confirm;
@@ -40,6 +40,12 @@ impl EmptyArgs {
             confirm(&format!(
                 "Delete up to {records} records of {part}topic {name} at {cluster}? This can't be undone."
             ))?;
+            // DeleteRecords knows a topic only by its name.
+            let current = describe_one(&mut self.connection.connect().await?, name).await?;
+            ensure!(
+                current.topic_id == topic.topic_id,
+                "topic {name} was deleted and created again since the question, so no record was deleted"
+            );
         }
         let emptied = emptying.apply(&mut brokers, self.connection.timeout_ms()).await?;
         self.output.write(&emptied, |emptied| {
