@@ -76,6 +76,12 @@ pub enum Bug {
     TrustSegmentBytes,
     /// A broker deletes a log that the metadata doesn't know, instead of setting it aside.
     DeleteUnknownLogs,
+    /// An undeleted topic gets none of its configs back.
+    UndeleteForgetsConfigs,
+    /// A kept log stays on its disk after the deadline or a purge.
+    KeptLogStays,
+    /// The deletion of a topic removes its offsets without saving them.
+    DeletedTopicSavesNoOffsets,
     /// A node deletes and aborts by its machine's clock alone.
     ExpiryByOwnClock,
     /// A node stores the times of its machine's clock, although the other clocks differ.
