@@ -98,6 +98,10 @@ pub enum Bug {
     ShareStateNotFenced,
     /// A share-partition keeps its state above a truncation of the log.
     ShareStartAboveCut,
+    /// An ordered queue delivers a key's next record before the end of its predecessor is stored.
+    OrderFreedBeforeStored,
+    /// The new leader of an ordered queue delivers records that members may still hold from the old one.
+    OrderWithoutHandover,
     /// A mirror copies no start offsets of share groups, and lets them move.
     ShareOffsetsStayBehind,
     /// A group may move although it reads topics that the mirror doesn't copy.

@@ -23,6 +23,10 @@ pub const GROUP_KEYS: &[ConfigKey] = keys! {
         "Whether a dead letter has the record's key and value, or only says where the record is.";
     "errors.deadletterqueue.topic.name": String = "", Any; ClusterWide Acts;
         "The share group's topic for records that were rejected or reached the delivery limit; empty for none.";
+    "klamm.share.order": String = "none", OneOf(&["none", "key"]); ClusterWide Acts;
+        "With key, the share group gets the records of each key one at a time, in the partition's order.";
+    "klamm.share.order.handover.ms": Int = "-1", AtLeast(-1); ClusterWide Acts;
+        "How long an ordered group's records wait after a failover or a broken connection; -1 for the time of one lock.";
     "klamm.share.retry.delay.max.ms": Int = "300000", AtLeast(0); ClusterWide Acts;
         "The longest time that a returned record waits before it is delivered again.";
     "klamm.share.retry.delay.ms": Int = "0", AtLeast(0); ClusterWide Acts;

@@ -56,6 +56,10 @@ pub struct ShareGroupSettings {
     pub retry_delay: Duration,
     /// The longest wait of a returned record.
     pub retry_delay_max: Duration,
+    /// Whether the records of each key are delivered one at a time, in order.
+    pub is_ordered: bool,
+    /// With the order, how long records wait that a member may still hold.
+    pub handover: Duration,
     /// The destination of records that were rejected or reached the delivery limit, if the group has one.
     pub dead_letters: Option<DeadLetterSettings>,
 }
@@ -112,6 +116,7 @@ impl ShareConfig {
         let (usual, bounds) = (&self.group_defaults, &self.group_bounds);
         let time = |key, usual| layers.milliseconds(key, bounds).unwrap_or(usual);
         let reset = layers.text("share.auto.offset.reset").and_then(ShareOffsetReset::parse);
+        let record_lock_duration = time("share.record.lock.duration.ms", usual.record_lock_duration);
         let assignment_interval = layers.milliseconds_of_broker(ASSIGNMENT_INTERVAL);
         ShareGroupSettings {
             session_timeout: time("share.session.timeout.ms", usual.session_timeout),
@@ -120,7 +125,7 @@ impl ShareConfig {
                 "share.assignment.interval.ms",
                 assignment_interval.unwrap_or(usual.assignment_interval),
             ),
-            record_lock_duration: time("share.record.lock.duration.ms", usual.record_lock_duration),
+            record_lock_duration,
             delivery_count_limit: layers
                 .number("share.delivery.count.limit", bounds)
                 .unwrap_or(usual.delivery_count_limit),
@@ -134,6 +139,8 @@ impl ShareConfig {
                 .unwrap_or(usual.renew_enabled),
             retry_delay: time("klamm.share.retry.delay.ms", usual.retry_delay),
             retry_delay_max: time("klamm.share.retry.delay.max.ms", usual.retry_delay_max),
+            is_ordered: layers.text("klamm.share.order") == Some("key"),
+            handover: time("klamm.share.order.handover.ms", record_lock_duration),
             dead_letters: self.dead_letters(layers),
         }
     }
@@ -168,6 +175,8 @@ impl ShareGroupSettings {
             renew_enabled: true,
             retry_delay: Duration::ZERO,
             retry_delay_max: RETRY_DELAY_MAX,
+            is_ordered: false,
+            handover: reader.milliseconds("group.share.record.lock.duration.ms"),
             dead_letters: None,
         }
     }
@@ -261,6 +270,7 @@ mod tests {
         let expected = ShareGroupSettings {
             delivery_count_limit: 7,
             record_lock_duration: Duration::from_secs(40),
+            handover: Duration::from_secs(40),
             auto_offset_reset: ShareOffsetReset::Earliest,
             read_committed: true,
             renew_enabled: false,
@@ -268,6 +278,12 @@ mod tests {
             ..ShareGroupSettings::default()
         };
         assert_eq!(settings(file, [own, "", ""]), expected);
+    }
+
+    #[test]
+    fn an_ordered_group_may_do_without_a_handover() {
+        let ordered = settings("", ["klamm.share.order=key\nklamm.share.order.handover.ms=0", "", ""]);
+        assert_eq!((ordered.is_ordered, ordered.handover), (true, Duration::ZERO));
     }
 
     #[test]
