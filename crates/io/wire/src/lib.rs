@@ -50,6 +50,6 @@ pub use own_tags::{
 };
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};
 pub use response::{EncodeError, ResponseFrame, encode_response};
-pub use share_window::{InFlightRange, InFlightState, ShareWindow};
+pub use share_window::{Blocker, InFlightRange, InFlightState, ShareWindow, WindowOrder};
 pub use varint::skip_tagged_fields;
 pub use write::{write_bare_frame, write_frame};

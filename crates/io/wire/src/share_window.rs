@@ -1,13 +1,18 @@
 //! The records in flight of one share-partition: the value of [`crate::SHARE_WINDOW_TAG`].
 //!
 //! ```text
-//! end offset i64, number of ranges u32, ranges
+//! end offset i64, number of ranges u32, ranges, order (only if the group has one)
 //! range: first offset i64, last offset i64, state u8, delivery count i16, time left i64, length u32, member id
+//! order: 1 u8, unfinished records i64, rest of the handover i64, number of blockers u32, blockers
+//! blocker: range, waiting records i64, time waited i64
 //! ```
-//! A later release may add fields after the ranges, so the decoder ignores further bytes.
+//! A later release may add fields at the end, so the decoder ignores further bytes.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use types::Offset;
+
+/// The byte after the ranges that announces a [`WindowOrder`].
+const HAS_ORDER: u8 = 1;
 
 /// A share-partition as its leader sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,6 +21,30 @@ pub struct ShareWindow {
     pub end_offset: Offset,
     /// The records in flight, in ascending order. Empty if the leader hasn't loaded the share-partition.
     pub ranges: Vec<InFlightRange>,
+    /// What the order of keys holds up. `None` without the order, or if the share-partition isn't loaded.
+    pub order: Option<WindowOrder>,
+}
+
+/// The state of a share-partition that keeps the order of each key. It has no keys, because Describe isn't Read.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct WindowOrder {
+    /// The number of records that take room in the window.
+    pub unfinished: i64,
+    /// The rest of the handover, or 0.
+    pub handover_left_ms: i64,
+    /// The oldest records for which others wait, in ascending order.
+    pub blockers: Vec<Blocker>,
+}
+
+/// A record that holds up later records of its key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Blocker {
+    /// The record, as a range of one offset.
+    pub record: InFlightRange,
+    /// The number of records in the window that wait for it.
+    pub waiting: i64,
+    /// How long the first of them has waited at this leader.
+    pub waited_ms: i64,
 }
 
 /// Neighbouring records with the same state.
@@ -80,18 +109,22 @@ impl ShareWindow {
     /// The tag's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let length = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
         let mut bytes = BytesMut::new();
         bytes.put_i64(self.end_offset.0);
         bytes.put_u32(length(self.ranges.len()));
         for range in &self.ranges {
-            bytes.put_i64(range.first_offset.0);
-            bytes.put_i64(range.last_offset.0);
-            bytes.put_u8(range.state as u8);
-            bytes.put_i16(range.delivery_count);
-            bytes.put_i64(range.time_left_ms);
-            bytes.put_u32(length(range.member_id.len()));
-            bytes.put_slice(range.member_id.as_bytes());
+            encode_range(range, &mut bytes);
+        }
+        if let Some(order) = &self.order {
+            bytes.put_u8(HAS_ORDER);
+            bytes.put_i64(order.unfinished);
+            bytes.put_i64(order.handover_left_ms);
+            bytes.put_u32(length(order.blockers.len()));
+            for blocker in &order.blockers {
+                encode_range(&blocker.record, &mut bytes);
+                bytes.put_i64(blocker.waiting);
+                bytes.put_i64(blocker.waited_ms);
+            }
         }
         bytes.freeze()
     }
@@ -102,8 +135,46 @@ impl ShareWindow {
         let end_offset = Offset(bytes.try_get_i64().ok()?);
         let count = bytes.try_get_u32().ok()?;
         let ranges = (0..count).map(|_| decode_range(&mut bytes)).collect::<Option<_>>()?;
-        Some(Self { end_offset, ranges })
+        let order = match bytes.try_get_u8() {
+            Ok(HAS_ORDER) => Some(decode_order(&mut bytes)?),
+            _ => None,
+        };
+        Some(Self {
+            end_offset,
+            ranges,
+            order,
+        })
     }
+}
+
+fn length(length: usize) -> u32 {
+    u32::try_from(length).unwrap_or(u32::MAX)
+}
+
+fn encode_range(range: &InFlightRange, bytes: &mut BytesMut) {
+    bytes.put_i64(range.first_offset.0);
+    bytes.put_i64(range.last_offset.0);
+    bytes.put_u8(range.state as u8);
+    bytes.put_i16(range.delivery_count);
+    bytes.put_i64(range.time_left_ms);
+    bytes.put_u32(length(range.member_id.len()));
+    bytes.put_slice(range.member_id.as_bytes());
+}
+
+fn decode_order(bytes: &mut &[u8]) -> Option<WindowOrder> {
+    let mut order = WindowOrder {
+        unfinished: bytes.try_get_i64().ok()?,
+        handover_left_ms: bytes.try_get_i64().ok()?,
+        blockers: Vec::new(),
+    };
+    for _ in 0..bytes.try_get_u32().ok()? {
+        order.blockers.push(Blocker {
+            record: decode_range(bytes)?,
+            waiting: bytes.try_get_i64().ok()?,
+            waited_ms: bytes.try_get_i64().ok()?,
+        });
+    }
+    Some(order)
 }
 
 fn decode_range(bytes: &mut &[u8]) -> Option<InFlightRange> {
@@ -134,12 +205,30 @@ mod tests {
             member_id: state.name().to_owned(),
             time_left_ms: 1_500,
         };
-        let window = ShareWindow {
+        let mut window = ShareWindow {
             end_offset: Offset(40),
             ranges: InFlightState::ALL.map(range).to_vec(),
+            order: None,
         };
         let bytes = window.encode();
         assert!((0..bytes.len()).all(|length| ShareWindow::decode(&bytes[..length]).is_none()));
-        assert_eq!(ShareWindow::decode(&[&bytes[..], b"later"].concat()), Some(window));
+        assert_eq!(
+            ShareWindow::decode(&[&bytes[..], b"later"].concat()),
+            Some(window.clone())
+        );
+
+        window.order = Some(WindowOrder {
+            unfinished: 8,
+            handover_left_ms: 20,
+            blockers: vec![Blocker {
+                record: range(InFlightState::Delayed),
+                waiting: 7,
+                waited_ms: 900,
+            }],
+        });
+        let ordered = window.encode();
+        assert!(ordered.starts_with(&bytes), "release 0.3 reads the first part");
+        assert!((bytes.len() + 1..ordered.len()).all(|length| ShareWindow::decode(&ordered[..length]).is_none()));
+        assert_eq!(ShareWindow::decode(&ordered), Some(window));
     }
 }

@@ -212,6 +212,7 @@ impl ShareLeaders {
         Ok(ShareWindow {
             end_offset,
             ranges: ranges.collect(),
+            order: None,
         })
     }
 
