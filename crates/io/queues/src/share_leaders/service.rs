@@ -28,6 +28,7 @@ impl ShareLeaders {
             Call::Read(leader_epoch) => StateOperation::Read(LeaderEpoch(leader_epoch)),
             Call::Write(write) => StateOperation::Write(state_from_message(&write)),
             Call::Cut(cut) => StateOperation::Cut(state_from_message(&cut)),
+            Call::Close(tenure) => StateOperation::Close(tenure),
             Call::Delete(state_epoch) => StateOperation::Delete(state_epoch),
             Call::Summarize(_) => StateOperation::Summarize,
             Call::DescribeWindow(_) => {

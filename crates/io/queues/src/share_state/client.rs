@@ -95,6 +95,7 @@ impl ShareStateClient {
         StateMarks {
             log_epoch,
             changed_in_mirror,
+            ..StateMarks::default()
         }
     }
 
@@ -217,7 +218,9 @@ impl ShareStateClient {
             // Without the topic there are no states.
             return match operation {
                 StateOperation::Read(_) | StateOperation::Delete(_) | StateOperation::Summarize => Ok(None),
-                StateOperation::Write(_) | StateOperation::Cut(_) => Err(ErrorCode::FencedStateEpoch),
+                StateOperation::Write(_) | StateOperation::Cut(_) | StateOperation::Close(_) => {
+                    Err(ErrorCode::FencedStateEpoch)
+                }
                 StateOperation::Create(_) | StateOperation::Reset(_) => Err(ErrorCode::NotCoordinator),
             };
         };

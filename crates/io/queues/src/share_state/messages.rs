@@ -1,6 +1,8 @@
 //! Converts the share coordinator's requests and states to the messages between brokers, and back.
 
-use coordinator::share_state::{FreshState, SharePartitionKey, ShareState, StateBatch, StateMarks, StateOperation};
+use coordinator::share_state::{
+    FreshState, SharePartitionKey, ShareState, StateBatch, StateMarks, StateOperation, Tenures,
+};
 use rpc::proto::share_call::Call;
 use rpc::proto::{FreshShareState, NoArguments, ShareCall, ShareMarks, StoredShareBatch, StoredShareState};
 use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TopicIdPartition};
@@ -35,6 +37,7 @@ pub(super) fn operation_to_call(operation: &StateOperation) -> Call {
         StateOperation::Read(leader_epoch) => Call::Read(leader_epoch.0),
         StateOperation::Write(write) => Call::Write(state_to_message(write)),
         StateOperation::Cut(cut) => Call::Cut(state_to_message(cut)),
+        StateOperation::Close(tenure) => Call::Close(*tenure),
         StateOperation::Delete(state_epoch) => Call::Delete(*state_epoch),
         StateOperation::Summarize => Call::Summarize(NoArguments {}),
     }
@@ -87,6 +90,8 @@ fn marks_to_message(marks: StateMarks) -> Option<ShareMarks> {
     (marks != StateMarks::default()).then(|| ShareMarks {
         log_epoch: marks.log_epoch.map(|epoch| epoch.0),
         changed_in_mirror: marks.changed_in_mirror.map(|start| start.0),
+        opened_tenure: marks.tenures.opened,
+        closed_tenure: marks.tenures.closed,
     })
 }
 
@@ -95,5 +100,9 @@ fn marks_from_message(marks: Option<ShareMarks>) -> StateMarks {
     StateMarks {
         log_epoch: marks.log_epoch.map(LeaderEpoch),
         changed_in_mirror: marks.changed_in_mirror.map(TimestampMs),
+        tenures: Tenures {
+            opened: marks.opened_tenure,
+            closed: marks.closed_tenure,
+        },
     }
 }

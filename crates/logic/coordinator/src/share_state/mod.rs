@@ -9,6 +9,8 @@
 //! - SST-3: every request that relies on a state writes a record, and is answered when that is committed. A deposed
 //!   coordinator can't commit, so it can't answer from an outdated state. Only a summary may be outdated.
 //! - SST-4: a record is deleted only if each state that depends on it has a later snapshot that is committed.
+//! - SST-5: the numbers of [`Tenures`] only rise, also through a reset. A closed tenure stays closed, so even a fenced
+//!   leader may close its own.
 
 mod mirrored;
 mod operations;
@@ -23,4 +25,4 @@ pub use mirrored::copy_start;
 pub use operations::{FreshState, ShareStateCluster, ShareStateRequest, ShareStateResponse, StateOperation};
 pub use record::{RecordKey, ShareSnapshotValue, ShareUpdateValue};
 pub use shard::{ShareStateSettings, ShareStateShard};
-pub use state::{NO_START_OFFSET, SharePartitionKey, ShareState, StateBatch, StateMarks, StateWrite};
+pub use state::{NO_START_OFFSET, SharePartitionKey, ShareState, StateBatch, StateMarks, StateWrite, Tenures};

@@ -46,6 +46,8 @@ pub enum StateOperation {
     Write(StateWrite),
     /// Forgets the records from the write's start offset on, where its `log_epoch` ends in the leader's log.
     Cut(StateWrite),
+    /// Stores that the tenure with this number is closed (SST-5).
+    Close(i64),
     /// Deletes the state, unless its state epoch is above this one.
     Delete(i32),
     /// Answers with the state without its batches.
@@ -122,9 +124,12 @@ impl Subject<'_> {
             (StateOperation::Delete(_), _) => Ok((Some(tombstone(self.key)), None)),
             (StateOperation::Read(_), None) => Ok((None, None)),
             (StateOperation::Read(leader_epoch), Some(entry)) => self.read(entry, leader_epoch),
-            (StateOperation::Write(_) | StateOperation::Cut(_), None) => Err(ErrorCode::FencedStateEpoch),
+            (StateOperation::Write(_) | StateOperation::Cut(_) | StateOperation::Close(_), None) => {
+                Err(ErrorCode::FencedStateEpoch)
+            }
             (StateOperation::Write(write), Some(entry)) => self.write(entry, write),
             (StateOperation::Cut(cut), Some(entry)) => self.cut(entry, &cut),
+            (StateOperation::Close(tenure), Some(entry)) => self.close(entry, tenure),
         }
     }
 
@@ -138,8 +143,12 @@ impl Subject<'_> {
         if !(0..count).contains(&self.key.partition.partition.0) {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
+        let tenures = self
+            .entry
+            .map(|entry| entry.stored.state.marks.tenures)
+            .unwrap_or_default();
         let state = ShareState {
-            marks: fresh.marks,
+            marks: StateMarks { tenures, ..fresh.marks },
             ..ShareState::fresh(fresh.state_epoch, fresh.start_offset)
         };
         let record = snapshot(self.key, self.entry, state.clone(), self.now, self.now);
@@ -170,6 +179,16 @@ impl Subject<'_> {
             state.cut_to(cut.start_offset.max(Offset::ZERO));
         }
         Ok((Some(snapshot(self.key, Some(entry), state, self.now, self.now)), None))
+    }
+
+    fn close(&self, entry: &Entry, tenure: i64) -> Decision {
+        let mut change = entry.summary();
+        // Such a tenure belongs to a state that was deleted.
+        if tenure > change.marks.tenures.opened {
+            return Err(ErrorCode::FencedStateEpoch);
+        }
+        change.marks.tenures.closed = tenure;
+        Ok((Some(self.record_of(entry, change)), None))
     }
 
     fn write(&self, entry: &Entry, write: StateWrite) -> Decision {

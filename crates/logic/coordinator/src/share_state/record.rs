@@ -14,6 +14,8 @@ const COMPLETE_COUNT_DEFAULT: i32 = -1;
 /// The tags of [`StateMarks`], far above Kafka's.
 const LOG_EPOCH_TAG: u32 = 10_000;
 const MIRROR_TAG: u32 = 10_001;
+const OPENED_TAG: u32 = 10_002;
+const CLOSED_TAG: u32 = 10_003;
 /// The size of an encoded state batch without tagged fields.
 const BATCH_BYTES: usize = 20;
 
@@ -189,6 +191,8 @@ fn read_end(reader: &mut Reader<'_>) -> Result<(Vec<StateBatch>, i32, StateMarks
         COMPLETE_COUNT_TAG => complete_count = field.i32(),
         LOG_EPOCH_TAG => marks.log_epoch = field.i32().ok().map(LeaderEpoch),
         MIRROR_TAG => marks.changed_in_mirror = field.i64().ok().map(TimestampMs),
+        OPENED_TAG => marks.tenures.opened = field.i64().unwrap_or(0),
+        CLOSED_TAG => marks.tenures.closed = field.i64().unwrap_or(0),
         _ => {}
     })?;
     Ok((batches, complete_count?, marks))
@@ -215,6 +219,8 @@ fn write_end(writer: Writer, batches: &[StateBatch], complete_count: i32, marks:
     let mirror = marks
         .changed_in_mirror
         .map(|start| (MIRROR_TAG, Bytes::copy_from_slice(&start.0.to_be_bytes())));
-    let tags: Vec<_> = [tag, log_epoch, mirror].into_iter().flatten().collect();
+    let [opened, closed] = [(OPENED_TAG, marks.tenures.opened), (CLOSED_TAG, marks.tenures.closed)]
+        .map(|(tag, tenure)| (tenure != 0).then(|| (tag, Bytes::copy_from_slice(&tenure.to_be_bytes()))));
+    let tags: Vec<_> = [tag, log_epoch, mirror, opened, closed].into_iter().flatten().collect();
     writer.tags(&tags).finish()
 }

@@ -74,12 +74,34 @@ pub struct StateMarks {
     pub log_epoch: Option<LeaderEpoch>,
     /// A client has changed the state while the mirror that started at this time had the topic (MIR-5).
     pub changed_in_mirror: Option<TimestampMs>,
+    /// Whether members may hold records of an earlier leader.
+    pub tenures: Tenures,
+}
+
+/// A tenure lasts from a leader's load of a state until it drops the state. Tenures get rising numbers, from the first
+/// one with an order of keys on. Before that, both fields are 0.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Tenures {
+    /// The last tenure that may have delivered a record.
+    pub opened: i64,
+    /// This tenure and all earlier ones deliver nothing any more, and no member holds a record of theirs (SST-5).
+    pub closed: i64,
+}
+
+impl Tenures {
+    /// The next tenure's number. The leader epoch keeps it above the numbers that earlier leaders gave a deleted state.
+    #[must_use]
+    pub fn next_in(self, leader_epoch: LeaderEpoch) -> i64 {
+        self.opened.max(i64::from(leader_epoch.0) << 32).saturating_add(1)
+    }
 }
 
 impl StateMarks {
     pub(super) fn merge(&mut self, written: Self) {
         self.log_epoch = self.log_epoch.max(written.log_epoch);
         self.changed_in_mirror = written.changed_in_mirror.or(self.changed_in_mirror);
+        self.tenures.opened = self.tenures.opened.max(written.tenures.opened);
+        self.tenures.closed = self.tenures.closed.max(written.tenures.closed);
     }
 }
 

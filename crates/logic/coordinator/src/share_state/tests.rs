@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition, Uuid};
 
-use super::StateOperation::{Create, Cut, Delete, Read, Reset, Summarize, Write};
+use super::StateOperation::{Close, Create, Cut, Delete, Read, Reset, Summarize, Write};
 use super::state::{ACKNOWLEDGED, ARCHIVED, ARCHIVING, AVAILABLE};
 use super::*;
 use crate::{CoordinatorRecord, CoordinatorShard, ReplyToken, Wait};
@@ -161,6 +161,7 @@ fn a_cut_forgets_the_dropped_records_and_a_late_one_changes_nothing() {
         marks: StateMarks {
             log_epoch: Some(LeaderEpoch(epoch)),
             changed_in_mirror: Some(TimestampMs(7)),
+            ..StateMarks::default()
         },
         ..state
     };
@@ -177,6 +178,34 @@ fn a_cut_forgets_the_dropped_records_and_a_late_one_changes_nothing() {
     assert_eq!(shell.after_failover(), Some(later));
     shell.ask(0, Read(LeaderEpoch(6))).unwrap();
     assert_eq!(shell.ask(0, late), Err(ErrorCode::FencedLeaderEpoch));
+}
+
+#[test]
+fn a_tenure_is_closed_also_late_and_neither_a_late_call_nor_a_reset_closes_the_next() {
+    let mut shell = Shell::in_use();
+    let open = |tenure| {
+        let mut write = state(0, 0, &[]);
+        write.marks.tenures.opened = tenure;
+        Write(write)
+    };
+    for (operation, opened, closed) in [
+        (open(1), 1, 0),
+        (open(2), 2, 0),
+        (open(3), 3, 0),
+        (open(1), 3, 0),
+        (Read(LeaderEpoch(6)), 3, 0),
+        (Close(2), 3, 2),
+        (Close(1), 3, 2),
+        (Reset(fresh(2, 0)), 3, 2),
+        (Close(3), 3, 3),
+    ] {
+        shell.ask(0, operation).unwrap();
+        assert_eq!(
+            shell.after_failover().unwrap().marks.tenures,
+            Tenures { opened, closed }
+        );
+    }
+    assert_eq!(shell.ask(0, Close(4)), Err(ErrorCode::FencedStateEpoch));
 }
 
 #[test]

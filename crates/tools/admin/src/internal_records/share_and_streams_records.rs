@@ -213,7 +213,7 @@ mod tests {
             delivery_complete_count: 1,
             marks: StateMarks {
                 log_epoch: Some(LeaderEpoch(2)),
-                changed_in_mirror: None,
+                ..StateMarks::default()
             },
             batches: vec![StateBatch {
                 first_offset: Offset(5),
