@@ -16,12 +16,12 @@ use super::results_file::ResultsFile;
 use super::rows::measurements;
 use super::session::{Group, Session};
 use super::tables::is_on_page;
-use super::{latency, lifecycle, limits, queues, secured, throughput, transactions};
+use super::{latency, lifecycle, limits, ordered_queues, queues, secured, throughput, transactions};
 use crate::Rival;
 use crate::klamm_binary::{Profile, klamm_binary};
 
 /// The groups in the order in which they run.
-const GROUPS: [Group; 7] = [
+const GROUPS: [Group; 8] = [
     Group {
         names: &["start-*", "idle"],
         run: lifecycle::starts,
@@ -56,6 +56,10 @@ const GROUPS: [Group; 7] = [
         run: queues::measure,
     },
     Group {
+        names: &["order-*"],
+        run: ordered_queues::measure,
+    },
+    Group {
         names: &["restart-*"],
         run: lifecycle::restarts,
     },
@@ -65,7 +69,7 @@ const GROUPS: [Group; 7] = [
     },
 ];
 /// Apache Kafka has no part in these measurements, or would need many minutes for a run.
-const ONLY_KLAMM: [&str; 3] = ["machine", "cores-*", "topics-10000"];
+const ONLY_KLAMM: [&str; 4] = ["machine", "cores-*", "order-*", "topics-10000"];
 
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]

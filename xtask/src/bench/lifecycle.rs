@@ -91,7 +91,11 @@ pub(super) fn partitions(session: &Session<'_>) -> anyhow::Result<()> {
 }
 
 impl Session<'_> {
-    fn on_new_nodes(&self, name: &str, run: impl Fn(&mut Nodes) -> anyhow::Result<Figures>) -> anyhow::Result<()> {
+    pub(super) fn on_new_nodes(
+        &self,
+        name: &str,
+        run: impl Fn(&mut Nodes) -> anyhow::Result<Figures>,
+    ) -> anyhow::Result<()> {
         self.repeat(name, || {
             let mut nodes = self.start(name)?;
             let figures = run(&mut nodes)?;

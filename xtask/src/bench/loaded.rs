@@ -136,7 +136,7 @@ impl Loaded<'_> {
         self.klamm(&format!("bench {arguments}"))
     }
 
-    fn klamm(&self, arguments: &str) -> anyhow::Result<Value> {
+    pub(super) fn klamm(&self, arguments: &str) -> anyhow::Result<Value> {
         json_of(&mut self.command(arguments)).with_context(|| format!("`klamm {arguments}` failed"))
     }
 

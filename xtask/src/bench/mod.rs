@@ -3,8 +3,8 @@
 //! - `campaign`: the options, and the order of the measurements. `session`: repeats a measurement for one system.
 //! - `loaded`: runs a load on warm nodes, and measures its cost.
 //! - The measurements: `lifecycle` (starts, idle nodes, restarts, many partitions), `throughput`, `latency`,
-//!   `transactions`, `queues`, `secured` (TLS and ACLs), `java_producer` (Kafka's own benchmark), and `limits` (the
-//!   machine alone, and one core against two).
+//!   `transactions`, `queues`, `ordered_queues`, `secured` (TLS and ACLs), `java_producer` (Kafka's own benchmark), and
+//!   `limits` (the machine alone, and one core against two).
 //! - `rows`: all figures. `results`: their values and spread. `results_file`: keeps them between calls.
 //! - `nodes`: starts and stops the node processes. `probe`: checks whether a node is ready.
 //! - `processes`: reads data from /proc. `meter`: measures CPU time and memory.
@@ -24,6 +24,7 @@ mod machine;
 mod memory;
 mod meter;
 mod nodes;
+mod ordered_queues;
 mod page;
 mod plot;
 mod probe;

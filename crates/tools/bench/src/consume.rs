@@ -67,7 +67,7 @@ impl ConsumeArgs {
         let mut session = self.target.open_in_sync(PARTITIONS)?;
         if session.topic.created.is_some() {
             let settings = [("compression.codec", self.codec.as_str())];
-            write_records(&mut session, self.records, self.size, &settings)?;
+            write_records(&mut session, self.records, self.size, None, &settings)?;
         }
         let consumer = reader(&session)?;
         let (bytes, throughput) = if self.discard {
@@ -138,7 +138,7 @@ impl ConsumeArgs {
 }
 
 /// An upper bound for the number of records in the topic, computed from the partitions' start and end offsets.
-fn stored(consumer: &BaseConsumer<Quiet>, session: &Session) -> Result<u64> {
+pub(super) fn stored(consumer: &BaseConsumer<Quiet>, session: &Session) -> Result<u64> {
     let mut all = 0;
     for (begin, end) in limits(consumer, session)? {
         all += u64::try_from(end - begin).unwrap_or(0);

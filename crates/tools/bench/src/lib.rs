@@ -1,7 +1,7 @@
 //! `klamm bench`: measures the speed of any Kafka cluster, mostly through librdkafka.
 //!
 //! * `produce`, `consume`, `latency`, `end_to_end`, `fan_out`, `connections`, `topics`, `transactions`, `queue`: one
-//!   benchmark each, with its options and its result.
+//!   benchmark each, with its options and its result. `consumer_group` is the comparison for `queue`.
 //! * `batches`: produce and consume without work for each record. `machine`: the same copies without a broker.
 //! * `target`: the shared options and the topic. Unless a topic is named, it is created for the run and deleted
 //!   afterwards.
@@ -14,6 +14,7 @@ mod batches;
 mod bench_command;
 mod connections;
 mod consume;
+mod consumer_group;
 mod end_to_end;
 mod enough;
 mod fan_out;

@@ -1,5 +1,6 @@
 //! `klamm bench produce`: writes as many records as the cluster accepts.
 
+use std::num::NonZeroU64;
 use std::time::{Duration, Instant};
 
 use admin::clients::CODECS;
@@ -36,6 +37,9 @@ pub struct ProduceArgs {
     /// Size of a record in bytes
     #[arg(short, long, default_value_t = SIZE, value_parser = parse_record_size::<1, 1_000_000>)]
     size: u32,
+    /// Number of keys that the records get in turn. The first record has a key of its own [default: no keys]
+    #[arg(long, value_name = "COUNT", conflicts_with = "prepared")]
+    keys: Option<NonZeroU64>,
     #[command(flatten)]
     enough: EndConditions,
     /// Compression codec
@@ -98,7 +102,7 @@ impl ProduceArgs {
             ("compression.codec", self.codec.as_str()),
             ("enable.idempotence", if self.idempotence { "true" } else { "false" }),
         ];
-        let sender = Sender::new(&session, &settings)?;
+        let sender = Sender::new(&session, &settings)?.with_keys(self.keys);
         let mut payloads = Payloads::new(self.size as usize);
         sender.write_to_each(session.partitions()?, payloads.next(), &session.stop, |_| {})?;
         if self.prepared {
@@ -156,9 +160,15 @@ impl ProduceArgs {
 }
 
 /// Fills the topic for a benchmark that reads it. `settings` are librdkafka properties.
-pub(super) fn write_records(session: &mut Session, count: u64, size: u32, settings: &[(&str, &str)]) -> Result<()> {
+pub(super) fn write_records(
+    session: &mut Session,
+    count: u64,
+    size: u32,
+    keys: Option<NonZeroU64>,
+    settings: &[(&str, &str)],
+) -> Result<()> {
     session.progress.say(&format!("writing {} records …", thousands(count)));
-    let sender = Sender::new(session, &[&[("linger.ms", "10")], settings].concat())?;
+    let sender = Sender::new(session, &[&[("linger.ms", "10")], settings].concat())?.with_keys(keys);
     let began = sender.start_clock();
     let mut payloads = Payloads::new(size as usize);
     let all = EndConditions::count(count);

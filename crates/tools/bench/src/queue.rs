@@ -4,23 +4,29 @@
 //! travel with the next fetch.
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
 use std::time::{Duration, Instant};
 
 use admin::brokers::Brokers;
+use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
 use admin::connection::Connection;
+use admin::duration::parse_duration;
 use admin::file_limit::raise_file_limit;
 use admin::groups::{EARLIEST, LATEST, TopicPartition, alter_share_offsets, current_leaders, delete_group, offsets_at};
 use admin::output::{note, table};
+use admin::pair::parse_pair;
 use admin::program::runtime;
 use admin::progress::thousands;
 use admin::share_consumer::{Ack, AckOutcome, AcquireMode, ShareConsumer, ShareOptions};
 use admin::size::parse_record_size;
+use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use futures::future::{join_all, try_join_all};
 use serde::Serialize;
 
+use super::consumer_group::ConsumerGroup;
 use super::enough::EndConditions;
 use super::produce::write_records;
 use super::target::{Session, Subject, Target};
@@ -29,7 +35,7 @@ use super::throughput::Throughput;
 /// The longest wait of a poll, and so the longest delay before a member notices the end of the run.
 const POLL: Duration = Duration::from_millis(50);
 /// The benchmark fails after this time without an acknowledged record. It is longer than a lock.
-const GIVE_UP_AFTER: Duration = Duration::from_secs(45);
+pub(super) const GIVE_UP_AFTER: Duration = Duration::from_secs(45);
 /// By default, the topic gets records for this many polls, and at most `RECORDS_MAX`.
 const POLLS: u64 = 200_000;
 const RECORDS_MAX: u64 = 5_000_000;
@@ -56,6 +62,22 @@ pub struct QueueArgs {
     /// batches
     #[arg(long, value_name = "SIZE", default_value = "50MB", value_parser = parse_record_size::<1, { 1 << 30 }>)]
     poll_bytes: u32,
+    /// Number of keys that the records of a new topic get in turn. The first record has a key of its own [default: no
+    /// keys]
+    #[arg(long, value_name = "COUNT", conflicts_with = "topic")]
+    keys: Option<NonZeroU64>,
+    /// Configuration of the group, such as klamm.share.order=key; can be repeated
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_pair)]
+    group_config: Vec<(String, String)>,
+    /// Time that a member waits for each record, as in 10ms
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_duration)]
+    work: Duration,
+    /// Release offset 0 of partition 0 whenever it is delivered
+    #[arg(long)]
+    stuck: bool,
+    /// For comparison, give the work to a consumer group of librdkafka. A record counts when its work is done
+    #[arg(long, conflicts_with_all = ["group_config", "stuck", "poll_records", "poll_bytes"])]
+    consumer_group: bool,
     #[command(flatten)]
     enough: EndConditions,
     #[command(flatten)]
@@ -74,6 +96,12 @@ struct Measured {
     accepted: u64,
     /// The records whose acknowledgement has failed. They don't count, and are delivered again.
     failed: u64,
+    /// The longest time without a confirmed acknowledgement.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    longest_pause_seconds: Option<f64>,
+    /// The brokers that have delivered records during the measurement.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    leaders: BTreeSet<i32>,
     #[serde(flatten)]
     throughput: Throughput,
 }
@@ -87,6 +115,8 @@ struct Tally {
     failed: Cell<u64>,
     /// The time of the last confirmed acknowledgement.
     last: Cell<Option<Instant>>,
+    longest_pause: Cell<Duration>,
+    leaders: RefCell<BTreeSet<i32>>,
 }
 
 impl QueueArgs {
@@ -100,9 +130,26 @@ impl QueueArgs {
                 ("batch.num.messages", batch.as_str()),
                 ("queue.buffering.max.messages", queued.as_str()),
             ];
-            write_records(&mut session, self.records.unwrap_or(by_polls), self.size, &settings)?;
+            write_records(
+                &mut session,
+                self.records.unwrap_or(by_polls),
+                self.size,
+                self.keys,
+                &settings,
+            )?;
         }
-        let result = runtime()?.block_on(self.with_new_group(&mut session))?;
+        let group = format!("klamm-bench-{:x}", rand::random::<u64>() >> 16);
+        let runtime = runtime()?;
+        let measured = if self.consumer_group {
+            self.with_consumer_group(&session, &group)
+        } else {
+            runtime.block_on(self.with_share_group(&mut session, &group))
+        };
+        // A run that has failed may have created no group.
+        if let (Err(error), Ok(_)) = (runtime.block_on(self.delete(&session.connection, &group)), &measured) {
+            note(&format!("warning: {error:#}"));
+        }
+        let result = measured?;
         self.target.output.write(&result, |result| {
             let header = [["members", "records a poll"].as_slice(), &Throughput::HEADINGS].concat();
             let load = [result.members.to_string(), result.poll_records.to_string()];
@@ -110,13 +157,22 @@ impl QueueArgs {
         })
     }
 
-    async fn with_new_group(&self, session: &mut Session) -> Result<Measured> {
-        let group = format!("klamm-bench-{:x}", rand::random::<u64>() >> 16);
+    fn with_consumer_group(&self, session: &Session, group: &str) -> Result<Measured> {
+        let throughput = ConsumerGroup::new(session, self.work, self.enough)?.measure(session, group, self.members)?;
+        Ok(Measured {
+            poll_records: 1,
+            ..self.result(session, throughput)
+        })
+    }
+
+    async fn with_share_group(&self, session: &mut Session, group: &str) -> Result<Measured> {
         let mut brokers = Brokers::reach(&session.connection).await?;
-        let stored = start_at_beginning(&mut brokers, session, &group).await?;
+        self.configure(&mut brokers, group, |key, value| ConfigChange::set(key, value))
+            .await?;
+        let stored = start_at_beginning(&mut brokers, session, group).await? - u64::from(self.stuck);
         let mut members = Vec::new();
         let joined = self
-            .join(&session.connection, &session.topic.name, &group, &mut members)
+            .join(&session.connection, &session.topic.name, group, &mut members)
             .await;
         let measured = match joined {
             Ok(()) => self.measure(session, &mut members, stored).await,
@@ -124,10 +180,40 @@ impl QueueArgs {
         };
         session.progress.clear();
         join_all(members.into_iter().map(ShareConsumer::close)).await;
-        if let Err(error) = delete_group(&mut brokers, &group).await {
-            note(&format!("warning: {error:#}"));
-        }
         measured
+    }
+
+    /// Deletes the group and its configuration, which would outlast it.
+    async fn delete(&self, connection: &Connection, group: &str) -> Result<()> {
+        let mut brokers = Brokers::reach(connection).await?;
+        let deleted = delete_group(&mut brokers, group).await;
+        deleted.and(
+            self.configure(&mut brokers, group, |key, _| ConfigChange::delete(key))
+                .await,
+        )
+    }
+
+    /// Sends a `change` for each key and value of `--group-config`.
+    async fn configure(
+        &self,
+        brokers: &mut Brokers,
+        group: &str,
+        change: fn(&str, &str) -> ConfigChange,
+    ) -> Result<()> {
+        if self.group_config.is_empty() {
+            return Ok(());
+        }
+        let changes = self
+            .group_config
+            .iter()
+            .map(|(key, value)| change(key, value))
+            .collect();
+        alter_configs(
+            brokers,
+            &[(ConfigResource::new(ResourceType::Group, group), changes)],
+            false,
+        )
+        .await
     }
 
     /// Adds the members one by one, so that those that have joined can leave after an error.
@@ -150,12 +236,17 @@ impl QueueArgs {
         Ok(())
     }
 
-    /// `stored` is the number of offsets in the topic.
+    /// `stored` is the number of offsets to accept.
     async fn measure(&self, session: &mut Session, members: &mut [ShareConsumer], stored: u64) -> Result<Measured> {
         // The clock starts when each member has had a record. Apache Kafka assigns partitions only after seconds.
         let (stop, warm_up) = (session.stop.clone(), Tally::default());
         let is_over = |own: u64| own > 0 || warm_up.acknowledged.get() >= stored || stop.requested();
-        try_join_all(members.iter_mut().map(|member| take(member, &warm_up, &is_over))).await?;
+        try_join_all(
+            members
+                .iter_mut()
+                .map(|member| take(self, member, &stop, &warm_up, &is_over)),
+        )
+        .await?;
         let left = stored.saturating_sub(warm_up.acknowledged.get());
         ensure!(
             left > 0 || stop.requested(),
@@ -177,19 +268,36 @@ impl QueueArgs {
             }
             end.get().is_some()
         };
-        try_join_all(members.iter_mut().map(|member| take(member, &tally, &is_over))).await?;
+        try_join_all(
+            members
+                .iter_mut()
+                .map(|member| take(self, member, &stop, &tally, &is_over)),
+        )
+        .await?;
 
         let (records, took) = end.into_inner().unwrap_or_default();
         let bytes = tally.bytes.get() as f64 * records as f64 / tally.received.get().max(1) as f64;
         Ok(Measured {
+            accepted: warm_up.acknowledged.get() + tally.acknowledged.get(),
+            failed: tally.failed.get(),
+            longest_pause_seconds: Some(tally.longest_pause.get().as_secs_f64()),
+            leaders: tally.leaders.take(),
+            ..self.result(session, Throughput::of(records, bytes as u64, took))
+        })
+    }
+
+    fn result(&self, session: &Session, throughput: Throughput) -> Measured {
+        Measured {
             subject: session.topic.subject("queue"),
             members: self.members,
             poll_records: self.poll_records,
-            interrupted: stop.requested(),
-            accepted: warm_up.acknowledged.get() + tally.acknowledged.get(),
-            failed: tally.failed.get(),
-            throughput: Throughput::of(records, bytes as u64, took),
-        })
+            interrupted: session.stop.requested(),
+            accepted: throughput.records,
+            failed: 0,
+            longest_pause_seconds: None,
+            leaders: BTreeSet::new(),
+            throughput,
+        }
     }
 }
 
@@ -217,24 +325,47 @@ async fn start_at_beginning(brokers: &mut Brokers, session: &Session, group: &st
 }
 
 /// Polls and accepts until `is_over`, which gets the number of records that this call has received.
-async fn take(member: &mut ShareConsumer, tally: &Tally, is_over: &impl Fn(u64) -> bool) -> Result<()> {
+async fn take(
+    load: &QueueArgs,
+    member: &mut ShareConsumer,
+    stop: &StopSignal,
+    tally: &Tally,
+    is_over: &impl Fn(u64) -> bool,
+) -> Result<()> {
     let (began, mut own) = (Instant::now(), 0);
     while !is_over(own) {
         let polled = member.poll(POLL).await?;
+        let pause = tally.last.get().unwrap_or(began).elapsed();
+        tally.longest_pause.update(|longest| longest.max(pause));
         tally.count(&polled.outcomes);
+        tally
+            .leaders
+            .borrow_mut()
+            .extend(polled.records.first().map(|shared| shared.leader));
+        let mut taken: u32 = 0;
         let size = |field: Option<&[u8]>| field.map_or(0, <[u8]>::len) as u64;
         for shared in &polled.records {
+            if load.stuck && (shared.partition, shared.offset()) == (0, 0) {
+                member.acknowledge(shared, Ack::Release);
+                continue;
+            }
             member.acknowledge(shared, Ack::Accept);
+            taken += 1;
             let bytes = size(shared.record.key.as_deref()) + size(shared.record.value.as_deref());
             tally.bytes.update(|all| all + bytes);
         }
-        own += polled.records.len() as u64;
-        tally.received.update(|all| all + polled.records.len() as u64);
+        own += u64::from(taken);
+        tally.received.update(|all| all + u64::from(taken));
         ensure!(
             tally.last.get().unwrap_or(began).elapsed() < GIVE_UP_AFTER,
             "no record was acknowledged for {} s",
             GIVE_UP_AFTER.as_secs()
         );
+        // One wait for the whole poll, because the timer rounds each wait up to a millisecond.
+        let work = load.work.saturating_mul(taken);
+        if !work.is_zero() {
+            let _ = tokio::time::timeout(work, stop.received()).await;
+        }
     }
     tally.count(&member.commit().await);
     Ok(())
@@ -243,7 +374,7 @@ async fn take(member: &mut ShareConsumer, tally: &Tally, is_over: &impl Fn(u64) 
 impl Tally {
     fn count(&self, outcomes: &[AckOutcome]) {
         for outcome in outcomes {
-            let records = outcome.acks.len() as u64;
+            let records = outcome.acks.iter().filter(|(_, ack)| *ack == Ack::Accept).count() as u64;
             if outcome.error().is_some() {
                 self.failed.update(|all| all + records);
             } else if records > 0 {

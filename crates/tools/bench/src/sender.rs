@@ -1,5 +1,6 @@
 //! The producer of a benchmark, and its delivery reports.
 
+use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::Thread;
@@ -36,6 +37,9 @@ pub(super) struct Sender {
     client: ThreadedProducer<Deliveries>,
     deliveries: Arc<State>,
     topic: String,
+    keys: Option<NonZeroU64>,
+    /// The number of records that have got a key.
+    keyed: AtomicU64,
 }
 
 /// The delivery reports since the start of the measurement.
@@ -149,7 +153,14 @@ impl Sender {
             client: session.connection.create(&config, context)?,
             deliveries: state,
             topic: session.topic.name.clone(),
+            keys: None,
+            keyed: AtomicU64::new(0),
         })
+    }
+
+    /// Gives the records this many keys in turn. The first record has a key of its own, for `klamm bench queue --stuck`.
+    pub(super) fn with_keys(self, keys: Option<NonZeroU64>) -> Self {
+        Self { keys, ..self }
     }
 
     /// Writes a record to every partition and waits for the acknowledgements. Afterwards the client knows all leaders
@@ -198,10 +209,15 @@ impl Sender {
     ) -> Result<()> {
         let since = since.saturating_duration_since(self.deliveries.origin).as_nanos();
         let opaque = usize::try_from(since).unwrap_or(usize::MAX);
+        let key = self.keys.map(|keys| match self.keyed.fetch_add(1, Ordering::Relaxed) {
+            0 => "first".to_owned(),
+            number => (number % keys).to_string(),
+        });
         loop {
-            let mut record: BaseRecord<'_, (), [u8], usize> =
+            let mut record: BaseRecord<'_, str, [u8], usize> =
                 BaseRecord::with_opaque_to(&self.topic, opaque).payload(payload);
             record.partition = partition;
+            record.key = key.as_deref();
             match self.client.send(record) {
                 Ok(()) => return Ok(()),
                 Err((KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), _)) if stop.requested() => {
