@@ -79,6 +79,9 @@ enum Command {
         /// Run producers and a share group
         #[arg(long)]
         queues: bool,
+        /// Run a share group that keeps the order of each key
+        #[arg(long)]
+        ordered: bool,
         /// Run a streams group
         #[arg(long)]
         streams: bool,
@@ -200,6 +203,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             keeping,
             transactions,
             queues,
+            ordered,
             streams,
             clocks,
             mirror,
@@ -219,6 +223,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--keeping", keeping),
                 ("--transactions", transactions),
                 ("--queues", queues),
+                ("--ordered", ordered),
                 ("--streams", streams),
                 ("--clocks", clocks),
                 ("--mirror", mirror),

@@ -83,6 +83,7 @@ fn deadline_ms(api_key: i16) -> u64 {
             | ApiKey::DeleteTopics
             | ApiKey::CreatePartitions
             | ApiKey::AlterPartitionReassignments
+            | ApiKey::ElectLeaders
             | ApiKey::AlterReplicaLogDirs
             | ApiKey::DeleteRecords,
         ) => u64::from(CREATE_MS.unsigned_abs()) + 2_000,

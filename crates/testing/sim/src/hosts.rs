@@ -143,7 +143,7 @@ impl World {
                 Workload::Ordinary => String::new(),
                 Workload::Transactions => transactions::SETTINGS.to_owned(),
                 Workload::Keeping => self.keeping.settings(),
-                Workload::Queues => queues::settings(),
+                Workload::Queues | Workload::Ordered => queues::settings(),
                 Workload::Streams => streams::SETTINGS.to_owned(),
                 Workload::Clocks => crate::wrong_clocks::SETTINGS.to_owned(),
                 Workload::Mirror => mirror::SETTINGS.to_owned(),

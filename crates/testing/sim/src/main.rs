@@ -17,8 +17,8 @@ use sim::Scenario;
 const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
-const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--streams] [--mirror] \
-    [--clocks] [--bucket] [--balance] [--reach] [--trust] [--schemas] [--seeds N] [--first F] [--jobs J]";
+const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--ordered] [--streams] \
+    [--mirror] [--clocks] [--bucket] [--balance] [--reach] [--trust] [--schemas] [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
 #[derive(Clone, Copy)]
@@ -30,7 +30,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 12] = [
+const WORKLOADS: [Workload; 13] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -50,6 +50,11 @@ const WORKLOADS: [Workload; 12] = [
         flag: "--queues",
         scenario: Scenario::with_queues,
         test: "one_queue_seed",
+    },
+    Workload {
+        flag: "--ordered",
+        scenario: Scenario::with_order,
+        test: "one_ordered_seed",
     },
     Workload {
         flag: "--streams",

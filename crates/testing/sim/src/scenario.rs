@@ -15,6 +15,8 @@ pub enum Workload {
     Keeping,
     /// Producers and a share group.
     Queues,
+    /// The same with the order of each key, and with planned changes of leaders.
+    Ordered,
     /// A streams group.
     Streams,
     /// Records, offsets and open transactions, while one node's wall clock is wrong.

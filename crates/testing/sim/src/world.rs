@@ -93,6 +93,7 @@ impl World {
             nodes: scenario.nodes,
             replication_factor: 3,
             avoid_failed_broker: matches!(scenario.workload, Workload::Reach),
+            has_few_keys: scenario.workload == Workload::Ordered,
             history: history.clone(),
             ledger: Arc::default(),
             epochs: Arc::default(),
@@ -283,7 +284,7 @@ impl World {
         }
         self.note_cleaned(&views);
         self.clients.epochs.lock().on_look(&views, self.now_ms);
-        if self.scenario.workload == Workload::Queues {
+        if matches!(self.scenario.workload, Workload::Queues | Workload::Ordered) {
             self.watch_queue(&views);
         }
         self.replicas = views.into_iter().flat_map(|view| view.replicas.into_values()).collect();

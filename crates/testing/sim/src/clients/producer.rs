@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rand::Rng;
-use records::{BatchBuilder, NewRecord};
+use records::{BatchBuilder, Compression, NewRecord, RecordHeader};
 use types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TimestampMs};
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{InitProducerIdRequest, ProduceRequest, ProduceResponse, TopicName};
@@ -36,6 +36,8 @@ const MESSAGES_SINCE: i16 = 8;
 /// The maximum number of batches that a producer sends without waiting for a response. The broker remembers a
 /// producer's last five batches, so it recognises every duplicate.
 const BURST_MAX: usize = 5;
+/// The number of keys with [`Clients::has_few_keys`].
+const FEW_KEYS: usize = 20;
 
 /// A producer's settings.
 #[derive(Debug, Clone, Copy)]
@@ -167,8 +169,23 @@ impl Producer {
         }
         let now: TimestampMs = self.client.clients.network.now();
         let padding = self.client.dice.random_range(0..200);
+        let (has_few_keys, dice) = (self.client.clients.has_few_keys, &mut self.client.dice);
+        if has_few_keys && dice.random_ratio(1, 4) {
+            builder = builder.compression(Compression::Snappy);
+        }
         for value in &values {
-            builder.append(NewRecord::new(now, vec![b'k'; padding], value.clone().into_bytes()));
+            let mut record = NewRecord::new(now, vec![b'k'; padding], value.clone().into_bytes());
+            if has_few_keys {
+                // Short keys are the most frequent, and the shortest is empty.
+                let length = dice.random_range(0..FEW_KEYS).min(dice.random_range(0..FEW_KEYS));
+                record.key = dice.random_ratio(7, 8).then(|| vec![b'k'; length].into());
+                record.timestamp = now.plus_ms(dice.random_range(-9..=0));
+                record.headers.push(RecordHeader {
+                    key: value.clone().into(),
+                    value: record.key.clone(),
+                });
+            }
+            builder.append(record);
         }
         self.sequence = self.sequence.wrapping_add(i32::try_from(count).unwrap_or(0));
         let Ok(bytes) = builder.finish() else {

@@ -41,6 +41,8 @@ pub(crate) struct Clients {
     pub(crate) replication_factor: i16,
     /// Whether clients avoid the broker that has failed last, as real ones do. Runs that limit a stall need this.
     pub(crate) avoid_failed_broker: bool,
+    /// Whether producers use few keys, and also null keys, headers and compression.
+    pub(crate) has_few_keys: bool,
     pub(crate) history: History,
     pub(crate) ledger: Arc<Mutex<Ledger>>,
     pub(crate) epochs: Arc<Mutex<Epochs>>,

@@ -4,16 +4,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rand::Rng;
+use rand::seq::SliceRandom;
 use types::{ErrorCode, Offset};
+use wire::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
 use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use wire::messages::{AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, GroupId, TopicName};
+use wire::messages::{
+    AlterPartitionReassignmentsRequest, AlterShareGroupOffsetsRequest, BrokerId, DescribeShareGroupOffsetsRequest,
+    ElectLeadersRequest, GroupId, TopicName,
+};
 
 use super::course::LETTERS;
 use super::ledger::{Alteration, Conduct, Described, SharedQueue};
-use crate::clients::{Clients, GROUP, TOPIC, configuration, deletion};
+use crate::clients::{CREATE_MS, Clients, GROUP, TOPIC, configuration, deletion};
 use crate::transactions::{Router, Target};
 
 const ANSWER: Duration = Duration::from_millis(1_500);
@@ -37,11 +42,14 @@ impl Administrator {
     /// Gives the group the settings in the ledger.
     pub(super) async fn configure(mut self) {
         let settings = self.queue.lock().settings;
+        let lock_ms = settings.lock_ms.to_string();
         let configs = [
             (!settings.starts_at_latest, ("share.auto.offset.reset", "earliest")),
             (settings.read_committed, ("share.isolation.level", "read_committed")),
             (settings.has_letters, ("errors.deadletterqueue.topic.name", LETTERS)),
             (settings.has_retry_delay, ("klamm.share.retry.delay.ms", "100")),
+            (settings.is_ordered, ("klamm.share.order", "key")),
+            (settings.is_ordered, ("share.record.lock.duration.ms", lock_ms.as_str())),
             (true, ("errors.deadletterqueue.copy.record.enable", "true")),
         ];
         let configs: Vec<_> = configs.into_iter().filter(|it| it.0).map(|it| it.1).collect();
@@ -99,6 +107,32 @@ impl Administrator {
                 let request = deletion(TopicName(TOPIC.into()), partition, *below);
                 let _ = client.call(leader.node, 2, &request, ANSWER).await;
             }
+        }
+    }
+
+    /// Gives a partition another preferred leader now and then, and has it elected, until the producers stop.
+    pub(super) async fn move_leaders(mut self) {
+        let client = &mut self.router.client;
+        let election = ElectLeadersRequest::default()
+            .with_topic_partitions(None)
+            .with_timeout_ms(CREATE_MS);
+        while !client.clients.stopping() {
+            client.rest(50..2_500).await;
+            client.clients.count_fault("preferred election");
+            let mut replicas: Vec<BrokerId> = (1..=client.clients.nodes).map(BrokerId).collect();
+            replicas.shuffle(&mut client.dice);
+            let partition = ReassignablePartition::default()
+                .with_partition_index(client.dice.random_range(0..2))
+                .with_replicas(Some(replicas));
+            let topic = ReassignableTopic::default()
+                .with_name(TopicName(TOPIC.into()))
+                .with_partitions(vec![partition]);
+            let request = AlterPartitionReassignmentsRequest::default()
+                .with_topics(vec![topic])
+                .with_timeout_ms(CREATE_MS);
+            let node = client.any_broker();
+            let _ = client.call(node, 0, &request, ANSWER).await;
+            let _ = client.call(node, 2, &election, ANSWER).await;
         }
     }
 

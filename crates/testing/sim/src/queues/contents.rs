@@ -16,7 +16,7 @@ pub(super) fn check(story: &Story<'_>) -> Result<(), Violation> {
         if !tale
             .deliveries
             .iter()
-            .all(|it| is_right(it.value.as_deref().map(str::as_bytes)))
+            .all(|it| is_right(it.record.as_ref().and_then(|record| record.value.as_deref())))
         {
             return Err(story.broken(promise, tale, "was delivered with another content"));
         }

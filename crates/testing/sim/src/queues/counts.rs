@@ -9,9 +9,14 @@ use super::story::{Story, Tale};
 use crate::invariants::Violation;
 
 pub(super) fn check(story: &Story<'_>) -> Result<(), Violation> {
+    let limit = if story.queue.settings.has_limit() {
+        DELIVERY_LIMIT
+    } else {
+        i16::MAX
+    };
     for tale in &story.tales {
         for (at, delivery) in tale.deliveries.iter().enumerate() {
-            if !(1..=DELIVERY_LIMIT).contains(&delivery.count) {
+            if !(1..=limit).contains(&delivery.count) {
                 return Err(story.broken("SHR-3", tale, "was delivered beyond its limit"));
             }
             if let Some(what) = tale.deliveries[..at]

@@ -3,12 +3,12 @@
 use std::sync::atomic::Ordering;
 
 use rand::Rng;
-use records::{Record, Tail, batches};
+use records::Record;
 
 use super::administrator::Administrator;
 use super::ledger::{Conduct, GroupSettings};
-use super::story::Story;
-use super::{contents, counts, finished, holders, member, start_offset};
+use super::story::{Story, records_of};
+use super::{contents, counts, finished, holders, member, order, start_offset};
 use crate::clients::{TOPIC, Writer};
 use crate::faults::FaultPlan;
 use crate::invariants::Violation;
@@ -24,6 +24,8 @@ pub(crate) const LETTERS: &str = "dlq.events";
 pub(super) const LOCK_MS: u64 = 1_000;
 pub(super) const DELIVERY_LIMIT: i16 = 4;
 pub(super) const WINDOW: usize = 100;
+/// The lock in most runs with the order. A planned handover takes over a second, so it can only shorten a longer pause.
+const LONG_LOCK_MS: u64 = 3_000;
 /// The number of members at a time.
 const MEMBERS: usize = 4;
 /// A process may crash at a write to a file whose path contains one of these fragments.
@@ -67,6 +69,16 @@ impl Scenario {
             ..Self::from_seed(seed)
         }
     }
+
+    /// The scenario for this seed, with a share group that keeps the order of each key.
+    #[must_use]
+    pub fn with_order(seed: u64) -> Self {
+        Self {
+            workload: Workload::Ordered,
+            chaos_ms: 8_000,
+            ..Self::with_queues(seed)
+        }
+    }
 }
 
 /// Runs the phases. A cluster forms, and the members work while `middle` injects faults. Then the queue must drain.
@@ -91,6 +103,10 @@ pub(crate) fn chaos(world: &mut World) -> Result<(), Violation> {
         let administrator = world.queue_administrator();
         world.start_client(administrator.alter_offsets());
     }
+    if world.scenario.workload == Workload::Ordered && world.dice.random_bool(0.5) {
+        let administrator = world.queue_administrator();
+        world.start_client(administrator.move_leaders());
+    }
     if world.scenario.faults == FaultPlan::NONE || world.dice.random_bool(0.5) {
         return run::chaos(world);
     }
@@ -104,6 +120,7 @@ impl World {
 }
 
 fn start_clients(world: &mut World) -> Result<(), Violation> {
+    let is_ordered = world.scenario.workload == Workload::Ordered;
     let dice = &mut world.dice;
     let has_transactions = dice.random_bool(0.5);
     world.queue.lock().settings = GroupSettings {
@@ -111,6 +128,13 @@ fn start_clients(world: &mut World) -> Result<(), Violation> {
         has_letters: dice.random_ratio(3, 4),
         starts_at_latest: dice.random_ratio(1, 4),
         has_retry_delay: dice.random_ratio(1, 4),
+        is_ordered,
+        has_prompt_members: is_ordered && dice.random_bool(0.5),
+        lock_ms: if is_ordered && dice.random_ratio(2, 3) {
+            LONG_LOCK_MS
+        } else {
+            LOCK_MS
+        },
     };
     let (clients, seed, partitions) = (world.clients.clone(), world.seed(), world.scenario.partitions);
     let administrator = world.queue_administrator();
@@ -198,10 +222,12 @@ fn judge(world: &World) -> Result<(), Violation> {
     let letters = partitions_of(image, LETTERS)
         .into_iter()
         .flat_map(|id| committed.bytes(id));
-    let letters = letters.flat_map(|it| batches(it, Tail::Whole)).flatten();
-    let letters: Vec<Record> = letters.flat_map(|batch| batch.records()).flatten().flatten().collect();
+    let letters: Vec<Record> = letters.flat_map(records_of).collect();
     for id in event_partitions(image) {
         let story = Story::new(&queue, &epochs, committed, id, &letters)?;
+        if queue.settings.is_ordered {
+            order::check(&story, &|kind| world.clients.count_fault(kind))?;
+        }
         for check in [
             contents::check,
             start_offset::check,

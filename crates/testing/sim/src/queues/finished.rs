@@ -2,7 +2,8 @@
 //!
 //! - (SHR-1) No record is lost. It is stored as finished, or the start offset passes it, only for a reason.
 //! - (SHR-5) The dead letter of a rejected or exhausted record is committed before that.
-//! - (SHR-6) The window from the first unfinished record to the last acquired one keeps its bound.
+//! - (SHR-6) The window from the first unfinished record to the last acquired one keeps its bound. In an ordered queue,
+//!   only its unfinished records count.
 
 use types::Offset;
 
@@ -12,9 +13,9 @@ use super::story::{Content, Era, Story, Tale};
 use crate::invariants::Violation;
 
 /// The time of an event that never happened.
-const NEVER: u64 = u64::MAX;
+pub(super) const NEVER: u64 = u64::MAX;
 /// The stored states ACKNOWLEDGED and ARCHIVED.
-const FINAL_STATES: [i8; 2] = [2, 4];
+pub(super) const FINAL_STATES: [i8; 2] = [2, 4];
 /// A leader acquires whole batches, so a window may end this many records late.
 const BATCH_RECORDS_MAX: usize = 3;
 
@@ -80,7 +81,11 @@ fn check_window(story: &Story<'_>, reasons: &[Reasons], era: Era) -> Result<(), 
     for (left, tale) in reasons.iter().zip(story.tales.iter().skip(WINDOW + BATCH_RECORDS_MAX)) {
         passed_ms = left.first_ms().max(passed_ms);
         let mut exchanges = tale.deliveries.iter().map(|it| it.exchange);
-        if exchanges.any(|it| it.ended_ms < passed_ms && story.era(it) == Some(era)) {
+        let is_full = |at_ms: u64| {
+            let earlier = (0..tale.offset.0).zip(reasons);
+            !story.queue.settings.is_ordered || earlier.filter(|(_, it)| it.first_ms() > at_ms).count() >= WINDOW
+        };
+        if exchanges.any(|it| it.ended_ms < passed_ms && story.era(it) == Some(era) && is_full(it.ended_ms)) {
             return Err(story.broken("SHR-6", tale, "was acquired beyond the window"));
         }
     }
@@ -122,6 +127,10 @@ fn ack_ms(story: &Story<'_>, tale: &Tale<'_>, ack_type: AckType, since_ms: u64) 
 
 /// When the record may first have been rejected, or delivered for the last time.
 fn dead_ms(story: &Story<'_>, tale: &Tale<'_>, since_ms: u64) -> u64 {
+    let rejected_ms = ack_ms(story, tale, AckType::Reject, since_ms);
+    if !story.queue.settings.has_limit() {
+        return rejected_ms;
+    }
     let last = tale.deliveries.iter().filter(|it| it.count == DELIVERY_LIMIT);
     let seen_ms = last
         .filter(|it| it.exchange.ended_ms >= since_ms)
@@ -138,6 +147,5 @@ fn dead_ms(story: &Story<'_>, tale: &Tale<'_>, since_ms: u64) -> u64 {
         .iter()
         .filter(|_| was_close)
         .map(|it| it.sent_ms);
-    let rejected_ms = ack_ms(story, tale, AckType::Reject, since_ms);
     seen_ms.chain(unseen_ms).fold(rejected_ms, u64::min)
 }

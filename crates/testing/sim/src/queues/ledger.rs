@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use coordinator::share_state::StateBatch;
 use parking_lot::Mutex;
+use records::Record;
 use types::{LeaderEpoch, Offset};
 
 use crate::epochs::Exchange;
@@ -44,7 +45,7 @@ pub(super) struct Delivery {
     pub(super) session: usize,
     pub(super) count: i16,
     /// `None` if the response had no record for this offset.
-    pub(super) value: Option<String>,
+    pub(super) record: Option<Record>,
     pub(super) exchange: Exchange,
 }
 
@@ -78,6 +79,8 @@ pub(super) struct Stored {
     pub(super) batches: Vec<StateBatch>,
     /// When the simulation first saw the record committed.
     pub(super) seen_ms: u64,
+    /// The last time at which it certainly wasn't committed.
+    pub(super) uncommitted_ms: u64,
     /// No dead letter at or above this offset was committed by then.
     pub(super) letters_end: Offset,
 }
@@ -106,6 +109,17 @@ pub(super) struct GroupSettings {
     /// Whether `share.auto.offset.reset` is `latest` instead of `earliest`.
     pub(super) starts_at_latest: bool,
     pub(super) has_retry_delay: bool,
+    pub(super) is_ordered: bool,
+    /// Whether the members answer within half a second, and don't die. A planned handover can then be quick.
+    pub(super) has_prompt_members: bool,
+    pub(super) lock_ms: u64,
+}
+
+impl GroupSettings {
+    /// Whether the delivery limit gives a record up. An ordered queue needs a dead-letter topic for that.
+    pub(super) fn has_limit(self) -> bool {
+        self.has_letters || !self.is_ordered
+    }
 }
 
 /// What the members do.
@@ -129,6 +143,8 @@ pub(crate) struct Queue {
     pub(super) members: usize,
     /// For each share session, when the last request was sent that the broker accepted in it.
     pub(super) sessions: Vec<u64>,
+    /// When each member began to close its sessions.
+    pub(super) closed_ms: BTreeMap<MemberNumber, u64>,
     pub(super) deliveries: Vec<Delivery>,
     pub(super) acks: Vec<Ack>,
     pub(super) blind_fetches: Vec<BlindFetch>,
@@ -139,6 +155,8 @@ pub(crate) struct Queue {
     pub(super) stored: Vec<Stored>,
     /// The offset in `__share_group_state` after the last record of `stored`.
     pub(super) stored_end: Offset,
+    /// For offsets in `__share_group_state`, the last time at which no record from there on was committed.
+    pub(super) state_ends: BTreeMap<Offset, u64>,
     /// Whether the coordinator has pruned records before the simulator saw them. Snapshots have replaced them.
     pub(super) has_missed_states: bool,
     pub(super) letters_end: Offset,

@@ -10,7 +10,7 @@ use rand::{Rng, SeedableRng};
 use types::ErrorCode;
 use wire::messages::{GroupId, ShareGroupHeartbeatRequest, TopicName};
 
-use super::course::LOCK_MS;
+use super::course::{DELIVERY_LIMIT, LOCK_MS};
 use super::ledger::{AckType, Conduct, Delivery, MemberNumber, Position, SharedQueue};
 use super::session::{Acks, Sessions, member_id};
 use crate::clients::{Client, Clients, GROUP, TOPIC};
@@ -128,11 +128,13 @@ impl Member {
     }
 
     async fn work(&mut self, assignment: &Mutex<BTreeSet<i32>>) -> End {
+        let is_prompt = self.queue.lock().settings.has_prompt_members;
         let ends_ms = self.now_ms() + self.dice().random_range(300..6_000);
         loop {
             let conduct = self.queue.lock().conduct;
             match conduct {
                 Conduct::Away => return [End::Leave, End::Straggle][self.dice().random_range(0..2)],
+                Conduct::Unruly if is_prompt && self.now_ms() > ends_ms => return End::Leave,
                 Conduct::Unruly if self.now_ms() > ends_ms => {
                     return [End::Leave, End::Crash, End::Crash, End::Vanish][self.dice().random_range(0..4)];
                 }
@@ -190,17 +192,21 @@ impl Member {
     }
 
     fn plan(&mut self, delivery: &Delivery, conduct: Conduct) -> Held {
-        let is_poison = delivery.position.1.0 % POISON_EVERY == 0;
+        let settings = self.queue.lock().settings;
+        // Without a limit, poison would soon stop all keys.
+        let is_cured = !settings.has_limit() && delivery.count >= DELIVERY_LIMIT && self.dice().random_bool(0.5);
+        let is_poison = delivery.position.1.0 % POISON_EVERY == 0 && !is_cured;
         let can_renew = self.sessions.can_renew();
         let dice = self.dice();
         let (ack_type, after_ms, renewals) = match dice.random_range(0..200) {
-            _ if delivery.value.is_none() => (AckType::Gap, 0, 0),
+            _ if delivery.record.is_none() => (AckType::Gap, 0, 0),
             _ if conduct == Conduct::Draining => (AckType::Accept, 0, 0),
-            0..20 if is_poison => (AckType::Release, 2 * LOCK_MS, 0),
+            0..20 if is_poison && !settings.has_prompt_members => (AckType::Release, 2 * LOCK_MS, 0),
             _ if is_poison => (AckType::Release, dice.random_range(0..200), 0),
             0..16 => (AckType::Release, 0, 0),
             16..24 => (AckType::Reject, 0, 0),
             24..40 => (AckType::Accept, dice.random_range(50..LOCK_MS / 2), 0),
+            _ if settings.has_prompt_members => (AckType::Accept, 0, 0),
             40..43 => (AckType::Accept, dice.random_range(LOCK_MS - 100..LOCK_MS + 400), 0),
             43..46 if can_renew => (AckType::Accept, LOCK_MS / 2, dice.random_range(1..6)),
             _ => (AckType::Accept, 0, 0),
@@ -216,7 +222,7 @@ impl Member {
     /// Accepts the record that another member has acquired last.
     async fn acknowledge_foreign_record(&mut self) {
         let last = self.queue.lock().deliveries.last().cloned();
-        if let Some(delivery) = last.filter(|it| it.member != self.number && it.value.is_some()) {
+        if let Some(delivery) = last.filter(|it| it.member != self.number && it.record.is_some()) {
             self.count("foreign acknowledgement");
             let acks = Acks::from([(delivery.position, AckType::Accept)]);
             self.sessions.acknowledge(delivery.exchange.node, &acks, false).await;
@@ -246,6 +252,7 @@ impl Member {
 
     /// Closes the sessions, with the acknowledgements that are due at `at_ms`.
     async fn close(&mut self, at_ms: u64) {
+        self.queue.lock().closed_ms.insert(self.number, self.now_ms());
         self.held.values_mut().for_each(|held| held.renewals = 0);
         for node in self.sessions.nodes() {
             let acks = self.take_due(node, &BTreeSet::new(), at_ms);

@@ -3,10 +3,11 @@
 //!
 //! - `course`: the phases of a run, and its faults.
 //! - `member`: members that accept, release, reject, renew, crash and vanish. `session`: their requests to a leader.
-//! - `administrator`: deletes records, alters the group's offsets, and describes them.
+//! - `administrator`: deletes records, moves leaders, alters the group's offsets, and describes them.
 //! - `ledger`: what the clients have sent and got. `watch`: adds what the cluster has committed.
 //! - `story`: the history of one partition, record by record. The checks read it at the end of a run:
-//!   `holders` (SHR-2), `counts` (SHR-3), `start_offset` (SHR-4), `finished` (SHR-1, SHR-5, SHR-6), `contents` (VIS).
+//!   `holders` (SHR-2), `counts` (SHR-3), `start_offset` (SHR-4), `finished` (SHR-1, SHR-5, SHR-6), `contents` (VIS),
+//!   and for an ordered queue `order` (ORD-1, ORD-2, ORD-4).
 //!
 //! A lost response leaves an outcome unknown, and a deposed leader hands out records until it is fenced. So each check
 //! reports only what no such order of events can explain.
@@ -19,6 +20,7 @@ mod finished;
 mod holders;
 mod ledger;
 mod member;
+mod order;
 mod session;
 mod start_offset;
 mod story;

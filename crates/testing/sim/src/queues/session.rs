@@ -15,7 +15,8 @@ use wire::messages::{
 use wire::protocol::StrBytes;
 
 use super::ledger::{Ack, AckType, BlindFetch, Delivery, MemberNumber, Outcome, Position, SharedQueue};
-use crate::clients::{Client, GROUP, values_of};
+use super::story::records_of;
+use crate::clients::{Client, GROUP};
 use crate::epochs::Exchange;
 use crate::fabric::NodeId;
 
@@ -111,7 +112,12 @@ impl Sessions {
             .flat_map(|data| deliveries(data, member, session, exchange))
             .collect();
         self.queue.lock().deliveries.extend(deliveries.iter().cloned());
-        if self.acquire_mode == 1 {
+        let is_ordered = self.queue.lock().settings.is_ordered;
+        if let Some(data) = answers().find(|data| is_ordered && !is_exact(data)) {
+            let what = format!("member {member} got other records than it has acquired: {data:?}");
+            self.client.clients.history.odd("ORD-4", what);
+        }
+        if self.acquire_mode == 1 || is_ordered {
             self.check_limit(&deliveries, request.max_records);
         }
         let codes = answers().map(|data| (data.partition_index, data.acknowledge_error_code));
@@ -330,13 +336,21 @@ fn ranges(acks: &Acks) -> BTreeMap<i32, Vec<(i64, i64, Vec<i8>)>> {
     partitions
 }
 
-fn deliveries(data: &PartitionData, member: MemberNumber, session: usize, exchange: Exchange) -> Vec<Delivery> {
+/// Whether a response has exactly its acquired records, ascending, in whole batches with the right checksums.
+fn is_exact(data: &PartitionData) -> bool {
     let bytes = data.records.to_bytes();
-    let data_batches = batches(&bytes, Tail::MayBeTruncated).flatten();
-    let values: BTreeMap<Offset, String> = data_batches
-        .filter(|batch| !batch.header.is_control())
-        .flat_map(|batch| values_of(&batch.bytes))
-        .collect();
+    let acquired = || {
+        data.acquired_records
+            .iter()
+            .flat_map(|it| it.first_offset..=it.last_offset)
+    };
+    batches(&bytes, Tail::Whole).all(|it| it.is_ok_and(|it| !it.header.is_control() && it.check_crc().is_ok()))
+        && acquired().is_sorted_by(|one, next| one < next)
+        && acquired().eq(records_of(&bytes).iter().map(|it| it.offset.0))
+}
+
+fn deliveries(data: &PartitionData, member: MemberNumber, session: usize, exchange: Exchange) -> Vec<Delivery> {
+    let records = records_of(&data.records.to_bytes());
     let acquired = data.acquired_records.iter();
     let offsets = acquired.flat_map(|it| (it.first_offset..=it.last_offset).map(|at| (Offset(at), it.delivery_count)));
     let deliveries = offsets.map(|(offset, count)| Delivery {
@@ -344,7 +358,7 @@ fn deliveries(data: &PartitionData, member: MemberNumber, session: usize, exchan
         member,
         session,
         count,
-        value: values.get(&offset).cloned(),
+        record: records.iter().find(|it| it.offset == offset).cloned(),
         exchange,
     });
     deliveries.collect()

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use bytes::Bytes;
 use records::{Record, Tail, batches};
 use types::{LeaderEpoch, Offset, TopicIdPartition};
 
@@ -33,6 +34,8 @@ pub(super) enum Content {
 pub(super) struct Tale<'a> {
     pub(super) offset: Offset,
     pub(super) content: Content,
+    /// `None` for a marker.
+    pub(super) record: Option<Record>,
     pub(super) deliveries: Vec<&'a Delivery>,
     pub(super) acks: Vec<&'a Ack>,
     /// The dead letters for this offset.
@@ -60,10 +63,13 @@ impl<'a> Story<'a> {
         id: TopicIdPartition,
         letters: &[Record],
     ) -> Result<Self, Violation> {
+        let records = committed.bytes(id).flat_map(records_of);
+        let mut records: BTreeMap<Offset, Record> = records.map(|it| (it.offset, it)).collect();
         let tales = (0..).zip(contents(committed, id, queue.settings.read_committed));
         let tales = tales.map(|(offset, content)| Tale {
             offset: Offset(offset),
             content,
+            record: records.remove(&Offset(offset)),
             deliveries: Vec::new(),
             acks: Vec::new(),
             letters: Vec::new(),
@@ -154,6 +160,11 @@ impl<'a> Story<'a> {
         self.epochs.of(self.id, exchange)
     }
 
+    /// Whether the leader that has handled a request certainly had no successor yet.
+    pub(super) fn was_newest(&self, exchange: Exchange) -> bool {
+        self.epochs.was_newest(self.id, exchange)
+    }
+
     /// Whether the leader that handled `later` must have known all that was stored for `earlier`.
     pub(super) fn follows(&self, earlier: Exchange, later: Exchange) -> bool {
         earlier.ended_ms <= later.sent_ms
@@ -220,6 +231,14 @@ impl<'a> Story<'a> {
         lines.extend(stored.take(12).map(|it| format!("{it:?}")));
         Violation::new(promise, lines.join("\n  "))
     }
+}
+
+/// The records of whole batches, without markers.
+pub(super) fn records_of(bytes: &Bytes) -> Vec<Record> {
+    let data = batches(bytes, Tail::MayBeTruncated)
+        .flatten()
+        .filter(|batch| !batch.header.is_control());
+    data.flat_map(|batch| batch.records()).flatten().flatten().collect()
 }
 
 /// The number in a header of a dead letter.

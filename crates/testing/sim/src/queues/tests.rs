@@ -3,7 +3,8 @@
 use bugs::Bug;
 
 use super::chaos;
-use crate::faults::Fault;
+use super::order::{HANDOVER, QUICK_HANDOVER, SUCCESSOR};
+use crate::faults::{Fault, FaultPlan};
 use crate::invariants::Violation;
 use crate::run::run;
 use crate::tests::{assert_found, assert_kept, run_one_seed_twice, run_seeds};
@@ -70,4 +71,44 @@ fn deliberate_bugs_of_queues_are_found() {
         1,
         freeze_leaders,
     );
+}
+
+#[test]
+fn one_ordered_seed() {
+    run_one_seed_twice(Scenario::with_order);
+}
+
+#[test]
+fn ordered_seeds() {
+    let reports = run_seeds(Scenario::with_order, 6, "one_ordered_seed");
+    for (kind, least) in [(SUCCESSOR, 500), (HANDOVER, 1)] {
+        let count: u64 = reports.iter().filter_map(|it| it.faults.get(kind)).sum();
+        assert!(count >= least, "{count} times {kind}");
+    }
+}
+
+/// Only some seeds have prompt members, a long lock and elections.
+#[test]
+fn an_election_can_hand_an_ordered_queue_over_before_a_lock_ends() {
+    assert!((1..80).any(|seed| {
+        let report = run(
+            Scenario {
+                faults: FaultPlan::NONE,
+                ..Scenario::with_order(seed)
+            },
+            0,
+        );
+        assert_kept(seed, &report);
+        report.faults.contains_key(QUICK_HANDOVER)
+    }));
+}
+
+#[test]
+fn deliberate_bugs_of_the_order_are_found() {
+    for (bug, promise) in [
+        (Bug::OrderFreedBeforeStored, "ORD-1"),
+        (Bug::OrderWithoutHandover, "ORD-2"),
+    ] {
+        assert_found(bug, &[promise], 1, Scenario::with_order, kill_leaders);
+    }
 }

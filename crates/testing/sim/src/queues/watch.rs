@@ -5,7 +5,7 @@ use records::{Record, Tail, batches};
 use types::Offset;
 
 use super::course::LETTERS;
-use super::ledger::Stored;
+use super::ledger::{Queue, Stored};
 use crate::view::{NodeView, SHARE_STATE_TOPIC, event_partitions, partitions_of};
 use crate::world::World;
 
@@ -24,16 +24,19 @@ impl World {
         }
         // A leader whose disk has failed may have raised its high watermark unseen, but not beyond all other logs.
         let may_be_unseen = self.hosts.values().any(|host| host.ailing || host.disk.is_stopped());
-        for id in partitions_of(&image, LETTERS) {
-            for replica in views.iter().filter_map(|view| view.replicas.get(&id)) {
-                let end = if may_be_unseen {
-                    replica.log_end
-                } else {
-                    replica.high_watermark
-                };
-                queue.letters_end = queue.letters_end.max(end);
-            }
-        }
+        let committed_at_most = |topic: &str, before: Offset| {
+            let ids = partitions_of(&image, topic);
+            let replicas = views
+                .iter()
+                .flat_map(|view| ids.iter().filter_map(|id| view.replicas.get(id)));
+            let ends = replicas.map(|it| if may_be_unseen { it.log_end } else { it.high_watermark });
+            ends.fold(before, Offset::max)
+        };
+        queue.letters_end = committed_at_most(LETTERS, queue.letters_end);
+        let before = queue.state_ends.keys().next_back().copied().unwrap_or_default();
+        queue
+            .state_ends
+            .insert(committed_at_most(SHARE_STATE_TOPIC, before), self.now_ms);
         for id in partitions_of(&image, SHARE_STATE_TOPIC) {
             let committed = self.invariants.committed();
             let batches = committed
@@ -42,7 +45,7 @@ impl World {
             for record in batches.flatten().flat_map(|batch| batch.records()).flatten().flatten() {
                 queue.has_missed_states |= record.offset > queue.stored_end;
                 queue.stored_end = record.offset.next();
-                match decode(&record, self.now_ms, queue.letters_end) {
+                match decode(&record, self.now_ms, queue) {
                     Some(stored) => queue.stored.push(stored),
                     None => self.history.odd("FAULT", format!("{SHARE_STATE_TOPIC} has {record:?}")),
                 }
@@ -54,7 +57,7 @@ impl World {
 }
 
 /// Decodes a snapshot or an update. The group is never deleted, so there are no tombstones.
-fn decode(record: &Record, seen_ms: u64, letters_end: Offset) -> Option<Stored> {
+fn decode(record: &Record, seen_ms: u64, queue: &Queue) -> Option<Stored> {
     let value = record.value.as_deref()?;
     let (key, state_epoch, leader_epoch, start_offset, batches) =
         match RecordKey::decode(record.key.as_deref()?).ok()? {
@@ -74,6 +77,7 @@ fn decode(record: &Record, seen_ms: u64, letters_end: Offset) -> Option<Stored> 
             }
             RecordKey::Unknown(_) => return None,
         };
+    let uncommitted = queue.state_ends.range(..=record.offset).next_back();
     Some(Stored {
         partition: key.partition.partition.0,
         state_epoch,
@@ -81,6 +85,7 @@ fn decode(record: &Record, seen_ms: u64, letters_end: Offset) -> Option<Stored> 
         start_offset,
         batches,
         seen_ms,
-        letters_end,
+        uncommitted_ms: uncommitted.map_or(0, |(_, ms)| *ms),
+        letters_end: queue.letters_end,
     })
 }
