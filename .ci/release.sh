@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues mirror bucket stores trust balance scale hosts growth clients schemas console image packages kubernetes upgrade ports)
+sections=(build logic processes queues ordered mirror bucket stores trust balance scale hosts growth clients schemas console image packages kubernetes upgrade ports)
 
 use_shipped_binary() {
   install_compiler
@@ -67,6 +67,14 @@ section_queues() {
   check '2,000 seeds with a share group' cargo xtask sim --release --queues --seeds 2000
   check '2,000 seeds with a streams group' cargo xtask sim --release --streams --seeds 2000
   check 'chaos run: 100 kills under a share group' cargo xtask chaos --full --only queue
+}
+
+# A share group that keeps the order of each key, in the simulation and through 50 kills.
+section_ordered() {
+  install_faults
+  use_shipped_binary
+  check '1,000 seeds with an ordered queue' cargo xtask sim --release --ordered --seeds 1000
+  check 'chaos run: 50 kills under an ordered queue' cargo xtask chaos --full --only ordered
 }
 
 # Mirrors at length, and the steps of docs/guide/migrate.md against three releases of Apache Kafka.

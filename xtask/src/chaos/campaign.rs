@@ -139,6 +139,7 @@ fn execute<'a>(klamm: &Klamm, run: &'a PlannedRun, folder: &Path, campaign: &Cam
     // transactions, but the campaign's clusters must support them.
     outcome.passed &= outcome.transactions() > 0;
     outcome.passed &= !run.share_group || outcome.accepted_in_share_group() > 0;
+    outcome.passed &= !run.share_order || outcome.has_judged_order();
     if outcome.passed && campaign.out.is_none() {
         fs::remove_dir_all(&out)?;
     }
@@ -167,6 +168,9 @@ fn arguments(run: &PlannedRun) -> Vec<String> {
     }
     if run.share_group {
         arguments.extend(["--share-members", SHARE_MEMBERS].map(str::to_owned));
+    }
+    if run.share_order {
+        arguments.push("--share-order".to_owned());
     }
     if run.mirror {
         arguments.push("--mirror".to_owned());

@@ -17,6 +17,9 @@ const ADMINISTERED: &str = "administered";
 /// kills.
 const QUEUE: &str = "queue";
 const QUEUE_KILLS: u32 = 100;
+/// The same for a share group that keeps the order of each key.
+const ORDERED: &str = "ordered";
+const ORDERED_KILLS: u32 = 50;
 /// The name of the run with two clusters and a cutover, and its number of kills in the long campaign.
 const MIRROR: &str = "mirror";
 const MIRROR_KILLS: u32 = 60;
@@ -40,6 +43,8 @@ pub(super) struct PlannedRun {
     pub(super) administer: bool,
     /// Whether the workload has a share group.
     pub(super) share_group: bool,
+    /// Whether that group keeps the order of each key.
+    pub(super) share_order: bool,
     /// Whether the clients move to a second cluster that mirrors the first.
     pub(super) mirror: bool,
     pub(super) seed: u64,
@@ -98,6 +103,7 @@ pub(super) fn full(can: &[String]) -> Vec<PlannedRun> {
         (SECURED, together, 3 * FULL, false),
         (QUEUE, vec!["kill"], QUEUE_KILLS, false),
         (MIRROR, vec!["kill"], MIRROR_KILLS, false),
+        (ORDERED, vec!["kill"], ORDERED_KILLS, false),
     ];
     numbered(each.chain(mixed), can)
 }
@@ -114,7 +120,8 @@ fn numbered<'a>(runs: impl IntoIterator<Item = (&'a str, Vec<&'a str>, u32, bool
             faults,
             overlap,
             secure: [EACH, SECURED].contains(&name),
-            share_group: [EACH, SECURED, QUEUE].contains(&name),
+            share_group: [EACH, SECURED, QUEUE, ORDERED].contains(&name),
+            share_order: name == ORDERED,
             mirror: name == MIRROR,
             seed,
         })
@@ -154,7 +161,7 @@ mod tests {
         assert_eq!(in_short, kinds().into_iter().collect());
         let alone: BTreeMap<Vec<String>, u32> = full(&kinds())
             .into_iter()
-            .filter(|run| !run.overlap && !run.mirror && run.name != QUEUE)
+            .filter(|run| !run.overlap && !run.mirror && !run.share_group)
             .map(|run| (run.kinds, run.faults))
             .collect();
         for kind in kinds() {

@@ -118,6 +118,12 @@ impl Outcome {
         self.summary["totals"]["queue"]["accepted"].as_u64().unwrap_or(0)
     }
 
+    /// Whether the run had cases of ORD-1, and of ORD-2 at a change of leader.
+    pub(super) fn has_judged_order(&self) -> bool {
+        let order = &self.summary["totals"]["queue"]["order"];
+        order["successors"].as_u64() > Some(0) && order["locks_across_leaders"].as_u64() > Some(0)
+    }
+
     /// The kills of nodes and clients while a transaction was open.
     pub(super) fn kills_in_transactions(&self) -> u64 {
         self.transaction_total("node_kills") + self.transaction_total("client_kills")

@@ -33,6 +33,8 @@
 //! * (SHR-1) A share group loses no record. Each one below its start offset was accepted, or has a dead letter.
 //! * (SHR-2) One member of a share group at a time holds a record, and a finished record isn't delivered again.
 //! * (SHR-3) A record's delivery count stays within the limit, and rises after each confirmed release.
+//! * (ORD-1) An ordered queue delivers a record only after the earlier records of its key are finished.
+//! * (ORD-2) No second member of an ordered queue gets a key while a lock on it runs.
 //!
 //! Offsets start at 0 and have no gaps, because each run has its own topic, without compaction. Transactions have a
 //! second topic and their own events ([`TransactionEvent`]).
@@ -57,8 +59,8 @@ pub use event::{CommitOutcome, Entry, Event, ReaderKind, Records};
 pub use latency::Latencies;
 pub use ledger::{Ledger, MalformedHistory};
 pub use payload::{Damage, Identity};
-pub use queue::{AckOutcome, AckType, Delivery, QueueEvent};
+pub use queue::{AckOutcome, AckType, Delivery, QueueEvent, Receipt};
 pub use timeline::{Bucket, Gap, Move, Phase, Timeline};
-pub use totals::{QueueTotals, Totals, TransactionTotals};
+pub use totals::{OrderTotals, QueueTotals, Totals, TransactionTotals};
 pub use transactions::{Decision, Isolation, RecordId, TransactionEvent, TransactionId};
 pub use violations::{Property, Violations};

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::queue::{AckOutcome, AckType};
+use crate::violations::Property;
 
 /// The limit for distinct error messages with their own counter. Further messages are counted as "others".
 const ERRORS_MAX: usize = 100;
@@ -66,6 +67,20 @@ pub struct QueueTotals {
     pub longest_wait_ms: u64,
     /// For each fault, the longest such wait that ended before the next fault began.
     pub wait_by_fault_ms: Vec<u64>,
+    /// `None` unless the group keeps the order of each key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub order: Option<OrderTotals>,
+}
+
+/// What the checks of an ordered queue have judged.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub struct OrderTotals {
+    /// Records with an earlier record of their key (ORD-1).
+    pub successors: u64,
+    /// Locks that a member has let run out, and whose key went to another member afterwards (ORD-2).
+    pub locks: u64,
+    /// How many of these keys came from another leader then.
+    pub locks_across_leaders: u64,
 }
 
 /// Counts of transactions, and of the clients and nodes that were killed during a transaction.
@@ -105,6 +120,15 @@ impl QueueTotals {
 }
 
 impl Totals {
+    /// Whether the history has anything that could violate this property.
+    pub fn can_violate(&self, property: Property) -> bool {
+        let order = self.queue.as_ref().and_then(|queue| queue.order).unwrap_or_default();
+        (self.transactions.is_some() || !property.needs_transactions())
+            && (self.queue.is_some() || !property.needs_share_group())
+            && (order.successors > 0 || property != Property::Ord1)
+            && (order.locks > 0 || property != Property::Ord2)
+    }
+
     pub(crate) fn count_error(&mut self, error: &str, count: u32) {
         let known = self.errors.contains_key(error);
         let name = if known || self.errors.len() < ERRORS_MAX {

@@ -73,11 +73,17 @@ pub enum Property {
     /// A share group delivers no record beyond its limit.
     #[serde(rename = "SHR-3")]
     Shr3,
+    /// An ordered queue delivers each key's records in order.
+    #[serde(rename = "ORD-1")]
+    Ord1,
+    /// One member of an ordered queue at a time holds a key.
+    #[serde(rename = "ORD-2")]
+    Ord2,
 }
 
 impl Property {
     /// All properties, in the order in which a report lists them.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 22] = [
         Self::Ack1,
         Self::Ack2,
         Self::Ack3,
@@ -98,6 +104,8 @@ impl Property {
         Self::Shr1,
         Self::Shr2,
         Self::Shr3,
+        Self::Ord1,
+        Self::Ord2,
     ];
 
     /// The property's id, such as `ACK-1`.
@@ -123,6 +131,8 @@ impl Property {
             Self::Shr1 => "SHR-1",
             Self::Shr2 => "SHR-2",
             Self::Shr3 => "SHR-3",
+            Self::Ord1 => "ORD-1",
+            Self::Ord2 => "ORD-2",
         }
     }
 
@@ -133,7 +143,7 @@ impl Property {
 
     /// Whether only a history with a share group can violate this property.
     pub fn needs_share_group(self) -> bool {
-        (Self::Shr1..=Self::Shr3).contains(&self)
+        (Self::Shr1..=Self::Ord2).contains(&self)
     }
 
     /// The sentence that describes this guarantee in reports.
@@ -161,6 +171,8 @@ impl Property {
             Self::Shr1 => "a share group passes a record only if it was accepted or has a dead letter",
             Self::Shr2 => "one member at a time holds a record, and a finished record isn't delivered again",
             Self::Shr3 => "delivery counts stay within the limit, and rise after each release",
+            Self::Ord1 => "a record is delivered only after the earlier records of its key are finished",
+            Self::Ord2 => "no second member gets a key while a lock on it runs",
         }
     }
 }

@@ -350,8 +350,11 @@ impl Sending {
     }
 
     fn send(&mut self, partition: u32, sequence: u64) {
+        let is_ordered = self.plan.queue.as_ref().is_some_and(|it| it.ordered_lock_ms.is_some());
         let key = match self.random.random_range(0..4) {
             0 => None,
+            // One key with a quarter of the records would set the pace of an ordered queue.
+            1 if is_ordered => Some("k".repeat(self.random.random_range(0..10))),
             1 => Some(String::new()),
             2 => Some(format!("key-{}", self.random.random_range(0..100))),
             _ => Some(format!("{}-{sequence}", self.number)),

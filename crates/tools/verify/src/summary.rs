@@ -127,8 +127,7 @@ impl Summary {
             without_share_group: None,
             properties: Property::ALL
                 .into_iter()
-                .filter(|property| totals.transactions.is_some() || !property.needs_transactions())
-                .filter(|property| totals.queue.is_some() || !property.needs_share_group())
+                .filter(|property| totals.can_violate(*property))
                 .map(|property| PropertySummary {
                     id: property.id(),
                     promise: property.promise(),
@@ -261,7 +260,7 @@ impl Summary {
         let mut waits = totals.wait_by_fault_ms.clone();
         waits.sort_unstable();
         let median = waits.get(waits.len() / 2);
-        vec![
+        let mut lines = vec![
             format!(
                 "share group: {} accepted, {} released, {} rejected, {} unconfirmed; {} delivered again, {} dead letters",
                 thousands(totals.accepted),
@@ -277,7 +276,20 @@ impl Summary {
                 totals.longest_wait_ms,
                 median.map_or_else(String::new, |median| format!(", median over the faults {median} ms"))
             ),
-        ]
+        ];
+        if let Some(order) = totals.order {
+            lines.push(format!(
+                "order of keys: judged {} records behind another, and {} locks ({} across a change of leader)",
+                thousands(order.successors),
+                thousands(order.locks),
+                thousands(order.locks_across_leaders)
+            ));
+            let unjudged = [Property::Ord1, Property::Ord2]
+                .into_iter()
+                .filter(|it| !self.totals.can_violate(*it));
+            lines.extend(unjudged.map(|it| format!("{it} wasn't checked: the run had no case of it")));
+        }
+        lines
     }
 
     /// One line for each step of the cutover.

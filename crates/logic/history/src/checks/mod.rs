@@ -6,6 +6,7 @@ pub(crate) mod grp_1;
 pub(crate) mod grp_2;
 pub(crate) mod live_1;
 pub(crate) mod log;
+pub(crate) mod order;
 pub(crate) mod shr_1;
 pub(crate) mod shr_2;
 pub(crate) mod shr_3;

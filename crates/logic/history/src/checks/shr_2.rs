@@ -8,7 +8,7 @@ use crate::queue::{AckType, Delivery, Finish, Slot};
 use crate::violations::{Property, Violations};
 
 /// Within this time no lock ends, and no leader is replaced and elected again.
-const BRIEF_US: u64 = 1_000_000;
+pub(super) const BRIEF_US: u64 = 1_000_000;
 
 /// Checks a confirmed acknowledgement of one record.
 pub(crate) fn on_confirmed(

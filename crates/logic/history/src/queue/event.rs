@@ -17,6 +17,20 @@ pub struct Delivery {
     pub delivery_count: u16,
     /// A time before the request was sent, in microseconds since the start of the test run.
     pub asked_us: u64,
+    /// Only an ordered queue has it. A delivery with a key has one record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub receipt: Option<Receipt>,
+}
+
+/// What the checks of the order need to know about a delivery.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Receipt {
+    /// The broker that has delivered the record.
+    pub leader: i32,
+    /// A hash of the record's key, unless that is null.
+    pub key: Option<u64>,
+    /// A time after the response, and before any of its records is acknowledged.
+    pub got_us: u64,
 }
 
 /// What a member says about a record.
@@ -51,6 +65,11 @@ pub enum QueueEvent {
     Begin {
         /// The group's `share.delivery.count.limit`.
         delivery_limit: u16,
+    },
+    /// The group has `klamm.share.order=key`, with the default handover. This follows `Begin`.
+    Ordered {
+        /// The group's `share.record.lock.duration.ms`.
+        lock_ms: u32,
     },
     /// A member got records.
     Acquired(Delivery),

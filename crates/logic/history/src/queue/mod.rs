@@ -5,5 +5,5 @@ mod event;
 pub(crate) mod script;
 mod state;
 
-pub use event::{AckOutcome, AckType, Delivery, QueueEvent};
+pub use event::{AckOutcome, AckType, Delivery, QueueEvent, Receipt};
 pub(crate) use state::{Finish, Queue, Slot};

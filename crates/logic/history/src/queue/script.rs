@@ -12,6 +12,7 @@ pub(crate) fn held(ms: [u64; 2], delivery_count: u16, ack_type: AckType, outcome
         count: 1,
         delivery_count,
         asked_us: ms[0] * 1_000,
+        receipt: None,
     };
     let events = [
         QueueEvent::Acquired(delivery),

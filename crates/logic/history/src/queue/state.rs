@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::event::{AckOutcome, AckType, Delivery, QueueEvent};
+use crate::checks::order::Order;
 use crate::checks::{shr_2, shr_3};
 use crate::ledger::MalformedHistory;
 use crate::totals::QueueTotals;
@@ -38,12 +39,15 @@ pub(crate) struct SharePartition {
     acquired_end: u64,
     /// The first offsets of the acknowledged writes that no member has reached, with the times of the acknowledgements.
     waiting: BTreeMap<u64, u64>,
+    order: Order,
 }
 
 /// The share group.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     delivery_limit: u16,
+    /// Only known for an ordered queue.
+    lock_ms: u32,
     pub(crate) partitions: Vec<SharePartition>,
     /// The number of faults that have begun.
     faults: usize,
@@ -80,11 +84,17 @@ impl Queue {
     ) -> Result<(), MalformedHistory> {
         match event {
             QueueEvent::Begin { delivery_limit } => self.delivery_limit = delivery_limit,
+            QueueEvent::Ordered { lock_ms } => {
+                self.lock_ms = lock_ms;
+                totals.order.get_or_insert_default();
+            }
             QueueEvent::Acquired(delivery) => {
                 totals.acquired += u64::from(delivery.count);
                 totals.redelivered += u64::from(delivery.count) * u64::from(delivery.delivery_count > 1);
                 shr_3::on_acquired(delivery, self.delivery_limit, violations);
                 self.end_waits(delivery, us, totals)?;
+                let lock_ms = self.lock_ms;
+                self.partition(delivery.partition)?.order.on_acquired(delivery, lock_ms);
             }
             QueueEvent::Acknowledged(delivery, ack_type, outcome) => {
                 let Delivery { partition, offset, .. } = delivery;
@@ -97,11 +107,14 @@ impl Queue {
                         shr_3::on_confirmed(slot, delivery, ack_type, us, violations);
                     }
                 }
+                let order = &mut self.partition(partition)?.order;
+                order.on_acknowledged(delivery, ack_type, outcome, us);
                 *totals.counter(ack_type, outcome) += u64::from(delivery.count);
             }
             QueueEvent::MemberKilled(_) => totals.member_kills += 1,
             QueueEvent::DeadLetter { partition, offset } => {
                 totals.dead_letters += 1;
+                self.partition(partition)?.order.on_dead_letter(offset);
                 for slot in self.slots(partition, offset, 1, offset_max)? {
                     slot.is_accounted_for = true;
                 }
@@ -109,6 +122,9 @@ impl Queue {
             QueueEvent::Passed { partition, offset } => {
                 self.slots(partition, offset, 0, offset_max)?;
                 self.partition(partition)?.passed = offset;
+                if let Some(totals) = &mut totals.order {
+                    std::mem::take(&mut self.partition(partition)?.order).check(partition, totals, violations);
+                }
             }
         }
         Ok(())
@@ -164,6 +180,7 @@ mod tests {
                 count: 1,
                 delivery_count: 1,
                 asked_us: 0,
+                receipt: None,
             })
         };
         record(&mut queue, 0, QueueEvent::Begin { delivery_limit: 3 });

@@ -1,6 +1,7 @@
 //! A member of the share group. It is killed every few seconds while it holds records, and then starts again.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -11,7 +12,7 @@ use admin::message_fields::{group_id, str_bytes};
 use admin::program::runtime;
 use admin::share_consumer::{self, Ack, AckResult, AcquireMode, ShareConsumer, ShareOptions, ShareRecord};
 use anyhow::{Error, Result};
-use history::{AckOutcome, AckType, Delivery, Event, Property, QueueEvent};
+use history::{AckOutcome, AckType, Delivery, Event, Property, QueueEvent, Receipt};
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use records::BatchError;
@@ -26,6 +27,8 @@ const POLL: Duration = Duration::from_millis(50);
 const LIFE_MS: std::ops::Range<u64> = 1_000..12_000;
 /// Every member releases the records at multiples of this offset, so that they reach the delivery limit.
 const POISON_EVERY: u64 = 499;
+/// A member of an ordered queue keeps one of this many records until its lock ends, so that faults meet running locks.
+const KEEP_ONE_IN: u32 = 300;
 /// The member epoch with which a member leaves.
 const LEAVING: i32 = -1;
 
@@ -45,6 +48,9 @@ pub(super) struct Member {
     pub(super) group: String,
     pub(super) recorder: Recorder,
     pub(super) stop: Arc<AtomicBool>,
+    /// Set when the producers have ended. The member then isn't killed, and keeps no record.
+    pub(super) drain: Arc<AtomicBool>,
+    pub(super) is_ordered: bool,
     pub(super) random: StdRng,
 }
 
@@ -111,22 +117,30 @@ impl Member {
         while !self.is_stopping() {
             let polled = life.consumer.poll(POLL).await?;
             self.on_outcomes(&mut life.pending, polled.outcomes);
-            let deliveries = polled.records.iter().map(|record| self.delivery(life, record));
+            let (now_us, is_draining) = (self.recorder.us(), self.drain.load(Ordering::Relaxed));
+            let deliveries = polled.records.iter().map(|record| self.delivery(life, record, now_us));
             let deliveries: Vec<Delivery> = deliveries.collect::<Result<_>>()?;
             self.record(deliveries.iter().copied().map(QueueEvent::Acquired).collect());
-            if !deliveries.is_empty() && Instant::now() > ends {
+            if !deliveries.is_empty() && Instant::now() > ends && !is_draining {
                 break;
             }
-            let now_us = self.recorder.us();
             for (record, delivery) in polled.records.iter().zip(deliveries) {
                 life.heard_us.insert(record.leader, now_us);
-                self.acknowledge(life, record, delivery);
+                if is_draining || !self.keeps(life, record) {
+                    self.acknowledge(life, record, delivery);
+                }
             }
         }
         Ok(())
     }
 
-    fn delivery(&self, life: &Life, record: &ShareRecord) -> Result<Delivery> {
+    /// Draws whether to leave a record unanswered. An answer to an earlier delivery could end the lock unnoticed.
+    fn keeps(&mut self, life: &Life, record: &ShareRecord) -> bool {
+        let is_new = record.delivery_count == 1 && !life.pending.contains_key(&(record.partition, record.offset()));
+        self.is_ordered && is_new && self.random.random_ratio(1, KEEP_ONE_IN)
+    }
+
+    fn delivery(&self, life: &Life, record: &ShareRecord, got_us: u64) -> Result<Delivery> {
         let (partition, offset) = (u32::try_from(record.partition)?, u64::try_from(record.offset())?);
         let (key, value) = (record.record.key.as_deref(), record.record.value.as_deref());
         if let Err(why) = identify(key, value, self.plan.run, partition) {
@@ -145,6 +159,12 @@ impl Member {
             count: 1,
             delivery_count: u16::try_from(record.delivery_count).unwrap_or(0),
             asked_us: life.heard_us.get(&record.leader).copied().unwrap_or(life.began_us),
+            // A member that stops closes its sessions, which ends its locks early.
+            receipt: (self.is_ordered && !self.is_stopping()).then(|| Receipt {
+                leader: record.leader,
+                key: key.map(|key| BuildHasherDefault::<DefaultHasher>::default().hash_one(key)),
+                got_us,
+            }),
         })
     }
 
@@ -230,7 +250,7 @@ impl Member {
     }
 }
 
-/// Merges the events of single records that differ only in their consecutive offsets.
+/// Merges the events of single records that differ only in their consecutive offsets, and name no key.
 fn merged(events: Vec<QueueEvent>) -> Vec<QueueEvent> {
     let mut runs: Vec<QueueEvent> = Vec::new();
     for event in events {
@@ -244,12 +264,13 @@ fn merged(events: Vec<QueueEvent>) -> Vec<QueueEvent> {
         };
         let follows = |run: &Delivery, next: &Delivery| {
             let offset = run.offset + u64::from(run.count);
-            *next
-                == Delivery {
-                    offset,
-                    count: 1,
-                    ..*run
-                }
+            next.receipt.is_none_or(|it| it.key.is_none())
+                && *next
+                    == Delivery {
+                        offset,
+                        count: 1,
+                        ..*run
+                    }
         };
         match pair.filter(|(run, next)| follows(run, next)) {
             Some((run, _)) => run.count += 1,
@@ -273,6 +294,7 @@ mod tests {
                 count,
                 delivery_count,
                 asked_us: 0,
+                receipt: None,
             };
             QueueEvent::Acknowledged(delivery, AckType::Accept, outcome)
         };

@@ -19,7 +19,7 @@ pub(crate) const NODE_OVERRIDES: [&str; 5] = [
     "group.share.min.heartbeat.interval.ms=100",
     "group.share.heartbeat.interval.ms=100",
     "group.share.assignment.interval.ms=0",
-    "group.share.min.record.lock.duration.ms=5000",
+    "group.share.min.record.lock.duration.ms=2000",
     "group.share.record.lock.duration.ms=5000",
 ];
 /// Kafka's default, which every cluster allows a group to set.
@@ -27,6 +27,7 @@ pub(super) const DELIVERY_LIMIT: u16 = 5;
 /// The level of the feature `share.version` that has dead letters.
 const WITH_DEAD_LETTERS: i16 = 2;
 const PREFIX_KEY: &str = "errors.deadletterqueue.topic.name.prefix";
+const MIN_LOCK_KEY: &str = "group.share.min.record.lock.duration.ms";
 const SET_UP_WITHIN: Duration = Duration::from_secs(30);
 
 /// The share group of a run.
@@ -36,11 +37,14 @@ pub(crate) struct QueueSetup {
     pub(crate) group: String,
     /// The dead-letter topic. A record that no member has accepted must be found there.
     pub(crate) letters: String,
+    /// Set if the group keeps the order of each key. Each kill then stops keys for one lock, so the group gets the
+    /// shortest lock that the brokers allow.
+    pub(crate) ordered_lock_ms: Option<u32>,
 }
 
 impl QueueSetup {
     /// Names the group and its dead-letter topic. The error says why the cluster can't run them.
-    pub(crate) fn of(plan: &Plan, members: u16, probe: &mut Probe) -> Result<Self> {
+    pub(crate) fn of(plan: &Plan, members: u16, is_ordered: bool, probe: &mut Probe) -> Result<Self> {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(str_bytes("klamm"))
             .with_client_software_version(str_bytes(env!("CARGO_PKG_VERSION")));
@@ -59,12 +63,20 @@ impl QueueSetup {
             )
             .await
         })?;
-        let prefix = configs.into_iter().flatten().find(|config| config.key == PREFIX_KEY);
-        let prefix = prefix.with_context(|| format!("the brokers have no {PREFIX_KEY}"))?;
+        let value = |key: &str| {
+            let config = configs.iter().flatten().find(|config| config.key == key);
+            let value = config.map(|config| config.value.clone().unwrap_or_default());
+            value.with_context(|| format!("the brokers have no {key}"))
+        };
         let group = format!("klamm-verify-{:x}-queue", plan.run);
         Ok(Self {
             members,
-            letters: format!("{}{group}", prefix.value.unwrap_or_default()),
+            letters: format!("{}{group}", value(PREFIX_KEY)?),
+            ordered_lock_ms: if is_ordered {
+                Some(value(MIN_LOCK_KEY)?.parse()?)
+            } else {
+                None
+            },
             group,
         })
     }
@@ -77,22 +89,33 @@ impl QueueSetup {
 
     /// Sets the group's configs. The topics are created afterwards, so each broker that knows them has the configs, too.
     pub(crate) fn configure(&self, probe: &mut Probe) -> Result<()> {
-        let changes = self.configs().map(|(key, value)| ConfigChange::set(key, value));
+        let changes: Vec<_> = self
+            .configs()
+            .map(|(key, value)| ConfigChange::set(key, value))
+            .collect();
         until(SET_UP_WITHIN, || false, || self.change(probe, &changes))
     }
 
     /// Deletes the group and its configs. Unlike other groups, a share group never expires.
     pub(crate) fn remove(&self, probe: &mut Probe) -> Result<()> {
         probe.ask(async |brokers| delete_group(brokers, &self.group).await)?;
-        self.change(probe, &self.configs().map(|(key, _)| ConfigChange::delete(key)))
+        let changes: Vec<_> = self.configs().map(|(key, _)| ConfigChange::delete(key)).collect();
+        self.change(probe, &changes)
     }
 
-    fn configs(&self) -> [(&'static str, String); 3] {
-        [
+    fn configs(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let order = self.ordered_lock_ms.map(|lock_ms| {
+            [
+                ("klamm.share.order", "key".to_owned()),
+                ("share.record.lock.duration.ms", lock_ms.to_string()),
+            ]
+        });
+        let always = [
             ("share.auto.offset.reset", "earliest".to_owned()),
             ("share.delivery.count.limit", DELIVERY_LIMIT.to_string()),
             ("errors.deadletterqueue.topic.name", self.letters.clone()),
-        ]
+        ];
+        always.into_iter().chain(order.into_iter().flatten())
     }
 
     fn change(&self, probe: &mut Probe, changes: &[ConfigChange]) -> Result<()> {

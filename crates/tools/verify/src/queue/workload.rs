@@ -29,6 +29,7 @@ const DRAIN_WITHIN: Duration = Duration::from_secs(120);
 pub(crate) struct QueueWorkload {
     setup: QueueSetup,
     stop: Arc<AtomicBool>,
+    drain: Arc<AtomicBool>,
     threads: Vec<JoinHandle<Result<()>>>,
 }
 
@@ -36,7 +37,11 @@ impl QueueWorkload {
     pub(crate) fn start(plan: &Plan, setup: &QueueSetup, recorder: &Recorder, seed: u64) -> Result<Self> {
         let delivery_limit = DELIVERY_LIMIT;
         recorder.record(Event::Queue(QueueEvent::Begin { delivery_limit }));
+        if let Some(lock_ms) = setup.ordered_lock_ms {
+            recorder.record(Event::Queue(QueueEvent::Ordered { lock_ms }));
+        }
         let stop = Arc::<AtomicBool>::default();
+        let drain = Arc::<AtomicBool>::default();
         let start = |number: u16| {
             let member = Member {
                 number,
@@ -44,6 +49,8 @@ impl QueueWorkload {
                 group: setup.group.clone(),
                 recorder: recorder.clone(),
                 stop: Arc::clone(&stop),
+                drain: Arc::clone(&drain),
+                is_ordered: setup.ordered_lock_ms.is_some(),
                 random: StdRng::seed_from_u64(seed.wrapping_add(number.into())),
             };
             let builder = std::thread::Builder::new().name(format!("share-{number}"));
@@ -53,11 +60,13 @@ impl QueueWorkload {
             setup: setup.clone(),
             threads: (0..setup.members).map(start).collect::<Result<_, _>>()?,
             stop,
+            drain,
         })
     }
 
     /// Waits until the group has passed `ends`, and stops the members. `probe` must be allowed to read the dead letters.
     pub(crate) fn finish(self, ends: &[u64], probe: &mut Probe, recorder: &Recorder) -> Result<()> {
+        self.drain.store(true, Ordering::Relaxed);
         let mut starts = BTreeMap::new();
         let drained = until(DRAIN_WITHIN, || false, || self.check_drained(probe, ends, &mut starts));
         self.stop.store(true, Ordering::Relaxed);

@@ -82,6 +82,9 @@ pub struct VerifyArgs {
     /// killed every few seconds
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=100))]
     pub(super) share_members: u16,
+    /// Give the share group klamm.share.order=key, and check the order of each key
+    #[arg(long, conflicts_with = "other_binary")]
+    share_order: bool,
     /// Add an administrator on a topic of its own: DeleteRecords, more partitions, reassignments, moves between log
     /// directories, changed configurations, and deleting and creating the topic
     #[arg(long)]
@@ -132,6 +135,10 @@ impl VerifyArgs {
         if self.list_faults {
             return self.list();
         }
+        ensure!(
+            !self.share_order || self.share_members > 1,
+            "--share-order needs --share-members 2 or more"
+        );
         if self.chaos.wipes_all() {
             self.check_wipe_all()?;
         }
@@ -300,6 +307,7 @@ impl VerifyArgs {
             plan.queue = Some(QueueSetup::of(
                 plan,
                 self.share_members,
+                self.share_order,
                 &mut Probe::new(admin.clone())?,
             )?);
         }

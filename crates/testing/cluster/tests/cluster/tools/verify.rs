@@ -1,10 +1,12 @@
 //! `klamm verify` with faults, and its check of manipulated histories.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, Output};
 
 use cluster::{can_cut_power, klamm_binary};
-use history::{Entry, Event, QueueEvent, TransactionEvent};
+use history::{AckOutcome, AckType, Delivery, Entry, Event, QueueEvent, Receipt, TransactionEvent};
 
 fn klamm_verify(arguments: &[&str]) -> Output {
     let mut command = Command::new(klamm_binary().unwrap());
@@ -143,6 +145,53 @@ fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
         _ => false,
     });
     check(skipped, "SHR-1");
+}
+
+#[test]
+fn verify_judges_an_ordered_queue_through_a_kill_and_sees_a_record_that_came_too_early() {
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().join("out");
+    let options = "--chaos kill --faults 1 --every 3s --seed 1 --partitions 2 --rate 150 --groups 0 --no-transactions \
+                   --share-members 3 --share-order --out";
+    let arguments: Vec<&str> = options.split(' ').chain(out.to_str()).collect();
+    let run = klamm_verify(&arguments);
+    assert!(
+        run.status.success() && text(&run).contains("ORD-1   kept"),
+        "{}",
+        text(&run)
+    );
+
+    // Replace an accept with a delivery of its key's next record, at the start of the run.
+    let later = RefCell::new(BTreeMap::new());
+    let lines = falsify(&out.join("history.jsonl.gz"), |event| {
+        let Event::Queue(QueueEvent::Acknowledged(delivery, AckType::Accept, AckOutcome::Confirmed)) = *event else {
+            return false;
+        };
+        let Some(receipt) = delivery.receipt.filter(|it| it.key.is_some()) else {
+            return false;
+        };
+        let next = later
+            .borrow_mut()
+            .insert((delivery.partition, receipt.key), delivery.offset);
+        let Some(offset) = next.filter(|next| *next > delivery.offset) else {
+            return false;
+        };
+        let receipt = Some(Receipt { got_us: 0, ..receipt });
+        *event = Event::Queue(QueueEvent::Acquired(Delivery {
+            offset,
+            receipt,
+            ..delivery
+        }));
+        true
+    });
+    let falsified = folder.path().join("falsified.jsonl");
+    std::fs::write(&falsified, lines).unwrap();
+    let check = klamm_verify(&["--check", falsified.to_str().unwrap()]);
+    assert!(
+        !check.status.success() && text(&check).contains("ORD-1   BROKEN"),
+        "{}",
+        text(&check)
+    );
 }
 
 /// Cuts the power of all nodes at once, under load.
