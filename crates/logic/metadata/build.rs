@@ -19,6 +19,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "bucket.proto",
         "events.proto",
         "group_activity.proto",
+        "saved_offsets.proto",
         "mirror_changes.proto",
         "mirror_calls.proto",
         "misfits.proto",

@@ -3,7 +3,7 @@
 
 use metadata::proto::{self, Message};
 
-use crate::messages::{AlterReplicaLogDirsRequest, DescribeClusterRequest};
+use crate::messages::{AlterReplicaLogDirsRequest, DescribeClusterRequest, ListGroupsRequest, OffsetFetchRequest};
 use crate::protocol::Request;
 
 /// Marks a broker in a DescribeCluster response if its inter-broker address refuses connections. The tag has no value.
@@ -59,6 +59,14 @@ pub const MISFITS_TAG: i32 = 10_310;
 /// In a DescribeCluster request, this tag has an `ActivityCall` of `proto/group_activity.proto`. In the response, its
 /// value is the `ActivityReply`.
 pub const ACTIVITY_TAG: i32 = 10_340;
+
+/// In an OffsetFetch request, this tag has a `SavedOffsetsCall` of `proto/saved_offsets.proto`. In the response, its value
+/// is the `SavedOffsetsReply`.
+pub const SAVED_OFFSETS_TAG: i32 = 10_380;
+
+/// In a ListGroups request, this tag has a `SavedGroupsCall` of `proto/saved_offsets.proto`. In the response, its value is
+/// the `SavedGroupsReply`.
+pub const SAVED_GROUPS_TAG: i32 = 10_381;
 
 /// In a DescribeCluster request, this tag has a `BalanceCall` of `proto/balance.proto`. In the response, its value is
 /// the `BalanceReply`.
@@ -118,6 +126,8 @@ own_calls! {
     MIRROR_TAG in DescribeClusterRequest: MirrorCall => MirrorReply,
     BALANCE_TAG in DescribeClusterRequest: BalanceCall => BalanceReply,
     ACTIVITY_TAG in DescribeClusterRequest: ActivityCall => ActivityReply,
+    SAVED_OFFSETS_TAG in OffsetFetchRequest: SavedOffsetsCall => SavedOffsetsReply,
+    SAVED_GROUPS_TAG in ListGroupsRequest: SavedGroupsCall => SavedGroupsReply,
     POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,
     EVENTS_TAG in DescribeClusterRequest: EventsCall => EventsReply,
     MISFITS_TAG in DescribeClusterRequest: MisfitsCall => MisfitsReply,
