@@ -96,6 +96,18 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// while no broker had the shard loaded.
     fn missing_topics(&self, cluster: &Self::Cluster) -> Vec<Self::Topic>;
 
+    /// The copies that an undelete of these topics would need. They precede the records of
+    /// [`CoordinatorShard::on_topics_deleted`].
+    fn copies_for_undelete(&self, _topics: &[Self::Topic], _cluster: &Self::Cluster) -> Vec<CoordinatorRecord> {
+        Vec::new()
+    }
+
+    /// Whether the record only writes or removes a copy for an undo. Such records come first in a list, and needn't be in
+    /// the batch of the others.
+    fn is_copy(_record: &CoordinatorRecord) -> bool {
+        false
+    }
+
     /// The records to append in order to remove the shard's state about these deleted topics.
     fn on_topics_deleted(&self, topics: &[Self::Topic]) -> Vec<CoordinatorRecord>;
 

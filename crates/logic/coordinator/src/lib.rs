@@ -20,6 +20,7 @@
 //!    record may be replayed and no reply may be sent. The runtime then passes the effects to [`on_append_failed`], and
 //!    executes the result of that call instead. If only the first of several batches were appended, the runtime replays
 //!    those and still reports the failure. That is safe, because tombstones are idempotent.
+//!    Leading [copies](CoordinatorShard::is_copy) get batches of their own, so they never make a change too large.
 //! 4. **Reply.** [`Wait::Now`] replies are sent at once (after a successful append). [`Wait::Committed`] replies are
 //!    sent when the high watermark is above [`last_offset`], the offset of the last record replayed. The runtime reads
 //!    that offset *after* step 3. So a read never shows an uncommitted record, and a commit is acknowledged only when

@@ -10,6 +10,7 @@ mod membership;
 mod operations;
 mod pending_offsets;
 pub mod record;
+mod saved_offsets;
 mod shard;
 mod share;
 pub mod streams;
@@ -20,7 +21,7 @@ pub use activity::ReadPace;
 pub use classic::GroupState;
 pub use config::GroupConfig;
 pub use consumer::{
-    AssignorKind, ClusterView, ConsumerGroupState, GroupOverrides, MirroredTopic, TopicFilter, TopicView,
+    AssignorKind, ClusterView, ConsumerGroupState, GroupOverrides, KeptView, MirroredTopic, TopicFilter, TopicView,
     subscribed_topics,
 };
 pub use operations::{GroupEffects, GroupRequest, GroupResponse};

@@ -6,8 +6,9 @@
 //! - its declaration and exports in that folder's `mod.rs` and in `shard/mod.rs`, and a row in this table;
 //! - the API's handler in the broker. The broker's code that runs the coordinators needs no change.
 
-use types::{ErrorCode, TimestampMs};
+use types::{ErrorCode, TimestampMs, TopicId};
 
+use super::record::SaveCause;
 use super::shard::*;
 use super::undo::Undo;
 use crate::{ClusterView, CoordinatorResponse, Effects, ReplyToken};
@@ -99,7 +100,19 @@ operations! {
     }
     /// OffsetDelete.
     OffsetDelete(request: OffsetDeleteRequest) -> OffsetDeleteResponse {
-        shard.offset_delete(token, request)
+        shard.with_copies(now, SaveCause::Deletion, shard.offset_delete(token, request), cluster)
+    }
+    /// Saves a share group's start offsets for an undo.
+    SaveStarts(request: SaveStartsRequest) -> SaveStartsResponse {
+        shard.save_starts(now, token, &request, cluster)
+    }
+    /// The saved offsets of the group with this id.
+    SavedOffsets(group_id: String) -> SavedOffsetsResponse {
+        shard.saved_offsets(now, token, &group_id, cluster)
+    }
+    /// The groups with offsets of this deleted topic, or else the deleted groups with saved offsets.
+    SavedGroups(topic: Option<TopicId>) -> SavedGroupsResponse {
+        shard.saved_groups(token, topic, cluster)
     }
     /// Stores the offsets that a mirror has read from its source.
     CopyOffsets(offsets: Vec<OffsetToCopy>) -> CopyOffsetsResponse {
@@ -127,7 +140,7 @@ operations! {
     }
     /// DeleteGroups for the groups of one shard. The request is the list of group ids.
     DeleteGroups(groups: Vec<String>) -> DeleteGroupsResponse {
-        shard.delete_groups(token, groups)
+        shard.with_copies(now, SaveCause::Deletion, shard.delete_groups(token, groups), cluster)
     }
     /// ConsumerGroupHeartbeat.
     ConsumerGroupHeartbeat(request: Box<ConsumerGroupHeartbeatRequest>) -> ConsumerGroupHeartbeatResponse {

@@ -11,6 +11,11 @@ use crate::{CoordinatorRecord, CoordinatorResponse};
 pub trait ShareStateCluster {
     /// The number of a topic's partitions, or `None` if the topic doesn't exist.
     fn partition_count(&self, topic_id: TopicId) -> Option<i32>;
+
+    /// Whether the topic is deleted, and an undelete may still need its start offsets.
+    fn is_kept(&self, _topic_id: TopicId) -> bool {
+        false
+    }
 }
 
 /// A request about one share-partition.

@@ -262,7 +262,8 @@ impl CoordinatorShard for ShareStateShard {
 
     fn missing_topics(&self, cluster: &Self::Cluster) -> Vec<TopicId> {
         let topics: BTreeSet<TopicId> = self.entries.keys().map(|key| key.partition.topic_id).collect();
-        let is_missing = |topic_id: &TopicId| cluster.partition_count(*topic_id).is_none();
+        let is_missing =
+            |topic_id: &TopicId| cluster.partition_count(*topic_id).is_none() && !cluster.is_kept(*topic_id);
         topics.into_iter().filter(is_missing).collect()
     }
 

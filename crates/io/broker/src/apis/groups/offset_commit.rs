@@ -37,6 +37,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     if !offsets.is_empty() {
         let group_id = body.group_id.0.to_string();
+        let changes = ClientChanges::new(&broker, &request.client);
+        let is_from_tool = body.generation_id_or_member_epoch < 0 && changes.is_tool(header.client_id.as_deref());
         let asked = OffsetCommitRequest {
             api_version: header.api_version,
             group_id: group_id.clone(),
@@ -44,6 +46,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             member_id: body.member_id.to_string(),
             group_instance_id: owned(body.group_instance_id),
             retention_time_ms: body.retention_time_ms,
+            is_from_tool,
             offsets,
         };
         let commit = GroupRequest::OffsetCommit(asked);
@@ -56,8 +59,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         for (position, partition) in open.enumerate() {
             partition.error_code = commit_error(&answer, position).code();
         }
-        let changes = ClientChanges::new(&broker, &request.client);
-        if body.generation_id_or_member_epoch < 0 && changes.is_tool(header.client_id.as_deref()) {
+        if is_from_tool {
             for (asked, answered) in body.topics.iter().zip(&topics) {
                 let pairs = asked.partitions.iter().zip(&answered.partitions);
                 let done = pairs.filter(|(_, result)| result.error_code == ErrorCode::None.code());

@@ -127,6 +127,7 @@ async fn commit(
         member_id: body.member_id.to_string(),
         group_instance_id: owned(body.group_instance_id),
         retention_time_ms: -1,
+        is_from_tool: false,
         offsets,
     };
     broker
@@ -199,6 +200,7 @@ mod tests {
             member_id: String::new(),
             group_instance_id: None,
             retention_time_ms: -1,
+            is_from_tool: false,
             offsets: vec![OffsetToCommit {
                 topic: TopicName::new("a"),
                 topic_id: None,

@@ -59,6 +59,7 @@ fn commit(offset: i64) -> GroupRequest {
         member_id: String::new(),
         group_instance_id: None,
         retention_time_ms: -1,
+        is_from_tool: false,
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
             topic_id: None,

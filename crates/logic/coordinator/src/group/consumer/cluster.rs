@@ -24,6 +24,17 @@ pub struct MirroredTopic {
     pub is_running: bool,
 }
 
+/// A deleted topic that is kept for an undelete.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeptView {
+    /// The name that it had.
+    pub name: TopicName,
+    /// When it was deleted, by the controller's clock.
+    pub deleted_at: TimestampMs,
+    /// When the controller forgets it.
+    pub deadline: TimestampMs,
+}
+
 /// The per-group overrides of the broker's settings (KIP-848). If a field is `None`, the broker's setting applies.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct GroupOverrides {
@@ -53,6 +64,16 @@ pub trait ClusterView {
 
     /// The topic, if it belongs to a mirror and isn't stopped.
     fn mirrored_topic(&self, _name: &TopicName) -> Option<MirroredTopic> {
+        None
+    }
+
+    /// How long offsets are saved before a reset or a deletion. With 0, none are.
+    fn undo_keep_ms(&self) -> i64 {
+        0
+    }
+
+    /// The deleted topic, while it is kept. An undelete doesn't end that time.
+    fn kept_topic(&self, _topic: TopicId) -> Option<KeptView> {
         None
     }
 

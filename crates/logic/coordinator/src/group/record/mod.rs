@@ -7,6 +7,7 @@
 //! - 3 to 8, and 16: consumer groups (KIP-848), of which 4 is obsolete;
 //! - 10 to 15: share groups (KIP-932);
 //! - 17, and 19 to 23: streams groups (KIP-1071), whose formats are in [`crate::streams`];
+//! - 10000: a [`SavedOffset`], which only Klamm knows. It is [`RecordKey::Unknown`], as it is to Kafka's tools;
 //! - others are skipped.
 //!
 //! A value starts with its own version. Like Kafka 4, Klamm writes offsets and classic groups as v3, and an offset with
@@ -17,6 +18,7 @@ mod consumer_group;
 mod group_metadata;
 mod key;
 mod offset_commit;
+mod saved_offset;
 mod share_group;
 
 pub use consumer_group::{
@@ -26,6 +28,7 @@ pub use consumer_group::{
 pub use group_metadata::{GroupMetadata, PersistedMember};
 pub use key::RecordKey;
 pub use offset_commit::{CommittedOffset, MirrorMark};
+pub use saved_offset::{SaveCause, SavedKey, SavedOffset};
 pub use share_group::{ShareAssignment, ShareEntry, ShareEpoch, ShareKey, ShareSubscription, ShareTopic, ShareTopics};
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! A group shard: the state of the groups of one partition of `__consumer_offsets`.
 //!
-//! Durable state (`metadata`, `offsets`, `pending_offsets`, and all groups but the classic ones) changes only when the
+//! Durable state (`metadata`, `offsets`, `pending_offsets`, `saved`, and all groups but the classic ones) changes only when the
 //! partition's records are replayed. All other state is rebuilt from the durable state when another broker becomes the
 //! coordinator. Invariants, checked by `check_invariants`:
 //! - SHARD-1: a group's generation is never below the one in its last record.
@@ -25,6 +25,7 @@ use crate::group::classic::{ClassicGroup, GroupId, Turn};
 use crate::group::kinds::Groups;
 use crate::group::pending_offsets::PendingOffsets;
 use crate::group::record::{CommittedOffset, GroupMetadata};
+use crate::group::saved_offsets::SavedOffsets;
 use crate::group::share::UsedEpochs;
 use crate::group::streams::StreamsMemory;
 use crate::group::timers::MemberTimers;
@@ -43,6 +44,7 @@ pub struct GroupShard {
     pub(super) metadata: BTreeMap<GroupId, GroupMetadata>,
     pub(super) offsets: BTreeMap<GroupId, GroupOffsets>,
     pub(super) pending_offsets: PendingOffsets,
+    pub(super) saved: SavedOffsets,
     /// Offset of the last record replayed.
     pub(super) last_offset: Option<Offset>,
     /// Whether the shard serves requests. It does so from `on_load_finished` until `on_unload`.
@@ -82,6 +84,7 @@ impl GroupShard {
             metadata: BTreeMap::new(),
             offsets: BTreeMap::new(),
             pending_offsets: PendingOffsets::default(),
+            saved: SavedOffsets::default(),
             last_offset: None,
             active: false,
             loaded_until: None,
@@ -224,6 +227,7 @@ impl GroupShard {
         self.metadata == other.metadata
             && self.offsets == other.offsets
             && self.pending_offsets == other.pending_offsets
+            && self.saved.groups == other.saved.groups
             && self.groups.same_durable_state(&other.groups)
     }
 }

@@ -7,6 +7,7 @@ use super::{CommittedTopic, GroupShard};
 use crate::effects::{append_error_for_clients, refused_replies};
 use crate::encoding::RecordError;
 use crate::group::classic::ClassicGroup;
+use crate::group::record::SavedKey;
 use crate::{
     ClusterView, CoordinatorRecord, CoordinatorShard, GroupEffects, GroupRequest, GroupResponse, GroupState,
     GroupUndo as Undo, Reply, ReplyToken, WallShift,
@@ -98,7 +99,10 @@ impl CoordinatorShard for GroupShard {
     }
 
     fn next_deadline(&self) -> Option<TimestampMs> {
-        [self.next_group_deadline(), self.expiry_at].into_iter().flatten().min()
+        [self.next_group_deadline(), self.expiry_at, self.saved.next_check()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn last_offset(&self) -> Option<Offset> {
@@ -197,6 +201,14 @@ impl CoordinatorShard for GroupShard {
         let mut missing = self.deleted_topics(cluster);
         missing.extend(self.deleted_share_topics(cluster));
         missing
+    }
+
+    fn copies_for_undelete(&self, topics: &[CommittedTopic], cluster: &dyn ClusterView) -> Vec<CoordinatorRecord> {
+        self.copies_of_kept(topics, cluster)
+    }
+
+    fn is_copy(record: &CoordinatorRecord) -> bool {
+        SavedKey::matches(&record.key)
     }
 
     fn on_topics_deleted(&self, topics: &[CommittedTopic]) -> Vec<CoordinatorRecord> {

@@ -40,7 +40,8 @@ pub use offsets::{
     CommittedTopic, ComparedLog, CompleteTransactionResponse, CopyOffsetsResponse, CopyOutcome, FetchedOffset,
     LowerOffsetsRequest, LowerOffsetsResponse, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
     OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit, OffsetToCopy, PartitionResult,
-    Stability, TopicPartitions, TxnOffsetCommitResponse,
+    SaveStartsRequest, SaveStartsResponse, SavedGroupsResponse, SavedOffsetsResponse, Stability, StartToSave,
+    TopicPartitions, TxnOffsetCommitResponse,
 };
 pub use share::{
     AlterShareOffsetsRequest, AlterShareOffsetsResponse, DeleteShareOffsetsRequest, DeleteShareOffsetsResponse,

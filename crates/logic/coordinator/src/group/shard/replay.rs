@@ -10,7 +10,7 @@ use super::GroupShard;
 use crate::encoding::RecordError;
 use crate::group::classic::{ClassicGroup, GroupId};
 use crate::group::pending_offsets::ReadPartition;
-use crate::group::record::{CommittedOffset, GroupMetadata, RecordKey};
+use crate::group::record::{CommittedOffset, GroupMetadata, RecordKey, SavedKey};
 use crate::group::streams::StreamsGroup;
 use crate::{CoordinatorRecord, GroupState};
 
@@ -43,6 +43,7 @@ impl GroupShard {
             },
             RecordKey::Share(key) => self.replay_share(&key, value)?,
             RecordKey::Streams(key) => self.replay_streams(key, value)?,
+            RecordKey::Unknown { .. } if SavedKey::matches(key) => self.saved.replay(key, value)?,
             RecordKey::Unknown { .. } => {}
             consumer => self.replay_consumer(consumer, value)?,
         }

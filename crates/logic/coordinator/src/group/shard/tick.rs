@@ -13,7 +13,10 @@ impl GroupShard {
     /// Handles all expired timers. They cover sessions, join phases, missing SyncGroup requests, uncommitted
     /// assignments and the expiry of offsets.
     pub(super) fn run_timers(&mut self, now: TimestampMs, cluster: &dyn ClusterView) -> GroupEffects {
-        let mut effects = GroupEffects::default();
+        let mut effects = GroupEffects {
+            records: self.saved.expire(now, self.wall.agreed(now), cluster),
+            ..GroupEffects::default()
+        };
         let mut ticked = Vec::new();
         while let Some(group_id) = self.next_due_group(now) {
             let records = match self.groups.get(&group_id) {

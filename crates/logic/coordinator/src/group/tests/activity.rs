@@ -29,6 +29,7 @@ fn commit(shell: &mut Shell, offsets: [i64; 2]) {
         member_id: String::new(),
         group_instance_id: None,
         retention_time_ms: -1,
+        is_from_tool: false,
         offsets: offsets.collect(),
     };
     ask(shell, GroupRequest::OffsetCommit(request));

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use types::{TopicId, TopicName, Uuid};
+use types::{TimestampMs, TopicId, TopicName, Uuid};
 
-use crate::{ClusterView, GroupOverrides, MirroredTopic, TopicView};
+use crate::{ClusterView, GroupOverrides, KeptView, MirroredTopic, TopicView};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct TestCluster {
@@ -15,6 +15,8 @@ pub(super) struct TestCluster {
     pub(super) overrides: GroupOverrides,
     /// The state of every topic.
     pub(super) mirrored: Option<MirroredTopic>,
+    pub(super) undo_keep_ms: i64,
+    pub(super) kept: BTreeMap<TopicId, KeptView>,
 }
 
 impl TestCluster {
@@ -43,6 +45,22 @@ impl TestCluster {
         self.topics.remove(&TopicName::new(name));
     }
 
+    /// Deletes a topic, and keeps it for an undelete.
+    pub(super) fn keep(&mut self, name: &str, deleted_at: TimestampMs) -> TopicId {
+        let (id, deadline) = (self.view(name).unwrap().id, deleted_at.plus_ms(self.undo_keep_ms));
+        self.delete(name);
+        let name = TopicName::new(name);
+        self.kept.insert(
+            id,
+            KeptView {
+                name,
+                deleted_at,
+                deadline,
+            },
+        );
+        id
+    }
+
     pub(super) fn view(&self, name: &str) -> Option<TopicView> {
         self.topics.get(&TopicName::new(name)).copied()
     }
@@ -64,6 +82,14 @@ impl ClusterView for TestCluster {
 
     fn mirrored_topic(&self, _name: &TopicName) -> Option<MirroredTopic> {
         self.mirrored
+    }
+
+    fn undo_keep_ms(&self) -> i64 {
+        self.undo_keep_ms
+    }
+
+    fn kept_topic(&self, topic: TopicId) -> Option<KeptView> {
+        self.kept.get(&topic).cloned()
     }
 
     fn topic_names(&self) -> Vec<TopicName> {

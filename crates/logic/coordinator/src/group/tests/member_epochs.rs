@@ -17,6 +17,7 @@ fn commit(group: &mut Group, member_id: &str, epoch: i32, partitions: &[Partitio
         member_id: member_id.into(),
         group_instance_id: None,
         retention_time_ms: -1,
+        is_from_tool: false,
         offsets: partitions
             .iter()
             .map(|partition| OffsetToCommit {

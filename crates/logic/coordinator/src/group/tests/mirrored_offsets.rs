@@ -100,6 +100,7 @@ fn commit_request(shell: &Shell, offset: i64) -> OffsetCommitRequest {
         member_id: String::new(),
         group_instance_id: None,
         retention_time_ms: -1,
+        is_from_tool: false,
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
             topic_id: shell.cluster.view("t").map(|topic| topic.id),

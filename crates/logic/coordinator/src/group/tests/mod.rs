@@ -10,6 +10,7 @@ mod mirrored_offsets;
 mod offsets;
 mod random_consumers;
 mod random_members;
+mod saved_offsets;
 mod share;
 mod shell;
 mod static_members;

@@ -14,6 +14,7 @@ fn commit_as(shell: &mut Shell, change: impl FnOnce(&mut OffsetCommitRequest)) -
         member_id: String::new(),
         group_instance_id: None,
         retention_time_ms: -1,
+        is_from_tool: false,
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
             topic_id: None,

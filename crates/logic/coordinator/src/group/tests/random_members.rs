@@ -198,6 +198,7 @@ impl World {
             member_id: self.clients[at].member_id.clone(),
             group_instance_id: self.clients[at].instance.clone(),
             retention_time_ms: -1,
+            is_from_tool: false,
             offsets: vec![OffsetToCommit {
                 topic: TopicName::new("t"),
                 topic_id: None,

@@ -7,6 +7,7 @@ mod offset_commit;
 mod offset_delete;
 mod offset_expiry;
 mod offset_fetch;
+mod save_offsets;
 mod txn_offset_commit;
 
 pub use complete_transaction::CompleteTransactionResponse;
@@ -18,4 +19,5 @@ pub use mirrored_offsets::{
 pub use offset_commit::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit, PartitionResult};
 pub use offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 pub use offset_fetch::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};
+pub use save_offsets::{SaveStartsRequest, SaveStartsResponse, SavedGroupsResponse, SavedOffsetsResponse, StartToSave};
 pub use txn_offset_commit::TxnOffsetCommitResponse;

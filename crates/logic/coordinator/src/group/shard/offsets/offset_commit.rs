@@ -8,7 +8,7 @@ use super::deleted_topics::is_of_deleted_topic;
 use crate::encoding::MAX_STRING_BYTES;
 use crate::group::consumer::{ClusterView, ConsumerGroup, ConsumerMember};
 use crate::group::kinds::Group;
-use crate::group::record::{CommittedOffset, HeldPartitions, MirrorMark, RecordKey};
+use crate::group::record::{CommittedOffset, HeldPartitions, MirrorMark, RecordKey, SaveCause};
 use crate::group::shard::GroupShard;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
@@ -45,6 +45,8 @@ pub struct OffsetCommitRequest {
     pub group_instance_id: Option<String>,
     /// How long to keep the offsets, sent in v2 to v4 only. -1 selects the broker's retention.
     pub retention_time_ms: i64,
+    /// Whether the client is known as an operator's tool, whose commit is a reset.
+    pub is_from_tool: bool,
     /// The offsets. The response keeps their order.
     pub offsets: Vec<OffsetToCommit>,
 }
@@ -106,7 +108,16 @@ impl GroupShard {
         if verdict.is_ok() {
             self.restart_session_of_committer(now, &request);
         }
+        let (is_member, is_from_tool) = (request.generation_id >= 0, request.is_from_tool);
         let (mut effects, response) = self.write_offsets(now, request, verdict, cluster);
+        if !is_member {
+            let cause = if is_from_tool {
+                SaveCause::Reset
+            } else {
+                SaveCause::Commit
+            };
+            effects = self.with_copies(now, cause, effects, cluster);
+        }
         effects.reply_committed(token, response);
         effects
     }

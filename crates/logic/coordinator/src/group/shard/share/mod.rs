@@ -14,6 +14,7 @@ pub use share_offsets::{
     TopicDeletion,
 };
 pub use share_refusal::ShareRefusal;
+pub(super) use share_refusal::share_response;
 pub use share_state_work::{
     ShareStateDone, ShareStateDoneResponse, ShareStateWork, ShareStateWorkResponse, StateToCreate,
 };

@@ -44,7 +44,7 @@ macro_rules! share_response {
         }
     };
 }
-pub(super) use share_response;
+pub(in crate::group::shard) use share_response;
 
 impl GroupShard {
     /// Looks up a share group. Fails with GROUP_ID_NOT_FOUND if the id is unknown, or belongs to another kind of group.

@@ -23,6 +23,7 @@ fn commit(queue: &mut Queue) -> ErrorCode {
         member_id: String::new(),
         group_instance_id: None,
         retention_time_ms: -1,
+        is_from_tool: false,
         offsets: vec![offset],
     };
     ask!(queue, OffsetCommit, request).partitions[0].error
