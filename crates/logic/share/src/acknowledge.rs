@@ -159,7 +159,7 @@ impl SharePartition {
     fn check_in_window(&self, batch: &AckBatch<'_>) -> Result<(), AckRefusal> {
         if batch.last < self.window.end() {
             Ok(())
-        } else if self.window.ranges().is_empty() {
+        } else if self.window.start() == self.window.end() {
             Err(AckRefusal::NotHeld(batch.last))
         } else {
             Err(AckRefusal::BeyondWindow(batch.last))
@@ -182,29 +182,27 @@ impl SharePartition {
         let Self {
             window, rules, totals, ..
         } = self;
-        for range in window.cut_out(offsets) {
-            match kind {
-                AckType::Gap => range.finish(State::Archived),
-                AckType::Accept => {
-                    totals.accepted += range.records();
-                    range.finish(State::Acknowledged);
-                }
-                AckType::Release => {
-                    totals.released += range.records();
-                    range.take_back(rules, now, totals);
-                }
-                AckType::Reject => {
-                    totals.rejected += range.records();
-                    range.give_up(DeadLetterCause::Rejected, rules);
-                }
-                AckType::Renew => {
-                    totals.renewed += range.records();
-                    if let State::Acquired { until, .. } = &mut range.state {
-                        *until = now.plus_ms(rules.lock_ms);
-                    }
+        window.change(offsets, |range| match kind {
+            AckType::Gap => range.finish(State::Archived),
+            AckType::Accept => {
+                totals.accepted += range.records();
+                range.finish(State::Acknowledged);
+            }
+            AckType::Release => {
+                totals.released += range.records();
+                range.take_back(rules, now, totals);
+            }
+            AckType::Reject => {
+                totals.rejected += range.records();
+                range.give_up(DeadLetterCause::Rejected, rules);
+            }
+            AckType::Renew => {
+                totals.renewed += range.records();
+                if let State::Acquired { until, .. } = &mut range.state {
+                    *until = now.plus_ms(rules.lock_ms);
                 }
             }
-        }
+        });
     }
 }
 

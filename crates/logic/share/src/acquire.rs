@@ -124,7 +124,7 @@ impl SharePartition {
         }
         let until = now.plus_ms(self.rules.lock_ms);
         for acquired in &plan.acquired {
-            for range in self.window.cut_out(&acquired.offsets) {
+            self.window.change(&acquired.offsets, |range| {
                 if range.deliveries == 0 {
                     range.companions = acquired.offsets.clone();
                 }
@@ -133,7 +133,7 @@ impl SharePartition {
                     member: Arc::clone(request.member),
                     until,
                 };
-            }
+            });
         }
         self.totals.acquired += plan.records.unsigned_abs();
         self.window.tidy();

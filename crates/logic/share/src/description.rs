@@ -42,7 +42,7 @@ impl SharePartition {
     /// Describes the window.
     #[must_use]
     pub fn describe(&self, now: TimestampMs) -> WindowDescription {
-        let ranges = self.window.ranges().iter().map(|range| RangeDescription {
+        let ranges = self.window.ranges().map(|range| RangeDescription {
             first: range.offsets.start,
             last: range.offsets.end.plus(-1),
             state: range.record_state(),

@@ -7,8 +7,9 @@ use types::{Offset, TimestampMs};
 
 use crate::range::{DeadLetterCause, Durability, InFlight, RecordState, State};
 use crate::rules::ShareRules;
+use crate::stored::StateBatch;
 use crate::totals::Totals;
-use crate::window::Window;
+use crate::window::{Window, offsets_of};
 
 /// One partition as one share group sees it, in the memory of the partition's leader.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -19,6 +20,8 @@ pub struct SharePartition {
     pub(crate) stored_start: Offset,
     /// The start offset of the write in flight.
     pub(crate) writing: Option<Offset>,
+    /// The ranges of the write in flight.
+    pub(crate) writing_batches: Vec<StateBatch>,
     /// The log has no record below this offset.
     pub(crate) log_start: Offset,
     pub(crate) totals: Totals,
@@ -45,13 +48,13 @@ impl SharePartition {
     /// The number of finished records above the start offset.
     #[must_use]
     pub fn finished_records(&self) -> i64 {
-        self.window.count(InFlight::is_finished)
+        self.window.finished()
     }
 
     /// The number of records that members hold.
     #[must_use]
     pub fn acquired_records(&self) -> i64 {
-        self.window.count(|range| range.holder().is_some())
+        self.window.held().values().sum()
     }
 
     /// Applies the group's changed settings. Running locks and delays keep their time.
@@ -67,29 +70,31 @@ impl SharePartition {
     /// When [`Self::on_tick`] must be called next.
     #[must_use]
     pub fn next_due(&self) -> Option<TimestampMs> {
-        self.window.ranges().iter().filter_map(InFlight::due).min()
+        self.window.timed().next().and_then(InFlight::due)
     }
 
     /// Ends the locks and retry delays that have run out.
     pub fn on_tick(&mut self, now: TimestampMs) {
-        let ranges = self.window.ranges_mut().iter_mut();
-        for range in ranges.filter(|range| range.due().is_some_and(|due| due <= now)) {
-            if range.holder().is_some() {
-                self.totals.expired += range.records();
-                range.take_back(&self.rules, now, &mut self.totals);
-            } else {
-                range.state = State::Available;
-            }
+        for offsets in offsets_of(self.window.timed().take_while(|range| range.due() <= Some(now))) {
+            self.window.change(&offsets, |range| {
+                if range.holder().is_some() {
+                    self.totals.expired += range.records();
+                    range.take_back(&self.rules, now, &mut self.totals);
+                } else {
+                    range.state = State::Available;
+                }
+            });
         }
         self.window.tidy();
     }
 
     /// Releases all records that the member holds. Their delivery counts stay raised.
     pub fn on_session_end(&mut self, member: &str, now: TimestampMs) {
-        let ranges = self.window.ranges_mut().iter_mut();
-        for range in ranges.filter(|range| range.is_held_by(member)) {
-            self.totals.released += range.records();
-            range.take_back(&self.rules, now, &mut self.totals);
+        for offsets in offsets_of(self.window.timed().filter(|range| range.is_held_by(member))) {
+            self.window.change(&offsets, |range| {
+                self.totals.released += range.records();
+                range.take_back(&self.rules, now, &mut self.totals);
+            });
         }
         self.window.tidy();
     }
@@ -112,28 +117,28 @@ impl SharePartition {
     #[must_use]
     pub fn take_dead_letters(&mut self) -> Vec<DeadLetter> {
         let mut letters = Vec::new();
-        for range in self.window.ranges_mut() {
-            if let State::Archiving { cause, is_sent } = &mut range.state
-                && !*is_sent
-                && range.durability == Durability::Stored
-            {
-                *is_sent = true;
-                letters.push(DeadLetter {
-                    offsets: range.offsets.clone(),
-                    delivery_count: range.deliveries,
-                    cause: *cause,
-                });
-            }
+        for offsets in offsets_of(self.window.unsent_letters()) {
+            self.window.change(&offsets, |range| {
+                if let State::Archiving { cause, is_sent } = &mut range.state {
+                    *is_sent = true;
+                    letters.push(DeadLetter {
+                        offsets: range.offsets.clone(),
+                        delivery_count: range.deliveries,
+                        cause: *cause,
+                    });
+                }
+            });
         }
         letters
     }
 
     /// Archives records whose dead letters are committed (SHR-5).
     pub fn on_dead_letters_committed(&mut self, offsets: &Range<Offset>) {
-        let ranges = self.window.cut_out(offsets).iter_mut();
-        for range in ranges.filter(|range| range.record_state() == RecordState::Archiving) {
-            range.finish(State::Archived);
-        }
+        self.window.change(offsets, |range| {
+            if range.record_state() == RecordState::Archiving {
+                range.finish(State::Archived);
+            }
+        });
         self.window.tidy();
     }
 
@@ -143,7 +148,7 @@ impl SharePartition {
         // Only the memory knows that a retry delay is over.
         let has_no_delay = |range: &InFlight| self.rules.retry_delay_after(range.deliveries) <= 0;
         let rests = |range: &InFlight| (range.state == State::Available && has_no_delay(range)) || range.is_finished();
-        self.write_progress().is_none() && self.window.ranges().iter().all(rests)
+        self.write_progress().is_none() && self.window.ranges().all(rests)
     }
 
     /// The id of an invariant that this state breaks, and how.
@@ -165,7 +170,7 @@ impl SharePartition {
                 return Some(("SHR-5", "a dead letter is sent although its ARCHIVING isn't stored"));
             }
         }
-        if self.window.ranges().first().is_some_and(InFlight::is_finished) {
+        if self.window.ranges().next().is_some_and(InFlight::is_finished) {
             return Some((
                 "SHR-6",
                 "a finished record at the start offset takes room in the window",
@@ -179,11 +184,12 @@ impl SharePartition {
     /// Archives the available ones of these offsets, because there is nothing to deliver at them. Returns their number.
     pub(crate) fn archive_absent(&mut self, offsets: &Range<Offset>) -> u64 {
         let mut archived = 0;
-        let ranges = self.window.cut_out(offsets).iter_mut();
-        for range in ranges.filter(|range| range.record_state() == RecordState::Available) {
-            archived += range.records();
-            range.finish(State::Archived);
-        }
+        self.window.change(offsets, |range| {
+            if range.record_state() == RecordState::Available {
+                archived += range.records();
+                range.finish(State::Archived);
+            }
+        });
         archived
     }
 }

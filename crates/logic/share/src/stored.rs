@@ -2,13 +2,15 @@
 //!
 //! One write is in flight at a time. All changes that come meanwhile go into the next one.
 
+use std::ops::Range;
+
 use types::{Offset, TimestampMs};
 
 use crate::range::{DeadLetterCause, Durability, InFlight, RecordState, State};
 use crate::rules::ShareRules;
 use crate::share_partition::SharePartition;
 use crate::totals::Totals;
-use crate::window::Window;
+use crate::window::{Window, offsets_of};
 
 /// The stored state of adjacent offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -21,6 +23,12 @@ pub struct StateBatch {
     pub state: RecordState,
     /// How often they were delivered.
     pub delivery_count: i16,
+}
+
+impl StateBatch {
+    pub(crate) fn offsets(&self) -> Range<Offset> {
+        self.first..self.last.next()
+    }
 }
 
 /// One write of a share-partition's state.
@@ -50,19 +58,20 @@ impl SharePartition {
     pub fn load(start_offset: Offset, batches: &[StateBatch], rules: ShareRules) -> Self {
         let mut window = Window::new(start_offset);
         for batch in batches {
-            let offsets = batch.first..batch.last.next();
-            for range in window.cut_out(&offsets) {
+            let offsets = batch.offsets();
+            window.change(&offsets, |range| {
                 range.deliveries = batch.delivery_count.max(0);
                 range.state = loaded_state(batch, &rules);
                 if range.state == State::Available && range.deliveries > 0 {
                     range.companions = offsets.clone();
                 }
-            }
+            });
         }
         #[cfg(feature = "bugs")]
         if bugs::is_planted(bugs::Bug::ShareHolesForgotten) {
-            let holes = window.ranges_mut().iter_mut().filter(|range| range.deliveries == 0);
-            holes.for_each(|hole| hole.state = State::Archived);
+            for hole in offsets_of(window.ranges().filter(|range| range.deliveries == 0)) {
+                window.change(&hole, |hole| hole.state = State::Archived);
+            }
         }
         window.tidy();
         Self {
@@ -70,6 +79,7 @@ impl SharePartition {
             stored_start: window.start(),
             window,
             writing: None,
+            writing_batches: Vec::new(),
             log_start: Offset::ZERO,
             totals: Totals::default(),
         }
@@ -78,21 +88,20 @@ impl SharePartition {
     /// Starts the retry delays of a loaded share-partition anew. Their ends aren't stored, and an early retry would use up
     /// a delivery.
     pub fn restart_delays(&mut self, now: TimestampMs) {
-        for range in self.window.ranges_mut() {
+        self.window.change(&(self.window.start()..self.window.end()), |range| {
             if let (State::Available, delay @ 1..) = (&range.state, self.rules.retry_delay_after(range.deliveries)) {
                 range.state = State::Delayed {
                     until: now.plus_ms(delay),
                 };
             }
-        }
+        });
     }
 
     /// The write that an acknowledgement must wait for. `None` if all changes are stored.
     #[must_use]
     pub fn write_progress(&self) -> Option<WriteProgress> {
-        let is_unwritten = |range: &InFlight| range.durability == Durability::Unwritten;
         let written_start = self.writing.unwrap_or(self.stored_start);
-        if written_start != self.window.start() || self.window.ranges().iter().any(is_unwritten) {
+        if written_start != self.window.start() || self.window.unwritten().next().is_some() {
             Some(WriteProgress::Next)
         } else {
             self.writing.map(|_| WriteProgress::InFlight)
@@ -114,19 +123,21 @@ impl SharePartition {
         }
         self.writing = Some(self.window.start());
         let mut batches: Vec<StateBatch> = Vec::new();
-        let ranges = self.window.ranges_mut().iter_mut();
-        for range in ranges.filter(|range| range.durability == Durability::Unwritten) {
-            range.durability = Durability::Writing;
-            let batch = stored_batch(range);
-            let continues = |previous: &&mut StateBatch| {
-                previous.last.next() == batch.first
-                    && (previous.state, previous.delivery_count) == (batch.state, batch.delivery_count)
-            };
-            match batches.last_mut().filter(continues) {
-                Some(previous) => previous.last = batch.last,
-                None => batches.push(batch),
-            }
+        for offsets in offsets_of(self.window.unwritten()) {
+            self.window.change(&offsets, |range| {
+                range.durability = Durability::Writing;
+                let batch = stored_batch(range);
+                let continues = |previous: &&mut StateBatch| {
+                    previous.last.next() == batch.first
+                        && (previous.state, previous.delivery_count) == (batch.state, batch.delivery_count)
+                };
+                match batches.last_mut().filter(continues) {
+                    Some(previous) => previous.last = batch.last,
+                    None => batches.push(batch),
+                }
+            });
         }
+        self.writing_batches.clone_from(&batches);
         Some(StoredState {
             start_offset: self.window.start(),
             delivery_complete_count: i32::try_from(self.finished_records()).unwrap_or(i32::MAX),
@@ -147,11 +158,13 @@ impl SharePartition {
 
     fn end_write(&mut self, outcome: Durability) {
         self.writing = None;
-        let ranges = self.window.ranges_mut().iter_mut();
-        for range in ranges.filter(|range| range.durability == Durability::Writing) {
-            range.durability = outcome;
+        for batch in std::mem::take(&mut self.writing_batches) {
+            self.window.change(&batch.offsets(), |range| {
+                if range.durability == Durability::Writing {
+                    range.durability = outcome;
+                }
+            });
         }
-        self.window.tidy();
     }
 }
 

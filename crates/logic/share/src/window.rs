@@ -1,26 +1,34 @@
-//! The offsets in flight, as a sorted list of ranges without holes.
+//! The offsets in flight, as sorted ranges without holes.
 //!
-//! Neighbours in the same state are merged. So the list's length depends on the number of fetches in flight, and not on
-//! the number of records.
+//! Neighbours in the same state are merged. With the order of keys there may still be two ranges for each unfinished
+//! record. So the window has indexes, and an event visits only the ranges that it changes.
 
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Bound, Range};
+use std::sync::Arc;
 
-use types::Offset;
+use types::{Offset, TimestampMs};
 
-use crate::range::{InFlight, length};
+use crate::range::{Durability, InFlight, State, length};
 
 /// The offsets from the start offset to the end offset.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Window {
     start: Offset,
-    ranges: Vec<InFlight>,
+    /// The ranges by their ends, as in the three indexes below.
+    ranges: BTreeMap<Offset, InFlight>,
+    unwritten: BTreeSet<Offset>,
+    unsent_letters: BTreeSet<Offset>,
+    timers: BTreeSet<(TimestampMs, Offset)>,
+    held: BTreeMap<Arc<str>, i64>,
+    finished: i64,
 }
 
 impl Window {
     pub(crate) fn new(start: Offset) -> Self {
         Self {
             start,
-            ranges: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -29,77 +37,153 @@ impl Window {
         self.start
     }
 
-    /// The first offset that wasn't taken from the log yet.
+    /// No offset from this one on was delivered or finished.
     pub(crate) fn end(&self) -> Offset {
-        self.ranges.last().map_or(self.start, |last| last.offsets.end)
+        self.ranges.last_key_value().map_or(self.start, |(end, _)| *end)
     }
 
-    pub(crate) fn ranges(&self) -> &[InFlight] {
-        &self.ranges
-    }
-
-    /// All ranges. The caller must leave their offsets as they are.
-    pub(crate) fn ranges_mut(&mut self) -> &mut [InFlight] {
-        &mut self.ranges
+    pub(crate) fn ranges(&self) -> impl ExactSizeIterator<Item = &InFlight> {
+        self.ranges.values()
     }
 
     /// The ranges that have at least one of these offsets.
     pub(crate) fn touching(&self, offsets: &Range<Offset>) -> impl Iterator<Item = &InFlight> + use<'_> {
-        let (from, end) = (self.index_of(offsets.start), offsets.end);
-        let end = if offsets.is_empty() { Offset(i64::MIN) } else { end };
-        let later = self.ranges.get(from..).unwrap_or_default();
-        later.iter().take_while(move |range| range.offsets.start < end)
-    }
-
-    /// The ranges that have exactly these offsets, except those below the start offset. The window grows if it ends
-    /// before them.
-    pub(crate) fn cut_out(&mut self, offsets: &Range<Offset>) -> &mut [InFlight] {
-        if offsets.is_empty() {
-            return &mut [];
-        }
-        if self.end() < offsets.end {
-            self.ranges.push(InFlight::undelivered(self.end()..offsets.end));
-        }
-        let from = self.split_at(offsets.start);
-        let to = self.split_at(offsets.end);
-        self.ranges.get_mut(from..to).unwrap_or_default()
-    }
-
-    /// Merges equal neighbours, and moves the start offset over finished records (SHR-1, SHR-4).
-    pub(crate) fn tidy(&mut self) {
-        let finished = self.ranges.iter().take_while(|range| range.is_finished()).count();
-        if let Some(last) = self.ranges.drain(..finished).next_back() {
-            self.start = last.offsets.end;
-        }
-        self.ranges.dedup_by(|next, previous| {
-            let merges = previous.is_like(next);
-            if merges {
-                previous.offsets.end = next.offsets.end;
-            }
-            merges
-        });
-    }
-
-    /// The number of offsets in the ranges that `counts` selects.
-    pub(crate) fn count(&self, counts: impl Fn(&InFlight) -> bool) -> i64 {
-        let selected = self.ranges.iter().filter(|range| counts(range));
-        selected.map(|range| length(&range.offsets)).sum()
-    }
-
-    /// The index of the first range that ends above `offset`.
-    fn index_of(&self, offset: Offset) -> usize {
-        self.ranges.partition_point(|range| range.offsets.end <= offset)
-    }
-
-    /// Makes a range start at `offset`, if it is inside the window. Returns the index of the first range from there on.
-    fn split_at(&mut self, offset: Offset) -> usize {
-        let at = self.index_of(offset);
-        let Some(range) = self.ranges.get_mut(at).filter(|range| range.offsets.start < offset) else {
-            return at;
+        let end = if offsets.is_empty() {
+            Offset(i64::MIN)
+        } else {
+            offsets.end
         };
-        let mut upper = range.clone();
-        (range.offsets.end, upper.offsets.start) = (offset, offset);
-        self.ranges.insert(at + 1, upper);
-        at + 1
+        let later = self.ranges.range((Bound::Excluded(offsets.start), Bound::Unbounded));
+        later
+            .map(|(_, range)| range)
+            .take_while(move |range| range.offsets.start < end)
+    }
+
+    /// The range that has this offset.
+    pub(crate) fn at(&self, offset: Offset) -> Option<&InFlight> {
+        self.touching(&(offset..offset.next())).next()
+    }
+
+    /// The ranges that the next write takes.
+    pub(crate) fn unwritten(&self) -> impl Iterator<Item = &InFlight> {
+        self.unwritten.iter().filter_map(|end| self.ranges.get(end))
+    }
+
+    /// The ranges whose ARCHIVING is stored, and whose dead letters aren't sent yet.
+    pub(crate) fn unsent_letters(&self) -> impl Iterator<Item = &InFlight> {
+        self.unsent_letters.iter().filter_map(|end| self.ranges.get(end))
+    }
+
+    /// The ranges with a lock or a retry delay, the earliest first.
+    pub(crate) fn timed(&self) -> impl Iterator<Item = &InFlight> {
+        self.timers.iter().filter_map(|(_, end)| self.ranges.get(end))
+    }
+
+    /// The number of records of each member that holds any.
+    pub(crate) fn held(&self) -> &BTreeMap<Arc<str>, i64> {
+        &self.held
+    }
+
+    /// The number of finished offsets.
+    pub(crate) fn finished(&self) -> i64 {
+        self.finished
+    }
+
+    /// Changes the ranges that have exactly these offsets, except those below the start offset. The window grows if it
+    /// ends before them. `change` must leave a range's offsets as they are.
+    pub(crate) fn change(&mut self, offsets: &Range<Offset>, mut change: impl FnMut(&mut InFlight)) {
+        let mut rest = offsets.start.max(self.start)..offsets.end;
+        if !rest.is_empty() && self.end() < rest.end {
+            self.join(InFlight::undelivered(self.end()..rest.end));
+        }
+        while let Some(mut range) = self.cut_first(&rest) {
+            rest.start = range.offsets.end;
+            change(&mut range);
+            self.join(range);
+        }
+    }
+
+    /// Moves the start offset over finished records (SHR-1, SHR-4).
+    pub(crate) fn tidy(&mut self) {
+        while let Some((&end, _)) = self.ranges.first_key_value().filter(|(_, first)| first.is_finished()) {
+            self.remove(end);
+            self.start = end;
+        }
+    }
+
+    /// Removes the first of these offsets, as far as they are in one range.
+    fn cut_first(&mut self, offsets: &Range<Offset>) -> Option<InFlight> {
+        let end = self.touching(offsets).next()?.offsets.end;
+        let mut range = self.remove(end)?;
+        for outside in [range.offsets.start..offsets.start, offsets.end..end] {
+            if !outside.is_empty() {
+                self.insert(InFlight {
+                    offsets: outside,
+                    ..range.clone()
+                });
+            }
+        }
+        range.offsets = offsets.start..offsets.end.min(end);
+        Some(range)
+    }
+
+    /// Inserts a range, and merges it with equal neighbours.
+    fn join(&mut self, mut range: InFlight) {
+        let Range { start, end } = range.offsets;
+        if let Some(previous) = self.ranges.get(&start).filter(|previous| previous.is_like(&range)) {
+            range.offsets.start = previous.offsets.start;
+            self.remove(start);
+        }
+        if let Some(next) = self.at(end).filter(|next| range.is_like(next)) {
+            range.offsets.end = next.offsets.end;
+            self.remove(range.offsets.end);
+        }
+        self.insert(range);
+    }
+
+    fn insert(&mut self, range: InFlight) {
+        self.index(&range, true);
+        self.ranges.insert(range.offsets.end, range);
+    }
+
+    fn remove(&mut self, end: Offset) -> Option<InFlight> {
+        self.ranges.remove(&end).inspect(|range| self.index(range, false))
+    }
+
+    fn index(&mut self, range: &InFlight, is_present: bool) {
+        let end = range.offsets.end;
+        let records = length(&range.offsets) * if is_present { 1 } else { -1 };
+        if range.durability == Durability::Unwritten {
+            set_presence(&mut self.unwritten, end, is_present);
+        }
+        if range.durability == Durability::Stored && matches!(range.state, State::Archiving { is_sent: false, .. }) {
+            set_presence(&mut self.unsent_letters, end, is_present);
+        }
+        if let Some(due) = range.due() {
+            set_presence(&mut self.timers, (due, end), is_present);
+        }
+        if let Some(member) = range.holder() {
+            let held = self.held.entry(Arc::clone(member)).or_default();
+            *held += records;
+            if *held == 0 {
+                self.held.remove(member);
+            }
+        }
+        if range.is_finished() {
+            self.finished += records;
+        }
+    }
+}
+
+/// The offsets of ranges that the caller is about to change.
+pub(crate) fn offsets_of<'a>(ranges: impl Iterator<Item = &'a InFlight>) -> Vec<Range<Offset>> {
+    ranges.map(|range| range.offsets.clone()).collect()
+}
+
+pub(crate) fn set_presence<T: Ord>(set: &mut BTreeSet<T>, item: T, is_present: bool) {
+    if is_present {
+        set.insert(item);
+    } else {
+        set.remove(&item);
     }
 }
