@@ -61,7 +61,7 @@ fn is_change(name: &str, matches: &ArgMatches) -> bool {
         "console" => has("write"),
         "compatibility" => has("set") || has("reset"),
         "reassign" => !has("list"),
-        "reset-offsets" => has("execute"),
+        "reset-offsets" | "undo" => has("execute"),
         _ => !has("dry_run"),
     }
 }
@@ -84,6 +84,7 @@ mod tests {
         for (reading, changing) in [
             ("topic list", "topic delete list"),
             ("topic create t --dry-run", "topic create t"),
+            ("group undo g", "group undo g --execute"),
             ("consume t", "consume t -g g"),
             ("cluster reassign --list", "bench consume"),
             ("console", "console --write"),

@@ -15,10 +15,13 @@ mod queue;
 mod queue_settings;
 mod reset;
 mod reset_target;
+mod restore;
 mod retry;
+mod saved;
 mod share;
 mod stream_tasks;
 mod streams;
+mod undo;
 
 pub use backlog::{Backlog, backlog};
 pub use commit::commit_offsets;
@@ -42,11 +45,14 @@ pub use queue::{ACQUIRED, ARCHIVING, DELAYED, Queue, QueuePartition};
 pub use queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};
 pub use reset::{Reset, ResetPartition, ResetPlan};
 pub use reset_target::{LogOffsets, NoNewOffset, ResetTarget};
+pub use restore::{RestoredGroup, restore_offsets};
 pub(crate) use retry::BACKOFF;
 pub use retry::{Retry, ensure_coordinator_ready, retrying};
+pub use saved::{SavedChange, SavedOffsets, deleted_groups, saved_offsets};
 pub(crate) use share::start_offsets;
 pub use share::{
     InFlight, ShareOffset, alter_share_offsets, delete_share_offsets, describe_share_group, share_offsets,
 };
 pub use stream_tasks::{Streams, StreamsMember, task_list};
 pub use streams::{active_partitions, describe_streams_group, subtopologies};
+pub use undo::UndoPlan;

@@ -1,7 +1,10 @@
 //! The records of an internal topic as flat objects, which are easier to read and to search than those of Kafka's tools.
 
-use super::group_records::version_of;
+use coordinator::record::{SavedKey, SavedOffset};
+
+use super::group_records::{record_text, version_of};
 use super::{decode_group_record, decode_share_state_record, decode_transaction_record};
+use crate::json_text::{Object, object};
 
 /// A topic whose records a coordinator writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,11 +43,36 @@ impl InternalTopic {
 
     fn decode(self, key: &[u8], value: Option<&[u8]>) -> Option<(String, Option<String>)> {
         match self {
+            Self::Groups if SavedKey::matches(key) => {
+                let SavedKey {
+                    group_id,
+                    partition: id,
+                    slot,
+                } = SavedKey::decode(key).ok()?;
+                let fields = object("group", group_id).with("topicId", id.topic_id.to_string());
+                record_text(
+                    key,
+                    fields.with("partition", id.partition.0).with("slot", slot),
+                    value,
+                    saved_offset,
+                )
+                .ok()
+            }
             Self::Groups => decode_group_record(0, key, value).ok(),
             Self::Transactions => decode_transaction_record(0, key, value).ok(),
             Self::ShareState => decode_share_state_record(0, key, value).ok(),
         }
     }
+}
+
+/// Kafka's tools skip this record, so only the flat form shows it.
+fn saved_offset(value: &[u8]) -> anyhow::Result<Object> {
+    let copy = SavedOffset::decode(value)?;
+    Ok(object("topic", copy.topic.as_str())
+        .with("savedOffset", copy.offset.0)
+        .with("cause", copy.cause.name())
+        .with("saveTimestamp", copy.saved_at.0)
+        .with("expireTimestamp", copy.deadline.0))
 }
 
 /// The inner object of `{"version":"3","data":{…}}`.

@@ -9,6 +9,8 @@ use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
 
+use super::undo::UndoHint;
+
 /// `klamm group delete`.
 #[derive(Debug, Args)]
 pub struct DeleteArgs {
@@ -31,7 +33,9 @@ impl DeleteArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let (mut brokers, _) = Brokers::of(&self.connection).await?;
         for name in &self.names {
+            let hint = UndoHint::prepare(&mut brokers, name).await;
             delete_group(&mut brokers, name).await?;
+            hint.show(&mut brokers).await;
         }
         let result = DeletedGroups { deleted: self.names };
         self.output.write(&result, |result| {

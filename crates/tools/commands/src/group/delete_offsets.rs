@@ -10,6 +10,8 @@ use anyhow::{Context as _, Result};
 use clap::Args;
 use serde::Serialize;
 
+use super::undo::UndoHint;
+
 /// `klamm group delete-offsets`.
 #[derive(Debug, Args)]
 pub struct DeleteOffsetsArgs {
@@ -42,11 +44,13 @@ impl DeleteOffsetsArgs {
                 printable(&self.name)
             )
         })?;
+        let hint = UndoHint::prepare(&mut brokers, &self.name).await;
         let result = DeletedOffsets {
             partitions: delete_offsets(&mut brokers, group, &self.topic).await?,
             group: self.name,
             topic: self.topic,
         };
+        hint.show(&mut brokers).await;
         self.output.write(&result, |result| {
             let (group, topic) = (printable(&result.group), printable(&result.topic));
             let partitions = counted(result.partitions.len(), "partition");

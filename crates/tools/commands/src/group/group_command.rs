@@ -10,6 +10,7 @@ use super::describe::DescribeArgs;
 use super::list::ListArgs;
 use super::redrive::RedriveArgs;
 use super::reset_offsets::ResetOffsetsArgs;
+use super::undo::UndoArgs;
 
 /// Commands for consumer, share and streams groups.
 #[derive(Debug, Subcommand)]
@@ -24,6 +25,8 @@ pub enum GroupCommand {
     Delete(DeleteArgs),
     /// Delete a group's offsets in one topic that it no longer reads.
     DeleteOffsets(DeleteOffsetsArgs),
+    /// Bring back a group's offsets from before a reset or a deletion.
+    Undo(UndoArgs),
     /// Send a share group's dead letters back to their topic and partition. The next run sends only newer ones.
     Redrive(RedriveArgs),
 }
@@ -37,6 +40,7 @@ impl GroupCommand {
             Self::ResetOffsets(args) => runtime.block_on(args.run()),
             Self::Delete(args) => runtime.block_on(args.run()),
             Self::DeleteOffsets(args) => runtime.block_on(args.run()),
+            Self::Undo(args) => runtime.block_on(args.run()),
             Self::Redrive(args) => runtime.block_on(args.run()),
         }
     }

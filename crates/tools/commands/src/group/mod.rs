@@ -10,5 +10,6 @@ mod queue;
 mod redrive;
 mod reset_offsets;
 mod streams;
+mod undo;
 
 pub use group_command::GroupCommand;

@@ -6,12 +6,13 @@ use std::time::Duration;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::duration::parse_duration;
-use admin::groups::{Reset, ResetTarget};
+use admin::groups::{Reset, ResetPlan, ResetTarget};
 use admin::output::{Output, note, or_dash, table};
 use admin::point_in_time::utc_text;
 use anyhow::Result;
 use clap::{ArgGroup, Args};
 
+use super::undo::UndoHint;
 use crate::record_time::RecordTime;
 
 /// `klamm group reset-offsets`.
@@ -79,24 +80,11 @@ impl ResetOffsetsArgs {
         }
         result.warnings.iter().for_each(|warning| note(warning));
         if self.execute {
+            let hint = UndoHint::prepare(&mut brokers, &reset.group).await;
             result.execute(&mut brokers).await?;
+            hint.show(&mut brokers).await;
         }
-        self.output.write(&result, |result| {
-            let rows = result.partitions.iter().map(|one| {
-                [
-                    one.topic.clone(),
-                    one.partition.to_string(),
-                    or_dash(one.before),
-                    one.after.to_string(),
-                ]
-            });
-            let table = table(&["topic", "partition", "before", "after"], rows);
-            if result.executed {
-                table
-            } else {
-                format!("{table}\nnothing was changed; add --execute to commit these offsets")
-            }
-        })
+        self.output.write(&result, plan_text)
     }
 
     /// clap allows exactly one of these options.
@@ -109,5 +97,23 @@ impl ResetOffsetsArgs {
             self.by_duration.map(ResetTarget::Duration),
         ];
         given.into_iter().flatten().next().unwrap_or(ResetTarget::Latest)
+    }
+}
+
+/// The table of the offsets before and after.
+pub(super) fn plan_text(result: &ResetPlan) -> String {
+    let rows = result.partitions.iter().map(|one| {
+        [
+            one.topic.clone(),
+            one.partition.to_string(),
+            or_dash(one.before),
+            or_dash((one.after >= 0).then_some(one.after)),
+        ]
+    });
+    let table = table(&["topic", "partition", "before", "after"], rows);
+    if result.executed {
+        table
+    } else {
+        format!("{table}\nnothing was changed; add --execute to commit these offsets")
     }
 }

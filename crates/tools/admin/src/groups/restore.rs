@@ -1,0 +1,95 @@
+//! The last step of an undelete: the groups get the offsets that they had at the topic's deletion.
+
+use anyhow::{Error, Result, ensure};
+use bytes::Bytes;
+use coordinator::record::SaveCause;
+use serde::Serialize;
+use tokio::time::Instant;
+use types::{ErrorCode, TopicId};
+
+use super::listing::{ListedGroup, listed_groups};
+use super::retry::Retry;
+use super::saved::{saved_groups, saved_offsets};
+use super::undo::{Chosen, UndoPlan};
+use crate::brokers::Brokers;
+use crate::error_advice::is_refused_with;
+use crate::point_in_time::utc_text;
+
+/// A group that had offsets in the undeleted topic.
+#[derive(Debug, Clone, Serialize)]
+pub struct RestoredGroup {
+    /// The group id.
+    pub group: String,
+    /// The number of partitions in which it has its saved offset now.
+    pub partitions: usize,
+    /// Why it lacks some, and what to do.
+    pub problem: Option<String>,
+}
+
+/// Commits the saved offsets of the topic `deleted` for its undeleted successor. It replaces no offset, so it may be
+/// repeated.
+pub async fn restore_offsets(brokers: &mut Brokers, deleted: TopicId) -> Result<Vec<RestoredGroup>> {
+    let deleted = Bytes::copy_from_slice(deleted.0.as_bytes());
+    // Coordinators and leaders may not know the successor yet, which shows in many ways.
+    let (retry, deadline) = (Retry::new(brokers), Instant::now() + brokers.timeout());
+    let may_pass =
+        |error: &Error| Instant::now() < deadline && !is_refused_with(error, ErrorCode::GroupAuthorizationFailed);
+    let groups = loop {
+        match saved_groups(brokers, deleted.clone()).await {
+            Err(error) if may_pass(&error) => retry.pause(brokers).await,
+            result => break result?,
+        }
+    };
+    let listed = listed_groups(brokers).await?;
+    let mut restored = Vec::new();
+    for (group, deleted_ms) in groups {
+        let mut partitions = 0;
+        let outcome = loop {
+            match plan(brokers, &group, &listed, &deleted).await {
+                Ok(plan) => break fill_in(brokers, plan, &mut partitions).await,
+                Err(error) if may_pass(&error) => retry.pause(brokers).await,
+                Err(error) => break Err(error),
+            }
+        };
+        let advice = format!("see `klamm group undo GROUP --at {}`", utc_text(deleted_ms));
+        let problem = outcome.err().map(|error| format!("{error:#}; {advice}"));
+        restored.push(RestoredGroup {
+            group,
+            partitions,
+            problem,
+        });
+    }
+    Ok(restored)
+}
+
+async fn plan(brokers: &mut Brokers, group: &str, listed: &[ListedGroup], deleted: &Bytes) -> Result<UndoPlan> {
+    let mut chosen = Chosen::new();
+    for copy in saved_offsets(brokers, group).await?.copies {
+        if copy.cause == SaveCause::TopicDeletion as i32 && copy.topic_id == *deleted && !copy.target_id.is_empty() {
+            chosen.insert((copy.topic.clone(), copy.partition), copy);
+        }
+    }
+    ensure!(
+        !chosen.is_empty(),
+        "the coordinator doesn't know the undeleted topic, or you may not describe it"
+    );
+    UndoPlan::new(brokers, group, listed, chosen).await
+}
+
+/// Commits in the partitions without an offset. `done` counts those that have the saved offset.
+async fn fill_in(brokers: &mut Brokers, mut plan: UndoPlan, done: &mut usize) -> Result<()> {
+    let partitions = &mut plan.reset.partitions;
+    partitions.retain(|it| it.after >= 0);
+    let all = partitions.len();
+    *done = partitions.iter().filter(|it| it.before == Some(it.after)).count();
+    partitions.retain(|it| it.before.is_none());
+    if !partitions.is_empty() {
+        plan.execute(brokers).await?;
+        *done += plan.reset.partitions.len();
+    }
+    ensure!(
+        *done == all,
+        "it has committed other offsets since the undelete, and these stay"
+    );
+    Ok(())
+}
