@@ -130,7 +130,7 @@ impl AckBatch<'_> {
 
 impl SharePartition {
     /// Applies acknowledgements that [`check_batches`] has passed. Offsets below the start offset are ignored, as in
-    /// Kafka. Returns the write that the answer must wait for.
+    /// Kafka, unless the group has the order. Returns the write that the answer must wait for.
     ///
     /// # Errors
     /// The last three variants of [`AckRefusal`]. Nothing has changed.
@@ -157,7 +157,9 @@ impl SharePartition {
     }
 
     fn check_in_window(&self, batch: &AckBatch<'_>) -> Result<(), AckRefusal> {
-        if batch.last < self.window.end() {
+        if self.is_ordered() && !(self.window.start() <= batch.first && batch.last < self.window.end()) {
+            Err(AckRefusal::NotHeld(batch.first))
+        } else if batch.last < self.window.end() {
             Ok(())
         } else if self.window.start() == self.window.end() {
             Err(AckRefusal::NotHeld(batch.last))
@@ -183,12 +185,13 @@ impl SharePartition {
             window, rules, totals, ..
         } = self;
         window.change(offsets, |range| match kind {
-            AckType::Gap => range.finish(State::Archived),
+            // With the order only records are acquired. So a gap is a record that the client has missed.
+            AckType::Gap if !rules.is_ordered => range.finish(State::Archived),
             AckType::Accept => {
                 totals.accepted += range.records();
                 range.finish(State::Acknowledged);
             }
-            AckType::Release => {
+            AckType::Release | AckType::Gap => {
                 totals.released += range.records();
                 range.take_back(rules, now, totals);
             }

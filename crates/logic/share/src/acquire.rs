@@ -122,28 +122,33 @@ impl SharePartition {
         for offsets in &plan.absent {
             self.archive_absent(offsets);
         }
+        self.lock(request.member, &plan.acquired, now);
+        self.window.tidy();
+        plan.acquired
+    }
+
+    /// Whether this is a record's last delivery or, with the order, one of possible poison. The response then takes no
+    /// record of another partition.
+    #[must_use]
+    pub fn is_last_delivery(&self, acquired: &AcquiredRange) -> bool {
+        self.rules.delivers_alone_after(acquired.delivery_count - 1)
+    }
+
+    pub(crate) fn lock(&mut self, member: &Arc<str>, acquired: &[AcquiredRange], now: TimestampMs) {
         let until = now.plus_ms(self.rules.lock_ms);
-        for acquired in &plan.acquired {
+        for acquired in acquired {
             self.window.change(&acquired.offsets, |range| {
                 if range.deliveries == 0 {
                     range.companions = acquired.offsets.clone();
                 }
                 range.deliveries = acquired.delivery_count;
                 range.state = State::Acquired {
-                    member: Arc::clone(request.member),
+                    member: Arc::clone(member),
                     until,
                 };
             });
+            self.totals.acquired += acquired.records().unsigned_abs();
         }
-        self.totals.acquired += plan.records.unsigned_abs();
-        self.window.tidy();
-        plan.acquired
-    }
-
-    /// Whether this is a record's last delivery. The response then takes no record of another partition.
-    #[must_use]
-    pub fn is_last_delivery(&self, acquired: &AcquiredRange) -> bool {
-        self.rules.delivers_alone_after(acquired.delivery_count - 1)
     }
 
     /// New records are acquired only below this offset (SHR-6). Finished records make room before their write is

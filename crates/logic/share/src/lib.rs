@@ -21,12 +21,18 @@
 //! - SHR-5: a record's dead letter is committed before the start offset passes the record.
 //! - SHR-6: a new record is acquired only if its batch starts inside the window's bound.
 //!
+//! A group may keep the order of each key. `heads` and `handover` have the rules for that. Without a dead-letter topic,
+//! such a group has no delivery limit.
+//!
 //! A change is never taken back. If its write fails, it may have been stored all the same, so it is written again.
 //! [`SharePartition::violated_invariant`] checks what one state can show. The simulation checks the rest.
 
 mod acknowledge;
 mod acquire;
 mod description;
+mod handover;
+mod heads;
+mod key_order;
 mod range;
 mod rules;
 mod share_partition;
@@ -38,7 +44,8 @@ mod window;
 
 pub use acknowledge::{AckBatch, AckRefusal, AckType, check_batches};
 pub use acquire::{AcquireMode, AcquireRequest, AcquiredRange, LogBatch};
-pub use description::{RangeDescription, WindowDescription};
+pub use description::{BlockerDescription, OrderDescription, RangeDescription, WindowDescription};
+pub use key_order::key_hash;
 pub use range::{DeadLetterCause, RecordState};
 pub use rules::ShareRules;
 pub use share_partition::{DeadLetter, SharePartition};

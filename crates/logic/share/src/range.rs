@@ -184,7 +184,7 @@ impl InFlight {
 
     /// Takes the records back from their member, for another delivery if the limit allows one.
     pub(crate) fn take_back(&mut self, rules: &ShareRules, now: TimestampMs, totals: &mut Totals) {
-        if self.deliveries >= rules.delivery_limit {
+        if rules.gives_up_after(self.deliveries) {
             totals.over_limit += self.records();
             self.give_up(DeadLetterCause::DeliveryLimit, rules);
             return;

@@ -1,13 +1,16 @@
 //! A group's settings that decide what happens to its records.
 
-/// The settings of one share group. They may change at any time.
+/// The shortest wait of a record that returns although it has reached the delivery limit.
+const OVER_LIMIT_DELAY_MS: i64 = 1_000;
+
+/// The settings of one share group. All but the order may change at any time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ShareRules {
     /// How long a member holds a record (`share.record.lock.duration.ms`).
     pub lock_ms: i64,
     /// How often a record is delivered at most (`share.delivery.count.limit`).
     pub delivery_limit: i16,
-    /// The bound of the window, in offsets (`share.partition.max.record.locks`).
+    /// The bound of the window, in offsets or, with the order, in unfinished records (`share.partition.max.record.locks`).
     pub window: i64,
     /// Whether members may renew their locks (`share.renew.acknowledge.enable`).
     pub may_renew: bool,
@@ -17,14 +20,26 @@ pub struct ShareRules {
     pub retry_delay_ms: i64,
     /// The longest wait of a returned record (`klamm.share.retry.delay.max.ms`).
     pub retry_delay_max_ms: i64,
+    /// Whether the records of each key are delivered one at a time, in order (`klamm.share.order`).
+    pub is_ordered: bool,
+    /// With the order, how long records wait that a member may still hold (`klamm.share.order.handover.ms`).
+    pub handover_ms: i64,
 }
 
 impl ShareRules {
     /// How long a record waits that was returned after this number of deliveries.
     pub(crate) fn retry_delay_after(&self, deliveries: i16) -> i64 {
+        let is_over_limit = self.is_ordered && deliveries >= self.delivery_limit;
         self.retry_delay_ms
             .saturating_mul(deliveries.into())
             .min(self.retry_delay_max_ms)
+            .max(if is_over_limit { OVER_LIMIT_DELAY_MS } else { 0 })
+    }
+
+    /// Whether a record is given up that was returned after this number of deliveries. With the order that needs a
+    /// dead-letter topic, because the key's next record would hide the loss.
+    pub(crate) fn gives_up_after(&self, deliveries: i16) -> bool {
+        deliveries >= self.delivery_limit && (self.has_dead_letters || !self.is_ordered)
     }
 
     /// After this number of deliveries, a record may be poison, and is delivered with fewer neighbours. It is half the
@@ -33,8 +48,10 @@ impl ShareRules {
         (self.delivery_limit - self.delivery_limit / 2).max(2)
     }
 
-    /// Whether a record with this number of deliveries is delivered alone, because it is the last time.
+    /// Whether a record with this number of deliveries is delivered alone, because it is the last time. With the order
+    /// every suspect is alone, because its companions are scattered and can't be halved.
     pub(crate) fn delivers_alone_after(&self, deliveries: i16) -> bool {
-        deliveries > 0 && deliveries >= self.delivery_limit - 1
+        (deliveries > 0 && deliveries >= self.delivery_limit - 1)
+            || (self.is_ordered && deliveries >= self.suspect_after())
     }
 }

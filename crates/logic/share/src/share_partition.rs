@@ -5,6 +5,8 @@ use std::ops::Range;
 
 use types::{Offset, TimestampMs};
 
+use crate::handover::Handover;
+use crate::key_order::KeyOrder;
 use crate::range::{DeadLetterCause, Durability, InFlight, RecordState, State};
 use crate::rules::ShareRules;
 use crate::stored::StateBatch;
@@ -16,6 +18,8 @@ use crate::window::{Window, offsets_of};
 pub struct SharePartition {
     pub(crate) rules: ShareRules,
     pub(crate) window: Window,
+    pub(crate) order: KeyOrder,
+    pub(crate) handover: Option<Handover>,
     /// The start offset of the last write that is committed.
     pub(crate) stored_start: Offset,
     /// The start offset of the write in flight.
@@ -57,9 +61,18 @@ impl SharePartition {
         self.window.held().values().sum()
     }
 
-    /// Applies the group's changed settings. Running locks and delays keep their time.
+    /// Applies the group's changed settings. Running locks and delays keep their time. To turn the order on or off, load
+    /// the share-partition again.
     pub fn set_rules(&mut self, rules: ShareRules) {
-        self.rules = rules;
+        let has_new_limit = rules.delivery_limit != self.rules.delivery_limit;
+        self.rules = ShareRules {
+            is_ordered: self.rules.is_ordered,
+            ..rules
+        };
+        if has_new_limit {
+            self.order
+                .refresh(&(self.window.start()..self.window.end()), &self.window, &self.rules);
+        }
     }
 
     /// What has happened to records since the last call.
@@ -70,11 +83,16 @@ impl SharePartition {
     /// When [`Self::on_tick`] must be called next.
     #[must_use]
     pub fn next_due(&self) -> Option<TimestampMs> {
-        self.window.timed().next().and_then(InFlight::due)
+        let first = self.window.timed().next().and_then(InFlight::due);
+        first
+            .into_iter()
+            .chain(self.handover.map(|handover| handover.until))
+            .min()
     }
 
-    /// Ends the locks and retry delays that have run out.
+    /// Ends the locks, the retry delays and the handover that have run out.
     pub fn on_tick(&mut self, now: TimestampMs) {
+        self.handover.take_if(|handover| handover.until <= now);
         for offsets in offsets_of(self.window.timed().take_while(|range| range.due() <= Some(now))) {
             self.window.change(&offsets, |range| {
                 if range.holder().is_some() {
@@ -84,6 +102,7 @@ impl SharePartition {
                     range.state = State::Available;
                 }
             });
+            self.order.refresh(&offsets, &self.window, &self.rules);
         }
         self.window.tidy();
     }
@@ -148,7 +167,7 @@ impl SharePartition {
         // Only the memory knows that a retry delay is over.
         let has_no_delay = |range: &InFlight| self.rules.retry_delay_after(range.deliveries) <= 0;
         let rests = |range: &InFlight| (range.state == State::Available && has_no_delay(range)) || range.is_finished();
-        self.write_progress().is_none() && self.window.ranges().all(rests)
+        self.write_progress().is_none() && !self.is_handing_over() && self.window.ranges().all(rests)
     }
 
     /// The id of an invariant that this state breaks, and how.
@@ -176,6 +195,9 @@ impl SharePartition {
                 "a finished record at the start offset takes room in the window",
             ));
         }
+        if self.is_out_of_order() {
+            return Some(("ORD-1", "a record is acquired although it isn't the head of its key"));
+        }
         let writing = self.writing.unwrap_or(self.stored_start);
         (!(self.stored_start..=self.window.start()).contains(&writing))
             .then_some(("SHR-4", "the start offset is below one that was written"))
@@ -190,6 +212,7 @@ impl SharePartition {
                 range.finish(State::Archived);
             }
         });
+        self.order.refresh(offsets, &self.window, &self.rules);
         archived
     }
 }

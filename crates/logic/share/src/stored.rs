@@ -6,11 +6,16 @@ use std::ops::Range;
 
 use types::{Offset, TimestampMs};
 
+use crate::key_order::KeyOrder;
 use crate::range::{DeadLetterCause, Durability, InFlight, RecordState, State};
 use crate::rules::ShareRules;
 use crate::share_partition::SharePartition;
 use crate::totals::Totals;
 use crate::window::{Window, offsets_of};
+
+/// With the order, every finished record is stored as ARCHIVED with this count, so that neighbours merge (ORD-3). The
+/// coordinator keeps the highest count that was written.
+pub(crate) const FINISHED_COUNT: i16 = i16::MAX;
 
 /// The stored state of adjacent offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -78,6 +83,8 @@ impl SharePartition {
             rules,
             stored_start: window.start(),
             window,
+            order: KeyOrder::default(),
+            handover: None,
             writing: None,
             writing_batches: Vec::new(),
             log_start: Offset::ZERO,
@@ -126,6 +133,9 @@ impl SharePartition {
         for offsets in offsets_of(self.window.unwritten()) {
             self.window.change(&offsets, |range| {
                 range.durability = Durability::Writing;
+                if self.rules.is_ordered && range.is_finished() {
+                    (range.state, range.deliveries) = (State::Archived, FINISHED_COUNT);
+                }
                 let batch = stored_batch(range);
                 let continues = |previous: &&mut StateBatch| {
                     previous.last.next() == batch.first
@@ -138,6 +148,10 @@ impl SharePartition {
             });
         }
         self.writing_batches.clone_from(&batches);
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::OrderFreedBeforeStored) {
+            self.free_keys();
+        }
         Some(StoredState {
             start_offset: self.window.start(),
             delivery_complete_count: i32::try_from(self.finished_records()).unwrap_or(i32::MAX),
@@ -148,12 +162,25 @@ impl SharePartition {
     /// The write in flight is committed.
     pub fn on_write_committed(&mut self) {
         self.stored_start = self.writing.unwrap_or(self.stored_start);
+        self.free_keys();
         self.end_write(Durability::Stored);
     }
 
     /// The write in flight may or may not be stored. Its changes go into the next write.
     pub fn on_write_failed(&mut self) {
         self.end_write(Durability::Unwritten);
+    }
+
+    /// Lets the keys go on whose records the write in flight finishes. The window's start offset may be further (ORD-1).
+    fn free_keys(&mut self) {
+        let passed = self.writing.map(|start| Offset::ZERO..start);
+        let finished = self
+            .writing_batches
+            .iter()
+            .filter(|batch| batch.state == RecordState::Archived);
+        for offsets in passed.into_iter().chain(finished.map(StateBatch::offsets)) {
+            self.order.free(&offsets, &self.window, &self.rules);
+        }
     }
 
     fn end_write(&mut self, outcome: Durability) {
@@ -164,6 +191,7 @@ impl SharePartition {
                     range.durability = outcome;
                 }
             });
+            self.order.refresh(&batch.offsets(), &self.window, &self.rules);
         }
     }
 }

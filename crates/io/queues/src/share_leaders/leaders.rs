@@ -9,10 +9,10 @@ use futures::future::BoxFuture;
 use replicas::ReplicaManager;
 use rpc::proto::NoArguments;
 use rpc::proto::share_call::Call;
-use share::{RangeDescription, RecordState};
+use share::{OrderDescription, RangeDescription, RecordState};
 use tokio::time::timeout;
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicName};
-use wire::{InFlightRange, InFlightState, ShareWindow};
+use wire::{Blocker, InFlightRange, InFlightState, ShareWindow, WindowOrder};
 
 use super::waiting_letters::remind_leaders;
 use crate::partitions::SharePartitions;
@@ -212,7 +212,7 @@ impl ShareLeaders {
         Ok(ShareWindow {
             end_offset,
             ranges: ranges.collect(),
-            order: None,
+            order: window.as_ref().and_then(|window| window.order.as_ref()).map(order_of),
         })
     }
 
@@ -228,6 +228,19 @@ impl ShareLeaders {
         let image = self.state.shared.image.load();
         let topic = image.topic_by_id(key.partition.topic_id)?;
         Some(topic.name.clone())
+    }
+}
+
+fn order_of(order: &OrderDescription) -> WindowOrder {
+    let blockers = order.blockers.iter().map(|blocker| Blocker {
+        record: in_flight(&blocker.record),
+        waiting: blocker.waiting,
+        waited_ms: blocker.waited_ms,
+    });
+    WindowOrder {
+        unfinished: order.unfinished,
+        handover_left_ms: order.handover_left_ms,
+        blockers: blockers.collect(),
     }
 }
 

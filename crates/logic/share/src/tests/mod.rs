@@ -2,6 +2,9 @@
 
 mod acknowledging;
 mod acquiring;
+mod keyed_queue;
+mod ordered_runs;
+mod ordering;
 mod queue;
 mod random_runs;
 mod storing;

@@ -19,6 +19,8 @@ pub(super) const RULES: ShareRules = ShareRules {
     has_dead_letters: false,
     retry_delay_ms: 0,
     retry_delay_max_ms: 300_000,
+    is_ordered: false,
+    handover_ms: 30_000,
 };
 pub(super) const BATCH_BYTES: usize = 100;
 
@@ -30,7 +32,7 @@ pub(super) struct Queue {
     pub(super) log: Vec<LogBatch>,
     pub(super) now: TimestampMs,
     pub(super) stored_start: Offset,
-    stored: BTreeMap<Offset, (i16, RecordState)>,
+    pub(super) stored: BTreeMap<Offset, (i16, RecordState)>,
 }
 
 pub(super) fn request(member: &Arc<str>, mode: AcquireMode, max_records: i64) -> AcquireRequest<'_> {
