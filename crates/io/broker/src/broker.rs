@@ -279,6 +279,11 @@ impl Broker {
         }
     }
 
+    /// Lets the members of ordered queues finish the records that they hold. Call it before [`Self::begin_shutdown`].
+    pub async fn drain_queues(&self) {
+        self.context.share_partitions.drain().await;
+    }
+
     /// Starts a controlled shutdown. [`crate::SessionState::may_stop`] turns true when the controller has moved this
     /// broker's leaderships to other brokers.
     pub fn begin_shutdown(&self) {

@@ -120,6 +120,7 @@ impl<P: Ports> BrokerRole<P> {
     pub(crate) async fn stop(mut self, ports: &P) -> Result<(), NodeError> {
         let (broker, session) = (&self.broker, &mut self.session);
         let handover = async move {
+            broker.drain_queues().await;
             broker.begin_shutdown();
             if timeout(CONTROLLED_SHUTDOWN, leaderships_moved(session)).await != Ok(true) {
                 tracing::warn!(

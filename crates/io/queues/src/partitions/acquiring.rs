@@ -4,15 +4,16 @@
 //! Fetch's path, which checks each batch (promise HEAL).
 
 use bytes::Bytes;
-use replicas::{KafkaError, Partition, ReadRequest};
+use partition::{IsolationLevel, ReadView};
+use replicas::{KafkaError, Partition, ReadRequest, ReadResult};
 use share::{AcquireRequest, AcquiredRange, SharePartition};
 use types::{ErrorCode, Offset};
 
-use super::led_partition::LedPartition;
+use super::led_partition::{LedPartition, LedState};
 use super::read_ahead::ReadAhead;
 
 /// The size of a fetch's first read. Each further read doubles the total.
-const READ_BYTES: usize = 256 << 10;
+pub(super) const READ_BYTES: usize = 256 << 10;
 /// The size of the largest read. It limits what is read in vain.
 const READ_BYTES_MAX: usize = 4 << 20;
 
@@ -94,17 +95,9 @@ impl LedPartition {
         loop {
             let read = {
                 let state = &mut *self.lock();
-                (state.is_used, state.is_abandoned) = (true, false);
-                let view = self.view(state, replica).filter(|_| state.ending.is_none());
-                let (Some(view), Some(share)) = (view, &mut state.share) else {
+                let (Some(view), Some(share)) = (self.begin_look(state, replica), &mut state.share) else {
                     return Ok(Supply::NotServing);
                 };
-                let offsets = share.on_log_start(view.log_start_offset);
-                if offsets > 0 {
-                    logging::warn!(group = &*self.key.group_id, topic = %replica.topic(), partition = %replica.id().partition, offsets,
-                        log_start_offset = %view.log_start_offset,
-                        "records were deleted before the share group had finished them");
-                }
                 let Some(wanted) = share.wanted(goal.records.unwrap_or(1)) else {
                     self.prompt_if_needed(state);
                     return Ok(Supply::Full);
@@ -125,26 +118,39 @@ impl LedPartition {
                         None => continue,
                     }
                 }
-                ReadRequest {
-                    from,
-                    max_bytes: bytes.clamp(READ_BYTES, READ_BYTES_MAX),
-                    min_one: true,
-                    leader_epoch: None,
-                    last_fetched_epoch: None,
-                    from_follower: false,
-                    isolation,
-                }
+                read_request(from, bytes.clamp(READ_BYTES, READ_BYTES_MAX), isolation)
             };
             dead_end = self.read(replica, &read).await.err().map(|error| (read.from, error));
         }
     }
 
+    /// Notes a fetch, and archives what the log has deleted. `None` if the share-partition isn't served.
+    pub(super) fn begin_look(&self, state: &mut LedState, replica: &Partition) -> Option<ReadView> {
+        (state.is_used, state.is_abandoned) = (true, false);
+        let view = self.view(state, replica)?;
+        let offsets = state.serving()?.on_log_start(view.log_start_offset);
+        if offsets > 0 {
+            logging::warn!(group = &*self.key.group_id, topic = %replica.topic(), partition = %replica.id().partition, offsets,
+                log_start_offset = %view.log_start_offset,
+                "records were deleted before the share group had finished them");
+        }
+        Some(view)
+    }
+
+    /// Fails with `None` if the log start has passed the offset. The next look at the log's offsets sees that.
+    pub(super) async fn read_log(
+        &self,
+        replica: &Partition,
+        request: &ReadRequest,
+    ) -> Result<ReadResult, Option<ErrorCode>> {
+        let read = self.services.reader.read(replica, request).await;
+        read.map_err(|error| Some(error.code()).filter(|code| *code != ErrorCode::OffsetOutOfRange))
+    }
+
     /// Reads batches into the cache. Fails with `None` if there are none, or if they are on their way from the bucket.
     /// Their arrival wakes the share-partition like an append.
     async fn read(&self, replica: &Partition, request: &ReadRequest) -> Result<(), Option<ErrorCode>> {
-        let read = self.services.reader.read(replica, request).await;
-        // The log start may have passed the offset. The next look at the log's offsets sees that.
-        let read = read.map_err(|error| Some(error.code()).filter(|code| *code != ErrorCode::OffsetOutOfRange))?;
+        let read = self.read_log(replica, request).await?;
         let mut state = self.lock();
         let is_outdated = state.settings.isolation != request.isolation || state.ending.is_some();
         if is_outdated || state.read_ahead.add(request.from, &read) {
@@ -152,5 +158,18 @@ impl LedPartition {
         } else {
             Err(None)
         }
+    }
+}
+
+/// A leader's read of at least one batch.
+pub(super) fn read_request(from: Offset, max_bytes: usize, isolation: IsolationLevel) -> ReadRequest {
+    ReadRequest {
+        from,
+        max_bytes,
+        min_one: true,
+        leader_epoch: None,
+        last_fetched_epoch: None,
+        from_follower: false,
+        isolation,
     }
 }

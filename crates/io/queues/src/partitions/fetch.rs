@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -17,6 +18,9 @@ use super::led_partition::{Ending, LedPartition};
 use super::sessions::{Session, SessionTurn};
 use super::share_partitions::SharePartitions;
 use super::waiters::Waiter;
+
+/// The longest wait of a fetch that isn't told of a new leader yet. Its member may have acknowledgements to send.
+const QUIET_WAIT: Duration = Duration::from_millis(50);
 
 /// What a member asks of one fetch.
 #[derive(Debug, Clone, Copy)]
@@ -44,7 +48,7 @@ pub struct PartitionRecords {
     pub error: ErrorCode,
     /// The records that the member holds now.
     pub acquired: Vec<AcquiredRange>,
-    /// The whole batches that have the acquired records.
+    /// The batches that have the acquired records.
     pub batches: Vec<Bytes>,
 }
 
@@ -104,7 +108,7 @@ impl SharePartitions {
     pub fn fetch<'a>(
         &'a self,
         turn: &'a SessionTurn,
-        limits: FetchLimits,
+        mut limits: FetchLimits,
         may_read: MayRead<'a>,
     ) -> BoxFuture<'a, Vec<PartitionRecords>> {
         Box::pin(async move {
@@ -118,6 +122,10 @@ impl SharePartitions {
                 return Vec::new();
             };
             targets.all.rotate_left(first);
+            // More records of a key come only after its head, so waiting for a minimum size is in vain.
+            if limits.min_bytes != 1 && self.services.settings(&session.group).rules.is_ordered {
+                limits.min_bytes = 1;
+            }
             let mut fetch = Fetch {
                 partitions: self,
                 session,
@@ -127,16 +135,25 @@ impl SharePartitions {
             };
             while !session.is_over() {
                 let is_last = Instant::now() >= limits.deadline;
-                let round = fetch.round(&mut targets.all, is_last).await;
+                let mut round = fetch.round(&mut targets.all, is_last).await;
+                if round.answers.iter().any(has_moved) && self.keeps_quiet_to(session) {
+                    round.answers.retain(|answer| !has_moved(answer));
+                    limits.deadline = limits.deadline.min(Instant::now() + QUIET_WAIT);
+                }
                 if is_last || fetch.is_enough(&round, targets.all.len()) {
                     return round.answers;
                 }
                 if fetch.waiter.is_some() {
+                    let leds = targets.all.iter().filter_map(|target| target.led.as_ref());
+                    if let Some(wait) = leds.filter_map(|led| led.brief_wait(&session.member)).min() {
+                        limits.deadline = limits.deadline.min(Instant::now() + wait);
+                    }
                     let _ = timeout_at(limits.deadline, session.wake.notified()).await;
                 } else {
                     // The next round queues up before it looks, so it can't miss a change.
                     fetch.waiter = Some(Waiter {
                         wake: Arc::clone(&session.wake),
+                        member: Arc::clone(&session.member),
                         takes_any: limits.min_bytes <= 1,
                     });
                     targets.queued.clone_from(&fetch.waiter);
@@ -151,7 +168,6 @@ impl Fetch<'_> {
     /// Whether to respond now. A moved leader is reported at once. Other errors may last, so they wait with the healthy
     /// partitions, or the client would spin.
     fn is_enough(&self, round: &Round, partitions: usize) -> bool {
-        let has_moved = |answer: &PartitionRecords| answer.error == ErrorCode::NotLeaderOrFollower;
         round.records > 0
             || round.answers.len() == partitions
             || round.answers.iter().any(has_moved)
@@ -178,6 +194,7 @@ impl Fetch<'_> {
             // Also a partition that gets no turn is loaded, so that `latest` is resolved when its member arrives.
             let supply = match self.find(target) {
                 Ok(_) if is_full || request.max_records <= 0 || request.max_bytes == 0 => continue,
+                Ok((led, replica)) if led.is_ordered => led.acquire_heads(&replica, &request).await,
                 Ok((led, replica)) => led.acquire(&replica, &request).await,
                 Err(error) => Err(error),
             };
@@ -203,6 +220,7 @@ impl Fetch<'_> {
         let mut round = Round::default();
         for target in targets {
             let supply = match self.find(target) {
+                Ok((led, _)) if led.is_ordered => Ok(Supply::Open(self.limits.min_bytes)),
                 Ok((led, replica)) => led.ready_bytes(&replica, self.limits.min_bytes - round.bytes).await,
                 Err(error) => Err(error),
             };
@@ -215,7 +233,7 @@ impl Fetch<'_> {
     }
 
     /// The target's share-partition and replica. Loads the share-partition if needed, and queues a waiting fetch there.
-    fn find<'t>(&self, target: &'t mut Target) -> Result<(&'t LedPartition, Arc<Partition>), ErrorCode> {
+    fn find<'t>(&self, target: &'t mut Target) -> Result<(&'t Arc<LedPartition>, Arc<Partition>), ErrorCode> {
         let id = target.id;
         let replica = (self.may_read)(id).and_then(|()| self.partitions.services.replica(id))?;
         let led = match target.led.take().map(|led| (led.ending(), led)) {
@@ -231,6 +249,10 @@ impl Fetch<'_> {
         }
         Ok((target.led.insert(led), replica))
     }
+}
+
+fn has_moved(answer: &PartitionRecords) -> bool {
+    answer.error == ErrorCode::NotLeaderOrFollower
 }
 
 impl Round {

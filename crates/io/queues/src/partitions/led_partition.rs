@@ -6,18 +6,22 @@
 //!
 //! The lock may be held while the replica's lock is taken, and never the other way round.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use coordinator::share_state::SharePartitionKey;
 use parking_lot::{Mutex, MutexGuard};
 use partition::{ReadRole, ReadView};
 use replicas::{Partition, ReadWaiter};
-use share::{AckBatch, AckRefusal, SharePartition, Totals, WriteProgress};
+use share::{AckBatch, AckRefusal, AckType, SharePartition, Totals, WriteProgress};
 use tokio::sync::{Notify, oneshot};
 use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
 
+use super::handover::Tenure;
+use super::heads::Fetcher;
 use super::read_ahead::ReadAhead;
 use super::services::{GroupSettings, Services};
+use super::unpacked::Unpacked;
 use super::waiters::{Waiter, Waiters};
 
 /// Why a partition's acknowledgements have failed.
@@ -60,6 +64,9 @@ impl PendingAck {
 /// The requests that wait for one write.
 pub(super) type WriteWaiters = Vec<oneshot::Sender<Result<(), ErrorCode>>>;
 
+/// The rule for a member's records at the end of its session.
+pub(super) type TakeBack = fn(&mut SharePartition, &str, TimestampMs);
+
 /// How a share-partition has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ending {
@@ -78,6 +85,10 @@ pub(super) struct LedPartition {
     pub(super) prompt: Notify,
     /// Tells the task that the high watermark or the replica's role has changed.
     pub(super) log_changed: ReadWaiter,
+    /// Whether it keeps the order of each key. A change of the setting ends the share-partition.
+    pub(super) is_ordered: bool,
+    /// Held during a read for [`LedState::unpacked`], so that many fetches cause one read.
+    pub(super) reading: tokio::sync::Mutex<()>,
     state: Mutex<LedState>,
 }
 
@@ -90,7 +101,15 @@ pub(super) struct LedState {
     pub(super) settings: GroupSettings,
     pub(super) leader_epoch: LeaderEpoch,
     pub(super) read_ahead: ReadAhead,
-    waiters: Waiters,
+    pub(super) unpacked: Unpacked,
+    /// With an order of keys: the members among which the keys are shared.
+    pub(super) fetchers: BTreeMap<Arc<str>, Fetcher>,
+    pub(super) tenure: Tenure,
+    /// Whether it only takes acknowledgements, and ends after the last.
+    pub(super) is_draining: bool,
+    /// Set if it drains after the loss of the leadership. Until then, no member is told.
+    pub(super) quiet_until: Option<TimestampMs>,
+    pub(super) waiters: Waiters,
     /// Whether `log_changed` is registered with the replica.
     is_watching: bool,
     pub(super) for_write_in_flight: WriteWaiters,
@@ -112,6 +131,11 @@ impl LedPartition {
             settings: services.settings(&key.group_id),
             leader_epoch,
             read_ahead: ReadAhead::new(Arc::clone(&services.read_ahead_bytes)),
+            unpacked: Unpacked::new(Arc::clone(&services.read_ahead_bytes)),
+            fetchers: BTreeMap::new(),
+            tenure: Tenure::default(),
+            is_draining: false,
+            quiet_until: None,
             waiters: Waiters::default(),
             is_watching: false,
             for_write_in_flight: Vec::new(),
@@ -125,6 +149,8 @@ impl LedPartition {
             services,
             prompt: Notify::new(),
             log_changed: ReadWaiter::default(),
+            is_ordered: state.settings.rules.is_ordered,
+            reading: tokio::sync::Mutex::default(),
             state: Mutex::new(state),
         }
     }
@@ -152,10 +178,11 @@ impl LedPartition {
             .unwrap_or_default()
     }
 
-    /// Applies a member's acknowledgements. `None` if the share-partition has ended.
+    /// Applies a member's acknowledgements. `None` if the share-partition has ended, or can't renew (TENURE-3).
     pub(super) fn acknowledge(&self, member: &str, batches: &[AckBatch<'_>]) -> Option<Result<PendingAck, AckRefusal>> {
         let mut state = self.lock();
-        if state.ending.is_some() {
+        let renews = |batch: &AckBatch<'_>| batch.types.contains(&(AckType::Renew as i8));
+        if state.ending.is_some() || (state.quiet_until.is_some() && batches.iter().any(renews)) {
             return None;
         }
         let progress = match &mut state.share {
@@ -177,12 +204,13 @@ impl LedPartition {
         Some(pending)
     }
 
-    /// Releases the records of a member whose session has ended.
-    pub(super) fn on_session_end(&self, member: &str, was_last: bool) {
+    /// Takes back the records of a member whose session has ended.
+    pub(super) fn on_session_end(&self, member: &str, take_back: TakeBack, was_last: bool) {
         let mut state = self.lock();
         state.is_abandoned |= was_last;
+        state.fetchers.remove(member);
         if let Some(share) = state.serving() {
-            share.on_session_end(member, self.services.now());
+            take_back(share, member, self.services.now());
         }
         self.prompt_if_needed(&mut state);
     }
@@ -191,6 +219,10 @@ impl LedPartition {
     pub(super) fn on_image(&self, settings: GroupSettings, has_partition_changed: bool) {
         let mut state = self.lock();
         let old = std::mem::replace(&mut state.settings, settings);
+        // Both settings decide which keys the rules know.
+        if self.is_ordered != settings.rules.is_ordered || (self.is_ordered && old.isolation != settings.isolation) {
+            return self.end(&mut state, Ending::Unloaded);
+        }
         if old.isolation != settings.isolation {
             state.read_ahead.clear();
         }
@@ -231,20 +263,34 @@ impl LedPartition {
     }
 
     /// Starts serving. All waiting fetches are woken, because some of them wait for nothing else.
-    pub(super) fn on_loaded(&self, load: impl FnOnce(share::ShareRules) -> SharePartition) {
+    pub(super) fn on_loaded(&self, tenure: Tenure, load: impl FnOnce(share::ShareRules) -> SharePartition) {
         let mut state = self.lock();
-        let share = load(state.settings.rules);
-        state.share.insert(share).restart_delays(self.services.now());
+        // The next load may have taken the same number, so this tenure must not be closed.
+        if state.ending.is_some() {
+            return;
+        }
+        let (mut share, now) = (load(state.settings.rules), self.services.now());
+        share.restart_delays(now);
+        if let Some(end) = tenure.pause_below {
+            share.begin_handover(end, now);
+        }
+        (state.share, state.tenure) = (Some(share), tenure);
         state.waiters.wake_all();
     }
 
     /// Stops serving. Acknowledgements that wait for their write are answered with NOT_LEADER_OR_FOLLOWER.
     pub(super) fn end(&self, state: &mut LedState, ending: Ending) {
+        if state.serving().is_some() {
+            let mut last_served = self.services.last_served.lock();
+            let epoch = last_served.entry(self.key.partition).or_insert(state.leader_epoch);
+            *epoch = state.leader_epoch.max(*epoch);
+        }
         state.ending.get_or_insert(ending);
         state.waiters.wake_all();
         state.for_write_in_flight.clear();
         state.for_next_write.clear();
         state.read_ahead.clear();
+        state.unpacked.clear();
         self.prompt.notify_one();
     }
 
@@ -253,15 +299,15 @@ impl LedPartition {
         self.end(&mut self.lock(), Ending::Unloaded);
     }
 
-    /// The replica's offsets. Ends the share-partition if the leadership was lost or interrupted (LED-2).
+    /// The replica's offsets. Stops the deliveries if the leadership was lost or interrupted (LED-2).
     pub(super) fn view(&self, state: &mut LedState, replica: &Partition) -> Option<ReadView> {
         let view = replica.read_view();
         // In the very next epoch, no other broker can have led in between. So the members keep their records.
         let is_unbroken = matches!(view.leader_epoch.0.checked_sub(state.leader_epoch.0), Some(0 | 1));
         // A mirror truncates the log between two epochs of one leader.
         let may_be_cut = view.leader_epoch != state.leader_epoch && replica.mirrored_log(view.leader_epoch).is_some();
-        if view.role == ReadRole::Follower || !is_unbroken || may_be_cut {
-            self.end(state, Ending::Unloaded);
+        if view.role == ReadRole::Follower || !is_unbroken || may_be_cut || state.quiet_until.is_some() {
+            self.on_deposed(state);
             return None;
         }
         state.leader_epoch = view.leader_epoch;
@@ -280,21 +326,29 @@ impl LedPartition {
 
     /// Wakes the next waiting fetch if there are records for it (LED-3).
     pub(super) fn wake_if_ready(&self, state: &mut LedState) {
-        if state.waiters.is_empty() {
+        if state.waiters.is_empty() || state.is_draining {
             return;
         }
         let Some(view) = self.check_replica(state) else { return };
         let visible_end = view.visible_end(state.settings.isolation);
-        let wanted = state.serving().and_then(|share| share.wanted(1));
-        if wanted.is_some_and(|wanted| wanted.start < visible_end) {
-            state.waiters.wake_next();
+        let Some(share) = &state.share else { return };
+        let next = if !self.is_ordered {
+            share.wanted(1).map(|wanted| wanted.start)
+        } else if share.has_heads() {
+            let fetchers = state.fetchers.len();
+            return state.waiters.wake_next(|member| share.share_left(member, fetchers) > 0);
+        } else {
+            share.unread()
+        };
+        if next.is_some_and(|next| next < visible_end) {
+            state.waiters.wake_next(|_| true);
         }
     }
 
     /// As [`Self::view`]. For waiting fetches, it first registers for changes, so that it can't miss one.
     pub(super) fn check_replica(&self, state: &mut LedState) -> Option<ReadView> {
         let Ok(replica) = self.services.replica(self.key.partition) else {
-            self.end(state, Ending::Unloaded);
+            self.on_deposed(state);
             return None;
         };
         self.watch(state, &replica);

@@ -16,6 +16,7 @@ use share::{RecordState, SharePartition, StateBatch};
 use tokio::time::{Instant, sleep};
 use types::{ErrorCode, LeaderEpoch, Offset};
 
+use super::handover::Tenure;
 use super::led_partition::LedPartition;
 use super::services::millis;
 
@@ -31,14 +32,25 @@ pub(super) struct Epochs {
     pub(super) leader: LeaderEpoch,
 }
 
+/// What the tries of one load have in common.
+#[derive(Debug, Default)]
+struct Tries {
+    /// The start offset of an earlier try, with the state epoch that it was meant for. Records that arrive while the
+    /// coordinator is away aren't skipped then.
+    resolved: Option<(i32, Offset)>,
+    /// The state's leader epoch before the first read. Only an ordered share-partition asks for it.
+    last_reader: Option<LeaderEpoch>,
+    tenure: Tenure,
+}
+
 impl LedPartition {
     /// Loads the share-partition. Retries while the coordinator is away, so the caller must drop the future when it is
     /// no longer needed. The error is one that clients expect of a fetch.
     pub(super) async fn load(&self) -> Result<Epochs, ErrorCode> {
-        let mut resolved = None;
+        let mut tries = Tries::default();
         let mut refusals = 0;
         loop {
-            let error = match self.try_load(&mut resolved).await {
+            let error = match self.try_load(&mut tries).await {
                 Ok(epochs) => return Ok(epochs),
                 Err(error) => error,
             };
@@ -58,9 +70,11 @@ impl LedPartition {
         }
     }
 
-    /// `resolved` keeps the start offset of an earlier try, with the state epoch that it was meant for. Records that
-    /// arrive while the coordinator is away aren't skipped then.
-    async fn try_load(&self, resolved: &mut Option<(i32, Offset)>) -> Result<Epochs, ErrorCode> {
+    async fn try_load(&self, tries: &mut Tries) -> Result<Epochs, ErrorCode> {
+        if self.is_ordered && tries.last_reader.is_none() {
+            let summary = self.services.state.summary(&self.key).await?;
+            tries.last_reader = Some(summary.ok_or(ErrorCode::UnknownTopicOrPartition)?.leader_epoch);
+        }
         let leader_epoch = self.lock().leader_epoch;
         let stored = self.services.state.read(&self.key, leader_epoch).await?;
         let mut stored = stored.ok_or(ErrorCode::UnknownTopicOrPartition)?;
@@ -68,12 +82,15 @@ impl LedPartition {
             state: stored.state_epoch,
             leader: leader_epoch,
         };
+        if !tries.tenure.is_opened_in(&stored) {
+            tries.tenure = self.plan_tenure(&stored, tries.last_reader)?;
+        }
         if stored.start_offset < Offset::ZERO {
-            let start_offset = match resolved.filter(|(epoch, _)| *epoch == epochs.state) {
+            let start_offset = match tries.resolved.filter(|(epoch, _)| *epoch == epochs.state) {
                 Some((_, offset)) => offset,
                 None => self.reset_offset().await?,
             };
-            *resolved = Some((epochs.state, start_offset));
+            tries.resolved = Some((epochs.state, start_offset));
             let last = self.services.end_of_epoch(self.key.partition, LeaderEpoch(i32::MAX))?;
             stored = ShareState {
                 state_epoch: epochs.state,
@@ -87,6 +104,7 @@ impl LedPartition {
         } else if self.services.state.has_marks() {
             self.cut_to_log(&mut stored).await?;
         }
+        self.open_tenure(tries.tenure, &stored).await?;
         let batches = stored.batches.iter().map(|batch| StateBatch {
             first: batch.first_offset,
             last: batch.last_offset,
@@ -95,7 +113,9 @@ impl LedPartition {
             delivery_count: batch.delivery_count,
         });
         let batches: Vec<StateBatch> = batches.collect();
-        self.on_loaded(|rules| SharePartition::load(stored.start_offset, &batches, rules));
+        self.on_loaded(tries.tenure, |rules| {
+            SharePartition::load(stored.start_offset, &batches, rules)
+        });
         Ok(epochs)
     }
 

@@ -2,10 +2,13 @@
 //!
 //! The rules are in `logic/share`. `led_partition` keeps them under one lock for each share-partition. Requests change
 //! them directly. `task` then writes the changes to the share coordinator, and runs the timers and the dead letters.
-//! `fetch` serves one ShareFetch over all partitions of its session.
+//! `fetch` serves one ShareFetch over all partitions of its session. With an order of keys, `heads` and `unpacked` take
+//! the places of `acquiring` and `read_ahead`, and `handover` passes the share-partition to the next leader.
 
 mod acquiring;
 mod fetch;
+mod handover;
+mod heads;
 mod led_partition;
 mod loading;
 mod read_ahead;
@@ -13,6 +16,7 @@ mod services;
 mod sessions;
 mod share_partitions;
 mod task;
+mod unpacked;
 mod waiters;
 
 pub use fetch::{FetchLimits, PartitionRecords};

@@ -17,7 +17,7 @@ use types::Offset;
 /// Batches that were delivered are kept up to this size, because their records may be released.
 const KEPT_BYTES: usize = 2 << 20;
 /// While all share-partitions of a broker keep more than this, each drops its batches after a fetch.
-const BROKER_BYTES: usize = 64 << 20;
+pub(super) const BROKER_BYTES: usize = 64 << 20;
 
 /// A batch, and its place in the buffer of a read.
 #[derive(Debug)]
@@ -170,7 +170,7 @@ impl Drop for ReadAhead {
 }
 
 /// Whether the batch has records of an aborted transaction. Only a `read_committed` read lists such transactions.
-fn is_aborted(header: &BatchHeader, read: &ReadResult) -> bool {
+pub(super) fn is_aborted(header: &BatchHeader, read: &ReadResult) -> bool {
     header.is_transactional()
         && !header.is_control()
         && read.aborted.iter().any(|aborted| {

@@ -1,13 +1,17 @@
 //! What all share-partitions of a broker use: replicas, the stored state, dead letters, settings and the time.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::Duration;
 
 use config::{ServerConfig, ShareOffsetReset};
+use logging::RepeatedWarnings;
+use parking_lot::Mutex;
 use partition::IsolationLevel;
 use replicas::{LogReader, Partition, ReplicaManager};
 use share::ShareRules;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use types::{EpochEnd, ErrorCode, LeaderEpoch, TimestampMs, TopicIdPartition};
 
@@ -27,6 +31,13 @@ pub(super) struct Services {
     /// The size of all batches that share-partitions have read ahead.
     pub(super) read_ahead_bytes: Arc<AtomicUsize>,
     pub(super) failed_writes: AtomicU64,
+    /// Limits the threads that unpack records, and so the memory of their decoders.
+    pub(super) unpackers: Semaphore,
+    /// The leader epoch in which a share-partition of each partition has last ended on this broker.
+    pub(super) last_served: Mutex<BTreeMap<TopicIdPartition, LeaderEpoch>>,
+    /// Whether the broker is about to stop. Each ordered share-partition holds a receiver until its task returns.
+    pub(super) stopping: watch::Sender<bool>,
+    pub(super) warnings: RepeatedWarnings,
 }
 
 /// The settings of a group that its share-partitions follow.
@@ -61,6 +72,8 @@ impl Services {
                 has_dead_letters: settings.dead_letters.is_some(),
                 retry_delay_ms: millis(settings.retry_delay),
                 retry_delay_max_ms: millis(settings.retry_delay_max),
+                is_ordered: settings.is_ordered,
+                handover_ms: millis(settings.handover),
             },
             isolation: if settings.read_committed {
                 IsolationLevel::ReadCommitted

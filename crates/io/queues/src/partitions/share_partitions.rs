@@ -6,23 +6,31 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use config::ServerConfig;
 use coordinator::share_state::SharePartitionKey;
+use logging::RepeatedWarnings;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::{Mutex, RwLock};
 use partition::ReadRole;
 use replicas::{ImageListener, LogReader, Partition, ReplicaManager};
 use share::{AckBatch, SharePartition, Totals, WindowDescription};
-use tokio::time::Instant;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{Instant, timeout};
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 
-use super::led_partition::{AckFailure, LedPartition, PendingAck, nothing_held};
+use super::led_partition::{AckFailure, LedPartition, PendingAck, TakeBack, nothing_held};
 use super::services::Services;
 use super::sessions::{Session, SessionRequest, SessionTurn, Sessions};
 use super::task;
 use crate::dead_letters::{DeadLetters, LetterMetrics};
 use crate::share_state::ShareStateClient;
+
+/// Each thread that unpacks may need zstd's largest window and a batch's records, 128 MiB each.
+const UNPACKERS: usize = 4;
+/// A stop waits at most this long for acknowledgements. Service managers kill a process after 30 s or more.
+const DRAIN_MAX: Duration = Duration::from_secs(10);
 
 /// The state of one loaded share-partition, for metrics.
 #[derive(Debug, Clone)]
@@ -85,6 +93,10 @@ impl SharePartitions {
             began: Instant::now(),
             read_ahead_bytes: Arc::default(),
             failed_writes: 0.into(),
+            unpackers: Semaphore::new(UNPACKERS),
+            last_served: Mutex::default(),
+            stopping: watch::Sender::new(false),
+            warnings: RepeatedWarnings::default(),
         };
         Arc::new(Self {
             services: Arc::new(services),
@@ -102,13 +114,15 @@ impl SharePartitions {
 
     /// Releases all that the member of a closed session still holds on this broker.
     pub fn end_session(&self, turn: &SessionTurn) {
-        self.release(&turn.session);
+        self.release(&turn.session, SharePartition::on_session_end);
     }
 
     /// Ends the sessions that a connection has opened.
     pub fn on_connection_end(&self, connection: u64) {
         let ended = self.sessions.lock().on_connection_end(connection);
-        ended.iter().for_each(|session| self.release(session));
+        ended
+            .iter()
+            .for_each(|session| self.release(session, SharePartition::on_connection_lost));
     }
 
     /// Applies a member's acknowledgements for one partition. [`share::check_batches`] must have passed them.
@@ -125,6 +139,21 @@ impl SharePartitions {
         }
         self.log_end(group, id).map_err(AckFailure::Code)?;
         Err(AckFailure::Refused(nothing_held(batches)))
+    }
+
+    /// Ends the deliveries of ordered queues for good, before a controlled shutdown. Waits until the members have answered
+    /// and that is stored, but at most a tenth of the pause that it saves the next leaders.
+    pub async fn drain(&self) {
+        self.services.stopping.send_replace(true);
+        let ordered = self.loaded.all().into_iter().filter(|led| led.is_ordered);
+        let pause_ms = ordered.map(|led| led.lock().settings.rules.handover_ms).max();
+        let wait = Duration::from_millis(pause_ms.unwrap_or(0).unsigned_abs() / 10).min(DRAIN_MAX);
+        if !wait.is_zero() && timeout(wait, self.services.stopping.closed()).await.is_err() {
+            logging::info!(
+                share_partitions = self.services.stopping.receiver_count(),
+                "stopping before ordered queues have drained, so their next leaders may pause"
+            );
+        }
     }
 
     /// How long the group's members hold a record, in milliseconds.
@@ -215,11 +244,18 @@ impl SharePartitions {
         Ok(led)
     }
 
-    fn release(&self, session: &Session) {
+    /// Whether the member shouldn't learn of any new leader yet, because a share-partition of its group drains.
+    pub(super) fn keeps_quiet_to(&self, session: &Session) -> bool {
+        let by_group = self.loaded.by_group.read();
+        let mut of_group = by_group.get(&session.group).into_iter().flat_map(BTreeMap::values);
+        of_group.any(|led| led.is_ordered && led.keeps_quiet_to(&session.member))
+    }
+
+    fn release(&self, session: &Session, take_back: TakeBack) {
         let was_last = !self.sessions.lock().has_group(&session.group);
         let by_group = self.loaded.by_group.read();
         for led in by_group.get(&session.group).into_iter().flat_map(BTreeMap::values) {
-            led.on_session_end(&session.member, was_last);
+            led.on_session_end(&session.member, take_back, was_last);
         }
     }
 }
@@ -229,10 +265,15 @@ impl ImageListener for SharePartitions {
         for (group, of_group) in self.loaded.by_group.read().iter() {
             let settings = self.services.settings(group);
             for (id, led) in of_group {
-                let has_changed =
-                    delta.partitions_changed.contains(id) || delta.topics_deleted.contains_key(&id.topic_id);
-                led.on_image(settings, has_changed);
+                if delta.topics_deleted.contains_key(&id.topic_id) {
+                    led.unload();
+                }
+                led.on_image(settings, delta.partitions_changed.contains(id));
             }
+        }
+        if !delta.topics_deleted.is_empty() {
+            let mut last_served = self.services.last_served.lock();
+            last_served.retain(|id, _| !delta.topics_deleted.contains_key(&id.topic_id));
         }
     }
 }

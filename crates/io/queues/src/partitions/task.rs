@@ -30,6 +30,8 @@ enum Outcome {
     Written(Result<(), ErrorCode>),
     LettersCommitted(Range<Offset>),
     Checked { is_outdated: bool },
+    PauseOver { is_proven: bool },
+    BrokerStops,
 }
 
 /// The task of a loaded share-partition.
@@ -42,6 +44,13 @@ struct Task<'a> {
 
 /// Serves a share-partition until it ends.
 pub(super) async fn run(led: &LedPartition) {
+    let stopping = led.is_ordered.then(|| led.services.stopping.subscribe());
+    if stopping.as_ref().is_some_and(|stopping| *stopping.borrow()) {
+        // The fetches wait here for the next leader.
+        drop(stopping);
+        unwanted(led).await;
+        return led.unload();
+    }
     let loaded = tokio::select! {
         biased;
         () = unwanted(led) => return led.unload(),
@@ -55,7 +64,18 @@ pub(super) async fn run(led: &LedPartition) {
                 calls: FuturesUnordered::new(),
                 next_check: led.services.now().plus_ms(millis(CHECK_INTERVAL)),
             };
+            if let Some(mut stopping) = stopping.clone() {
+                task.calls.push(Box::pin(async move {
+                    let _ = stopping.wait_for(|stops| *stops).await;
+                    Outcome::BrokerStops
+                }));
+                task.calls.push(Box::pin(async move {
+                    let is_proven = led.await_proof().await;
+                    Outcome::PauseOver { is_proven }
+                }));
+            }
             task.serve().await;
+            led.close_tenure().await;
         }
         Err(error) => {
             logging::debug!(share_partition = %led.key, ?error, "a share-partition could not be loaded");
@@ -111,8 +131,10 @@ impl<'a> Task<'a> {
         match outcome {
             Some(Outcome::Written(written)) => self.on_written(state, written),
             Some(Outcome::LettersCommitted(offsets)) => state.serving()?.on_dead_letters_committed(&offsets),
-            Some(Outcome::Checked { is_outdated: true }) => led.end(state, Ending::Unloaded),
-            Some(Outcome::Checked { is_outdated: false }) | None => {}
+            Some(Outcome::Checked { is_outdated: true }) if !state.is_draining => led.end(state, Ending::Unloaded),
+            Some(Outcome::PauseOver { is_proven: true }) => state.serving()?.end_handover(),
+            Some(Outcome::BrokerStops) => state.is_draining = true,
+            Some(Outcome::Checked { .. } | Outcome::PauseOver { .. }) | None => {}
         }
         if self.next_check <= now {
             self.next_check = now.plus_ms(millis(CHECK_INTERVAL));
@@ -122,22 +144,30 @@ impl<'a> Task<'a> {
             state.timer = self.next_check;
             state.serving()?.on_tick(now);
         }
-        if let Some(write) = state.serving()?.begin_write() {
+        // A deposed leader may be fenced, so it writes only what a member waits for.
+        if (state.quiet_until.is_none() || !state.for_next_write.is_empty())
+            && let Some(write) = state.serving()?.begin_write()
+        {
             state.for_write_in_flight = std::mem::take(&mut state.for_next_write);
             self.calls.push(self.write(write, state.leader_epoch));
         }
-        for letter in state.serving()?.take_dead_letters() {
-            self.calls.push(self.send(letter));
+        if !state.is_draining {
+            for letter in state.serving()?.take_dead_letters() {
+                self.calls.push(self.send(letter));
+            }
         }
         if may_have_records {
             led.wake_if_ready(state);
         }
-        if state.is_abandoned && state.serving().is_some_and(|share| share.is_at_rest()) {
+        if state.is_drained(now) || (state.is_abandoned && state.serving().is_some_and(|share| share.is_at_rest())) {
             led.end(state, Ending::Unloaded);
         }
         // The timer is only ever set earlier. Most locks end by an acknowledgement, and that costs no timer work.
-        let due = state.serving()?.next_due();
-        state.timer = due.map_or(state.timer, |due| due.min(state.timer));
+        let due = [
+            state.serving()?.next_due(),
+            state.quiet_until.filter(|until| *until > now),
+        ];
+        state.timer = due.into_iter().flatten().fold(state.timer, Ord::min);
         Some(state.timer)
     }
 
@@ -157,6 +187,10 @@ impl<'a> Task<'a> {
         let end_write = match answer {
             Ok(()) => SharePartition::on_write_committed,
             Err(ErrorCode::CoordinatorNotAvailable) => SharePartition::on_write_failed,
+            Err(_) if written == Err(ErrorCode::FencedLeaderEpoch) => {
+                self.led.on_deposed(state);
+                SharePartition::on_write_failed
+            }
             Err(_) => return self.led.end(state, Ending::Unloaded),
         };
         state.serving().map(end_write);
@@ -167,6 +201,11 @@ impl<'a> Task<'a> {
         let (led, epochs) = (self.led, self.epochs);
         state.is_abandoned |= !std::mem::take(&mut state.is_used) && !state.has_waiters();
         state.read_ahead.clear();
+        state.unpacked.clear();
+        let holds = |member: &str| state.share.as_ref().is_some_and(|share| share.held_by(member) > 0);
+        state
+            .fetchers
+            .retain(|member, it| it.fetched_at.elapsed() < CHECK_INTERVAL || holds(member));
         led.check_replica(state);
         self.calls.push(Box::pin(async move {
             let is_outdated = led.services.state.summary(&led.key).await.is_ok_and(|stored| {

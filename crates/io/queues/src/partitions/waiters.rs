@@ -2,7 +2,7 @@
 //!
 //! WAITERS-1: a change wakes only the first fetch, because any number of members may wait for one record. A fetch that
 //! stops waiting wakes the next one if records are left. A fetch with a minimum size may leave the records where they
-//! are, so it doesn't count as the first.
+//! are, so it doesn't count as the first. With an order of keys, a fetch whose member holds its share is passed over.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 #[derive(Debug, Clone)]
 pub(super) struct Waiter {
     pub(super) wake: Arc<Notify>,
+    pub(super) member: Arc<str>,
     /// Whether the fetch takes even a single record.
     pub(super) takes_any: bool,
 }
@@ -38,8 +39,13 @@ impl Waiters {
     }
 
     /// Wakes the fetches up to the first one that takes any record (WAITERS-1).
-    pub(super) fn wake_next(&mut self) {
-        while let Some(waiter) = self.0.pop_front() {
+    pub(super) fn wake_next(&mut self, may_take: impl Fn(&str) -> bool) {
+        while let Some(waiter) = self
+            .0
+            .iter()
+            .position(|it| may_take(&it.member))
+            .and_then(|at| self.0.remove(at))
+        {
             waiter.wake.notify_one();
             if waiter.takes_any {
                 return;

@@ -77,6 +77,11 @@ impl ShareStateClient {
         self.ask(key, StateOperation::Cut(cut)).await.map(drop)
     }
 
+    /// Stores that no member holds a record of this tenure or an earlier one. A fenced leader may call it.
+    pub async fn close(&self, key: &SharePartitionKey, tenure: i64) -> Result<(), ErrorCode> {
+        self.ask(key, StateOperation::Close(tenure)).await.map(drop)
+    }
+
     /// Whether states have marks. A leader of an older release would change a state, and leave its marks behind.
     pub fn has_marks(&self) -> bool {
         self.shared.image.load().level() >= Level::HOSTS

@@ -8,6 +8,7 @@ mod kills;
 mod last_copy;
 mod min_isr;
 mod open_files;
+mod ordered_queues;
 mod queue_leaders;
 mod queues;
 mod share_groups;

@@ -60,6 +60,11 @@ fn read_committed_skips_an_aborted_transaction_of_several_pieces() {
     tiered
         .run("config alter group careful -c share.auto.offset.reset=earliest -c share.isolation.level=read_committed");
     assert_eq!(tiered.consume("--share -g careful -n 20"), committed);
+    tiered.run(
+        "config alter group ordered -c share.auto.offset.reset=earliest -c share.isolation.level=read_committed \
+         -c klamm.share.order=key",
+    );
+    assert_eq!(tiered.consume("--share -g ordered -n 20"), committed);
 }
 
 #[test]

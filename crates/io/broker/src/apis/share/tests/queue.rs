@@ -47,6 +47,14 @@ impl Queue {
         queue
     }
 
+    /// As [`Self::new`], with the order of keys.
+    pub(super) async fn ordered() -> Self {
+        let queue = Self::new().await;
+        queue.lone.replay(proto::ClusterLevel { level: 4 }.into()).await;
+        queue.set("klamm.share.order", "key").await;
+        queue
+    }
+
     /// A queue with the default settings.
     pub(super) async fn at_latest() -> Self {
         let lone = LoneBroker::with_topics(&[TOPIC, LETTERS]).await;
@@ -85,7 +93,7 @@ impl Queue {
             .await;
     }
 
-    async fn configure(&self, kind: ConfigResourceType, name: &str, key: &str, value: &str) {
+    pub(super) async fn configure(&self, kind: ConfigResourceType, name: &str, key: &str, value: &str) {
         let config = proto::Config {
             resource_type: kind.into(),
             resource_name: name.to_owned(),
@@ -105,6 +113,10 @@ impl Queue {
         for _ in 0..records {
             builder.append(NewRecord::new(SystemClock.now(), "key", "value"));
         }
+        self.append(builder).await;
+    }
+
+    pub(super) async fn append(&self, builder: BatchBuilder) {
         let batch = Batch::parse(&builder.finish().unwrap()).unwrap();
         let appended = self.replica().append(batch, Acks::All, None).unwrap();
         appended.committed().await.unwrap();
@@ -154,6 +166,14 @@ impl Queue {
             epoch: 0,
         }
     }
+}
+
+/// A batch with one record for each letter, which is its key.
+pub(super) fn keyed(keys: &str) -> BatchBuilder {
+    let records = keys
+        .bytes()
+        .map(|key| NewRecord::new(SystemClock.now(), vec![key], "value"));
+    records.fold(BatchBuilder::new(), BatchBuilder::with)
 }
 
 pub(super) fn key() -> SharePartitionKey {
