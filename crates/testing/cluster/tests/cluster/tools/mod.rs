@@ -14,6 +14,7 @@ mod idle_memory;
 mod image;
 mod lag_causes;
 pub(crate) mod metrics;
+mod questions;
 mod queue_commands;
 mod reassign_tool;
 mod record_changes;
