@@ -89,6 +89,39 @@ export default [
     },
   },
   {
+    name: "undo two wrong resets, and bring a deleted group back",
+    async run(stage) {
+      const node = stage.own(await Nodes.start({ count: 1 }));
+      await node.run("topic create orders --partitions 1");
+      await node.run("produce orders", "record\n".repeat(10));
+      for (const offset of [6, 0, 10]) {
+        await until("a reset", () => node.run(`group reset-offsets billing -t orders --to-offset ${offset} --execute`));
+      }
+      const committed = async () => (await node.run("group describe billing")).match(/orders +0 +(\d+)/)?.[1];
+      const { origin } = stage.own(await startConsole(node));
+      const page = await stage.open(`${origin}/group?name=billing`);
+      const dialog = page.getByRole("dialog");
+      await page.getByRole("link", { name: "Undo" }).click();
+      await see(dialog, "read 10 records again", "klamm group undo billing --at");
+      await dialog.getByLabel("Back to before").selectOption({ index: 1 });
+      await see(dialog, "read 4 records again");
+      await inspectPage(stage, page);
+      await dialog.getByRole("button", { name: "Undo" }).click();
+      await see(page.getByRole("status"), "Brought back the offsets of billing");
+      assert.equal(await committed(), "6");
+
+      await node.run("group delete billing");
+      await page.goto("/groups");
+      const deleted = page.locator("#deleted-groups");
+      await see(deleted, "billing");
+      await inspectPage(stage, page);
+      await deleted.getByRole("link", { name: "Undo" }).click();
+      await dialog.getByRole("button", { name: "Undo" }).click();
+      await deleted.getByText("billing").waitFor({ state: "detached" });
+      assert.equal(await committed(), "6");
+    },
+  },
+  {
     name: "see a queue's records in flight and its dead letters",
     async run(stage) {
       const page = await stage.open(`${(await stage.shop()).origin}/group?name=email-workers`);

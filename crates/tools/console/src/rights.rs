@@ -82,7 +82,7 @@ impl Rights {
                 return true;
             }
             "delete-topic" | "empty-topic" => (self.topic, Operation::Delete),
-            "reset-offsets" => (self.group, Operation::Read),
+            "reset-offsets" | "undo-offsets" => (self.group, Operation::Read),
             "delete-group" | "delete-offsets" => (self.group, Operation::Delete),
             "create-user" | "delete-user" | "add-acl" | "delete-acl" | "elect-leaders" | "cordon" | "maintenance"
             | "resume" | "drain" | "balance" | "cancel-balance" => (self.cluster, Operation::Alter),

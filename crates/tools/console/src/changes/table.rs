@@ -21,6 +21,7 @@ pub(super) async fn draft(visit: &Visit, form: &Form<'_>) -> Option<Draft> {
         "reset-offsets" => Box::pin(groups::reset_offsets(visit, form)).await,
         "delete-group" => Box::pin(groups::delete_group(visit, form)).await,
         "delete-offsets" => Box::pin(groups::delete_offsets(visit, form)).await,
+        "undo-offsets" => Box::pin(groups::undo_offsets(visit, form)).await,
         "create-user" => Box::pin(users::create(visit, form)).await,
         "delete-user" => Box::pin(users::delete(visit, form)).await,
         "add-acl" => Box::pin(acls::add(visit, form)).await,

@@ -89,7 +89,7 @@ async fn plan(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
         return Err(Hold::Incomplete("The group has no offsets to reset.".to_owned()));
     }
     let line = command(CommandLine::new(&visit.viewer, ["group", "reset-offsets"]), &reset);
-    let (effect, viewer) = (effect(&plan, reset.target), Arc::clone(&visit.viewer));
+    let (effect, viewer) = (effect(&plan, Some(reset.target)), Arc::clone(&visit.viewer));
     Ok(Plan::new(effect, line, async move {
         let mut brokers = viewer.brokers().await?;
         let executed = plan.execute(&mut brokers).await;
@@ -169,12 +169,12 @@ fn command(line: CommandLine, reset: &Reset) -> CommandLine {
     line.flag("--execute")
 }
 
-/// How far the offset moves. `None` if the group had none.
+/// How far the offset moves. `None` if the group has none before or after.
 fn shift(partition: &ResetPartition) -> Option<i64> {
-    Some(partition.after.saturating_sub(partition.before?))
+    (partition.after >= 0).then_some(partition.after.saturating_sub(partition.before?))
 }
 
-fn effect(plan: &ResetPlan, target: ResetTarget) -> Markup {
+pub(super) fn effect(plan: &ResetPlan, target: Option<ResetTarget>) -> Markup {
     let shifts = || plan.partitions.iter().filter_map(shift).map(i128::from);
     let skipped: i128 = shifts().filter(|records| *records > 0).sum();
     let repeated: i128 = -shifts().filter(|records| *records < 0).sum::<i128>();
@@ -187,17 +187,18 @@ fn effect(plan: &ResetPlan, target: ResetTarget) -> Markup {
     ];
     let (shown, more) = plan.partitions.split_at(plan.partitions.len().min(ROWS_MAX));
     let table = Table::new(&Url::parse("/group"), "Offsets before and after", "").render(columns, shown, |it| {
+        let after = (it.after >= 0).then_some(it.after);
         let signed = |records: i64| format!("{}{}", if records > 0 { "+" } else { "" }, format::exact(records));
         [
             html! { (format::name(&it.topic)) "-" (it.partition) },
             format::or_dash(it.before.map(format::exact)),
-            html! { strong { (format::exact(it.after)) } },
+            html! { strong { (format::or_dash(after.map(format::exact))) } },
             format::or_dash(shift(it).map(signed)),
-            format::count(it.end.saturating_sub(it.after)),
+            format::or_dash(after.map(|after| format::count(it.end.saturating_sub(after)))),
         ]
     });
     html! {
-        @if let ResetTarget::Timestamp(ms) = target {
+        @if let Some(ResetTarget::Timestamp(ms)) = target {
             p { "To the first record since " (format::exact_time(ms)) " (" (zone::label()) ")." }
         }
         @if repeated > 0 { p { "The group will read " strong { (format::plural(repeated, "record")) } " again." } }
@@ -205,14 +206,14 @@ fn effect(plan: &ResetPlan, target: ResetTarget) -> Markup {
             (warning(html! { "The group will skip " strong { (format::plural(skipped, "record")) } "." }))
         }
         @if plan.is_share { p { "The group forgets its records in flight and their delivery counts." } }
-        @for text in plan.warnings.iter().take(1) { (warning(format::prose(text))) }
+        @for text in plan.warnings.iter().take(3) { (warning(format::prose(text))) }
         div.reset-table { (table) }
         @if !more.is_empty() { small { "and " (format::plural(more.len(), "more partition")) } }
     }
 }
 
 /// A message of the commands, with a capital letter and a full stop.
-fn sentence(text: &str) -> String {
+pub(super) fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
     first.chain(letters).chain(['.']).collect()
@@ -282,7 +283,7 @@ mod tests {
             partitions: [(0, Some(130)), (1, Some(99)), (2, None)].map(partition).into(),
             ..ResetPlan::default()
         };
-        let shown = effect(&plan, ResetTarget::Offset(100)).0;
+        let shown = effect(&plan, None).0;
         for piece in [
             "read <strong>30 records",
             "skip <strong>1 record<",

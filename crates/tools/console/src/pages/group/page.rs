@@ -74,6 +74,7 @@ fn buttons(visit: &Visit, answer: &GroupAnswer) -> Markup {
     let group = [("group", answer.description.group.as_str())];
     html! {
         (ui::action(visit, "reset-offsets", &group, Icon::Reset, "Reset offsets"))
+        (ui::action(visit, "undo-offsets", &group, Icon::Left, "Undo"))
         (ui::action_icon(visit, "delete-group", &group, Icon::Trash, "Delete group"))
     }
 }

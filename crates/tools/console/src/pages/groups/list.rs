@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 
-use super::cells;
+use super::{cells, deleted};
 use crate::command_line::CommandLine;
 use crate::problem::Answer;
 use crate::sampler::groups::{Group, GroupsSample, Lag, Trend};
@@ -23,6 +23,7 @@ const TYPES: [(&str, &str); 5] = [
 /// The page `/groups`.
 pub(crate) async fn page(visit: &Visit) -> Page {
     let sample = sample(visit).await;
+    let deleted = deleted::card(visit).await;
     let mut page = Page::new(Section::Groups, "Groups");
     let figures = match &sample {
         Ok(sample) => figures(sample.as_deref()),
@@ -36,6 +37,7 @@ pub(crate) async fn page(visit: &Visit) -> Page {
         (page.live("group-figures", figures))
         (form::filter(&visit.url, &["sort"], fields))
         (page.live("groups", card(visit, &sample, None)))
+        (page.live("deleted-groups", deleted))
     };
     page.body(body)
 }

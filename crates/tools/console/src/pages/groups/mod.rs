@@ -1,6 +1,7 @@
 //! The list of groups, and the cells in which all pages show a group's state, lag and trend.
 
 pub(super) mod cells;
+mod deleted;
 mod list;
 mod verdict;
 
