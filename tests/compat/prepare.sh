@@ -19,6 +19,7 @@ apache_kafka() { BROKER_VERSION=$CLIENTS_VERSION with_maven bash "$here/../chaos
 for part in "$@"; do
   case $part in
     dead-machine) step clients python/run.sh ;;
+    order) step jars clients "$CLIENTS_VERSION" && step clients python/run.sh && step clients go/run.sh ;;
     old) step clients kcat-old.sh ;;
     python | go | node | rust) step clients "$part/run.sh" ;;
     java) for version in "$CLIENTS_VERSION" "${share_versions[@]}" "${old_versions[@]}"; do step jars clients "$version"; done ;;

@@ -17,6 +17,7 @@
 # * log-dirs  replicas move between log directories, on a cluster of their own
 # * security  the clients and tools with TLS, SASL and ACLs, on a cluster of their own; Apache Kafka starts with the same files
 # * dev       the client settings that `klamm dev --secure` prints, with Java, kcat, confluent-kafka and franz-go
+# * order     Java, librdkafka and franz-go in one ordered share group, on a cluster of their own; without --quick the leader changes
 #   dead-machine  confluent-kafka with TLS leaves a frozen node, on a cluster of its own
 #
 # KLAMM_BIN      the binary (default: the dev build)
@@ -40,12 +41,12 @@ refuse() { echo "$1" >&2 && exit 2; }
 
 # Lanes run at the same time, because most parts mostly wait. The parts of a lane run one after the other, on one cluster. Some checks of
 # side-by-side list the topics and groups of the parts before it. The last lane starts when all others have ended.
-lanes=('kcat old python java tools side-by-side controllers' 'streams connect go node rust' 'security log-dirs dev dead-machine' dump)
+lanes=('kcat old python java tools side-by-side controllers' 'streams connect go node rust order' 'security log-dirs dev dead-machine' dump)
 only_prepare=false asked=()
 for argument in "$@"; do
   case $TOOLS_MODE/$argument in
     record/--quick | replay/--record) refuse '--quick and --record exclude each other' ;;
-    */--quick) QUICK=1 TOOLS_MODE=replay lanes=('kcat side-by-side go controllers' java 'streams python' 'security log-dirs dev' dump) ;;
+    */--quick) QUICK=1 TOOLS_MODE=replay lanes=('kcat side-by-side go controllers' 'java order' 'streams python' 'security log-dirs dev' dump) ;;
     */--record) QUICK=1 TOOLS_MODE=record lanes=(side-by-side security '') ;;
     */--prepare) only_prepare=true ;;
     */-*) refuse "no option $argument" ;;
