@@ -138,6 +138,17 @@ fn a_queue_is_read_delayed_reset_and_deleted() {
 }
 
 #[test]
+fn the_benchmark_passes_a_stuck_record_with_the_order_and_compares_a_consumer_group() {
+    let cluster = queue(DEAD_LETTERS);
+    // These are more records than the window holds.
+    let ordered = "--records 3000 --keys 100 --stuck --group-config klamm.share.order=key";
+    for (load, accepted) in [(ordered, 2_999), ("--records 20 --work 1ms --consumer-group", 20)] {
+        let line = format!("bench queue --members 2 --duration 2m {load}");
+        assert_eq!(json_of(&cluster, &line)["accepted"], accepted, "{line}");
+    }
+}
+
+#[test]
 fn dead_letters_go_back_once_from_their_copy_or_from_the_source() {
     let cluster = queue(DEAD_LETTERS);
     run(&cluster, "produce jobs -p 1 --fixed-key k1 --header trace=1 bare");
