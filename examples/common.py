@@ -9,7 +9,13 @@ from contextlib import closing, contextmanager
 from multiprocessing.process import BaseProcess
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient
+from confluent_kafka.admin import (  # type: ignore[attr-defined]  # The package doesn't mark these as exported.
+    AdminClient,
+    AlterConfigOpType,
+    ConfigEntry,
+    ConfigResource,
+    ResourceType,
+)
 from confluent_kafka.cimpl import NewTopic
 
 # Log level 4 prints only warnings and errors.
@@ -27,6 +33,14 @@ def temporary_topic(prefix: str, config: dict[str, str] | None = None, partition
         yield name
     finally:
         admin.delete_topics([name])[name].result()
+
+
+def configure_group(name: str, settings: Mapping[str, str]) -> None:
+    """The same as `klamm config alter group NAME --config KEY=VALUE`."""
+    entries = [ConfigEntry(key, value, incremental_operation=AlterConfigOpType.SET) for key, value in settings.items()]
+    group = ConfigResource(ResourceType.GROUP, name, incremental_configs=entries)
+    admin = AdminClient({**CLUSTER})
+    admin.incremental_alter_configs([group])[group].result()
 
 
 def transactional_producer(transactional_id: str) -> Producer:

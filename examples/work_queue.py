@@ -14,22 +14,14 @@ from functools import partial
 from itertools import islice
 
 from confluent_kafka import AcknowledgeType, KafkaException, Message, Producer, ShareConsumer
-from confluent_kafka.admin import (  # type: ignore[attr-defined]  # The package doesn't mark these as exported.
-    AdminClient,
-    AlterConfigOpType,
-    ConfigEntry,
-    ConfigResource,
-    ResourceType,
-)
 
-from common import CLUSTER, check, crash, process, read, run_until_crash, temporary_topic
+from common import CLUSTER, check, configure_group, crash, process, read, run_until_crash, temporary_topic
 
 GROUP = "example-workers"
 CORRUPT, NEVER_READY = 7, 14
 
 
 def configure_queue(dead: str) -> None:
-    """The same as `klamm config alter group example-workers --config KEY=VALUE`."""
     settings = {
         "share.auto.offset.reset": "earliest",
         "share.delivery.count.limit": "3",
@@ -37,10 +29,7 @@ def configure_queue(dead: str) -> None:
         "errors.deadletterqueue.topic.name": dead,
         "errors.deadletterqueue.copy.record.enable": "true",
     }
-    entries = [ConfigEntry(key, value, incremental_operation=AlterConfigOpType.SET) for key, value in settings.items()]
-    group = ConfigResource(ResourceType.GROUP, GROUP, incremental_configs=entries)
-    admin = AdminClient({**CLUSTER})
-    admin.incremental_alter_configs([group])[group].result()
+    configure_group(GROUP, settings)
 
 
 def job_of(record: Message) -> int:

@@ -55,14 +55,16 @@ check 'event sourcing' examples/run event_sourcing
 cargo build --quiet --locked --profile test --workspace --bin log-collection
 check 'log collection' "${CARGO_TARGET_DIR:-target}/debug/log-collection"
 check 'work queue' examples/run work_queue
+check 'ordered queue' examples/run ordered_queue
 check 'stream job' examples/run stream_job
 check 'schema evolution' examples/run schema_evolution
 
 "$venv/bin/pip" install -q --disable-pip-version-check --no-compile --only-binary :all: -r tests/examples/requirements.txt
-check 'ruff check' "$venv/bin/ruff" check --no-cache examples tests/bucket tests/scale
-check 'ruff format' "$venv/bin/ruff" format --no-cache --diff examples/*.py tests/bucket/bench tests/scale/bench
+check 'ruff check' "$venv/bin/ruff" check --no-cache examples tests/bucket tests/scale tests/compat/order
+check 'ruff format' "$venv/bin/ruff" format --no-cache --diff examples/*.py tests/bucket/bench tests/scale/bench tests/compat/order
 check mypy "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" examples/*.py tests/bucket/bench
 check 'mypy: scale' "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" tests/scale/bench
+check 'mypy: order' "$venv/bin/mypy" --strict --cache-dir "$venv/mypy-cache" tests/compat/order
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
