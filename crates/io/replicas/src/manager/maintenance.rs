@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use config::ServerConfig;
 use metadata::MetadataImage;
+use parking_lot::Mutex;
 use storage::{Checkpoint, DeletionTask};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
@@ -17,6 +18,7 @@ use types::{TopicIdPartition, TopicName};
 
 use super::ReplicaManager;
 use super::retention::check_retention;
+use super::sync_turns::SyncTurns;
 use crate::broker_shared::FlushRequest;
 use crate::partition::Partition;
 
@@ -24,8 +26,8 @@ use crate::partition::Partition;
 const LAG_CHECKS: u32 = 10;
 const LAG_CHECK_MIN: Duration = Duration::from_millis(100);
 const LAG_CHECK_MAX: Duration = Duration::from_secs(3);
-/// Interval of the periodic fsync of the logs. If all replicas lose power, at most the records of one interval are
-/// lost. The same task also drops cached records that are more than one interval old.
+/// Interval of the periodic fsync of the logs, which `sync_turns` selects. The same task also drops cached records that
+/// are more than one interval old.
 const SYNC_ROUND: Duration = Duration::from_secs(5);
 /// Minimum interval between two checkpoint writes. It prevents a busy loop if the configured interval is 0.
 const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
@@ -54,8 +56,9 @@ pub(crate) fn start(
         let delay = defaults.log.file_delete_delay;
         let leftovers = replicas.logs().take_leftovers(at).into_iter();
         replicas.remove_later(at, leftovers.map(|removal| (delay, removal)).collect());
+        let turns = Arc::new(Mutex::new(SyncTurns::default()));
         blocking_every(at, SYNC_ROUND, replicas, move |replicas, round| {
-            sync_round(replicas, at, round)
+            sync_round(replicas, at, round, &mut turns.lock());
         });
         blocking_every(at, SYNC_ROUND, replicas, move |replicas, _| {
             replicas.logs().forget_vanished(at)
@@ -99,13 +102,15 @@ pub(crate) fn start(
 }
 
 /// Syncs the busy logs of a directory, and frees what they no longer need.
-fn sync_round(replicas: &ReplicaManager, directory: usize, round: usize) {
+fn sync_round(replicas: &ReplicaManager, directory: usize, round: usize, turns: &mut SyncTurns) {
     // Idle replicas take turns. This change of their state also makes them busy if a read has left work behind.
     for partition in replicas.partitions_in_turn(directory, round) {
         partition.renew_retention_point();
     }
-    for partition in replicas.busy_partitions().filter(|busy| busy.directory() == directory) {
-        if partition.has_unsynced() {
+    let busy = || replicas.busy_partitions().filter(|busy| busy.directory() == directory);
+    let due = turns.select(round, busy().filter_map(|busy| Some((busy.id(), busy.sync_need()?))));
+    for partition in busy() {
+        if due.contains(&partition.id()) {
             // Errors need no handling here, because a failed sync takes the directory offline. If the disk is full, the
             // next periodic sync retries.
             let _ = partition.flush();

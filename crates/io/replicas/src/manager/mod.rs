@@ -21,6 +21,7 @@ mod retention;
 mod role_news;
 mod selection;
 mod set_aside;
+mod sync_turns;
 mod tasks;
 mod tiered_recovery;
 mod volumes;

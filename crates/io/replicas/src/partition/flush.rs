@@ -10,6 +10,17 @@ use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 use crate::broker_shared::FlushRequest;
 
+/// How urgently a log with unsynced records needs the periodic sync.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SyncNeed {
+    /// It has few new bytes, and can wait for its turn.
+    InTurn,
+    /// Its topic asks for the sync, or its recovery would grow.
+    Now,
+    /// It couldn't keep its file open. The other logs close theirs only after a sync (FILES-3).
+    LacksFile,
+}
+
 impl Partition {
     /// Schedules an fsync of the log within the given time (`flush.messages`, `flush.ms`). If the queue is full, the
     /// periodic sync handles the log instead.
@@ -76,10 +87,24 @@ impl Partition {
     }
 
     /// Whether the log has unsynced records.
-    #[must_use]
-    pub fn has_unsynced(&self) -> bool {
+    #[cfg(test)]
+    pub(crate) fn has_unsynced(&self) -> bool {
         let state = self.lock();
         state.log.recovery_point() < state.log.log_end_offset()
+    }
+
+    /// What the log needs from the periodic sync. `None` if all records are synced.
+    pub(crate) fn sync_need(&self) -> Option<SyncNeed> {
+        let state = self.lock();
+        if state.log.recovery_point() >= state.log.log_end_offset() {
+            None
+        } else if !state.log.has_open_file() {
+            Some(SyncNeed::LacksFile)
+        } else if state.sync_due().is_some() || state.log.flush_shortens_recovery() {
+            Some(SyncNeed::Now)
+        } else {
+            Some(SyncNeed::InTurn)
+        }
     }
 
     /// The recovery point: the offset at which log recovery starts after a crash.

@@ -182,3 +182,30 @@ fn registration(lone: &LoneReplicas, partition: &Partition, leader: BrokerId) ->
         ..(**image.partition(partition.id()).unwrap()).clone()
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_a_log_with_few_new_bytes_waits_for_its_turn() {
+    let lone = LoneReplicas::with_topics(&["a"]).await;
+    let partition = partition(&lone);
+    let _ = append(&partition);
+    assert_eq!(partition.sync_need(), Some(SyncNeed::Now), "its files are new");
+    partition.flush().unwrap();
+    assert_eq!(partition.sync_need(), None);
+    let _ = append(&partition);
+    for (messages, ms, need) in [
+        (Some(1), None, SyncNeed::Now),
+        (None, Some(5000), SyncNeed::Now),
+        (None, None, SyncNeed::InTurn),
+    ] {
+        set_flush(&partition, messages, ms);
+        assert_eq!(partition.sync_need(), Some(need), "{messages:?} {ms:?}");
+    }
+    for _ in 0..4 {
+        assert_eq!(partition.sync_need(), Some(SyncNeed::InTurn));
+        let mut batch = BatchBuilder::new();
+        batch.append(NewRecord::new(partition.shared.clock.now(), "k", vec![0_u8; 512 << 10]));
+        let batch = Batch::parse(&batch.finish().unwrap()).unwrap();
+        let _ = partition.append(batch, Acks::All, None).unwrap();
+    }
+    assert_eq!(partition.sync_need(), Some(SyncNeed::Now));
+}

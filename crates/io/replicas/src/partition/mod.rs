@@ -50,6 +50,7 @@ pub(crate) use ack_queue::AckQueue;
 pub(crate) use activity::{Activity, LogOffsets};
 pub use append::{AppendError, Appended};
 pub use deletion::DeleteRecordsError;
+pub(crate) use flush::SyncNeed;
 pub(crate) use follower_side::FollowTurn;
 pub use follower_side::{PushError, PushOutcome};
 pub use gauges::ReplicaGauges;

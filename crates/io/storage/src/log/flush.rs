@@ -209,7 +209,7 @@ impl Log {
         let unsynced = active.aborted.get(synced..).filter(|entries| !entries.is_empty());
         let aborted =
             unsynced.map(|entries| (self.files.path(active.base_offset, TXN_INDEX), synced, entries.to_vec()));
-        let is_due = active.size_bytes >= active.checksummed_bytes + CHECKSUMS_INTERVAL_BYTES;
+        let is_due = self.are_checksums_due();
         let checksums = is_due.then(|| active.checksums()).flatten().map(|checksums| {
             let writes = [active.offset_index.pending_write(), active.time_index.pending_write()];
             Box::new((checksums, writes))
@@ -231,6 +231,17 @@ impl Log {
             sync_names,
             sync_directory: sync_names && !durability.is_directory_synced(),
         })
+    }
+
+    fn are_checksums_due(&self) -> bool {
+        let active = self.segments.active();
+        active.size_bytes >= active.checksummed_bytes + CHECKSUMS_INTERVAL_BYTES
+    }
+
+    /// Whether a flush would shorten the recovery after a crash: it would renew the checksums, or cover a new segment.
+    #[must_use]
+    pub fn flush_shortens_recovery(&self) -> bool {
+        self.are_checksums_due() || !self.durability.are_names_synced(self.durability.names_version())
     }
 
     /// Returns a task that stops this log's flushes. Call it once nothing more will be appended to the log.

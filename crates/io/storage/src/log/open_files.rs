@@ -17,6 +17,12 @@ use crate::log_error::{LogError, StorageContext};
 const TRUNCATION_FILES: usize = 3;
 
 impl Log {
+    /// Whether the active segment's file is open. After an append, it is closed only if the budget is used up.
+    #[must_use]
+    pub fn has_open_file(&self) -> bool {
+        self.segments.active().opened_file().is_some()
+    }
+
     /// Syncs and closes the segment files that have no place in the budget of open files.
     pub(super) fn close_spare_files(&mut self) -> Result<(), LogError> {
         let spare = self.segments.unsynced().filter(|(_, file)| !file.may_stay_open());

@@ -1,0 +1,103 @@
+//! Selects the logs for one round of a directory's periodic sync.
+//!
+//! A sync of a few bytes costs the disk as many operations as a large one. So slowly written logs take turns.
+//!
+//! SYNC-1: a log with unsynced records is synced within [`ROUNDS_MAX`] rounds. It waits only if that doesn't lengthen its
+//! recovery, and if its topic's `flush.messages` and `flush.ms` allow it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use types::TopicIdPartition;
+
+use crate::partition::SyncNeed;
+
+/// A round syncs at least this many slowly written logs. So a directory with few of them has no turns.
+const TURNS_MIN: usize = 64;
+/// Linux writes dirty pages back after about 30 s by itself. A much longer wait would save the disk little.
+const ROUNDS_MAX: usize = 8;
+
+/// The logs of a directory that wait for their sync.
+#[derive(Debug, Default)]
+pub(super) struct SyncTurns {
+    /// The first round that each log has missed.
+    since: BTreeMap<TopicIdPartition, usize>,
+}
+
+impl SyncTurns {
+    /// Returns those of the `unsynced` logs that this round syncs.
+    pub(super) fn select(
+        &mut self,
+        round: usize,
+        unsynced: impl Iterator<Item = (TopicIdPartition, SyncNeed)>,
+    ) -> BTreeSet<TopicIdPartition> {
+        let (mut due, mut waiting, mut lacks_files) = (BTreeSet::new(), Vec::new(), false);
+        for (id, need) in unsynced {
+            lacks_files |= need == SyncNeed::LacksFile;
+            if need == SyncNeed::InTurn {
+                waiting.push((self.since.get(&id).copied().unwrap_or(round), id));
+            } else {
+                due.insert(id);
+            }
+        }
+        waiting.sort_unstable();
+        let turns = waiting.len().div_ceil(ROUNDS_MAX).max(TURNS_MIN);
+        self.since.clear();
+        for (place, (since, id)) in waiting.into_iter().enumerate() {
+            if lacks_files || place < turns || round + 1 >= since + ROUNDS_MAX {
+                due.insert(id);
+            } else {
+                self.since.insert(id, since);
+            }
+        }
+        due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use types::PartitionIndex;
+
+    use super::*;
+    use crate::testing::topic_id_of;
+
+    fn id(index: i32) -> TopicIdPartition {
+        TopicIdPartition {
+            topic_id: topic_id_of("a"),
+            partition: PartitionIndex(index),
+        }
+    }
+
+    fn slow(count: i32) -> impl Iterator<Item = (TopicIdPartition, SyncNeed)> {
+        (0..count).map(|index| (id(index), SyncNeed::InTurn))
+    }
+
+    #[test]
+    fn logs_that_are_always_written_share_the_rounds_evenly() {
+        for (logs, syncs) in [(12, 12), (64, 64), (500, 64), (2_000, 250)] {
+            let mut turns = SyncTurns::default();
+            let rounds = Vec::from_iter((0..20).map(|round| turns.select(round, slow(logs))));
+            assert!(rounds.iter().all(|due| due.len() == syncs), "{logs}");
+            for cycle in rounds.windows(ROUNDS_MAX) {
+                assert!(slow(logs).all(|(id, _)| cycle.iter().any(|due| due.contains(&id))));
+            }
+        }
+    }
+
+    #[test]
+    fn logs_that_were_written_once_are_all_synced_in_time() {
+        let (mut turns, mut unsynced) = (SyncTurns::default(), Vec::from_iter(slow(2_000)));
+        for round in 0..ROUNDS_MAX {
+            let due = turns.select(round, unsynced.iter().copied());
+            unsynced.retain(|(id, _)| !due.contains(id));
+        }
+        assert!(unsynced.is_empty() && turns.since.is_empty());
+    }
+
+    #[test]
+    fn an_urgent_log_needs_no_turn_and_a_lack_of_files_ends_all_waits() {
+        for (need, syncs) in [(SyncNeed::Now, 65), (SyncNeed::LacksFile, 501)] {
+            let due = SyncTurns::default().select(0, slow(500).chain([(id(500), need)]));
+            assert_eq!((due.len(), due.contains(&id(500))), (syncs, true));
+        }
+    }
+}
