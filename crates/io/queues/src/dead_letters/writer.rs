@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use config::{DeadLetterSettings, ServerConfig};
+use config::{DeadLetterSettings, ServerConfig, ShareGroupSettings};
 use coordinator::share_state::SharePartitionKey;
 use coordinators::{LeaderCalls, create_topic, setting};
 use logging::RepeatedWarnings;
@@ -59,7 +59,7 @@ pub(crate) enum DeadLetterCause {
     DeliveryLimit,
 }
 
-/// Why a group's settings lead to no topic. Its records are then archived without letters.
+/// Why a group's settings lead to no topic. Its records may then be archived without letters (LETTER-1).
 #[derive(Debug, Error)]
 enum NoTopic {
     #[error("the group no longer names a dead-letter topic")]
@@ -153,7 +153,10 @@ impl DeadLetters {
             waiting.set(dead.count());
             match self.write_batch(&dead).await {
                 Ok(next) => (dead.first_offset, pause, since) = (next, PAUSES.0, Instant::now()),
-                Err(Failure::NoTopic(reason)) => {
+                // With the order, the key's next record would hide the loss.
+                Err(Failure::NoTopic(reason))
+                    if matches!(reason, NoTopic::SwitchedOff) || !self.settings(&dead).is_ordered =>
+                {
                     self.metrics.letters_dropped.inc_by(dead.count().unsigned_abs());
                     self.warn(&dead, &reason.to_string(), "archiving records without dead letters");
                     return;
@@ -171,7 +174,7 @@ impl DeadLetters {
 
     /// Writes the letters of the first records. Returns the first offset that still needs one.
     async fn write_batch(&self, dead: &DeadRecords) -> Result<Offset, Failure> {
-        let settings = self.settings(&dead.key.group_id).ok_or(NoTopic::SwitchedOff)?;
+        let settings = self.settings(dead).dead_letters.ok_or(NoTopic::SwitchedOff)?;
         let to = self.destination(&settings, dead.key.partition.partition).await?;
         let _turn = self.batches.acquire().await;
         let rules = self
@@ -288,9 +291,9 @@ impl DeadLetters {
         self.calls.call(leader, call).await.map(drop)
     }
 
-    fn settings(&self, group_id: &str) -> Option<DeadLetterSettings> {
+    fn settings(&self, dead: &DeadRecords) -> ShareGroupSettings {
         let image = self.replicas.shared().image.load();
-        image.share_group_settings(group_id, &self.config.share).dead_letters
+        image.share_group_settings(&dead.key.group_id, &self.config.share)
     }
 
     /// Logs an event once in a while for each reason, because it repeats for every record.

@@ -7,7 +7,7 @@ use coordinator::share_state::StateBatch;
 use metadata::proto::ConfigResourceType::Topic;
 use partition::Acks;
 use records::{Batch, BatchBuilder, Compression, NewRecord, Record, RecordHeader, Tail};
-use share::AckType::{Accept, Release};
+use share::AckType::{Accept, Reject, Release};
 use tokio::time::{Instant, sleep};
 use types::TransactionVersion::V1;
 use types::{ErrorCode, Offset, ProducerIdAndEpoch, TimestampMs, TransactionMarker};
@@ -141,6 +141,19 @@ async fn markers_and_aborted_records_are_never_sent_and_hold_no_key() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_key_waits_for_a_dead_letter_topic_that_is_missing() {
+    let queue = Queue::ordered().await;
+    queue.set("errors.deadletterqueue.topic.name", "dlq.misspelt").await;
+    queue.append(keyed("aa")).await;
+    let mut member = queue.member("a");
+    assert_eq!(member.fetch(9).await, [(0, 0, 1)]);
+    member.must(Reject, 0, 0).await;
+    assert_eq!(member.fetch(9).await, []);
+    queue.enable_letters().await;
+    assert_eq!(member.fetch(9).await, [(1, 1, 1)]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deleted_head_lets_its_key_go_on() {
     let queue = Queue::ordered().await;
     queue.append(keyed("aaa")).await;
@@ -203,14 +216,17 @@ async fn a_new_leader_needs_no_finished_record() {
 async fn a_compacted_head_lets_its_key_go_on() {
     let queue = Queue::ordered().await;
     queue.set("klamm.share.retry.delay.ms", "1").await;
-    let old = NewRecord::new(TimestampMs(5), "a", "value");
-    queue.append(BatchBuilder::new().with(old.clone()).with(old)).await;
+    for (key, value) in [("cleanup.policy", "compact"), ("segment.bytes", "1048576")] {
+        queue.configure(Topic, TOPIC, key, value).await;
+    }
+    // The third record starts a new segment.
+    for _ in 0..3 {
+        let large = NewRecord::new(TimestampMs(5), "a", vec![7; 400_000]);
+        queue.append(BatchBuilder::new().with(large)).await;
+    }
     let mut member = queue.member("a");
     assert_eq!(member.fetch(9).await, [(0, 0, 1)]);
     member.must(Release, 0, 0).await;
-    for (key, value) in [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1")] {
-        queue.configure(Topic, TOPIC, key, value).await;
-    }
     // Meanwhile the cleaner runs, and the cache is emptied. The retry delay keeps the share-partition loaded.
     queue
         .lone
@@ -219,6 +235,8 @@ async fn a_compacted_head_lets_its_key_go_on() {
         .confirmation
         .confirm(Instant::now() + 4 * LOCK);
     sleep(4 * LOCK).await;
+    let log = queue.replica().read_committed(Offset::ZERO, 1 << 20).unwrap().0;
+    assert_eq!(records_in(&log)[0].offset, Offset(1));
     assert_eq!(at_once(member.fetch(9)).await, [(1, 1, 1)]);
 }
 
