@@ -20,6 +20,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "events.proto",
         "group_activity.proto",
         "saved_offsets.proto",
+        "kept_topics.proto",
         "mirror_changes.proto",
         "mirror_calls.proto",
         "misfits.proto",

@@ -105,7 +105,13 @@ impl Controller {
             self.spawn_watch(broker.id, broker.epoch, term);
         }
         self.config.first_users.report_missing(&image);
-        tokio::join!(biased; self.rebalance_leaders(), self.remove_expired_tokens(), self.balance());
+        tokio::join!(
+            biased;
+            self.rebalance_leaders(),
+            self.remove_expired_tokens(),
+            self.forget_expired_topics(),
+            self.balance()
+        );
     }
 
     /// Writes the first records of a new cluster. No broker can register without them, so a failed write is repeated.

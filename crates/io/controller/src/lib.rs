@@ -7,6 +7,7 @@
 mod active;
 mod balancer;
 mod expired_tokens;
+mod expired_topics;
 mod feed;
 mod first_users;
 mod heartbeat;

@@ -9,6 +9,7 @@ use controller::{Controller, ControllerConfig, FirstUsers, RpcRaftTransport};
 use metadata::balance::settings::BalanceSettings;
 use metadata::control::{ControlDefaults, KafkaConfigRules};
 use metadata::features::first_levels;
+use metadata::undo::UndoSettings;
 use rpc::{PeerIdentity, Services};
 use storage::FileSystem;
 
@@ -107,6 +108,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
             unclean_leader_election_enable: config.defaults.get("unclean.leader.election.enable") == Some("true"),
             authorizer: environment.security.authorizer().cloned(),
             keeps_events: true,
+            undo: UndoSettings::of_node(&config.defaults),
             balance: BalanceSettings::of_node(&config.defaults),
         },
         config_rules: Arc::new(KafkaConfigRules::new(config.defaults.clone())),

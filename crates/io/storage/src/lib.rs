@@ -32,8 +32,8 @@ pub mod testing;
 pub use atomic_file::{create_dir_durably, read_file, read_text, write_file_atomically};
 pub use descriptors::{waiting_for_descriptors, with_file_budget};
 pub use directory::{
-    Checkpoint, CheckpointEntry, CheckpointedOffsets, DirectoryError, DirectoryRemoval, Incarnation, LogDirectory,
-    MetaProperties, PartitionDirectory, RetiredPartition, SeenMetadata, SetAsideLog, SetAsideNote,
+    Checkpoint, CheckpointEntry, CheckpointedOffsets, DirectoryError, DirectoryRemoval, Incarnation, KeptNote,
+    LogDirectory, MetaProperties, PartitionDirectory, RetiredPartition, SeenMetadata, SetAsideLog, SetAsideNote,
 };
 pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall};
 pub use file_system::{File, FileLock, FileStat, FileSystem, OpenMode};

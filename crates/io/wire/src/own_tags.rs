@@ -60,6 +60,10 @@ pub const MISFITS_TAG: i32 = 10_310;
 /// value is the `ActivityReply`.
 pub const ACTIVITY_TAG: i32 = 10_340;
 
+/// In a DescribeCluster request, this tag has a `KeptCall` of `proto/kept_topics.proto`. In the response, its value is the
+/// `KeptReply`.
+pub const KEPT_TAG: i32 = 10_360;
+
 /// In an OffsetFetch request, this tag has a `SavedOffsetsCall` of `proto/saved_offsets.proto`. In the response, its value
 /// is the `SavedOffsetsReply`.
 pub const SAVED_OFFSETS_TAG: i32 = 10_380;
@@ -126,6 +130,7 @@ own_calls! {
     MIRROR_TAG in DescribeClusterRequest: MirrorCall => MirrorReply,
     BALANCE_TAG in DescribeClusterRequest: BalanceCall => BalanceReply,
     ACTIVITY_TAG in DescribeClusterRequest: ActivityCall => ActivityReply,
+    KEPT_TAG in DescribeClusterRequest: KeptCall => KeptReply,
     SAVED_OFFSETS_TAG in OffsetFetchRequest: SavedOffsetsCall => SavedOffsetsReply,
     SAVED_GROUPS_TAG in ListGroupsRequest: SavedGroupsCall => SavedGroupsReply,
     POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,

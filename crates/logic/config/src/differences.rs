@@ -119,6 +119,7 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.schema.registry.listener",
     "klamm.slow.round.trip.ms",
     "klamm.suspend.idle.threads.enable",
+    "klamm.undo.keep.ms",
 ];
 
 #[cfg(test)]

@@ -22,6 +22,8 @@ pub struct ImageDelta {
     pub topics_deleted: BTreeMap<TopicId, TopicName>,
     /// Those of `topics_deleted` for which nothing proves a deletion. Brokers set their logs aside.
     pub topics_set_aside: BTreeSet<TopicId>,
+    /// Deleted topics that were purged, or are no longer kept.
+    pub topics_forgotten: BTreeSet<TopicId>,
     /// New and changed partitions, including those of created topics.
     pub partitions_changed: BTreeSet<TopicIdPartition>,
     /// The resources whose configuration has changed. Deleted topics aren't included.
@@ -57,6 +59,7 @@ impl ImageDelta {
         for topic in newer.topics() {
             delta.compare_topic(older.topic_by_id(topic.id), topic);
         }
+        delta.topics_forgotten.extend(older.kept_since(newer));
         delta.compare_configs(older, newer);
         delta.compare_configs(newer, older);
         let known = older.brokers().chain(newer.brokers()).map(|broker| broker.id);
@@ -99,6 +102,8 @@ impl ImageDelta {
             // A new topic appears in the delta through the records of its partitions.
             Record::Topic(_) => {}
             Record::RemoveTopic(record) => self.note_deleted_topic(older, newer, &record.topic_id),
+            Record::KeptTopic(record) => self.note_deleted_topic(older, newer, &record.topic_id),
+            Record::ForgetTopic(record) => self.topics_forgotten.extend(uuid_from(&record.topic_id).map(TopicId)),
             Record::SetTopicAside(record) => {
                 self.note_deleted_topic(older, newer, &record.topic_id);
                 let id = uuid_from(&record.topic_id).ok().map(TopicId);

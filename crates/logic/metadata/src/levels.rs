@@ -32,7 +32,7 @@ const LEVELS: &[(&str, &str)] = &[
     ),
     (
         "0.4",
-        "failover from silent and slow paths between hosts, pins for reassigned partitions, mirrored share groups, restore points at a stop, the schema registry, and the list of events",
+        "failover from silent and slow paths between hosts, pins for reassigned partitions, mirrored share groups, restore points at a stop, the schema registry, undo, and the list of events",
     ),
 ];
 

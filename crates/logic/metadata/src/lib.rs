@@ -26,6 +26,8 @@ pub mod record;
 pub mod rescue_plan;
 mod safe_to_stop;
 pub mod schemas;
+pub mod undelete_plan;
+pub mod undo;
 
 pub use advertised::{AdvertisedAddress, SharedAddress, addresses_to_try, shared_addresses};
 pub use aside_log::{AsideLog, LEADER_LACKED, MOVE_UNCHECKED, TOPIC_REPLACED};
@@ -37,7 +39,7 @@ pub use image::{
     USER, security_protocol_code,
 };
 pub use inter_broker::inter_broker_feature;
-pub use log_fate::{LogFate, StoredLog, fate_of, was_copied};
+pub use log_fate::{LogFate, StoredLog, fate_of, fate_of_kept, was_copied};
 pub use proto::DelegationToken;
 pub use record::ReplayError;
 pub use safe_to_stop::{PartitionRisk, QuorumRisk, StopPartition, StopRisks, StopVoter, risks_of_stopping};

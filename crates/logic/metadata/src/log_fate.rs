@@ -4,7 +4,7 @@
 //! absence of metadata is no proof. Nor is a topic with the same name and another id, because a damaged
 //! `partition.metadata` looks like that.
 
-use types::{BrokerId, LeaderEpoch, TopicIdPartition, TopicName};
+use types::{BrokerId, LeaderEpoch, TopicId, TopicIdPartition, TopicName};
 
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::levels::Level;
@@ -29,6 +29,11 @@ pub enum LogFate {
     Served,
     /// The log is deleted.
     Deleted,
+    /// The log is kept for an undelete.
+    Kept {
+        /// False if the broker may have lost the log's last records since the deletion.
+        is_clean: bool,
+    },
     /// The replica has moved. The log is deleted if the remaining replicas have its records (MOVED-1 of `partition`).
     Moved,
     /// The log is set aside for this reason.
@@ -39,6 +44,15 @@ pub enum LogFate {
 /// broker has seen.
 #[must_use]
 pub fn fate_of(image: &MetadataImage, broker: BrokerId, log: StoredLog<'_>) -> LogFate {
+    if let Some(kept) = image.kept_topic(log.id.topic_id)
+        && let Some(partition) = usize::try_from(log.id.partition.0)
+            .ok()
+            .and_then(|at| kept.partitions.get(at))
+        && partition.replicas.contains(&broker.0)
+    {
+        let is_clean = !kept.unclean_brokers.contains(&broker.0);
+        return LogFate::Kept { is_clean };
+    }
     let namesake = image.topic(log.topic.as_str());
     let reason = match image.partition(log.id) {
         Some(partition) if partition.replicas.contains(&broker) => return LogFate::Served,
@@ -57,6 +71,21 @@ pub fn fate_of(image: &MetadataImage, broker: BrokerId, log: StoredLog<'_>) -> L
         LogFate::Deleted
     } else {
         LogFate::SetAside(reason)
+    }
+}
+
+/// Decides again on a log of `topic` that was kept (KEEP-1). A log that is `claimed` for another topic counts as served,
+/// unless that topic is gone for good.
+#[must_use]
+pub fn fate_of_kept(image: &MetadataImage, topic: TopicId, claimed: Option<TopicId>, is_empty: bool) -> LogFate {
+    let owner = claimed.unwrap_or(topic);
+    match image.kept_topic(owner) {
+        None if image.was_deleted(owner) => LogFate::Deleted,
+        _ if claimed.is_some() => LogFate::Served,
+        Some(kept) if !kept.is_undeleted => LogFate::Kept { is_clean: true },
+        Some(_) if is_empty => LogFate::Deleted,
+        Some(_) => LogFate::SetAside("its topic was undeleted without this log"),
+        None => LogFate::SetAside("its topic was deleted, but the metadata no longer has that deletion"),
     }
 }
 

@@ -168,7 +168,7 @@ static TABLE: &[ApiRow] = rows! {
     UpdateFeatures => node::update_features (cluster Alter) [both],
     DescribeCluster => node::describe_cluster
         (Describe on Cluster, Alter on Cluster, ClusterAction on Cluster, Describe on Topic, DescribeConfigs on Topic,
-         Describe on Group, DescribeConfigs on Group, DescribeConfigs on Cluster)
+         Describe on Group, DescribeConfigs on Group, DescribeConfigs on Cluster, Delete on Cluster, Delete on Topic)
         [describe_controllers],
     DescribeProducers => records::describe_producers (Read on Topic),
     UnregisterBroker => node::unregister_broker (cluster Alter) [both],

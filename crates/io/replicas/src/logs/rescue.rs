@@ -14,8 +14,8 @@ use super::{LogManager, LogManagerError};
 
 impl LogManager {
     /// The set-aside log at `path`, with the index of its data directory.
-    pub(crate) fn set_aside_at(&self, path: &str) -> Option<(usize, SetAsideLog)> {
-        self.set_aside.lock().logs.get(Path::new(path)).cloned()
+    pub(crate) fn set_aside_at(&self, path: impl AsRef<Path>) -> Option<(usize, SetAsideLog)> {
+        self.set_aside.lock().logs.get(path.as_ref()).cloned()
     }
 
     /// The set-aside logs that a rescue has claimed, each with the replica that it becomes.
@@ -49,7 +49,10 @@ impl LogManager {
         now: TimestampMs,
     ) -> Result<Log, LogManagerError> {
         let (directory, input) = (self.open_directory(at)?, self.input_for(at, log, now)?);
-        let topic_id = directory.topic_id_in(&log.path)?.unwrap_or(TopicId(Uuid::max()));
+        let topic_id = directory
+            .topic_id_in(&log.path)?
+            .or(log.note.topic_id)
+            .unwrap_or(TopicId(Uuid::max()));
         let keep = LogConfig {
             retention_ms: None,
             delete: false,
@@ -92,6 +95,10 @@ impl LogManager {
         if log.note.moved.take().is_some() {
             "its replica has moved, and a rescue has claimed it".clone_into(&mut log.note.reason);
         }
+        if log.note.kept.is_some() {
+            "its topic was deleted, and an undelete has claimed it, but hasn't finished"
+                .clone_into(&mut log.note.reason);
+        }
         self.open_directory(at)?.relabel(&log, topic_id)?;
         self.note_set_aside(at, vec![log]);
         Ok(())
@@ -116,6 +123,10 @@ impl LogManager {
         // The removal of an unopened log renames the directory of its name, so that name must be its own.
         self.check_name(at, partition, id.topic_id)?;
         self.clear_place(at, partition, None)?;
+        // An undelete may have gone on without a broker that was killed in the middle of its claim.
+        if self.open_directory(at)?.topic_id_in(&log.path)? != Some(id.topic_id) {
+            self.open_directory(at)?.relabel(log, id.topic_id)?;
+        }
         let unopened = UnopenedLog {
             partition: partition.clone(),
             input: self.input_for(at, log, now)?,
@@ -127,10 +138,10 @@ impl LogManager {
         Ok(())
     }
 
-    /// Gives a claimed log the partition's directory name. The checkpoint files must have its offsets.
-    pub(crate) fn restore(&self, at: usize, log: &Path, partition: &TopicPartition) -> Result<(), LogManagerError> {
-        self.open_directory(at)?.restore(log, partition)?;
-        self.forget_set_aside(log);
+    /// Gives claimed logs their partitions' directory names. The checkpoint files must have their offsets.
+    pub(crate) fn restore(&self, at: usize, logs: &[(&Path, &TopicPartition)]) -> Result<(), LogManagerError> {
+        self.open_directory(at)?.restore(logs)?;
+        logs.iter().for_each(|(log, _)| self.forget_set_aside(log));
         Ok(())
     }
 }

@@ -1,5 +1,6 @@
 //! The logs that this broker has set aside (promise KEEP in `docs/reference/promises.md`). They belong to no replica,
-//! so neither retention nor a full disk deletes them. Only an operator does.
+//! so neither retention nor a full disk deletes them. Only an operator does. The exceptions are in
+//! `manager::moved_logs` and `manager::kept_logs`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -18,6 +19,8 @@ pub(crate) struct SetAsideLogs {
     pub(super) logs: BTreeMap<PathBuf, (usize, SetAsideLog)>,
     /// Whether `logs` has changed since the findings were updated.
     pub(super) changed: bool,
+    /// Whether a log was added or replaced since [`LogManager::take_set_aside_news`].
+    has_news: bool,
 }
 
 impl FoundLog {
@@ -68,8 +71,8 @@ impl LogManager {
         let sync = logs.len() <= SYNCED_NOTES_MAX;
         let (mut done, mut failure) = (Vec::new(), None);
         for (path, note) in logs {
-            // A reassignment must not wait for syncs. A log that loses its note stays until the operator discards it.
-            let sync = sync && note.moved.is_none();
+            // A reassignment or a deletion must not wait for syncs. A moved log that loses its note is left to the operator.
+            let sync = sync && note.moved.is_none() && note.kept.is_none();
             match directory.set_aside(&path, note, sync) {
                 Ok(log) => done.push(log),
                 Err(error) => failure = Some(error),
@@ -91,15 +94,15 @@ impl LogManager {
             .unwrap_or(true)
     }
 
-    /// Leaves the log of a moved replica to the operator. Blocks on the disk.
-    pub(crate) fn keep_moved(
+    /// Leaves the log of a moved replica or a deleted topic to the operator. Blocks on the disk.
+    pub(crate) fn leave_to_operator(
         &self,
         at: usize,
         mut log: SetAsideLog,
         topic_id: TopicId,
         reason: &str,
     ) -> Result<(), LogManagerError> {
-        (log.note.moved, log.note.reason) = (None, reason.to_owned());
+        (log.note.moved, log.note.kept, log.note.reason) = (None, None, reason.to_owned());
         self.open_directory(at)?.relabel(&log, topic_id)?;
         warn_of(std::slice::from_ref(&log));
         self.note_set_aside(at, vec![log]);
@@ -118,9 +121,10 @@ impl LogManager {
             directory.keep_only_damaged_bytes(&log.path)?;
             (log.size_bytes, log.note.offsets) = (0, None);
             let reason = "its replica has moved, and only its .damaged files are left";
-            return self.keep_moved(at, log, topic_id, reason).map(|()| None);
+            return self.leave_to_operator(at, log, topic_id, reason).map(|()| None);
         }
         let removal = directory.retire_set_aside(&log)?;
+        directory.sync_names()?;
         self.forget_set_aside(&log.path);
         Ok(removal)
     }
@@ -138,22 +142,30 @@ impl LogManager {
     pub(crate) fn note_set_aside(&self, at: usize, logs: Vec<SetAsideLog>) {
         let mut all = self.set_aside.lock();
         all.changed |= !logs.is_empty();
+        all.has_news |= !logs.is_empty();
         let by_path = logs.into_iter().map(|log| (log.path.clone(), (at, log)));
         all.logs.extend(by_path);
     }
 
-    /// Forgets the set-aside logs of directory `at` that an operator has removed. Blocks on the disk.
+    /// Forgets the set-aside logs of directory `at` that an operator has removed. Kept logs are too many to check.
+    /// Blocks on the disk.
     pub(crate) fn forget_vanished(&self, at: usize) {
-        let Ok(directory) = self.open_directory(at) else { return };
-        let files = directory.shared_file_system();
-        for (_, log) in self.set_aside_logs().into_iter().filter(|(place, _)| *place == at) {
-            if files.exists(&log.path).is_ok_and(|exists| !exists) {
+        for (_, log) in self.set_aside_that(|place, note| place == at && !note.is_only_kept()) {
+            if !self.is_present(at, &log) {
                 self.forget_set_aside(&log.path);
             }
         }
     }
 
-    pub(super) fn forget_set_aside(&self, path: &Path) {
+    /// False if an operator has removed the log's directory. Opening the log would create it again. Blocks on the disk.
+    pub(crate) fn is_present(&self, at: usize, log: &SetAsideLog) -> bool {
+        let Ok(directory) = self.open_directory(at) else {
+            return true;
+        };
+        directory.shared_file_system().exists(&log.path).unwrap_or(true)
+    }
+
+    pub(crate) fn forget_set_aside(&self, path: &Path) {
         let mut all = self.set_aside.lock();
         all.changed |= all.logs.remove(path).is_some();
     }
@@ -161,7 +173,20 @@ impl LogManager {
     /// The logs that are set aside, each with the index of its data directory.
     #[must_use]
     pub fn set_aside_logs(&self) -> Vec<(usize, SetAsideLog)> {
-        self.set_aside.lock().logs.values().cloned().collect()
+        self.set_aside_that(|_, _| true)
+    }
+
+    pub(crate) fn set_aside_that(&self, is_wanted: impl Fn(usize, &SetAsideNote) -> bool) -> Vec<(usize, SetAsideLog)> {
+        let all = self.set_aside.lock();
+        all.logs
+            .values()
+            .filter(|(at, log)| is_wanted(*at, &log.note))
+            .cloned()
+            .collect()
+    }
+
+    pub(crate) fn take_set_aside_news(&self) -> bool {
+        std::mem::take(&mut self.set_aside.lock().has_news)
     }
 
     /// Calls `report` with all set-aside logs, if they have changed since the last call.
@@ -176,7 +201,10 @@ impl LogManager {
 /// Logs one warning for each topic and reason.
 fn warn_of(logs: &[SetAsideLog]) {
     let mut groups: BTreeMap<(&TopicName, &str), Vec<&SetAsideLog>> = BTreeMap::new();
-    for log in logs.iter().filter(|log| log.note.moved.is_none()) {
+    for log in logs
+        .iter()
+        .filter(|log| log.note.moved.is_none() && !log.note.is_only_kept())
+    {
         let key = (&log.note.partition.topic, log.note.reason.as_str());
         groups.entry(key).or_default().push(log);
     }

@@ -8,6 +8,7 @@ mod cleaner;
 mod creation;
 mod directories;
 mod directory_watch;
+mod kept_logs;
 mod lost_logs;
 mod lost_records;
 mod maintenance;
@@ -24,6 +25,7 @@ mod set_aside;
 mod sync_turns;
 mod tasks;
 mod tiered_recovery;
+mod undelete;
 mod volumes;
 
 pub use moves::FutureReplica;

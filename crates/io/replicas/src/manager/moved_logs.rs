@@ -73,7 +73,7 @@ impl ReplicaManager {
     /// Continues each check at the offset in `reached`. Returns that offset for the checks that are still open.
     async fn check_moved_logs(self: &Arc<Self>, reached: &BTreeMap<PathBuf, Offset>) -> BTreeMap<PathBuf, Offset> {
         let (mut open, mut copies) = (BTreeMap::new(), None);
-        for (at, log) in self.logs.set_aside_logs() {
+        for (at, log) in self.logs.set_aside_that(|_, note| note.moved.is_some()) {
             let (Some(moved), Some(topic_id), Some(offsets)) = (log.note.moved, log.note.topic_id, log.note.offsets)
             else {
                 continue;
@@ -209,8 +209,8 @@ impl ReplicaManager {
     }
 
     /// False if the operator has claimed or discarded the log during the check. The caller holds `rescuing`.
-    fn is_unchanged(&self, log: &SetAsideLog) -> bool {
-        let current = self.logs.set_aside_at(&log.path.to_string_lossy());
+    pub(super) fn is_unchanged(&self, log: &SetAsideLog) -> bool {
+        let current = self.logs.set_aside_at(&log.path);
         current.is_some_and(|(_, current)| current == *log)
     }
 
@@ -242,7 +242,10 @@ impl ReplicaManager {
             let _ = replicas.forget_removed(at);
             match verdict {
                 Verdict::Delete => replicas.logs.retire_moved(at, log, topic_id),
-                Verdict::Keep(reason) => replicas.logs.keep_moved(at, log, topic_id, &reason).map(|()| None),
+                Verdict::Keep(reason) => replicas
+                    .logs
+                    .leave_to_operator(at, log, topic_id, &reason)
+                    .map(|()| None),
             }
         });
         match self.unless_offline(at, work).await {

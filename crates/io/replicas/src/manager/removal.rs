@@ -8,7 +8,7 @@ use std::time::Duration;
 use metadata::levels::Level;
 use metadata::{ImageDelta, LogFate, MOVE_UNCHECKED, MetadataImage, StoredLog, TOPIC_REPLACED, fate_of, was_copied};
 use partition::MovedLog;
-use storage::{DirectoryRemoval, SetAsideNote};
+use storage::{DirectoryRemoval, KeptNote, SetAsideNote};
 use tokio::time::{Instant, sleep_until};
 use types::{LeaderEpoch, Offset, TopicIdPartition, TopicName, TopicPartition};
 
@@ -16,6 +16,8 @@ use super::ReplicaManager;
 use super::set_aside::note_of;
 use crate::logs::FoundLog;
 use crate::partition::Partition;
+
+const TOPIC_KEPT: &str = "its topic was deleted, and is kept for `klamm topic undelete`";
 
 struct Retiring {
     id: TopicIdPartition,
@@ -61,19 +63,30 @@ impl ReplicaManager {
     pub(super) async fn remove_topics(self: &Arc<Self>, image: &MetadataImage, delta: &ImageDelta) {
         let of_them = |id: &TopicIdPartition| Some((*id, delta.topics_deleted.get(&id.topic_id)?.clone()));
         let leaving = self.hosted.read().keys().filter_map(of_them).collect();
-        let retiring = self.end_replicas(leaving, |partition| {
-            if !delta.topics_set_aside.contains(&partition.id().topic_id) {
-                return None;
-            }
+        let mut retiring = self.end_replicas(leaving, |partition| {
+            let end = partition.status().log_end_offset;
             let log = StoredLog {
                 id: partition.id(),
                 topic: partition.topic(),
                 last_epoch: None,
-                is_empty: partition.status().log_end_offset == Offset::ZERO,
+                is_empty: end == Offset::ZERO,
             };
-            let is_kept = matches!(fate_of(image, self.shared.local, log), LogFate::SetAside(_));
-            is_kept.then(|| note_of(partition, TOPIC_REPLACED))
+            match fate_of(image, self.shared.local, log) {
+                fate @ LogFate::Kept { .. } => Some(SetAsideNote {
+                    kept: kept_note(fate, Some(end)),
+                    ..note_of(partition, TOPIC_KEPT)
+                }),
+                LogFate::SetAside(_) if delta.topics_set_aside.contains(&log.id.topic_id) => {
+                    Some(note_of(partition, TOPIC_REPLACED))
+                }
+                _ => None,
+            }
         });
+        for log in retiring.values_mut().flatten() {
+            if delta.topics_forgotten.contains(&log.id.topic_id) {
+                log.delay = Duration::ZERO;
+            }
+        }
         self.retire_directories(retiring).await;
     }
 
@@ -210,6 +223,7 @@ impl ReplicaManager {
                 ending: None,
                 note: reason_of(fate).map(|reason| SetAsideNote {
                     moved,
+                    kept: kept_note(fate, Some(end)),
                     ..found.into_note(id, reason)
                 }),
             });
@@ -239,7 +253,11 @@ impl ReplicaManager {
                 end: Offset(i64::MAX),
                 last_epoch: LeaderEpoch::NONE,
             });
-            let note = reason_of(fate).map(|reason| SetAsideNote { moved, ..note(reason) });
+            let note = reason_of(fate).map(|reason| SetAsideNote {
+                moved,
+                kept: kept_note(fate, None),
+                ..note(reason)
+            });
             retiring.entry(directory).or_default().push(Retiring {
                 id,
                 name,
@@ -365,8 +383,17 @@ fn reason_of(fate: LogFate) -> Option<&'static str> {
     match fate {
         LogFate::SetAside(reason) => Some(reason),
         LogFate::Moved => Some(MOVE_UNCHECKED),
+        LogFate::Kept { .. } => Some(TOPIC_KEPT),
         LogFate::Served | LogFate::Deleted => None,
     }
+}
+
+fn kept_note(fate: LogFate, end: Option<Offset>) -> Option<KeptNote> {
+    let LogFate::Kept { is_clean } = fate else { return None };
+    Some(KeptNote {
+        end: end.filter(|_| is_clean),
+        is_synced: false,
+    })
 }
 
 fn not_renamed(error: impl std::fmt::Display) -> Option<DirectoryRemoval> {

@@ -22,6 +22,9 @@ pub enum RescueError {
     /// The log belongs to a rescued topic, and the broker hasn't opened it yet.
     #[error("{0} already belongs to a rescued topic: see the broker's log if it stays offline")]
     Rescued(String),
+    /// A kept log was discarded or undeleted during the call.
+    #[error("the kept logs have changed meanwhile: repeat the command")]
+    NotKept,
     /// The log's data directory went offline.
     #[error("the log directory of {0} is offline")]
     Offline(String),
@@ -98,6 +101,8 @@ impl ReplicaManager {
         }
         for (at, claimed) in by_directory {
             let ids: Vec<TopicIdPartition> = claimed.iter().map(|(id, ..)| *id).collect();
+            // A second undelete may still work on these logs.
+            let _one = self.rescuing.lock().await;
             let replicas = Arc::clone(self);
             let restored = self.pool_of(at).run(move || replicas.restore(at, &claimed));
             match self.unless_offline(at, restored).await {
@@ -121,7 +126,10 @@ impl ReplicaManager {
         // After a kill, a log without its recovery point would be cut at the first gap that compaction has left.
         self.note_removal(at);
         self.forget_removed(at)?;
-        let restore = |(_, name, log): &Claimed| self.logs.restore(at, &log.path, name);
-        claimed.iter().try_for_each(restore)
+        let places: Vec<_> = claimed
+            .iter()
+            .map(|(_, name, log)| (log.path.as_path(), name))
+            .collect();
+        self.logs.restore(at, &places)
     }
 }

@@ -66,7 +66,8 @@ impl ReplicaManager {
 
     /// Updates the findings and the metric, if the set-aside logs have changed. Never blocks on the disk.
     pub fn report_set_aside(&self) {
-        self.logs.report_set_aside(|logs| {
+        self.logs.report_set_aside(|mut logs| {
+            logs.retain(|log| !log.note.is_only_kept());
             // A log that only waits for its check needs no operator.
             let kept = logs.iter().filter(|log| log.note.moved.is_none());
             let count = i64::try_from(kept.count()).unwrap_or(i64::MAX);

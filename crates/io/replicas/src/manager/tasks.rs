@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use config::ServerConfig;
 
-use super::{ReplicaManager, cleaner, directory_watch, maintenance, moved_logs};
+use super::{ReplicaManager, cleaner, directory_watch, kept_logs, maintenance, moved_logs};
 use crate::broker_shared::DiskQueues;
 use crate::fault::FaultSink;
 use crate::healing;
@@ -16,6 +16,7 @@ impl ReplicaManager {
         cleaner::start(self, config);
         healing::start(self, config);
         tokio::spawn(moved_logs::run(Arc::clone(self)));
+        tokio::spawn(kept_logs::run(Arc::clone(self)));
         maintenance::start(self, config, queues.flushes, queues.deletions);
     }
 }

@@ -244,15 +244,13 @@ impl LogDirectory {
         Ok(retired)
     }
 
-    /// As [`Self::retire_partitions`], for one set-aside log.
+    /// As [`Self::retire_partitions`], for one set-aside log. The caller afterwards calls [`Self::sync_names`].
     ///
     /// # Errors
-    /// `Storage` if the directory can't be renamed or synced.
+    /// `Storage` if the directory can't be renamed.
     pub fn retire_set_aside(&self, log: &SetAsideLog) -> RetiredPartition {
         let unique = log.note.topic_id.map_or(Uuid::nil(), |id| id.0);
-        let removal = self.rename_away(&log.path, &log.note.partition, unique)?;
-        self.sync_names()?;
-        Ok(removal)
+        self.rename_away(&log.path, &log.note.partition, unique)
     }
 
     fn rename_away(&self, from: &Path, partition: &TopicPartition, unique: Uuid) -> RetiredPartition {
@@ -323,7 +321,7 @@ impl LogDirectory {
             let moved = self
                 .set_aside_logs()?
                 .into_iter()
-                .filter(|log| log.note.moved.is_some());
+                .filter(|log| log.note.moved.is_some() || log.note.kept.is_some_and(|kept| !kept.is_synced));
             let moved: HashSet<_> = moved.map(|log| log.note.partition).collect();
             partitions.retain(|partition| !moved.contains(partition));
         }

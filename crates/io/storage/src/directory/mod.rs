@@ -22,4 +22,4 @@ pub use log_directory::{DirectoryRemoval, LogDirectory, RetiredPartition};
 pub use meta_properties::MetaProperties;
 pub use partition_directory::PartitionDirectory;
 pub use seen_metadata::SeenMetadata;
-pub use set_aside::{CheckpointedOffsets, SetAsideLog, SetAsideNote};
+pub use set_aside::{CheckpointedOffsets, KeptNote, SetAsideLog, SetAsideNote};

@@ -2,7 +2,8 @@
 //! - `<topic>-<partition>`;
 //! - `<topic>-<partition>.<unique id>-delete` before its removal;
 //! - `<topic>-<partition>.<unique id>-future` while the log is being copied from another log directory;
-//! - `<topic>-<partition>.<unique id>-stray` for a log that is set aside.
+//! - `<topic>-<partition>.<unique id>-stray` for a log that is set aside. For the log of a kept topic, the unique id is
+//!   `<topic id>-kept`.
 
 use std::path::PathBuf;
 
@@ -13,6 +14,7 @@ const MAX_NAME_BYTES: usize = 255;
 const DELETE_SUFFIX: &str = "-delete";
 const FUTURE_SUFFIX: &str = "-future";
 const STRAY_SUFFIX: &str = "-stray";
+const KEPT_SUFFIX: &str = "-kept-stray";
 
 /// A partition in a log directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,6 +67,18 @@ pub(crate) fn future_name(partition: &TopicPartition, unique: Uuid) -> String {
 /// The name of the directory of a log that is set aside.
 pub(crate) fn stray_name(partition: &TopicPartition, unique: Uuid) -> String {
     unique_name(partition, unique, STRAY_SUFFIX)
+}
+
+/// The name of the directory of a kept topic's log. It tells the log's fate even if a full disk has no room for a note.
+pub(crate) fn kept_name(partition: &TopicPartition, topic_id: Uuid) -> String {
+    unique_name(partition, topic_id, KEPT_SUFFIX)
+}
+
+/// The topic id in a [`kept_name`].
+pub(crate) fn parse_kept(name: &str) -> Option<TopicId> {
+    Uuid::try_parse(name.strip_suffix(KEPT_SUFFIX)?.rsplit_once('.')?.1)
+        .ok()
+        .map(TopicId)
 }
 
 /// Parses the name of a future replica's directory.

@@ -47,6 +47,17 @@ pub struct SetAsideNote {
     pub rescue_id: Option<TopicId>,
     /// Set while the log only waits for the remaining replicas to check their copies (MOVED-1 of `partition`).
     pub moved: Option<MovedLog>,
+    /// Set while the log is kept for an undelete.
+    pub kept: Option<KeptNote>,
+}
+
+/// What is known about the log of a kept topic.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct KeptNote {
+    /// The log end offset at the deletion. `None` if the log may have lost records before it was noted.
+    pub end: Option<Offset>,
+    /// Whether the records and the note survive a power cut.
+    pub is_synced: bool,
 }
 
 /// A log that is set aside.
@@ -71,6 +82,7 @@ impl SetAsideNote {
             offsets: None,
             rescue_id: None,
             moved: None,
+            kept: None,
         }
     }
 
@@ -79,6 +91,12 @@ impl SetAsideNote {
     pub fn with_offsets(mut self, offsets: CheckpointedOffsets) -> Self {
         self.offsets = Some(offsets);
         self
+    }
+
+    /// Whether the log is kept for an undelete that hasn't begun. It needs no operator.
+    #[must_use]
+    pub fn is_only_kept(&self) -> bool {
+        self.kept.is_some() && self.rescue_id.is_none()
     }
 
     /// The file's text. It ends with a checksum, because a wrong log start offset would delete records in a rescue.
@@ -99,6 +117,10 @@ impl SetAsideNote {
             lines.push(format!("moved.epoch={}", moved.epoch.0));
             lines.push(format!("moved.end={}", moved.end));
             lines.push(format!("moved.last.epoch={}", moved.last_epoch.0));
+        }
+        if let Some(kept) = self.kept {
+            lines.push(format!("kept.synced={}", kept.is_synced));
+            lines.extend(kept.end.map(|end| format!("kept.end={end}")));
         }
         with_checksum(&(lines.join("\n") + "\n"))
     }
@@ -131,6 +153,10 @@ impl SetAsideNote {
             reason: value("reason")?.to_owned(),
             offsets: offsets(),
             moved: moved(),
+            kept: value("kept.synced").map(|synced| KeptNote {
+                end: offset("kept.end"),
+                is_synced: synced == "true",
+            }),
             rescue_id: value("rescue.id").and_then(TopicId::parse),
         })
     }
@@ -169,7 +195,12 @@ impl LogDirectory {
             written => written.during("write", &file)?,
         }
         let unique = note.topic_id.map_or(Uuid::nil(), |id| id.0);
-        let path = self.free_name(&note.partition, unique, partition_directory::stray_name)?;
+        let name_of = if note.kept.is_some() {
+            partition_directory::kept_name
+        } else {
+            partition_directory::stray_name
+        };
+        let path = self.free_name(&note.partition, unique, name_of)?;
         self.file_system().rename(from, &path).during("rename", from)?;
         Ok(SetAsideLog { path, size_bytes, note })
     }
@@ -190,16 +221,22 @@ impl LogDirectory {
             let Some(named) = partition_directory::parse_stray(&name) else {
                 continue;
             };
+            let kept_id = partition_directory::parse_kept(&name);
             let path = self.path().join(name);
             if !files.is_dir(&path).during("stat", &path)? {
                 continue;
             }
             let text = read_text_leniently(files, &path.join(NOTE)).during("read", &path)?;
             let note = match text.and_then(|text| SetAsideNote::decode(&text, &named)) {
-                Some(note) => note,
-                None => {
-                    let topic_id = read_topic_id(files, &path).during("read", &path)?;
-                    SetAsideNote::new(named, topic_id, "the reason is unknown")
+                // A power cut can bring back the note with which the log was claimed for the topic that is now kept.
+                Some(note) if kept_id.is_none() || note.rescue_id != kept_id => note,
+                _ => {
+                    let topic_id = read_topic_id(files, &path).during("read", &path)?.or(kept_id);
+                    SetAsideNote {
+                        // A log with another id was claimed.
+                        kept: kept_id.filter(|_| topic_id == kept_id).map(|_| KeptNote::default()),
+                        ..SetAsideNote::new(named, topic_id, "the reason is unknown")
+                    }
                 }
             };
             let size_bytes = self.segment_bytes(&path)?;
@@ -231,11 +268,18 @@ impl LogDirectory {
     /// # Errors
     /// `Storage` if a file can't be written or synced.
     pub fn relabel(&self, log: &SetAsideLog, topic_id: TopicId) -> Result<(), DirectoryError> {
-        for (name, text) in [(NOTE, log.note.encode()), (PARTITION_METADATA, topic_id_text(topic_id))] {
-            let path = log.path.join(name);
-            write_file_atomically(self.file_system(), &path, text.as_bytes()).during("write", &path)?;
-        }
-        Ok(())
+        self.write_note(log)?;
+        let path = log.path.join(PARTITION_METADATA);
+        write_file_atomically(self.file_system(), &path, topic_id_text(topic_id).as_bytes()).during("write", &path)
+    }
+
+    /// Durably replaces the note of a set-aside log.
+    ///
+    /// # Errors
+    /// `Storage` if the file can't be written or synced.
+    pub fn write_note(&self, log: &SetAsideLog) -> Result<(), DirectoryError> {
+        let path = log.path.join(NOTE);
+        write_file_atomically(self.file_system(), &path, log.note.encode().as_bytes()).during("write", &path)
     }
 
     /// The id in the `partition.metadata` of a log's directory. `None` if that file is missing or invalid.
@@ -246,16 +290,19 @@ impl LogDirectory {
         read_topic_id(self.file_system(), log).during("read", &log.join(PARTITION_METADATA))
     }
 
-    /// Durably makes a set-aside log the log of `partition`.
+    /// Durably makes each set-aside log the log of its partition.
     ///
     /// # Errors
     /// `Storage` if the directory can't be renamed or synced.
-    pub fn restore(&self, log: &Path, partition: &TopicPartition) -> Result<(), DirectoryError> {
+    pub fn restore(&self, logs: &[(&Path, &TopicPartition)]) -> Result<(), DirectoryError> {
         let remove = |path: PathBuf| ignore_not_found(self.file_system().remove_file(&path)).during("remove", &path);
-        remove(log.join(LEFT))?;
-        let path = self.adopt(log, partition)?;
+        let mut notes = Vec::new();
+        for (log, partition) in logs {
+            remove(log.join(LEFT))?;
+            notes.push(self.adopt(log, partition)?.join(NOTE));
+        }
         self.sync_names()?;
-        remove(path.join(NOTE))
+        notes.into_iter().try_for_each(remove)
     }
 
     /// Whether a log's directory has files with damaged bytes, which only the operator deletes (REPAIR-1).

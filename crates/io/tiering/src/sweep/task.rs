@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::tier::points::{adoption_name, generation_of, marked_manifests};
+use ::tier::points::{adoption_name, generation_of, kept_manifests, marked_manifests};
 use ::tier::proto::{Adoption, Point};
 use ::tier::sweep::{Listing, Needs, sweep_interval};
 use bucket::BucketError;
@@ -70,7 +70,9 @@ async fn sweep(tier: &Arc<Tier>, needs: &mut Needs) -> Result<usize, Failure> {
         needs,
         lost: Vec::new(),
     };
-    let (walked, lost) = (walk.run(marked_manifests(&image)).await, walk.lost);
+    let mut marked = marked_manifests(&image);
+    marked.extend(kept_manifests(&image));
+    let (walked, lost) = (walk.run(marked).await, walk.lost);
     if walked.is_ok() || !lost.is_empty() || walked.as_ref().is_err_and(BucketError::is_loss) {
         show_lost(tier, LOST, &lost);
         replace_lost(tier, &lost).await;

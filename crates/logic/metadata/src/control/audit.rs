@@ -91,6 +91,12 @@ pub(super) fn balance_call(request: &ControlRequest) -> Option<(&'static str, St
 pub(super) fn describe(record: &Record, before: &MetadataImage) -> Option<(&'static str, String)> {
     Some(match record {
         Record::RemoveTopic(gone) => ("deleted a topic", topic_name(before, &gone.topic_id)?.to_owned()),
+        Record::KeptTopic(kept) if kept.is_undeleted => ("undeleted a topic", kept.name.clone()),
+        Record::KeptTopic(gone) => ("deleted a topic", topic_name(before, &gone.topic_id)?.to_owned()),
+        Record::ForgetTopic(gone) if gone.is_purge => {
+            let id = TopicId(uuid_from(&gone.topic_id).ok()?);
+            ("purged a topic", before.name_to_purge(id)?.to_owned())
+        }
         Record::SetTopicAside(gone) => ("set a topic aside", topic_name(before, &gone.topic_id)?.to_owned()),
         Record::AccessControlEntry(entry) => ("created an ACL", acl(entry)?),
         Record::RemoveAccessControlEntry(removed) => ("deleted an ACL", acl(removed.acl.as_ref()?)?),

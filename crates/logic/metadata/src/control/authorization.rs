@@ -128,6 +128,13 @@ impl<'a> Permissions<'a> {
             Request::AlterConfigs(request) => {
                 return Ok(retain(&mut request.resources, |item| self.check_config(item)));
             }
+            Request::PurgeTopic(_) if self.allows(Operation::Delete, Resource::CLUSTER) => Ok(()),
+            Request::PurgeTopic(request) => {
+                let name = self
+                    .image
+                    .name_to_purge(TopicId(uuid_from(&request.topic_id).unwrap_or_default()));
+                name.map_or(Ok(()), |name| self.check(Operation::Delete, Resource::topic(name)))
+            }
             Request::Balance(call) if call.is_read_only() => self.check(Operation::Describe, Resource::CLUSTER),
             Request::AlterClientQuotas(_) => self.check(Operation::AlterConfigs, Resource::CLUSTER),
             Request::CreateToken(token) if token.owner != self.principal.name => {

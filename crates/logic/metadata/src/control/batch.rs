@@ -66,6 +66,7 @@ fn is_whole_or_nothing(request: &ControlRequest) -> bool {
             Request::CreateTopics(_)
                 | Request::CreatePartitions(_)
                 | Request::RescueTopic(_)
+                | Request::UndeleteTopic(_)
                 | Request::ChangeMirror(_)
                 | Request::BalancerStep(_)
                 | Request::CreateAcls(_)

@@ -8,6 +8,7 @@ use super::{ApiError, ControlContext, Decision};
 use crate::image::{ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, config_record};
 use crate::levels::{LEVEL_FEATURE, Level};
 use crate::proto::{BootstrapRequest, BootstrapResponse, ClusterIdentity, ClusterLevel, FeatureLevel};
+use crate::undo::FOUNDED_WITH_UNDO;
 
 /// Builds the first metadata records of a cluster. An existing cluster id is never replaced.
 ///
@@ -55,6 +56,10 @@ pub fn bootstrap(
         records.extend(request.first_users.iter().cloned().map(Into::into));
     }
     records.extend((Level(request.level) >= Level::BALANCE).then(founding_record));
+    if Level(request.level) >= Level::HOSTS {
+        let name = FOUNDED_WITH_UNDO.to_owned();
+        records.push(FeatureLevel { name, level: 1 }.into());
+    }
     records.extend(request.first_features.iter().cloned().map(Into::into));
     Ok(Decision {
         records,

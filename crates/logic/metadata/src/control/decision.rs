@@ -14,6 +14,7 @@ use crate::balance::settings::BalanceSettings;
 use crate::control::topics::mutation_quota::{MutationAccount, MutationMeter, QuotaUsedUp};
 use crate::image::MetadataImage;
 use crate::proto::MetadataRecord;
+use crate::undo::UndoSettings;
 
 /// The records and the response for a request. The records aren't committed or applied yet.
 ///
@@ -79,6 +80,8 @@ pub struct ControlDefaults {
     pub unclean_leader_election_enable: bool,
     /// The keys of the balancer, and the limit of replicas on a broker.
     pub balance: BalanceSettings,
+    /// The keys that say how long a deleted topic is kept.
+    pub undo: UndoSettings,
     /// Decides the requests that brokers forward for their clients. `None`: all of them are allowed.
     pub authorizer: Option<StandardAuthorizer>,
     /// Whether the records of a decision are followed by its [events](crate::events).
@@ -94,6 +97,7 @@ impl Default for ControlDefaults {
             min_insync_replicas: 1,
             unclean_leader_election_enable: false,
             balance: BalanceSettings::default(),
+            undo: UndoSettings::default(),
             authorizer: None,
             keeps_events: false,
         }

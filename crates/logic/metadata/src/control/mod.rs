@@ -68,6 +68,7 @@ pub use security::check_security_level;
 pub use topics::create_partitions::{CreatePartitionsError, create_partitions};
 pub use topics::create_topics::{CreateTopicError, create_topics};
 pub use topics::delete_topics::{DeleteTopicError, delete_topics};
+pub use topics::kept_topics::expire_kept_topics;
 pub use topics::letter_case::ignores_case_feature;
 pub use topics::mutation_quota::{MutationAccount, MutationMeter, QuotaUsedUp, Unmetered};
 pub use topics::placement::PlacementError;

@@ -9,6 +9,8 @@ use super::restore::restore;
 use super::security::{
     alter_scram_credentials, create_acls, create_token, delete_acls, expire_token, remove_expired_tokens, renew_token,
 };
+use super::topics::kept_topics::{expire_kept_topics, preview_deletion, purge_topic};
+use super::topics::undelete_topic::undelete_topic;
 use super::{
     ApiError, ControlContext, Decision, allocate_producer_ids, alter_client_quotas, alter_configs, alter_partition,
     alter_partition_reassignments, bootstrap, broker_reachability, change_bucket, controlled_shutdown,
@@ -75,8 +77,11 @@ requests! {
     ExpireToken from Client: expire_token(image, request, context.now)?,
     RescueTopic from Client: rescue_topic(image, request, context)?,
     SetTopicAside from Client: set_topic_aside(image, request)?,
+    PurgeTopic from Client: purge_topic(image, request)?,
+    UndeleteTopic from Client: undelete_topic(image, request, context)?,
     ChangeMirror from Client: change_mirror(image, request, context)?,
     Balance from Client: balance(image, request, context.defaults)?,
+    PreviewDeletion from Broker: preview_deletion(image, request, context),
     ReportLoad from Broker: report_load(image, request)?,
     ReportEvents from Broker: report_events(image, request),
     AlterPartition from Broker: alter_partition(image, request, context)?,
@@ -97,6 +102,7 @@ requests! {
     ElectLastKnown from Controller: elect_last_known(image, request, context),
     RebalanceLeaders from Controller: rebalance_leaders(image, request, context),
     BalancerStep from Controller: balancer_step(image, request, context),
+    ExpireKeptTopics from Controller: expire_kept_topics(image, request),
     RemoveExpiredTokens from Controller: remove_expired_tokens(image, request, context.now),
 }
 

@@ -23,7 +23,7 @@ pub(super) struct History {
     deleted: Vector<TopicId>,
     deleted_ids: OrdSet<TopicId>,
     marks: Vector<HistoryMark>,
-    /// The existing topics that a rescue has created.
+    /// The existing and kept topics that a rescue has created.
     pub(super) rescued: OrdSet<TopicId>,
 }
 
@@ -65,7 +65,7 @@ impl MetadataImage {
     /// Whether the image proves that the topic was deleted (HISTORY-1). False doesn't prove the opposite.
     #[must_use]
     pub fn was_deleted(&self, id: TopicId) -> bool {
-        self.history.deleted_ids.contains(&id)
+        self.history.deleted_ids.contains(&id) || self.kept.contains_key(&id)
     }
 
     /// Whether `topic` has the logs of the topic `former`, which had the same name. The former ids of a rescued topic

@@ -13,6 +13,7 @@ mod configs;
 mod effective;
 mod group_settings;
 mod history;
+mod kept;
 mod metadata_image;
 mod mirrors;
 mod partition;

@@ -42,6 +42,8 @@ impl MetadataImage {
             Record::Partition(record) => self.apply_partition(record),
             Record::PartitionChange(record) => self.apply_partition_change(record),
             Record::RemoveTopic(record) => self.apply_remove_topic(record),
+            Record::KeptTopic(record) => self.apply_kept_topic(record),
+            Record::ForgetTopic(record) => self.apply_forget_topic(record),
             Record::SetTopicAside(record) => self.remove_topic(TopicId(uuid_from(&record.topic_id)?)),
             Record::DeletedTopic(record) => {
                 self.history.add_deleted(TopicId(uuid_from(&record.topic_id)?));
@@ -260,7 +262,7 @@ impl MetadataImage {
         Ok(())
     }
 
-    fn remove_topic(&mut self, topic_id: TopicId) -> Result<(), ReplayError> {
+    pub(super) fn remove_topic(&mut self, topic_id: TopicId) -> Result<(), ReplayError> {
         let topic = self
             .topics
             .remove(&topic_id)

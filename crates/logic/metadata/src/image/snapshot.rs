@@ -72,6 +72,7 @@ impl MetadataImage {
             .chain(producer_ids)
             .chain(self.security.to_records())
             .chain(self.history.to_records())
+            .chain(self.kept_topics().cloned().map(MetadataRecord::from))
             .chain(self.mirrors.to_records())
             .chain(self.balancer.to_records())
             .chain(self.bucket_records())

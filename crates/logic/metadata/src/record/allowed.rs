@@ -32,6 +32,7 @@ fn since(record: &Record) -> Level {
         Record::TierMark(_) | Record::BucketState(_) => Level::BUCKET,
         Record::MoveNote(note) if note.replica_bytes != 0 => Level::HOSTS,
         Record::PinPartition(_) | Record::UnpinPartitions(_) | Record::ClusterEvent(_) => Level::HOSTS,
+        Record::KeptTopic(_) | Record::ForgetTopic(_) => Level::HOSTS,
         Record::BalancerState(_) | Record::MoveNote(_) | Record::ForgetMoves(_) => Level::BALANCE,
         Record::AccessControlEntry(_)
         | Record::RemoveAccessControlEntry(_)

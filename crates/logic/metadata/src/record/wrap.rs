@@ -49,4 +49,6 @@ record_of!(
     PinPartition,
     UnpinPartitions,
     ClusterEvent,
+    KeptTopic,
+    ForgetTopic,
 );

@@ -31,4 +31,4 @@ pub use leaders::{
 };
 pub use loss::Kept;
 pub use names::{JOURNALS, POINTS, PointName, SNAPSHOTS, SPARES, adoption_name, generation_of, kind_of, spare_name};
-pub use snapshot::{marked_manifests, snapshot_of};
+pub use snapshot::{kept_manifests, marked_manifests, snapshot_of};

@@ -1,10 +1,11 @@
 //! The metadata as the bucket stores it, with or without its secrets.
 
+use bytes::Bytes;
 use config::ConfigKey;
 use config::broker_keys::broker_key;
 use metadata::MetadataImage;
 use metadata::proto::metadata_record::Record;
-use metadata::proto::{Config, ConfigResourceType, MetadataBatch, MetadataRecord};
+use metadata::proto::{Config, ConfigResourceType, MetadataBatch, MetadataRecord, TierMark};
 use prost::Message;
 use types::TopicIdPartition;
 
@@ -24,15 +25,25 @@ impl MarkedManifest {
 pub fn marked_manifests(image: &MetadataImage) -> Vec<MarkedManifest> {
     let partitions = image.topics().flat_map(|topic| topic.partitions.iter());
     let marks = partitions.filter_map(|partition| partition.tier.as_deref());
-    marks
-        .filter(|mark| !mark.manifest.is_empty())
-        .map(|mark| MarkedManifest {
-            topic_id: mark.topic_id.clone(),
-            index: mark.index,
-            name: mark.manifest.clone(),
-            size_bytes: mark.size_bytes,
-        })
-        .collect()
+    marks.filter_map(|mark| manifest_of(&mark.topic_id, mark)).collect()
+}
+
+/// The manifests that an undelete would need. No restore point needs them.
+#[must_use]
+pub fn kept_manifests(image: &MetadataImage) -> Vec<MarkedManifest> {
+    let of_topics = image
+        .kept_topics()
+        .flat_map(|kept| kept.marks.iter().filter_map(|mark| manifest_of(&kept.topic_id, mark)));
+    of_topics.collect()
+}
+
+fn manifest_of(topic_id: &Bytes, mark: &TierMark) -> Option<MarkedManifest> {
+    (!mark.manifest.is_empty()).then(|| MarkedManifest {
+        topic_id: topic_id.clone(),
+        index: mark.index,
+        name: mark.manifest.clone(),
+        size_bytes: mark.size_bytes,
+    })
 }
 
 /// The snapshot of an image. With `keeps_secrets`, the caller must seal its records.
@@ -81,4 +92,29 @@ fn omit_secrets(record: &mut MetadataRecord, snapshot: &mut Snapshot) -> bool {
 /// An unknown key counts as a secret, as in DescribeConfigs.
 fn is_secret(config: &Config) -> bool {
     config.resource_type() == ConfigResourceType::Broker && broker_key(&config.key).is_none_or(ConfigKey::is_sensitive)
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::proto::KeptTopic;
+
+    use super::*;
+
+    #[test]
+    fn the_sweeper_needs_the_manifest_of_a_kept_topic_and_a_restore_point_does_not() {
+        let kept = KeptTopic {
+            topic_id: vec![1; 16].into(),
+            successor_id: vec![2; 16].into(),
+            marks: vec![TierMark {
+                manifest: "m".to_owned(),
+                ..TierMark::default()
+            }],
+            ..KeptTopic::default()
+        };
+        let (id, mut image) = (kept.id(), MetadataImage::new());
+        image.replay(&kept.into()).unwrap();
+        let needed = kept_manifests(&image).remove(0);
+        assert_eq!((needed.id().topic_id, needed.name.as_str()), (id, "m"));
+        assert!(snapshot_of(&image, false).manifests.is_empty());
+    }
 }

@@ -3,6 +3,7 @@
 pub(super) mod activity_call;
 pub(super) mod balance_call;
 pub(super) mod events_call;
+pub(super) mod kept_call;
 pub(super) mod make_point;
 pub(super) mod mirror_call;
 pub(super) mod misfits_call;

@@ -50,7 +50,7 @@ pub(crate) fn response(reply: Result<SetAsideReply, ApiError>) -> AlterReplicaLo
     SetAsideCall::response(&reply)
 }
 
-async fn wait_for_metadata(broker: &BrokerContext, offset: MetadataOffset) -> Result<(), ApiError> {
+pub(super) async fn wait_for_metadata(broker: &BrokerContext, offset: MetadataOffset) -> Result<(), ApiError> {
     let mut applied = broker.publisher.subscribe();
     let reached = applied.wait_for(|applied| *applied >= offset);
     match tokio::time::timeout(wait(DEFAULT_TIMEOUT_MS), reached).await {
@@ -90,9 +90,9 @@ async fn pass_on(
     Ok(reply)
 }
 
-fn refusal(error: RescueError) -> ApiError {
+pub(super) fn refusal(error: RescueError) -> ApiError {
     let code = match error {
-        RescueError::Unknown(_) | RescueError::Rescued(_) => ErrorCode::InvalidRequest,
+        RescueError::Unknown(_) | RescueError::Rescued(_) | RescueError::NotKept => ErrorCode::InvalidRequest,
         RescueError::Offline(_) | RescueError::Disk(_) => ErrorCode::KafkaStorageError,
     };
     ApiError::new(code, error.to_string())

@@ -13,6 +13,7 @@ use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 use crate::control::balance::new_broker_record;
 use crate::control::configs::tiered_topics;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::topics::kept_topics::unclean_records;
 use crate::control::{ControlContext, Decision};
 use crate::image::{BrokerRegistration, MetadataImage};
 use crate::levels::{LevelMismatch, Release};
@@ -85,7 +86,12 @@ pub fn register_broker(
         return Err(RegisterBrokerError::Duplicate(id));
     }
 
-    let mut records = leave_leaderships(image, id, &unclean_partitions(image, request)?, context);
+    let unclean = unclean_partitions(image, request)?;
+    let mut records = leave_leaderships(image, id, &unclean, context);
+    records.extend(unclean_records(image, id.0, |topic| match &unclean {
+        Unclean::All => true,
+        Unclean::Some(partitions) => partitions.iter().any(|it| it.topic_id == topic),
+    }));
     // The lost metadata may have had marks. Their objects stay, because no sweeper deletes in an ancestor (promise KEEP).
     if let Some(mut state) = image.bucket().filter(|_| request.has_seen_lost_metadata).cloned() {
         state

@@ -32,6 +32,7 @@ pub(super) fn topic_events(
         let partitions = partition_count(count);
         let text = match request {
             Request::RescueTopic(_) => format!("rescued topic {name} with {partitions}"),
+            Request::UndeleteTopic(_) => format!("undeleted topic {name} with {partitions}"),
             _ if reassigns => format!("reassigned {partitions} of topic {name}"),
             _ if before.topic(name).is_some() => format!("added {partitions} to topic {name}"),
             _ => format!("created topic {name} with {partitions}"),
@@ -51,7 +52,10 @@ pub(super) fn change_event(record: &Record, before: &MetadataImage) -> Option<Cl
     let as_logged = |kind: EventKind| ClusterEvent::new(kind, format!("{action}: {subject}"));
     let deletion = |text: String| ClusterEvent::new(EventKind::Deletion, text).of_topic(&subject);
     match record {
-        Record::RemoveTopic(_) => Some(deletion(format!("deleted topic {subject}"))),
+        // `topic_events` reports an undelete.
+        Record::KeptTopic(kept) if kept.is_undeleted => None,
+        Record::ForgetTopic(_) => Some(deletion(format!("purged topic {subject}"))),
+        Record::RemoveTopic(_) | Record::KeptTopic(_) => Some(deletion(format!("deleted topic {subject}"))),
         Record::SetTopicAside(_) => Some(deletion(format!("set topic {subject} aside"))),
         Record::AccessControlEntry(entry) => acl_event(action, entry),
         Record::RemoveAccessControlEntry(removed) => acl_event(action, removed.acl.as_ref()?),

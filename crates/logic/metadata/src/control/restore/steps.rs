@@ -9,8 +9,8 @@ use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::proto::metadata_record::Record;
 use crate::proto::{
-    BucketState, ClusterIdentity, ClusterLevel, ConfigResourceType, MetadataRecord, MirrorState, ProducerIds, Restore,
-    RestoreRequest, RestoreResponse,
+    BucketState, ClusterIdentity, ClusterLevel, ConfigResourceType, DeletedTopic, MetadataRecord, MirrorState,
+    ProducerIds, Restore, RestoreRequest, RestoreResponse,
 };
 
 /// More elections of one partition, and more producer ids, than a cluster uses after a point (RESTORE-2).
@@ -130,6 +130,11 @@ fn copied(lost: &MetadataImage, step: Step) -> impl Iterator<Item = MetadataReco
             Some(Record::Mirror(mirror)) => mirror.version = 1,
             // The topic may have been stopped after the point, and a test copy must not load the source.
             Some(Record::MirrorTopic(topic)) if topic.is_running() => topic.set_state(MirrorState::Paused),
+            // Its logs were on the lost disks.
+            Some(Record::KeptTopic(kept)) => {
+                let topic_id = kept.topic_id.clone();
+                return MetadataRecord::from(DeletedTopic { topic_id });
+            }
             _ => {}
         }
         record
@@ -149,6 +154,7 @@ fn step_of(record: &Record) -> Option<Step> {
         | Record::UserScramCredential(_)
         | Record::DelegationToken(_) => Some(Step::BeforeBrokers),
         Record::DeletedTopic(_)
+        | Record::KeptTopic(_)
         | Record::RescuedTopic(_)
         | Record::Mirror(_)
         | Record::MirrorTopic(_)
@@ -173,6 +179,7 @@ fn step_of(record: &Record) -> Option<Step> {
         | Record::BrokerChange(_)
         | Record::PartitionChange(_)
         | Record::RemoveTopic(_)
+        | Record::ForgetTopic(_)
         | Record::ForgetMoves(_)
         | Record::UnpinPartitions(_)
         | Record::SetTopicAside(_)

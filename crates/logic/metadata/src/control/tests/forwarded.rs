@@ -270,3 +270,18 @@ fn each_change_is_described_with_its_principal_and_without_secrets() {
     ];
     assert_eq!(lines, expected);
 }
+
+#[test]
+fn a_purge_needs_delete_on_the_topic_and_an_undelete_alter_on_the_cluster() {
+    let mut cluster = secured();
+    cluster.topic("t", &[1]);
+    let topic_id = cluster.delete("t").unwrap().topic_id;
+    let purge = Request::PurgeTopic(PurgeTopicRequest { topic_id });
+    assert_eq!(codes(&mut cluster, "ann", purge.clone()), [29]);
+    cluster.request(allow(Operation::Delete, "t"));
+    assert_eq!(
+        codes(&mut cluster, "ann", Request::UndeleteTopic(Default::default())),
+        [31]
+    );
+    assert_eq!(codes(&mut cluster, "ann", purge), [0]);
+}

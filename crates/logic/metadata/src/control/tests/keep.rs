@@ -46,6 +46,7 @@ fn a_log_is_deleted_only_on_proof() {
     assert_eq!(fate(&cluster.image, 2, id, 0), LogFate::Moved);
     assert!(matches!(fate(&cluster.image, 2, id, 5), LogFate::SetAside(_)));
 
+    cluster.defaults.undo.keep_ms = Some(0);
     let before = cluster.image.clone();
     delete(&mut cluster);
     cluster.topic("t", &[1]);

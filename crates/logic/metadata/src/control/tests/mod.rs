@@ -33,3 +33,4 @@ mod service;
 mod tier_marks;
 mod tiered_topics;
 mod topics;
+mod undo;

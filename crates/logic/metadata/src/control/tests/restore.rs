@@ -249,3 +249,13 @@ fn only_tiered_topics_stay_in_the_bucket() {
         assert_eq!(cluster.partition(ids[0]).tier.clone().unwrap().tiered_end, tiered_end);
     }
 }
+
+#[test]
+fn a_restore_drops_the_kept_topics_and_keeps_the_default_of_undo() {
+    let mut cluster = Cluster::new(1);
+    cluster.image = lost().0;
+    let id = cluster.delete("a").unwrap().id();
+    let restored = finish(with_log(&[]), &request(&cluster.image), &[1]).image;
+    assert!(restored.kept_topic(id).is_none() && restored.was_deleted(id));
+    assert_eq!(restored.undo_keep_ms(None), 86_400_000);
+}

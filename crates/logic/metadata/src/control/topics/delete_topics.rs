@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use thiserror::Error;
 use types::TopicId;
 
+use super::kept_topics::entry_of;
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
 use crate::image::{MetadataImage, TopicImage};
 use crate::proto::{DeleteTopicItem, DeleteTopicResult, DeleteTopicsRequest, DeleteTopicsResponse, RemoveTopic};
@@ -71,7 +72,10 @@ pub fn delete_topics(
             result.name = topic.name.as_str().to_owned();
             if decided.is_ok() {
                 let topic_id = result.topic_id.clone();
-                records.push(RemoveTopic { topic_id }.into());
+                records.push(match entry_of(image, topic, context) {
+                    Some(kept) => kept.into(),
+                    None => RemoveTopic { topic_id }.into(),
+                });
             }
         }
         topics.push(result);

@@ -33,7 +33,8 @@ pub fn set_topic_aside(
         .filter_map(|partition| partition.tier.as_ref())
         .any(|mark| mark.has_remote())
     {
-        let message = "only the bucket has some of the topic's records, and they can't be set aside: rescue with --as";
+        let message =
+            "only the bucket has some of the topic's records, and they can't be set aside: give another name with --as";
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));
     }
     let configs = image.topic_config(&topic.name).iter().map(|(key, value)| ConfigEntry {
@@ -143,6 +144,6 @@ fn partition_record(
     Ok(vec![record.into()])
 }
 
-fn refusal(error: CreateTopicError) -> ApiError {
+pub(super) fn refusal(error: CreateTopicError) -> ApiError {
     ApiError::new(error.code(), error)
 }

@@ -1,0 +1,71 @@
+//! The work on the logs of kept topics. Each step blocks on the disk.
+
+use metadata::proto::{KeptLog, KeptLogState, OpenTransaction};
+use storage::{DirectoryRemoval, SetAsideLog};
+use types::TimestampMs;
+
+use super::{LogManager, LogManagerError};
+
+impl LogManager {
+    /// Syncs a log, and then its note. The new recovery point also spares an undelete the reading of the records.
+    pub(crate) fn sync_kept(&self, at: usize, log: &mut SetAsideLog, now: TimestampMs) -> Result<(), LogManagerError> {
+        let mut opened = self.open_set_aside(at, log, now)?;
+        opened.flush_now()?;
+        if let Some(offsets) = &mut log.note.offsets {
+            offsets.recovery_point = opened.recovery_point();
+        }
+        log.note.kept.get_or_insert_default().is_synced = true;
+        self.open_directory(at)?.write_note(log)?;
+        self.note_set_aside(at, vec![log.clone()]);
+        Ok(())
+    }
+
+    /// Compares a log with its note.
+    pub(crate) fn inspect_kept(
+        &self,
+        at: usize,
+        log: &SetAsideLog,
+        now: TimestampMs,
+    ) -> Result<KeptLog, LogManagerError> {
+        let opened = self.open_set_aside(at, log, now)?;
+        let state = match log.note.kept.and_then(|kept| kept.end) {
+            None if log.note.offsets.is_none() => KeptLogState::NoNote,
+            None => KeptLogState::EndUnknown,
+            Some(end) if opened.log_end_offset() < end => KeptLogState::Shortened,
+            Some(_) if opened.was_incomplete() || opened.needs_healing() => KeptLogState::Damaged,
+            Some(_) => KeptLogState::Whole,
+        };
+        let open = opened.producers().entries().filter_map(|entry| {
+            Some(OpenTransaction {
+                producer_id: entry.producer_id.0,
+                first_offset: entry.current_txn_first_offset?.0,
+            })
+        });
+        Ok(KeptLog {
+            partition: log.note.partition.partition.0,
+            log_start_offset: opened.log_start_offset().0,
+            log_end_offset: opened.log_end_offset().0,
+            last_epoch: opened.latest_epoch().map_or(-1, |epoch| epoch.0),
+            state: state.into(),
+            open_transactions: open.collect(),
+        })
+    }
+
+    /// Renames logs for their removal, so that a kill leaves none with only some of its files.
+    pub(crate) fn retire_kept(
+        &self,
+        at: usize,
+        logs: &[SetAsideLog],
+    ) -> Result<Vec<DirectoryRemoval>, LogManagerError> {
+        let (directory, mut removals) = (self.open_directory(at)?, Vec::new());
+        for log in logs {
+            match directory.retire_set_aside(log) {
+                Err(error) if error.is_full() => directory.discard(&log.path)?,
+                retired => removals.extend(retired?),
+            }
+            self.forget_set_aside(&log.path);
+        }
+        directory.sync_names()?;
+        Ok(removals)
+    }
+}

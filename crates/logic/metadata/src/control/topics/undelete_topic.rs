@@ -1,0 +1,193 @@
+//! Creates the successor of a kept topic, whose logs the brokers have claimed. Its partitions start like rescued ones
+//! (RESCUE-1). The election is unclean, so the leaders end the open transactions.
+//!
+//! It writes no `RescuedTopic`, because the offsets of a replaced topic would then apply to the successor.
+
+use types::{BrokerId, ErrorCode, TopicId, TopicName};
+
+use super::assignment::{AssignmentError, check_replicas};
+use super::coordinator_topics::is_coordinator_topic;
+use super::create_topics::{EarlierTopics, check_name, topic_configs};
+use super::rescue_topic::{refusal, set_topic_aside};
+use crate::control::configs::tiered_topics::check_change;
+use crate::control::{ApiError, ControlContext, Decision};
+use crate::image::{ConfigResource, MetadataImage, broker_ids, config_record};
+use crate::proto::{
+    ConfigEntry, KeptTopic, MetadataRecord, Partition, RescuedPartition, SetTopicAsideRequest, TierMark, Topic,
+    UndeleteTopicRequest, UndeleteTopicResponse,
+};
+use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes, uuid_from};
+use crate::schemas::is_registrys;
+
+/// The groups' saved offsets end with the entry. After an undelete, at least this time is left to commit them.
+const OFFSETS_GRACE_MS: i64 = 3_600_000;
+
+/// A request without partitions changes nothing. A repeated request succeeds.
+pub(in crate::control) fn undelete_topic(
+    image: &MetadataImage,
+    request: &UndeleteTopicRequest,
+    context: &ControlContext<'_>,
+) -> Result<Decision<UndeleteTopicResponse>, ApiError> {
+    let kept = uuid_from(&request.topic_id)
+        .ok()
+        .and_then(|id| image.kept_topic(TopicId(id)));
+    let kept = kept.ok_or_else(|| ApiError::new(ErrorCode::UnknownTopicId, "the deleted topic is no longer kept"))?;
+    let unchanged = Decision::unchanged(UndeleteTopicResponse {});
+    match image.topic_by_id(kept.successor()) {
+        Some(topic) if topic.name.as_str() == request.name => return Ok(unchanged),
+        Some(topic) => return Err(invalid(format!("the topic was already undeleted as {}", topic.name))),
+        None if kept.is_undeleted => return Err(invalid("the topic was already undeleted, and removed again")),
+        None => {}
+    }
+    let is_check = request.partitions.is_empty();
+    if !is_check && request.partitions.len() != kept.partitions.len() {
+        return Err(invalid(format!("the topic had {} partitions", kept.partitions.len())));
+    }
+    let (name, topic_id) = (TopicName::new(&request.name), &kept.successor_id);
+    let mut records = free_name(image, &name, request)?;
+    records.push(
+        Topic {
+            topic_id: topic_id.clone(),
+            name: request.name.clone(),
+        }
+        .into(),
+    );
+    let unclaimed = RescuedPartition::default();
+    for (at, before) in kept.partitions.iter().enumerate() {
+        let partition = successor_of(image, before, request.partitions.get(at).unwrap_or(&unclaimed));
+        let partition = partition.map_err(|error| refusal(error.into()))?;
+        records.push(
+            Partition {
+                topic_id: topic_id.clone(),
+                ..partition
+            }
+            .into(),
+        );
+    }
+    records.extend(kept.marks.iter().map(|mark| {
+        MetadataRecord::from(TierMark {
+            topic_id: topic_id.clone(),
+            // The restore point doesn't know the new id.
+            is_restoring: false,
+            ..mark.clone()
+        })
+    }));
+    let mut created = image.clone();
+    created.replay_all(&records).map_err(invalid)?;
+    records.extend(config_records(created, kept, request, context)?);
+    let undeleted = KeptTopic {
+        is_undeleted: true,
+        deadline_ms: kept.deadline_ms.max(context.now.0.saturating_add(OFFSETS_GRACE_MS)),
+        marks: Vec::new(),
+        ..kept.clone()
+    };
+    records.push(undeleted.into());
+    Ok(if is_check {
+        unchanged
+    } else {
+        Decision { records, ..unchanged }
+    })
+}
+
+fn free_name(
+    image: &MetadataImage,
+    name: &TopicName,
+    request: &UndeleteTopicRequest,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    let text = name.as_str();
+    if text == CLUSTER_METADATA_TOPIC || is_coordinator_topic(text) || is_registrys(image, text) {
+        return Err(invalid(format!("{name} is the name of an internal topic")));
+    }
+    if image
+        .topic(text)
+        .is_some_and(|topic| uuid_bytes(topic.id.0) == request.replaced_id)
+    {
+        return Ok(set_topic_aside(image, &SetTopicAsideRequest { name: text.to_owned() })?.records);
+    }
+    check_name(image, name, &EarlierTopics::default()).map_err(refusal)?;
+    Ok(Vec::new())
+}
+
+/// The overrides are checked like a change of the kept configuration, so they can't drop tiered records by accident.
+fn config_records(
+    mut created: MetadataImage,
+    kept: &KeptTopic,
+    request: &UndeleteTopicRequest,
+    context: &ControlContext<'_>,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    #[cfg(feature = "bugs")]
+    if bugs::is_planted(bugs::Bug::UndeleteForgetsConfigs) {
+        return Ok(Vec::new());
+    }
+    let name = TopicName::new(&request.name);
+    let before = kept.configs.iter().map(|config| ConfigEntry {
+        key: config.key.clone(),
+        value: config.value.clone(),
+    });
+    let entries: Vec<ConfigEntry> = before.chain(request.configs.iter().cloned()).collect();
+    let configs = topic_configs(&created, &name, &entries, context).map_err(refusal)?;
+    let resource = ConfigResource::Topic(name);
+    for config in &kept.configs {
+        created
+            .replay(&config_record(&resource, &config.key, config.value.as_deref()))
+            .map_err(invalid)?;
+    }
+    check_change(&created, &resource, &configs).map_err(|why| ApiError::new(ErrorCode::InvalidConfig, why))?;
+    Ok(configs
+        .iter()
+        .map(|(key, value)| config_record(&resource, key, Some(value)))
+        .collect())
+}
+
+fn successor_of(
+    image: &MetadataImage,
+    before: &Partition,
+    logs: &RescuedPartition,
+) -> Result<Partition, AssignmentError> {
+    let mut replicas = before.replicas.clone();
+    replicas.retain(|id| image.broker(BrokerId(*id)).is_some());
+    if replicas.is_empty() {
+        let active = image.brokers().filter(|broker| broker.is_active());
+        replicas.extend(active.map(|broker| broker.id.0).take(before.replicas.len()));
+    }
+    check_replicas(image, &broker_ids(&replicas), None)?;
+    if let Some(stranger) = logs.holders.iter().find(|id| !replicas.contains(id)) {
+        return Err(AssignmentError::UnknownBroker(BrokerId(*stranger)));
+    }
+    // Without a log, the partition starts empty or from the bucket, and waits for no broker that is down.
+    let is_candidate =
+        |id: &i32| logs.holders.contains(id) || (logs.holders.is_empty() && image.is_active(BrokerId(*id)));
+    let candidates: Vec<i32> = replicas.iter().copied().filter(is_candidate).collect();
+    let leader_epoch = before.leader_epoch.max(logs.last_epoch).saturating_add(1);
+    // A reassignment goes on, unless one of its brokers is gone.
+    let moving = |ids: &[i32]| {
+        if replicas == before.replicas {
+            ids.to_vec()
+        } else {
+            Vec::new()
+        }
+    };
+    Ok(Partition {
+        index: before.index,
+        leader: -1,
+        leader_epoch,
+        last_known_elr: if candidates.is_empty() {
+            replicas.clone()
+        } else {
+            candidates
+        },
+        adding: moving(&before.adding),
+        removing: moving(&before.removing),
+        stop_epoch: if before.mirrored {
+            leader_epoch
+        } else {
+            before.stop_epoch
+        },
+        replicas,
+        ..Partition::default()
+    })
+}
+
+fn invalid(reason: impl std::fmt::Display) -> ApiError {
+    ApiError::new(ErrorCode::InvalidRequest, reason)
+}

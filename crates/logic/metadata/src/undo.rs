@@ -1,0 +1,99 @@
+//! How long a deleted topic is kept, and when its logs give way to the need for space.
+//!
+//! UNDO-3: kept logs never keep a disk full. A minute after the deadline or a purge, no running broker has them.
+
+use config::BrokerDefaults;
+
+use crate::balance::Disk;
+use crate::control::topics::coordinator_topics::is_coordinator_topic;
+use crate::image::{ConfigMap, MetadataImage, TopicImage};
+use crate::levels::Level;
+use crate::proto::DeletionPreview;
+use crate::record::uuid_bytes;
+
+/// How long a deletion or a reset can be undone.
+pub const KEEP_MS: &str = "klamm.undo.keep.ms";
+/// The value of [`KEEP_MS`] in a cluster that was founded with [`FOUNDED_WITH_UNDO`].
+const DEFAULT_KEEP_MS: i64 = 24 * 3_600_000;
+/// A feature level that only a new cluster gets. Clients don't see it.
+pub(crate) const FOUNDED_WITH_UNDO: &str = "klamm.undo";
+const BROKER_DELAY_MS: &str = "log.segment.delete.delay.ms";
+
+/// The values that are explicit in a controller's file.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct UndoSettings {
+    /// [`KEEP_MS`].
+    pub keep_ms: Option<i64>,
+    /// `log.segment.delete.delay.ms`.
+    pub delete_delay_ms: Option<i64>,
+}
+
+impl UndoSettings {
+    /// The values in a node's configuration.
+    #[must_use]
+    pub fn of_node(config: &BrokerDefaults) -> Self {
+        Self {
+            keep_ms: config.number(KEEP_MS),
+            delete_delay_ms: config.get(BROKER_DELAY_MS).and(config.number(BROKER_DELAY_MS)),
+        }
+    }
+}
+
+impl MetadataImage {
+    /// The effective [`KEEP_MS`], given the value in the node's `file`. 0 means that nothing is kept.
+    #[must_use]
+    pub fn undo_keep_ms(&self, file: Option<i64>) -> i64 {
+        let default = self.finalized_level(FOUNDED_WITH_UNDO).map(|_| DEFAULT_KEEP_MS);
+        let value = number(self.broker_config(None), KEEP_MS).or(file).or(default);
+        value.filter(|_| self.level() >= Level::HOSTS).unwrap_or(0)
+    }
+
+    /// The preview of a deletion that keeps nothing.
+    #[must_use]
+    pub fn preview_without_keeping(&self, name: &str) -> DeletionPreview {
+        DeletionPreview {
+            topic_id: self.topic(name).map(|topic| uuid_bytes(topic.id.0)).unwrap_or_default(),
+            has_bucket: self.bucket().is_some(),
+            ..DeletionPreview::default()
+        }
+    }
+
+    /// How long a topic is kept. An explicit delay says when its files must be gone.
+    pub(crate) fn topic_keep_ms(&self, topic: &TopicImage, file: UndoSettings) -> i64 {
+        if is_coordinator_topic(topic.name.as_str()) {
+            return 0;
+        }
+        let cluster = number(self.broker_config(None), BROKER_DELAY_MS).or(file.delete_delay_ms);
+        let brokers = self
+            .brokers()
+            .filter_map(|it| number(self.broker_config(Some(it.id)), BROKER_DELAY_MS).or(cluster));
+        let delay = number(self.topic_config(&topic.name), "file.delete.delay.ms").or(brokers.min());
+        self.undo_keep_ms(file.keep_ms).min(delay.unwrap_or(i64::MAX))
+    }
+}
+
+/// The kept topics that a disk must discard (UNDO-3). `topics` has their bytes on this disk, the oldest deletion first.
+///
+/// Above 80 % of the disk, they may take a tenth of the free space. A topic that wouldn't even fit alone goes first, so
+/// that it doesn't push the small ones out.
+#[must_use]
+pub fn without_room<T: Copy>(disk: Disk, topics: &[(T, u64)]) -> Vec<T> {
+    let all: u64 = topics.iter().map(|(_, bytes)| bytes).sum();
+    let fits = |kept: u64| {
+        let free = disk.free.saturating_add(all - kept);
+        free >= disk.total / 5 || kept < free / 10
+    };
+    let (mut ordered, mut kept, mut discarded) = (topics.to_vec(), all, Vec::new());
+    ordered.sort_by_key(|(_, bytes)| fits(*bytes));
+    for (topic, bytes) in ordered {
+        if !fits(kept) {
+            kept -= bytes;
+            discarded.push(topic);
+        }
+    }
+    discarded
+}
+
+fn number(configs: &ConfigMap, key: &str) -> Option<i64> {
+    configs.get(key)?.trim().parse().ok()
+}
