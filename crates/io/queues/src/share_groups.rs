@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use coordinator::record::Assignment;
+use coordinator::record::{Assignment, SaveCause, SavedOffset};
 use coordinator::share_state::SharePartitionKey;
 use coordinator::{
-    AlterShareOffsetsRequest, GroupRequest, GroupResponse, ShareRefusal, ShareStateDone, ShareStateWork,
+    AlterShareOffsetsRequest, GroupRequest, GroupResponse, SaveStartsRequest, ShareRefusal, ShareStateDone,
+    ShareStateWork, StartToSave,
 };
 use coordinators::GroupCoordinator;
 use futures::future::{BoxFuture, join, join_all};
@@ -128,6 +129,9 @@ impl ShareGroups {
         };
         let state_epoch = response.0?;
         let offsets: Vec<(TopicIdPartition, Offset)> = offsets.iter().map(|(id, offset)| (*id, *offset)).collect();
+        if !is_copy {
+            self.save(group_id, SaveCause::Reset, &offsets).await?;
+        }
         let mut results = AlteredOffsets::new();
         for chunk in offsets.chunks(CALLS_AT_ONCE) {
             let calls = chunk.iter().map(|(id, offset)| async move {
@@ -148,6 +152,52 @@ impl ShareGroups {
         Ok(results)
     }
 
+    /// The state epoch and the stored start offset of each partition, also of a kept topic. Without a state, 0 and -1.
+    ///
+    /// # Errors
+    /// The first error of a share coordinator.
+    pub async fn starts(&self, group_id: &str, ids: &[TopicIdPartition]) -> Result<Vec<(i32, Offset)>, ErrorCode> {
+        let mut starts = Vec::with_capacity(ids.len());
+        for chunk in ids.chunks(CALLS_AT_ONCE) {
+            let keys = Vec::from_iter(chunk.iter().map(|id| SharePartitionKey::new(group_id, *id)));
+            for state in join_all(keys.iter().map(|key| self.leaders.summary(key))).await {
+                starts.push(state?.map_or((0, SavedOffset::NONE), |state| (state.state_epoch, state.start_offset)));
+            }
+        }
+        Ok(starts)
+    }
+
+    /// Has the group's shard save the start offsets for an undo, before they become those of `next`.
+    async fn save(
+        &self,
+        group_id: &str,
+        cause: SaveCause,
+        next: &[(TopicIdPartition, Offset)],
+    ) -> Result<(), ErrorCode> {
+        if next.is_empty() || self.groups.undo_keep_ms(&self.state.shared.image.load()) <= 0 {
+            return Ok(());
+        }
+        let ids = Vec::from_iter(next.iter().map(|(id, _)| *id));
+        let mut starts = Vec::new();
+        for ((state_epoch, before), &(partition, after)) in self.starts(group_id, &ids).await?.into_iter().zip(next) {
+            starts.push(StartToSave {
+                partition,
+                state_epoch,
+                before,
+                after,
+            });
+        }
+        let request = SaveStartsRequest {
+            group_id: group_id.to_owned(),
+            cause,
+            starts,
+        };
+        match self.groups.ask(group_id, GroupRequest::SaveStarts(request)).await? {
+            GroupResponse::SaveStarts(response) => response.0.map_err(|refusal| refusal.error),
+            _ => Err(ErrorCode::UnknownServerError),
+        }
+    }
+
     /// Asks the shard for the group's work, does it, and reports it. The caller holds the group's lock.
     async fn work(&self, group_id: &Arc<str>) -> Result<(), ErrorCode> {
         let request = GroupRequest::ShareStateWork(group_id.to_string());
@@ -158,6 +208,14 @@ impl ShareGroups {
         if work.is_empty() {
             return Ok(());
         }
+        let mut deleted = Vec::new();
+        for &(topic_id, partitions) in &work.delete {
+            let ids = (0..partitions)
+                .map(PartitionIndex)
+                .map(|partition| TopicIdPartition { topic_id, partition });
+            deleted.extend(ids.map(|id| (id, SavedOffset::NONE)));
+        }
+        self.save(group_id, SaveCause::Deletion, &deleted).await?;
         let (done, outcome) = self.carry_out(group_id, &work).await;
         if let Err(error) = outcome {
             logging::debug!(group = &**group_id, %error, "failed to create or delete the state of a share group");

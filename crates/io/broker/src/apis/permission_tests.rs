@@ -36,7 +36,7 @@ async fn reader() -> LoneBroker {
 }
 
 /// Like `reader`, but the client may also read every group. The test must pause tokio's clock.
-async fn member() -> LoneBroker {
+pub(super) async fn member() -> LoneBroker {
     let lone = reader().await;
     lone.allow(Read, Resource::group("*")).await;
     let topic_id = metadata::record::uuid_bytes(topic_id_of(OFFSETS_TOPIC).0);

@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use coordinator::CoordinatorShard;
+use metadata::MetadataImage;
 use types::{LeaderEpoch, PartitionIndex};
 
 use super::image_view::ImageView;
@@ -24,6 +25,16 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
 
     /// The view of the cluster metadata that this coordinator needs to handle requests.
     fn cluster(image: &ImageView) -> &<Self::Shard as CoordinatorShard>::Cluster;
+
+    /// The view before the first image.
+    fn first_view(&self) -> ImageView {
+        ImageView::default()
+    }
+
+    /// The topics deleted between two images that the shard must handle before it decides anything on the newer one.
+    fn deleted_between(_older: &MetadataImage, _newer: &MetadataImage) -> Vec<Topic<Self>> {
+        Vec::new()
+    }
 
     /// How long a response may wait until the records that it depends on are committed. The same timeout limits a
     /// request's wait for room in the shard's queue.

@@ -25,6 +25,8 @@ impl ImageSource for BrokerShared {
 pub(super) struct ImageView {
     pub(super) image: Arc<MetadataImage>,
     pub(super) topics_since: i64,
+    /// `klamm.undo.keep.ms` in the broker's file.
+    pub(super) file_undo_keep_ms: Option<i64>,
 }
 
 impl ImageView {

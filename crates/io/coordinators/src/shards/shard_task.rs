@@ -31,6 +31,8 @@ const QUEUED_OPERATIONS: usize = 1_024;
 const OPERATIONS_PER_STEP: usize = 64;
 /// Maximum tombstones in one batch. A tombstone is about 100 bytes, so the batch stays far below any size limit.
 const TOMBSTONES_PER_BATCH: usize = 4_000;
+/// Maximum copies for an undo in one batch. With the default limit for metadata, these stay below 1 MB.
+const COPIES_PER_BATCH: usize = 200;
 /// Requests wait for a load until it has taken this long (CO-4). Most loads take milliseconds, while librdkafka pauses
 /// for up to 0.5 s after COORDINATOR_LOAD_IN_PROGRESS.
 const SHORT_LOAD: Duration = Duration::from_millis(500);
@@ -85,7 +87,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             leader_epoch,
             log,
             images,
-            image: ImageView::default(),
+            image: kind.first_view(),
             clock,
             operations: queued,
             state: Arc::clone(&state),
@@ -151,7 +153,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
 
     fn on_loaded(&mut self, records: u64, took: Duration) {
         self.shard.set_wall_shift(self.clock.shift());
-        self.image.update(self.images.image());
+        self.update_image();
         let effects = self
             .shard
             .on_load_finished(self.clock.now(), Kind::cluster(&self.image));
@@ -243,25 +245,48 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         }
         let token = ReplyToken(self.next_token);
         self.next_token += 1;
-        if self.removal_at.is_some() && !Kind::is_scrape(&operation.request) {
-            self.remove_deleted_topics();
+        if !Kind::is_scrape(&operation.request) {
+            self.catch_up();
         }
         self.waiting.insert(token, operation.response);
-        self.image.update(self.images.image());
         let cluster = Kind::cluster(&self.image);
         let effects = self.shard.decide(self.clock.now(), token, operation.request, cluster);
         self.execute_as(operation.write, effects);
+    }
+
+    /// Takes the newest image. Returns whether that has added to the deleted topics.
+    fn update_image(&mut self) -> bool {
+        let image = self.images.image();
+        if Arc::ptr_eq(&image, &self.image.image) {
+            return false;
+        }
+        let deleted = Kind::deleted_between(&self.image.image, &image);
+        self.image.update(image);
+        self.state.deleted_topics.lock().extend_from_slice(&deleted);
+        !deleted.is_empty()
+    }
+
+    /// Prepares the shard for a decision on the newest image.
+    fn catch_up(&mut self) {
+        if self.update_image() || self.removal_at.is_some() {
+            self.remove_deleted_topics();
+        }
     }
 
     /// Removes the shard's records about deleted topics. If the append is refused, the removal is retried before any
     /// other record is written. A retry after other writes could remove the records of a new topic with the same name.
     fn remove_deleted_topics(&mut self) {
         self.removal_at = None;
-        let topics = std::mem::take(&mut *self.state.deleted_topics.lock());
+        let mut topics = std::mem::take(&mut *self.state.deleted_topics.lock());
+        // The image must be at least as new as each deletion, because it tells whether the topic is kept.
+        while self.update_image() {
+            topics.append(&mut self.state.deleted_topics.lock());
+        }
         if topics.is_empty() {
             return;
         }
-        let records = self.shard.on_topics_deleted(&topics);
+        let mut records = self.shard.copies_for_undelete(&topics, Kind::cluster(&self.image));
+        records.extend(self.shard.on_topics_deleted(&topics));
         if let Err(error) = self.append(&records, None) {
             let partition = self.partition.0;
             logging::debug!(topic = Kind::TOPIC, partition, %error,
@@ -277,7 +302,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         }
         let now = self.clock.now();
         if self.shard.next_deadline().is_some_and(|at| at <= now) {
-            self.image.update(self.images.image());
+            self.catch_up();
             let effects = self.shard.tick(now, Kind::cluster(&self.image));
             self.execute(effects);
         }
@@ -338,15 +363,18 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
     }
 
     /// Appends the records as one batch and replays them. Only a list of tombstones may be split into several batches.
+    /// Copies for an undo go ahead in their own.
     fn append(&mut self, records: &[CoordinatorRecord], transaction: Option<InTransaction>) -> Result<(), ErrorCode> {
         let producer_id = transaction.map(|transaction| transaction.producer.id);
+        let copies = records.iter().take_while(|record| Kind::Shard::is_copy(record));
+        let (copies, records) = records.split_at(copies.count());
         let all_tombstones = records.iter().all(|record| record.value.is_none());
         let per_batch = if all_tombstones {
             TOMBSTONES_PER_BATCH
         } else {
             records.len().max(1)
         };
-        for records in records.chunks(per_batch) {
+        for records in copies.chunks(COPIES_PER_BATCH).chain(records.chunks(per_batch)) {
             let batch = self.batch_of(records, transaction).map_err(|error| {
                 let partition = self.partition.0;
                 logging::error!(topic = Kind::TOPIC, partition, %error,

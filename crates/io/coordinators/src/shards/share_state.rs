@@ -35,6 +35,10 @@ impl ShareStateCluster for ImageView {
     fn partition_count(&self, topic_id: TopicId) -> Option<i32> {
         self.image.topic_by_id(topic_id).map(|topic| topic.partition_count())
     }
+
+    fn is_kept(&self, topic_id: TopicId) -> bool {
+        self.image.kept_topic(topic_id).is_some()
+    }
 }
 
 impl CoordinatorKind for ShareStateKind {
@@ -148,8 +152,10 @@ impl ShareCoordinator {
     /// Must be called for each new metadata image.
     pub fn on_image(&self, image: &MetadataImage, delta: &ImageDelta) {
         self.runtime.on_image(image, delta);
-        if !delta.topics_deleted.is_empty() {
-            let deleted: Vec<TopicId> = delta.topics_deleted.keys().copied().collect();
+        // An undelete needs the start offsets of a kept topic.
+        let deleted = delta.topics_deleted.keys().chain(&delta.topics_forgotten).copied();
+        let deleted: Vec<TopicId> = deleted.filter(|id| image.kept_topic(*id).is_none()).collect();
+        if !deleted.is_empty() {
             self.runtime.on_topics_deleted(&deleted);
         }
     }

@@ -11,6 +11,7 @@ use wire::messages::{self, ListGroupsResponse};
 use super::group_answers::wire_group;
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::apis::own_calls::saved_offsets;
 use crate::context::{ApiRequest, BrokerContext};
 
 const FIRST_VERSION_WITH_STATE: i16 = 4;
@@ -21,6 +22,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let version = header.api_version;
     let body: messages::ListGroupsRequest = decode(&header, request.body)?;
+    if let Some(call) = body.unknown_tagged_fields.get(&wire::SAVED_GROUPS_TAG) {
+        return respond(
+            &header,
+            &Box::pin(saved_offsets::groups(&broker, &access, call.clone())).await,
+        );
+    }
     let asked = ListGroupsRequest {
         states: body.states_filter.iter().map(ToString::to_string).collect(),
         types: body.types_filter.iter().map(ToString::to_string).collect(),

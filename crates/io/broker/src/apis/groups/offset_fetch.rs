@@ -21,6 +21,7 @@ use wire::{TopicReference, topic_reference};
 use super::group_answers::{ask, owned, pick, wire_group};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text, topic_name, wire_topic};
+use crate::apis::own_calls::saved_offsets;
 use crate::context::{ApiRequest, BrokerContext};
 
 const FIRST_VERSION_WITH_GROUPS: i16 = 8;
@@ -34,6 +35,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let version = header.api_version;
     let body: messages::OffsetFetchRequest = decode(&header, request.body)?;
+    if let Some(call) = body.unknown_tagged_fields.get(&wire::SAVED_OFFSETS_TAG) {
+        return respond(
+            &header,
+            &Box::pin(saved_offsets::of_group(&broker, &access, call.clone())).await,
+        );
+    }
     let stability = stability(&broker, body.require_stable);
     if version >= FIRST_VERSION_WITH_GROUPS {
         let image = broker.shared.image.load_full();

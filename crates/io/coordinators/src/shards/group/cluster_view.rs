@@ -1,7 +1,7 @@
 //! The group coordinator's view of the cluster metadata.
 
 use config::group_keys::validate_group_config;
-use coordinator::{ClusterView, GroupOverrides, MirroredTopic, TopicView};
+use coordinator::{ClusterView, GroupOverrides, KeptView, MirroredTopic, TopicView};
 use metadata::ConfigResource;
 use types::{TimestampMs, TopicId, TopicName};
 
@@ -36,6 +36,18 @@ impl ClusterView for ImageView {
             start: TimestampMs(state.started_ms),
             is_adopted: state.is_adopted,
             is_running: state.is_running(),
+        })
+    }
+
+    fn undo_keep_ms(&self) -> i64 {
+        self.image.undo_keep_ms(self.file_undo_keep_ms)
+    }
+
+    fn kept_topic(&self, topic: TopicId) -> Option<KeptView> {
+        self.image.kept_topic(topic).map(|kept| KeptView {
+            name: TopicName::new(&kept.name),
+            deleted_at: TimestampMs(kept.deleted_ms),
+            deadline: TimestampMs(kept.deadline_ms),
         })
     }
 

@@ -33,6 +33,8 @@ pub(super) struct GroupKind {
     pub(super) config: GroupConfig,
     /// `offsets.commit.timeout.ms`
     pub(super) commit_timeout: Duration,
+    /// `klamm.undo.keep.ms` in the broker's file.
+    pub(super) file_undo_keep_ms: Option<i64>,
     pub(super) metrics: LoadMetrics,
     /// Receives the share groups whose state must be deleted.
     pub(super) share_deletions: watch::Sender<BTreeSet<String>>,
@@ -49,6 +51,18 @@ impl CoordinatorKind for GroupKind {
 
     fn cluster(image: &ImageView) -> &(dyn ClusterView + 'static) {
         image
+    }
+
+    fn first_view(&self) -> ImageView {
+        ImageView {
+            file_undo_keep_ms: self.file_undo_keep_ms,
+            ..ImageView::default()
+        }
+    }
+
+    /// The listener hears of a deletion too late: a commit for a new topic of that name may replace the offset first.
+    fn deleted_between(older: &MetadataImage, newer: &MetadataImage) -> Vec<CommittedTopic> {
+        newer.kept_since(older).into_iter().map(CommittedTopic::Id).collect()
     }
 
     fn commit_timeout(&self) -> Duration {
@@ -78,6 +92,7 @@ impl CoordinatorKind for GroupKind {
 #[derive(Debug)]
 pub struct GroupCoordinator {
     runtime: CoordinatorRuntime<GroupKind>,
+    file_undo_keep_ms: Option<i64>,
     share_deletions: watch::Sender<BTreeSet<String>>,
 }
 
@@ -86,16 +101,24 @@ impl GroupCoordinator {
     #[must_use]
     pub fn new(replicas: Arc<ReplicaManager>, config: &ServerConfig, metrics: &CoordinatorMetrics) -> Arc<Self> {
         let share_deletions = watch::Sender::new(BTreeSet::new());
+        let file_undo_keep_ms = config.defaults.number(metadata::undo::KEEP_MS);
         let kind = GroupKind {
             config: group_config(config),
             commit_timeout: config.groups.offsets_commit_timeout,
+            file_undo_keep_ms,
             metrics: metrics.groups.clone(),
             share_deletions: share_deletions.clone(),
         };
         Arc::new(Self {
             runtime: CoordinatorRuntime::new(kind, replicas),
+            file_undo_keep_ms,
             share_deletions,
         })
+    }
+
+    /// How long offsets are saved before a reset or a deletion.
+    pub fn undo_keep_ms(&self, image: &MetadataImage) -> i64 {
+        image.undo_keep_ms(self.file_undo_keep_ms)
     }
 
     /// The share groups whose state must be deleted, as the shards have reported them.
