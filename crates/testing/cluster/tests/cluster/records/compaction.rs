@@ -196,6 +196,9 @@ fn committed_offsets_are_kept_in_little_room() {
         .unwrap();
     };
     cluster.create_topic(&TopicSpec::new("commits", PARTITIONS, 1)).unwrap();
+    let deleted: BaseConsumer = cluster.client().set("group.id", "deleted").create().unwrap();
+    commit(&deleted, 0);
+    cluster.klamm_json(&["group", "delete", "deleted"]).unwrap();
     let mut offset = 0;
     for _ in 0..3 {
         let consumer = member(&cluster);
@@ -223,5 +226,14 @@ fn committed_offsets_are_kept_in_little_room() {
         }
     }
     wait_for_small_logs(&cluster, "__consumer_offsets-0", 3 * MIB);
+    // UNDO-4: a coordinator that loads the compacted log still has the offsets of the deleted group.
+    let coordinator = cluster.coordinator(GROUP).unwrap();
+    cluster.kill9(coordinator).unwrap();
+    cluster.restart(coordinator).unwrap();
+    let undo = wait_until("the saved offsets", 60, || {
+        cluster.klamm_json(&["group", "undo", "deleted"]).map(Some)
+    })
+    .unwrap();
+    assert_eq!(undo["partitions"][PARTITIONS as usize - 1]["after"], 0);
     assert_eq!(cluster.error_lines(&[]), Vec::<String>::new());
 }

@@ -10,6 +10,7 @@ mod dev;
 mod events;
 mod first_day;
 mod first_mistakes;
+mod group_undo;
 mod idle_memory;
 mod image;
 mod lag_causes;
