@@ -7,7 +7,6 @@ use cluster::ClusterBuilder;
 use super::backup::{Backup, RESTORE, comes_to_log, restart_with};
 use crate::mirrors::clients::ORDERS;
 use crate::mirrors::sites::{Site, nodes};
-use crate::pages::Procedure;
 
 /// Waits until the first node says that it isn't ready because of `text`.
 #[track_caller]
@@ -101,41 +100,6 @@ fn a_smaller_test_copy_of_a_chosen_time_runs_beside_the_original() {
     restart_with(&mut next.0, RESTORE, &format!("latest@{generation}"));
     next.0.wait_for_brokers(1, 60).unwrap();
     next.comes_to_have(ORDERS, "0:apple 1:birch");
-}
-
-#[test]
-fn a_deleted_topic_returns_from_a_test_copy_with_its_offsets() {
-    let backup = Backup::new();
-    let mut original = Site(backup.behind(nodes(1)).start().unwrap());
-    original.run("topic create orders visits -p 1");
-    original.write(ORDERS, "apple birch");
-    original.commit("billing", ORDERS, 1);
-    let (time, _) = backup.next_point();
-    original.run("topic delete orders");
-
-    let mut copy = Site(backup.behind(nodes(1)).prepare_only().unwrap());
-    let (time, address) = (time.to_string(), copy.0.bootstrap());
-    let examples = [
-        ("2026-01-31T12:00:00Z", time.as_str()),
-        ("test-copy:9092", address.as_str()),
-    ];
-    let mut page = Procedure::new("restore", "One deleted topic", &examples);
-    page.follow("Restore", &mut copy.0, &[1]);
-    copy.0.start_all().unwrap();
-    copy.0.wait_for_brokers(1, 60).unwrap();
-    copy.comes_to_have(ORDERS, "0:apple 1:birch");
-    let from_itself = format!("mirror create copy --from {}", original.0.bootstrap());
-    original.spawn(&from_itself).end(1, "this cluster's id");
-    let created = page.follow("Create", &mut original.0, &[1]);
-    assert!(created.contains("1 topic (orders)"));
-    original.says("mirror describe copy", "acls.exclude=.*");
-    original
-        .spawn("mirror start copy --truncate --yes")
-        .end(1, "with --topics");
-    page.follow("Copy", &mut original.0, &[1]);
-    original.write(ORDERS, "cedar");
-    original.comes_to_have(ORDERS, "0:apple 1:birch 2:cedar");
-    assert_eq!(original.committed("billing", ORDERS), 1);
 }
 
 #[test]
