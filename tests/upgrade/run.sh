@@ -24,4 +24,4 @@ if swap --duration 1s --every 1h --out "$out/none" >"$out/none.log" 2>&1 || ! gr
   exit 1
 fi
 rm -rf "$out"
-echo "4 passed, 0 failed"
+echo "5 passed, 0 failed"

@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use anyhow::ensure;
 use cluster::{Cluster, ClusterBuilder, Node, TopicSpec, Workload, WorkloadSpec, klamm_binary, wait_until};
 
+use crate::mirrors::sites::{Site, nodes};
 use crate::{PARTITIONS, TOPIC, verify};
 
 const SECONDS: u64 = 60;
@@ -27,9 +28,58 @@ fn isolated_roles_go_up_back_and_up_for_good() {
     upgrade(ClusterBuilder::separate(3, 3), &[3, 103]);
 }
 
+/// It waits for the default of `file.delete.delay.ms`, because an explicit value would also limit the time of undo.
+#[test]
+#[ignore = "needs the binary of the last release"]
+fn a_deletion_frees_the_space_until_the_operator_turns_undo_on() {
+    let mut site = Site(
+        nodes(1)
+            .property("log.retention.ms", "-1")
+            .binary(&last_release())
+            .start()
+            .unwrap(),
+    );
+    for topic in ["gone-early", "gone-late", "kept"] {
+        site.0.create_topic(&TopicSpec::new(topic, 1, 1)).unwrap();
+        site.write((topic, 0), "apple");
+    }
+    let directory = site.0.nodes()[0].log_dir();
+    let logs_to_free = || {
+        let entries = std::fs::read_dir(&directory).unwrap().flatten();
+        entries
+            .filter(|it| it.file_name().to_string_lossy().starts_with("gone-"))
+            .count()
+    };
+    assert_eq!(logs_to_free(), 2);
+    site.0.terminate(1).unwrap();
+    start(&mut site.0, 1, &klamm_binary().unwrap());
+    wait_for_versions(&site.0, "All nodes support it");
+    site.run("topic delete gone-early");
+    site.spawn("cluster upgrade finish")
+        .input("yes\n")
+        .end(0, "klamm.undo.keep.ms");
+    wait_for_versions(&site.0, "The cluster is at level 4.");
+    site.run("topic delete gone-late");
+
+    site.run("config alter broker --default --config klamm.undo.keep.ms=86400000");
+    site.run("topic delete kept");
+    site.comes_to_say("topic list --deleted", "kept");
+    assert!(!site.run("topic list --deleted").contains("gone-"));
+    wait_until("the space to be free", 2 * SECONDS, || {
+        Ok((logs_to_free() == 0).then_some(()))
+    })
+    .unwrap();
+    site.run("topic undelete kept");
+    site.comes_to_have(("kept", 0), "0:apple");
+}
+
+fn last_release() -> PathBuf {
+    PathBuf::from(std::env::var_os("KLAMM_LAST_RELEASE").expect("KLAMM_LAST_RELEASE is set"))
+}
+
 /// Runs the whole upgrade. After it is finished, the nodes in `returning` must refuse to run with the old binary.
 fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
-    let old = PathBuf::from(std::env::var_os("KLAMM_LAST_RELEASE").expect("KLAMM_LAST_RELEASE is set"));
+    let old = last_release();
     let new = klamm_binary().unwrap();
     let mut cluster = builder.binary(&old).start().unwrap();
     cluster.create_topic(&TopicSpec::new(TOPIC, PARTITIONS, 3)).unwrap();
