@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Kafka's own command-line tools, started by their main classes. Needs BOOTSTRAP and WORK.
+# Kafka's own command-line tools, started by their main classes. Needs BOOTSTRAP, KLAMM_BIN and WORK.
 set -uo pipefail
 . "$(dirname "$0")/../check.sh"
 . "$(dirname "$0")/jars.sh"
@@ -101,6 +101,21 @@ delete() {
   return 1
 }
 
+# Kafka's tools make the mistakes, and judge what Klamm's commands bring back.
+klamm() { timeout 60 "$KLAMM_BIN" "$@" "${at[@]}"; }
+undo_group() { klamm group undo "$topic" --execute && describe_group; }
+undelete() { delete && klamm topic undelete "$topic" && consume && describe_group && describe; }
+formatted() { # formatted KIND: all of __consumer_offsets, which has saved offsets by now. The tool ends with its timeout.
+  tool consumer.ConsoleConsumer "${at[@]}" --topic __consumer_offsets --from-beginning --timeout-ms 10000 \
+    --formatter "org.apache.kafka.tools.consumer.$1MessageFormatter" >"$WORK/formatted" 2>"$WORK/formatted.err"
+  cat "$WORK/formatted.err"
+  ! grep Exception "$WORK/formatted.err" | grep -v TimeoutException && grep -q "\"$topic\"" "$WORK/formatted"
+}
+formatters() { # the last record comes after the saved offsets, so a formatter that prints it has skipped them
+  reset_offsets && formatted GroupMetadata && formatted Offsets &&
+    sed 's/{"key"/\n&/g' "$WORK/formatted" | grep "\"group\":\"$topic\"" | tail -n 1 | grep '"offset":0,'
+}
+
 check 'kafka-topics --create' create
 check 'kafka-topics --list' list
 check 'kafka-topics --describe' describe
@@ -111,7 +126,12 @@ check 'kafka-console-consumer --group' consume_in_group
 check 'kafka-consumer-groups --describe' describe_group
 check 'kafka-get-offsets' offsets
 check 'kafka-consumer-groups --reset-offsets' reset_offsets
+check 'klamm group undo after the reset' undo_group
 check 'kafka-consumer-groups --delete' delete_group
+check 'klamm group undo after the deletion' undo_group
+check 'klamm topic undelete after kafka-topics --delete' undelete
+check "Kafka's formatters skip saved offsets" formatters
+check 'kafka-consumer-groups --delete, with saved offsets' delete_group
 check 'kafka-producer-perf-test, kafka-consumer-perf-test' performance
 check 'kafka-delete-records' delete_records
 check 'kafka-configs' configs
