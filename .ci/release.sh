@@ -127,6 +127,7 @@ section_scale() {
   install_python
   use_shipped_binary
   check '1,000 to 100,000 partitions with records' bash tests/scale/run.sh --records
+  check 'an undelete of 1,000 partitions' bash tests/scale/run.sh --undo 1000
   # With these features, the test programs are those of the landing check.
   check 'the benchmarks with a million partitions run' \
     cargo test --locked --package controller --package broker --features controller/bugs,broker/bugs --lib a_million -- --ignored

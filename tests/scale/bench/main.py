@@ -15,8 +15,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
+from commits import commit_costs
 from nodes import IDS, Node
-from wire import Partition, all_metadata, end_offsets
+from wire import Member, Partition, all_metadata, end_offsets
 
 Figures = Iterator[tuple[str, float]]
 
@@ -75,6 +76,23 @@ class Run:
             raise RuntimeError("end offsets have changed with the kill")
         yield "memory at the peak, MB", max(peak, *(node.peak_mb() for node in self.nodes))
         yield from self.disturbances()
+
+    def undo_figures(self) -> Figures:
+        self.wait_until_in_sync()
+        self.nodes[0].run("topic create commits --partitions 1")
+        member = Member(self.nodes[0].port, "commits")
+        wait_until("the member has joined", member.join)
+        yield from commit_costs(self.nodes, member)
+        yield from self.create()
+        yield from self.write()
+        offsets, names = wait_until_served(self.nodes, self.partitions), " ".join(self.topics)
+        self.nodes[0].run(f"topic delete {names}")
+        began = time.monotonic()
+        self.nodes[0].run(f"topic undelete {names}")
+        yield "topic undelete has ended, s", time.monotonic() - began
+        wait_until("the end offsets are back", lambda: wait_until_served(self.nodes, self.partitions) == offsets)
+        list(self.write())
+        yield "each undeleted partition has taken a write, s", time.monotonic() - began
 
     def wait_until_in_sync(self) -> None:
         wait_until("all replicas are in sync", lambda: [node.page("readyz?in-sync") for node in self.nodes], pause=0.25)
@@ -152,7 +170,8 @@ def measure(folder: Path, size: int, options: argparse.Namespace) -> dict[str, f
         for node_id in IDS:
             nodes.append(Node(node_id, folder, [int(port) for port in options.ports.split()], options.override))
             cleanup.callback(nodes[-1].kill)
-        for name, figure in Run(nodes, size, options).figures():
+        run = Run(nodes, size, options)
+        for name, figure in run.undo_figures() if options.undo else run.figures():
             print(f"{size:,} partitions: {name}: {shown(figure)}", file=sys.stderr)
             figures[name] = figure
     return figures
@@ -162,6 +181,7 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="run.sh", description=__doc__)
     parser.add_argument("sizes", metavar="PARTITIONS", type=int, nargs="*", default=[1_000, 10_000, 100_000])
     parser.add_argument("--records", action="store_true", help="write a record to each partition; otherwise they stay empty")
+    parser.add_argument("--undo", action="store_true", help="measure an undelete of all partitions and a member's commits instead")
     parser.add_argument("--kill", choices=("active", "standby"), default="active", help="the controller on the killed node")
     parser.add_argument("--idle", metavar="SECONDS", type=float, default=10, help="measure the idle nodes so long")
     parser.add_argument("--override", metavar="KEY=VALUE", action="append", default=[], help="a setting of all nodes")
