@@ -12,6 +12,7 @@ impl World {
     pub(crate) fn inflict(&mut self, fault: Fault) -> Result<(), Violation> {
         let allowed = match &fault {
             Fault::PowerCut(cuts) => self.may_cut_power(cuts.iter().map(|(node, _)| *node).collect()),
+            Fault::Wipe(..) | Fault::Restore(..) if self.keeping.is_undeleting() => false,
             Fault::Wipe(node, _) if self.scenario.is_keeping() => self.may_harm_a_voter() && self.may_harm_all(*node),
             Fault::Wipe(..) => self.may_wipe(),
             Fault::Restore(node, _) if self.hosts.get(node).is_none_or(|host| host.copy.is_none()) => false,

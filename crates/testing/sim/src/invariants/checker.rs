@@ -20,7 +20,7 @@ use crate::view::NodeView;
 pub struct Violation {
     /// The guarantee's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7,
     /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, KEEP, HEAL, VALID, REST, SHR-1 to SHR-6, STR-1 to STR-3,
-    /// MIR-1 to MIR-11, TIER-1 to TIER-5, POINT-1, BAL-1 to BAL-5, SCH-1, SCH-2, TRUE, LIVE, FAULT.
+    /// MIR-1 to MIR-11, TIER-1 to TIER-5, POINT-1, BAL-1 to BAL-5, SCH-1, SCH-2, UNDO-1 to UNDO-4, TRUE, LIVE, FAULT.
     pub id: &'static str,
     /// A description of what the check found.
     pub why: String,

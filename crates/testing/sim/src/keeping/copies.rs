@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use types::{BrokerId, TopicIdPartition};
+use types::{BrokerId, TopicId, TopicIdPartition};
 
 use super::ledger::all_partitions;
 use super::lost_metadata::has_origin;
@@ -25,6 +25,16 @@ pub(super) struct Copies {
     targets: Vec<(TopicIdPartition, Vec<NodeId>, u64)>,
     /// The nodes whose metadata files are damaged, each with the last process that may not have noticed.
     pub(super) doubtful_voters: BTreeMap<NodeId, u64>,
+}
+
+impl Copies {
+    /// The nodes with a harmed replica of this topic.
+    pub(super) fn harmed_in(&self, topic: TopicId) -> impl Iterator<Item = NodeId> {
+        self.harmed
+            .keys()
+            .filter(move |it| it.1.topic_id == topic)
+            .map(|it| it.0)
+    }
 }
 
 impl World {
@@ -81,7 +91,19 @@ impl World {
         for id in all.unwrap_or_default() {
             self.note_harm(node, id, 0);
         }
-        self.keeping.damaged_hosts.insert(node);
+        if !self.keeping.damaged_hosts.insert(node) {
+            let kept = self
+                .invariants
+                .newest()
+                .into_iter()
+                .flat_map(|image| image.kept_topics());
+            self.keeping
+                .ledger
+                .lock()
+                .undo
+                .harmed
+                .extend(kept.map(|it| (node, it.id())));
+        }
         let is_recognised = self.hosts[&node].copy.iter().any(has_origin);
         self.keeping.may_lose_metadata |= !is_recognised;
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use metadata::proto::Finding;
-use types::{PartitionIndex, TopicIdPartition};
+use types::{ErrorCode, PartitionIndex, TopicIdPartition};
 
 use super::administrator::{Action, Administrator};
 use super::copies::Copies;
@@ -12,10 +12,12 @@ use super::identities::DamagedIdentity;
 use super::ledger::{SharedLedger, Stage};
 use super::producer::Producer;
 use super::reader::Reader;
+use super::undoer::Undoer;
 use crate::clients::Client;
 use crate::fabric::NodeId;
 use crate::invariants::Violation;
 use crate::run::Report;
+use crate::transactions::Router;
 use crate::world::{Scenario, Workload, World};
 
 /// The brokers' settings. Runs are short, so all background work comes early. Small indexes get entries, too.
@@ -58,10 +60,16 @@ impl Keeping {
         format!("{SETTINGS}klamm.accept.metadata.loss={}\n", self.accepts_loss)
     }
 
+    /// Whether an undelete relies on the logs that it has inspected.
+    pub(crate) fn is_undeleting(&self) -> bool {
+        self.ledger.lock().undo.is_running
+    }
+
     /// Adds this workload's numbers to a report.
     pub(crate) fn count(&self, report: &mut Report) {
         let ledger = self.ledger.lock();
         let in_stage = |stage| ledger.transactions.iter().filter(|it| **it == stage).count();
+        report.faults.extend(&ledger.undo.counts);
         report.acked += ledger.acked;
         report.consumed += ledger.consumed;
         report.commits += in_stage(Stage::Committed);
@@ -108,6 +116,14 @@ impl World {
     pub(super) fn administrator(&mut self) -> Administrator {
         Administrator {
             client: Client::new(self.clients.clone(), self.seed()),
+            ledger: Arc::clone(&self.keeping.ledger),
+        }
+    }
+
+    pub(super) fn undoer(&mut self) -> Undoer {
+        Undoer {
+            router: Router::new(self.clients.clone(), self.seed()).expecting(&[ErrorCode::UnknownTopicId]),
+            administrator: self.administrator(),
             ledger: Arc::clone(&self.keeping.ledger),
         }
     }

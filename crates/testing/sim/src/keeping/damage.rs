@@ -89,6 +89,14 @@ impl World {
         let Some(id) = hosted.choose(&mut self.dice).copied() else {
             return;
         };
+        // A node that has missed a deletion has the deleted topic's log under this name.
+        let log = disk.log(&self.keeping.ledger.lock().name(id));
+        if let Some(deleted) = log
+            .and_then(|it| disk.topic_id(&it.directory))
+            .filter(|it| *it != id.topic_id)
+        {
+            self.keeping.ledger.lock().undo.harmed.insert((node, deleted));
+        }
         let _ = match self.dice.random_range(0..20) {
             0 => self.harm_all_replicas(id),
             1..8 => self.harm_batch(node, &disk, id),

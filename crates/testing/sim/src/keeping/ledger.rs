@@ -10,6 +10,7 @@ use records::{NewRecord, Record, RecordHeader};
 use types::{ErrorCode, Offset, TimestampMs, TopicId, TopicIdPartition};
 
 use super::proofs::Proofs;
+use super::undo::Undo;
 use crate::fabric::NodeId;
 use crate::invariants::Violation;
 
@@ -87,6 +88,7 @@ pub(super) struct Ledger {
     pub(super) transactions: Vec<Stage>,
     pub(super) logs: BTreeMap<TopicIdPartition, KnownLog>,
     pub(super) proofs: Proofs,
+    pub(super) undo: Undo,
     /// The responses that the next check judges, when it knows the newest proofs.
     pub(super) fetched: Vec<Fetched>,
     pub(super) searched: Vec<Searched>,

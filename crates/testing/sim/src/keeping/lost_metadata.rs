@@ -110,7 +110,7 @@ impl World {
     }
 
     /// The records in all segment files that aren't about to be deleted.
-    fn stored_records(&self) -> BTreeSet<Number> {
+    pub(super) fn stored_records(&self) -> BTreeSet<Number> {
         let (ledger, mut stored) = (self.keeping.ledger.lock(), BTreeSet::new());
         for disk in self.hosts.values().map(|host| Snapshot::of(&host.disk)) {
             let mut files = disk.files_below(Path::new("/"));

@@ -1,9 +1,10 @@
-//! The workload that checks KEEP, HEAL and VALID of docs/reference/promises.md. It runs instead of the ordinary
+//! The workload that checks KEEP, HEAL, VALID and UNDO of docs/reference/promises.md. It runs instead of the ordinary
 //! clients. Stored bytes are damaged, files and metadata are lost, and an administrator acts while replicas are away.
 //!
 //! - `course`: the phases of a run. `schedule`: its random faults and administration.
 //! - `damage`: harms files. `copies`: allows a fault only if one good copy of each record stays.
 //! - `producer`, `invalid_batches`, `reader`, `offsets`, `administrator`: the clients.
+//! - `undoer`: deletes and undeletes a topic. `undo`, `bookmarks`: check its records, configs and offsets.
 //! - `ledger`: what the clients have sent and got. `proofs`: why a record may be missing.
 //! - `watch`: checks the running cluster. `stored_log`, `audit`: read and check the replicas' files.
 //! - `rest`, `idle`: the end of a run. `lost_metadata`, `rescue`: the end of a run that has lost metadata.
@@ -13,6 +14,7 @@
 
 mod administrator;
 mod audit;
+mod bookmarks;
 mod copies;
 mod course;
 mod damage;
@@ -33,6 +35,10 @@ mod scripted_tests;
 mod stored_log;
 #[cfg(test)]
 mod tests;
+mod undo;
+#[cfg(test)]
+mod undo_tests;
+mod undoer;
 mod watch;
 
 pub(crate) use administrator::{Action, Administrator};

@@ -45,7 +45,7 @@ impl Rules {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Topic {
     name: String,
     created: TimestampMs,
@@ -96,6 +96,13 @@ impl Proofs {
             below,
             sent: self.now,
         });
+    }
+
+    /// The proofs for a topic's records also hold for its successor.
+    pub(super) fn on_undelete(&mut self, old: TopicId, successor: TopicId) {
+        if let Some(topic) = self.topics.get(&old).cloned() {
+            self.topics.insert(successor, topic);
+        }
     }
 
     /// Puts all earlier configs in force again, because the metadata that replaced them may be lost.

@@ -9,7 +9,7 @@ use metadata::proto::{FindingKind, SkipDamageRequest};
 use rand::Rng;
 use storage::FileSystem;
 use tokio::sync::oneshot;
-use types::BrokerId;
+use types::{BrokerId, TopicId};
 
 use super::damage::metadata_directory;
 use super::ledger::all_partitions;
@@ -40,6 +40,7 @@ impl World {
         // No consumer reads now, so only the scrub can find the remaining damage.
         self.wait_for_rest(SETTLE_MS)?;
         self.restart_damaged_hosts()?;
+        self.finish_undo()?;
         self.write_everywhere()?;
         self.wait_for_rest(SETTLE_MS)?;
         // The reading starts at the highest log start offset of the unharmed replicas.
@@ -220,8 +221,13 @@ impl World {
             }
             // A power cut may keep the first records of a new log, and lose its topic id.
             let may_set_aside = self.keeping.damaged_hosts.contains(&node) || host.boot_id > 0;
+            let may_stay = |topic: &str| {
+                may_set_aside || TopicId::parse(topic).is_some_and(|id| ledger.undo.may_stay.contains(&id))
+            };
+            self.check_kept_logs(&ledger, node, &disk)?;
             let mut findings = self.findings(node).into_iter();
-            if let Some(finding) = findings.find(|it| !may_set_aside || it.kind() != FindingKind::LogSetAside) {
+            if let Some(finding) = findings.find(|it| !may_stay(&it.topic_id) || it.kind() != FindingKind::LogSetAside)
+            {
                 return Err(unrest(format!("node {node} still reports {finding:?}")));
             }
         }

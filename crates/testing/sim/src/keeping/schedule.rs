@@ -11,6 +11,7 @@ use super::ledger::all_partitions;
 use super::lost_metadata::unrecognisable_copy;
 use super::offsets::Committer;
 use super::stored_log::LOG_DIRS;
+use super::undoer::{KINDS, SCRATCH};
 use crate::clients::TOPIC;
 use crate::fabric::NodeId;
 use crate::faults::Fault;
@@ -18,8 +19,6 @@ use crate::invariants::Violation;
 use crate::transactions::{Router, TABLE};
 use crate::world::World;
 
-/// The topic that is deleted and created again. The group has no offsets in it.
-const SCRATCH: &str = "scratch";
 /// A run has one random step for this part of [`crate::Scenario::chaos_ms`].
 const STEP_MS: u64 = 400;
 /// A topic gets no more partitions than this.
@@ -35,7 +34,7 @@ pub(super) const COMPACTED: Configs = &[
     ("delete.retention.ms", "300"),
 ];
 const SINGLE_COPIES: Configs = &[("min.insync.replicas", "1")];
-const CHANGES: [Configs; 12] = [
+pub(super) const CHANGES: [Configs; 12] = [
     &[("retention.ms", "1500")],
     &[("retention.ms", "5000")],
     &[("retention.ms", "-1")],
@@ -52,7 +51,8 @@ const CHANGES: [Configs; 12] = [
 
 /// Creates the topics, starts the clients, and injects random faults.
 pub(crate) fn chaos(world: &mut World) -> Result<(), Violation> {
-    for (topic, configs) in [(TOPIC, PLAIN), (TABLE, COMPACTED), (SCRATCH, PLAIN)] {
+    let scratch = KINDS[world.dice.random_range(0..3)];
+    for (topic, configs) in [(TOPIC, PLAIN), (TABLE, COMPACTED), (SCRATCH, scratch)] {
         let replicas = world.any_replicas(3);
         world.administer(1, topic, Action::Create(vec![replicas], configs))?;
     }
@@ -90,6 +90,8 @@ fn start_clients(world: &mut World) -> Result<(), Violation> {
     let (invalid, reader) = (world.producer(None), world.reader());
     world.start_client(invalid.run_invalid());
     world.start_client(reader.run());
+    let undoer = world.undoer();
+    world.start_client(undoer.run());
     let committer = Committer {
         router: Router::new(world.clients.clone(), world.seed()),
         ledger: Arc::clone(&world.keeping.ledger),
@@ -219,7 +221,7 @@ impl World {
             11 => Action::AddPartitions(PARTITIONS_MAX),
             12..14 => {
                 let count = self.dice.random_range(2..=3);
-                let configs = *[PLAIN, COMPACTED].choose(&mut self.dice)?;
+                let configs = *KINDS.choose(&mut self.dice)?;
                 let create = Action::Create(vec![self.any_replicas(count)], configs);
                 return Some((node, SCRATCH.to_owned(), vec![Action::Delete, create]));
             }

@@ -23,7 +23,7 @@ use crate::run::run_with;
 use crate::tests::{calm, start_log};
 use crate::world::{Scenario, Workload, World};
 
-type Outcome = Result<(), Violation>;
+pub(super) type Outcome = Result<(), Violation>;
 type Script = fn(&mut World) -> Outcome;
 
 /// A replica that can catch up has done so after this time.
@@ -38,11 +38,11 @@ fn scenario(bug: Option<Bug>) -> Scenario {
     }
 }
 
-fn keeps_the_promises(script: Script) {
+pub(super) fn keeps_the_promises(script: Script) {
     assert_kept(1, &run_with(scenario(None), 0, script));
 }
 
-fn finds(bug: Bug, script: Script, promises: &[&str]) {
+pub(super) fn finds(bug: Bug, script: Script, promises: &[&str]) {
     let violation = run_with(scenario(Some(bug)), 1, script).violation;
     let is_found = violation.as_ref().is_some_and(|found| promises.contains(&found.id));
     assert!(is_found, "{bug:?}: {violation:?}");

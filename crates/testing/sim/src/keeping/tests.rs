@@ -1,5 +1,7 @@
 //! Random runs of this workload.
 
+use super::bookmarks::SAVED;
+use super::undo::{RETURNED, UNDELETED};
 use crate::run::{Report, run};
 use crate::tests::{number, run_seeds, start_log};
 use crate::world::Scenario;
@@ -24,7 +26,11 @@ fn one_keeping_seed() {
 
 #[test]
 fn keeping_seeds() {
-    run_seeds(Scenario::with_keeping, 15, "one_keeping_seed");
+    let reports = run_seeds(Scenario::with_keeping, 15, "one_keeping_seed");
+    for kind in [UNDELETED, RETURNED, SAVED] {
+        let runs = reports.iter().filter(|it| it.faults.get(kind) > Some(&0)).count();
+        assert!(runs >= reports.len() / 3, "only {runs} runs count a {kind}");
+    }
 }
 
 /// Each of these seeds has found a fault. A change in timing may give a seed other events.

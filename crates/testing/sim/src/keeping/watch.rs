@@ -17,11 +17,12 @@ impl World {
         let shared = Arc::clone(&self.keeping.ledger);
         let mut ledger = shared.lock();
         ledger.proofs.now = wall_time(self.now_ms);
-        if let Some(newest) = self.invariants.newest()
-            && ledger.image.as_ref().is_none_or(|image| !Arc::ptr_eq(image, newest))
+        if let Some(newest) = self.invariants.newest().cloned()
+            && ledger.image.as_ref().is_none_or(|image| !Arc::ptr_eq(image, &newest))
         {
-            ledger.proofs.on_image(newest);
-            ledger.image = Some(Arc::clone(newest));
+            self.watch_undo(&mut ledger, &newest)?;
+            ledger.proofs.on_image(&newest);
+            ledger.image = Some(newest);
             ledger.check_topics()?;
         }
         for (number, offset) in std::mem::take(&mut ledger.acknowledged) {
@@ -44,7 +45,8 @@ impl World {
 impl Ledger {
     /// Judges the responses that consumers have got since the last call.
     pub(super) fn judge_responses(&mut self) -> Result<(), Violation> {
-        for fetched in std::mem::take(&mut self.fetched) {
+        for mut fetched in std::mem::take(&mut self.fetched) {
+            fetched.partition.topic_id = self.undo.latest(fetched.partition.topic_id);
             self.judge_fetch(&fetched)?;
         }
         let searches = std::mem::take(&mut self.searched);
