@@ -133,6 +133,30 @@ export default [
     },
   },
   {
+    name: "find the record that holds up its key in an ordered queue",
+    async run(stage) {
+      const node = stage.own(await Nodes.start({ count: 1 }));
+      await node.run("topic create jobs --partitions 1");
+      await node.run("config alter group workers -c klamm.share.order=key -c klamm.share.retry.delay.ms=300000");
+      await until("a coordinator", () =>
+        node.run("group reset-offsets workers --share --topic jobs --to-earliest --execute"),
+      );
+      await node.run("produce jobs --fixed-key customer-7", "poison\nsecond\nthird\n");
+      await node.run("consume jobs --share --group workers --max-messages 1 --acknowledge release");
+      const { origin } = stage.own(await startConsole(node));
+      const page = await stage.open(`${origin}/group?name=workers`);
+      const blockers = page.locator("#group-blockers");
+      await see(blockers, "jobs-0", "2 records", /delayed/i);
+      await see(page.locator("#group-settings"), "by key", "holds up its key");
+      assert.doesNotMatch(await page.content(), /customer-7/);
+      await inspectPage(stage, page);
+      await inspectPage(stage, await stage.open(page.url(), { viewport: PHONE }));
+
+      await blockers.getByRole("link", { name: "0", exact: true }).click();
+      await see(page.getByRole("complementary"), "Partition 0, offset 0", "poison");
+    },
+  },
+  {
     name: "reset a group by keyboard alone",
     isShort: true,
     async run(stage) {

@@ -12,6 +12,7 @@ mod offsets;
 mod operations;
 mod positions;
 mod queue;
+mod queue_order;
 mod queue_settings;
 mod reset;
 mod reset_target;
@@ -42,6 +43,7 @@ pub use offsets::{
 pub use operations::authorized_operations;
 pub use positions::{GroupPositions, Position, positions_at};
 pub use queue::{ACQUIRED, ARCHIVING, DELAYED, Queue, QueuePartition};
+pub use queue_order::{Blocker, QueueOrder};
 pub use queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};
 pub use reset::{Reset, ResetPartition, ResetPlan};
 pub use reset_target::{LogOffsets, NoNewOffset, ResetTarget};

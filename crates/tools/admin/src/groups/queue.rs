@@ -9,6 +9,7 @@ use types::ErrorCode;
 use super::listing::ListedGroup;
 use super::members::GroupMember;
 use super::offsets::{LATEST, TopicPartition, leaders_of, offsets_at, topics_of};
+use super::queue_order::{Blocker, QueueOrder};
 use super::queue_settings::QueueSettings;
 use super::share::{InFlight, share_windows};
 use crate::brokers::Brokers;
@@ -56,6 +57,9 @@ pub struct QueuePartition {
     pub members: usize,
     /// The window, in ascending order. `None` if the broker doesn't report it, like Apache Kafka.
     pub in_flight: Option<Vec<InFlight>>,
+    /// `None` without the order of keys, or while no member reads the partition.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub order: Option<QueueOrder>,
 }
 
 impl Queue {
@@ -63,9 +67,13 @@ impl Queue {
         let group = &listed.group;
         let found = share_windows(brokers, group, true).await?;
         let mut partitions: BTreeMap<TopicPartition, QueuePartition> = BTreeMap::new();
-        for (place, (offset, in_flight)) in found.windows {
+        for (place, (offset, window)) in found.windows {
             let partition = partitions.entry(place).or_default();
-            (partition.start, partition.lag, partition.in_flight) = (offset.start_offset, offset.lag, in_flight);
+            (partition.start, partition.lag) = (offset.start_offset, offset.lag);
+            if let Some(window) = window {
+                partition.in_flight = Some(window.ranges.into_iter().map(InFlight::from).collect());
+                partition.order = window.order.map(QueueOrder::from);
+            }
         }
         for place in members.iter().flat_map(GroupMember::places) {
             partitions.entry(place).or_default().members += 1;
@@ -108,14 +116,22 @@ impl QueuePartition {
         ranges.filter(|range| [ACQUIRED, AVAILABLE, DELAYED, ARCHIVING].contains(&range.state))
     }
 
+    /// The oldest records that hold up later ones of their keys.
+    pub fn blockers(&self) -> impl Iterator<Item = &Blocker> {
+        self.order.iter().flat_map(|order| &order.blockers)
+    }
+
     /// The number of offsets in this state.
     pub fn count(&self, state: &str) -> Option<i64> {
         let ranges = self.in_flight.as_ref()?.iter().filter(|range| range.state == state);
         Some(ranges.map(|range| range.last_offset - range.first_offset + 1).sum())
     }
 
-    /// The number of offsets in the window. Finished ones count, too, until the start offset passes them.
+    /// The number of offsets in the window. Without the order, finished ones count until the start offset passes them.
     pub fn window(&self) -> Option<i64> {
+        if let Some(order) = &self.order {
+            return Some(order.unfinished);
+        }
         let ranges = self.in_flight.as_ref()?;
         let ends = ranges.first().zip(ranges.last());
         Some(ends.map_or(0, |(first, last)| {
@@ -133,7 +149,9 @@ impl QueuePartition {
             .window()
             .zip(settings.window)
             .is_some_and(|(used, most)| used >= most);
-        if let Some(first) = self.unfinished().next().filter(|_| is_full) {
+        if let Some(order) = &self.order {
+            problems.extend(order.problem(&name, settings));
+        } else if let Some(first) = self.unfinished().next().filter(|_| is_full) {
             let cause = match first.state {
                 ACQUIRED => format!("member {} holds it", or_dash(first.member.as_ref())),
                 DELAYED => "it waits for its retry".to_owned(),
@@ -143,6 +161,14 @@ impl QueuePartition {
             problems.push(format!(
                 "{name} has a full window: no new record is delivered until offset {} is finished, and {cause}",
                 first.first_offset
+            ));
+        }
+        let limit = settings.delivery_limit.filter(|_| settings.retries_without_limit());
+        if let Some(failing) = limit.and_then(|limit| self.unfinished().find(|range| range.delivery_count > limit)) {
+            problems.push(format!(
+                "{name} is at delivery {} of offset {}: without a dead-letter topic, it holds up its key until a \
+                 member accepts or rejects it",
+                failing.delivery_count, failing.first_offset
             ));
         }
         if let Some(count) = self.count(ARCHIVING).filter(|count| *count > 0) {

@@ -31,6 +31,8 @@ pub struct QueueSettings {
     pub retry_delay_ms: Option<u64>,
     /// The topic that gets the records that have failed for good.
     pub dead_letter_topic: Option<String>,
+    /// Whether the records of each key are delivered one at a time, in order.
+    pub ordered: Option<bool>,
 }
 
 impl QueueSettings {
@@ -43,7 +45,13 @@ impl QueueSettings {
             window: value(&entries, "share.partition.max.record.locks"),
             retry_delay_ms: value(&entries, "klamm.share.retry.delay.ms"),
             dead_letter_topic: value(&entries, DEAD_LETTER_TOPIC).filter(|name: &String| !name.is_empty()),
+            ordered: value(&entries, "klamm.share.order").map(|order: String| order == "key"),
         })
+    }
+
+    /// Whether a record returns for ever, until a member accepts or rejects it.
+    pub fn retries_without_limit(&self) -> bool {
+        self.ordered == Some(true) && self.dead_letter_topic.is_none()
     }
 
     /// Says why the dead-letter topic takes no letters. `None` if it does, or if the user may not see the settings.
@@ -51,18 +59,23 @@ impl QueueSettings {
         let topic = self.dead_letter_topic.as_deref()?;
         let of_broker = entries_of(brokers, ResourceType::Broker, &broker.to_string()).await;
         let prefix: String = value(&of_broker.unwrap_or_default(), DEAD_LETTER_PREFIX).unwrap_or_default();
+        let fate = match self.ordered {
+            Some(true) => "hold up their keys",
+            Some(false) => "are dropped",
+            None => "can't be written",
+        };
         if !topic.starts_with(&prefix) {
             return Some(format!(
-                "dead letters are dropped, because the name {topic} doesn't begin with {prefix} ({DEAD_LETTER_PREFIX})"
+                "dead letters {fate}, because the name {topic} doesn't begin with {prefix} ({DEAD_LETTER_PREFIX})"
             ));
         }
         match entries_of(brokers, ResourceType::Topic, topic).await {
             Ok(entries) if value(&entries, TAKES_DEAD_LETTERS) == Some(false) => Some(format!(
-                "dead letters are dropped, because topic {topic} doesn't allow them: \
+                "dead letters {fate}, because topic {topic} doesn't allow them: \
                  `klamm config alter topic {topic} -c {TAKES_DEAD_LETTERS}=true`"
             )),
             Err(error) if is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) => Some(format!(
-                "topic {topic} doesn't exist, so dead letters are dropped unless the brokers may create it: \
+                "topic {topic} doesn't exist, so dead letters {fate} unless the brokers may create it: \
                  `klamm topic create {topic} -c {TAKES_DEAD_LETTERS}=true`"
             )),
             Ok(_) | Err(_) => None,

@@ -102,7 +102,7 @@ pub(crate) async fn start_offsets(brokers: &mut Brokers, group: &str) -> Result<
 }
 
 /// A partition's progress, and its records in flight if its leader has told them. Apache Kafka never does.
-type Window = (ShareOffset, Option<Vec<InFlight>>);
+type Window = (ShareOffset, Option<ShareWindow>);
 
 /// What the coordinator has answered for the partitions of a share group.
 #[derive(Debug, Default)]
@@ -157,7 +157,6 @@ pub(super) fn windows_in(group: DescribeShareGroupOffsetsResponseGroup) -> Resul
             };
             let window = partition.unknown_tagged_fields.get(&SHARE_WINDOW_TAG);
             let window = window.and_then(|bytes| ShareWindow::decode(bytes));
-            let window = window.map(|window| window.ranges.into_iter().map(InFlight::from).collect());
             let place = (topic.topic_name.to_string(), partition.partition_index);
             found.windows.insert(place, (offset, window));
         }

@@ -13,6 +13,7 @@ const RANGES_SHOWN: usize = 10;
 pub(super) fn text(queue: &Queue, members: &[GroupMember]) -> String {
     let mut parts = vec![partition_table(queue)];
     parts.extend(range_table(queue, members));
+    parts.extend(blocker_table(queue));
     if !queue.problems.is_empty() {
         let lines: Vec<_> = queue.problems.iter().map(|problem| printable(problem)).collect();
         parts.push(lines.join("\n"));
@@ -25,6 +26,7 @@ fn settings_line(settings: &QueueSettings) -> Option<String> {
     let letters = settings.dead_letter_topic.as_ref();
     let parts = [
         Some(format!("lock {}", age(settings.lock_ms?))),
+        (settings.ordered == Some(true)).then(|| "ordered by key".to_owned()),
         settings.delivery_limit.map(|limit| format!("delivery limit {limit}")),
         settings.window.map(|window| format!("window {window}")),
         (settings.retry_delay_ms.filter(|ms| *ms > 0)).map(|ms| format!("retry delay {}", age(ms))),
@@ -106,6 +108,36 @@ fn range_table(queue: &Queue, members: &[GroupMember]) -> Option<String> {
     })
 }
 
+/// The records that hold up later ones of their keys. `None` if there are none.
+fn blocker_table(queue: &Queue) -> Option<String> {
+    let mut rows = Vec::new();
+    for partition in &queue.partitions {
+        rows.extend(partition.blockers().map(|blocker| {
+            [
+                partition.topic.clone(),
+                partition.partition.to_string(),
+                offsets_text(&blocker.record),
+                blocker.waiting.to_string(),
+                age(blocker.waited_ms),
+                blocker.record.state.to_owned(),
+                blocker.record.delivery_count.to_string(),
+                or_dash(blocker.record.member.as_ref()),
+            ]
+        }));
+    }
+    let header = [
+        "topic",
+        "partition",
+        "offset",
+        "holds up",
+        "for",
+        "state",
+        "deliveries",
+        "member",
+    ];
+    (!rows.is_empty()).then(|| format!("the oldest records that hold others up:\n{}", table(&header, rows)))
+}
+
 fn offsets_text(range: &InFlight) -> String {
     if range.first_offset == range.last_offset {
         range.first_offset.to_string()
@@ -116,7 +148,7 @@ fn offsets_text(range: &InFlight) -> String {
 
 #[cfg(test)]
 mod tests {
-    use admin::groups::{ARCHIVING, QueuePartition};
+    use admin::groups::{ARCHIVING, Blocker, QueueOrder, QueuePartition};
 
     use super::*;
 
@@ -186,6 +218,37 @@ mod tests {
             "jobs-0 has a lag of 400, and no member",
         ];
         assert_eq!(lines[1..], expected);
+    }
+
+    #[test]
+    fn an_ordered_queue_names_its_blockers_and_takes_a_backlog_for_no_problem() {
+        let ordered = |waiting, handover_left_ms, delivery_limit| {
+            let mut queue = queue(1, Some(vec![range(10, 10, ACQUIRED), range(11, 400, "archived")]));
+            queue.settings = QueueSettings {
+                window: Some(100),
+                delivery_limit: Some(delivery_limit),
+                ordered: Some(true),
+                ..QueueSettings::default()
+            };
+            let blockers = vec![Blocker {
+                record: range(10, 10, ACQUIRED),
+                waiting,
+                waited_ms: 180_000,
+            }];
+            queue.partitions[0].order = Some(QueueOrder {
+                unfinished: 100,
+                handover_left_ms,
+                blockers,
+            });
+            queue.problems = queue.partitions[0].problems(&queue.settings);
+            queue
+        };
+        let lines = lines(&ordered(7, 0, 5));
+        assert_eq!(lines[1], "jobs 0 10 500 400 1 1 0 100");
+        assert_eq!(lines[8..], ["jobs 0 10 7 3 min acquired 2 m1"]);
+        assert!(ordered(99, 0, 5).problems[0].contains("99 records wait for offset 10"));
+        assert!(ordered(7, 1_500, 5).problems[0].contains("up to 2 s more"));
+        assert!(ordered(7, 0, 1).problems[0].contains("delivery 2 of offset 10"));
     }
 
     #[test]

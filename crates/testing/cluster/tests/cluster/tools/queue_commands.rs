@@ -149,6 +149,30 @@ fn the_benchmark_passes_a_stuck_record_with_the_order_and_compares_a_consumer_gr
 }
 
 #[test]
+fn an_ordered_queue_names_the_record_that_holds_up_its_key_and_a_redrive_warns() {
+    let cluster = queue("-c klamm.share.order=key -c klamm.share.retry.delay.ms=200000");
+    run(&cluster, "produce jobs -p 1 --fixed-key customer-7 a b c");
+    assert_eq!(run(&cluster, &format!("{TAKE} -n 1 --acknowledge release")), "a\n");
+    run(&cluster, "produce jobs -p 1 --fixed-key customer-8 d");
+    assert_eq!(run(&cluster, &format!("{TAKE} -n 1")), "d\n");
+    let partition = partition_when(&cluster, |partition| partition["order"]["unfinished"] == 3);
+    let blocker = &partition["order"]["blockers"][0];
+    assert_eq!(
+        json!([blocker["record"]["firstOffset"], blocker["waiting"]]),
+        json!([0, 2])
+    );
+    let text = run(&cluster, "group describe workers");
+    assert!(
+        text.contains("ordered by key") && text.contains("hold others up"),
+        "{text}"
+    );
+    assert!(!text.contains("customer-7"), "{text}");
+
+    let redrive = cluster.klamm(&words("group redrive workers --from dlq.jobs --dry-run"));
+    assert!(String::from_utf8_lossy(&redrive.unwrap().stderr).contains("after the later records of its key"));
+}
+
+#[test]
 fn dead_letters_go_back_once_from_their_copy_or_from_the_source() {
     let cluster = queue(DEAD_LETTERS);
     run(&cluster, "produce jobs -p 1 --fixed-key k1 --header trace=1 bare");

@@ -102,9 +102,17 @@ impl RedriveArgs {
             listed.iter().any(|it| it.group == *group && it.kind == SHARE),
             "no share group {shown}; see `klamm group list`"
         );
+        // With --from, the user needs no permission to see the settings.
+        let settings = QueueSettings::of(&mut brokers, group).await;
+        if settings.as_ref().is_ok_and(|settings| settings.ordered == Some(true)) {
+            note(&format!(
+                "warning: group {shown} keeps the order of each key, but a record that is sent back comes after the \
+                 later records of its key"
+            ));
+        }
         let topic = match &self.from {
             Some(topic) => Some(topic.clone()),
-            None => QueueSettings::of(&mut brokers, group).await?.dead_letter_topic,
+            None => settings?.dead_letter_topic,
         };
         let topic =
             topic.with_context(|| format!("group {shown} has no {DEAD_LETTER_TOPIC}: name a topic with --from"))?;

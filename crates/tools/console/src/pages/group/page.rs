@@ -58,6 +58,7 @@ pub(super) fn render(visit: &Visit, name: &str, answer: Option<&GroupAnswer>, pl
         (page.live("group-charts", part(|_, answer| summary::charts(answer))))
         (page.live("group-topics", part(partitions::topics)))
         (page.live("group-partitions", part(partitions::partitions)))
+        (page.live("group-blockers", part(queue::blockers)))
         (page.live("group-in-flight", part(queue::in_flight)))
         (page.live("group-members", part(members::members)))
         (page.live("group-settings", part(queue::settings)))

@@ -1,6 +1,8 @@
 //! What only a share group has: its records in flight, its settings and its dead letters.
 
-use admin::groups::{ACQUIRED, ARCHIVING, DELAYED, InFlight, Progress, Queue, QueuePartition, QueueSettings};
+use std::cmp::Reverse;
+
+use admin::groups::{ACQUIRED, ARCHIVING, Blocker, DELAYED, InFlight, Progress, Queue, QueuePartition, QueueSettings};
 use maud::{Markup, html};
 
 use super::answer::GroupAnswer;
@@ -48,31 +50,76 @@ pub(super) fn in_flight(visit: &Visit, answer: &GroupAnswer) -> Markup {
     ];
     let table = Table::new(&visit.url, "Unfinished records", "").prefixed("flight-");
     let table = table.render(columns, &rows, |(partition, range)| {
-        let mut holders = answer.description.members.iter();
-        let holder = holders.find(|it| Some(&it.member) == range.member.as_ref());
-        [
-            html! { (partitions::name(&partition.topic, partition.partition)) },
-            html! {
-                a href=(partitions::record(&partition.topic, partition.partition, range.first_offset)) {
-                    (format::exact(range.first_offset))
-                    @if range.last_offset != range.first_offset { "–" (format::exact(range.last_offset)) }
-                }
-            },
-            ui::badge(tone(range.state), range.state),
-            html! {
-                (range.delivery_count)
-                @if let Some(limit) = queue.settings.delivery_limit { span.muted { " of " (limit) } }
-            },
-            format::or_dash(range.time_left_ms.map(duration)),
-            format::or_dash(range.member.as_ref().map(|id| {
-                html! {
-                    @if let Some(holder) = holder { (members::short(holder)) " " }
-                    span.mono.muted { (format::name(id)) }
-                }
-            })),
-        ]
+        cells(answer, queue, partition, range)
     });
     card.aside(counts(queue, rows.len())).with(table)
+}
+
+/// The records that hold up later ones of their keys. Only a group with the order has this card.
+pub(super) fn blockers(visit: &Visit, answer: &GroupAnswer) -> Markup {
+    let Progress::Queue(queue) = &answer.description.progress else {
+        return html! {};
+    };
+    if queue.partitions.iter().all(|it| it.order.is_none()) {
+        return html! {};
+    }
+    let card = Card::new("Records that hold others up");
+    let mut rows: Vec<(&QueuePartition, &Blocker)> = Vec::new();
+    for partition in &queue.partitions {
+        rows.extend(partition.blockers().map(|blocker| (partition, blocker)));
+    }
+    if rows.is_empty() {
+        return card.with(html! { p.muted { "No leader reports a record that waits for another one of its key." } });
+    }
+    rows.sort_by_key(|(_, blocker)| Reverse(blocker.waited_ms));
+    let columns = [
+        Column::main("Partition"),
+        Column::number("Offset"),
+        Column::number("Holds up"),
+        Column::number("For"),
+        Column::text("State").wide(),
+        Column::number("Deliveries").wide(),
+        Column::main("Held by").wide(),
+    ];
+    let table = Table::new(&visit.url, "Blocking records", "").prefixed("blockers-");
+    let table = table.render(columns, &rows, |(partition, blocker)| {
+        let [name, offset, state, deliveries, _, holder] = cells(answer, queue, partition, &blocker.record);
+        let waiting = html! { (format::plural(blocker.waiting, "record")) };
+        let waited = html! { (duration(blocker.waited_ms)) };
+        [name, offset, waiting, waited, state, deliveries, holder]
+    });
+    card.aside("the oldest of each partition").with(table)
+}
+
+/// A range's partition, offsets, state, deliveries, time left and holder.
+fn cells(answer: &GroupAnswer, queue: &Queue, partition: &QueuePartition, range: &InFlight) -> [Markup; 6] {
+    let limit = queue
+        .settings
+        .delivery_limit
+        .filter(|_| !queue.settings.retries_without_limit());
+    let mut holders = answer.description.members.iter();
+    let holder = holders.find(|it| Some(&it.member) == range.member.as_ref());
+    [
+        html! { (partitions::name(&partition.topic, partition.partition)) },
+        html! {
+            a href=(partitions::record(&partition.topic, partition.partition, range.first_offset)) {
+                (format::exact(range.first_offset))
+                @if range.last_offset != range.first_offset { "–" (format::exact(range.last_offset)) }
+            }
+        },
+        ui::badge(tone(range.state), range.state),
+        html! {
+            (range.delivery_count)
+            @if let Some(limit) = limit { span.muted { " of " (limit) } }
+        },
+        format::or_dash(range.time_left_ms.map(duration)),
+        format::or_dash(range.member.as_ref().map(|id| {
+            html! {
+                @if let Some(holder) = holder { (members::short(holder)) " " }
+                span.mono.muted { (format::name(id)) }
+            }
+        })),
+    ]
 }
 
 fn counts(queue: &Queue, shown: usize) -> String {
@@ -97,6 +144,7 @@ pub(super) fn settings(visit: &Visit, answer: &GroupAnswer) -> Markup {
         return html! {};
     };
     let facts = [
+        ("Order", (settings.ordered == Some(true)).then(|| "by key".to_owned())),
         ("Lock", settings.lock_ms.map(duration)),
         ("Delivery limit", settings.delivery_limit.map(format::exact)),
         (
@@ -131,6 +179,11 @@ fn dead_letters(visit: &Visit, group: &str, settings: &QueueSettings) -> Markup 
                     a href=(url::topic(topic)) { (format::name(topic)) } ". This command sends them back:"
                 }
                 (ui::command(CommandLine::new(&visit.viewer, ["group", "redrive"]).name(group)))
+            } @else if settings.retries_without_limit() {
+                p {
+                    "The group has no dead-letter topic. So it drops rejected records, and a failing record holds up "
+                    "its key without a limit. The setting is " code { (admin::groups::DEAD_LETTER_TOPIC) } "."
+                }
             } @else {
                 p {
                     "The group has no dead-letter topic, so it drops records that are rejected or reach the delivery "
