@@ -197,13 +197,30 @@ pub(super) fn combine(mut batches: Vec<StateBatch>, start_offset: Offset) -> Vec
     if batches.len() < 2 {
         return batches;
     }
+    // An ordered queue has thousands of batches, of which a write overlaps few. The sort only merges two sorted runs.
+    batches.sort_by_key(|batch| batch.first_offset);
+    let (mut combined, mut last_offset) = (Vec::with_capacity(batches.len()), start_offset);
+    let overlaps = |batch: &StateBatch, next: &StateBatch| {
+        last_offset = last_offset.max(batch.last_offset);
+        next.first_offset <= last_offset
+    };
+    for overlapping in batches.chunk_by(overlaps) {
+        match overlapping {
+            [alone] => append(&mut combined, *alone),
+            _ => append_overlapping(&mut combined, overlapping),
+        }
+    }
+    combined
+}
+
+fn append_overlapping(combined: &mut Vec<StateBatch>, batches: &[StateBatch]) {
     // All offsets between two neighbouring cuts have the same state.
     let bounds = |batch: &StateBatch| [batch.first_offset, batch.last_offset.next()];
     let mut cuts: Vec<Offset> = batches.iter().flat_map(bounds).collect();
     cuts.sort();
     cuts.dedup();
     let mut pieces: Vec<Option<(i8, i16)>> = vec![None; cuts.len()];
-    for batch in &batches {
+    for batch in batches {
         let [from, to] = bounds(batch).map(|bound| cuts.partition_point(|cut| *cut < bound));
         for piece in &mut pieces[from..to] {
             let (state, count) = piece.unwrap_or((batch.delivery_state, batch.delivery_count));
@@ -211,28 +228,30 @@ pub(super) fn combine(mut batches: Vec<StateBatch>, start_offset: Offset) -> Vec
             *piece = Some((state, count.max(batch.delivery_count)));
         }
     }
-    batches.clear();
     for (piece, between) in pieces.into_iter().zip(cuts.windows(2)) {
         let Some((delivery_state, delivery_count)) = piece else {
             continue;
         };
-        let (first_offset, last_offset) = (between[0], between[1].plus(-1));
-        match batches.last_mut() {
-            Some(last)
-                if last.last_offset.next() == first_offset
-                    && (last.delivery_state, last.delivery_count) == (delivery_state, delivery_count) =>
-            {
-                last.last_offset = last_offset;
-            }
-            _ => batches.push(StateBatch {
-                first_offset,
-                last_offset,
-                delivery_state,
-                delivery_count,
-            }),
-        }
+        let batch = StateBatch {
+            first_offset: between[0],
+            last_offset: between[1].plus(-1),
+            delivery_state,
+            delivery_count,
+        };
+        append(combined, batch);
     }
-    batches
+}
+
+fn append(combined: &mut Vec<StateBatch>, batch: StateBatch) {
+    match combined.last_mut() {
+        Some(last)
+            if last.last_offset.next() == batch.first_offset
+                && (last.delivery_state, last.delivery_count) == (batch.delivery_state, batch.delivery_count) =>
+        {
+            last.last_offset = batch.last_offset;
+        }
+        _ => combined.push(batch),
+    }
 }
 
 /// Orders the states so that a record only moves up: the final states come last.
