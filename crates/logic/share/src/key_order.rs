@@ -84,7 +84,9 @@ impl KeyOrder {
 
     /// Forgets records whose end is stored. Only this makes the next record of a key its head (ORD-1).
     pub(crate) fn free(&mut self, offsets: &Range<Offset>, window: &Window, rules: &ShareRules) {
-        while let Some((offset, record)) = self.first_of(offsets) {
+        let mut rest = offsets.clone();
+        while let Some((offset, record)) = self.first_of(&rest) {
+            rest.start = offset.next();
             self.records.remove(&offset);
             let Some(Entry::Occupied(mut entry)) = record.key.map(|key| self.lines.entry(key)) else {
                 self.keyless -= 1;
@@ -115,6 +117,9 @@ impl KeyOrder {
     }
 
     pub(crate) fn first_of(&self, offsets: &Range<Offset>) -> Option<(Offset, Unfinished)> {
+        if offsets.is_empty() {
+            return None;
+        }
         let (offset, record) = self.records.range(offsets.start..).next()?;
         (*offset < offsets.end).then_some((*offset, *record))
     }

@@ -191,7 +191,9 @@ impl SharePartition {
                     range.durability = outcome;
                 }
             });
-            self.order.refresh(&batch.offsets(), &self.window, &self.rules);
+            if batch.state == RecordState::Available {
+                self.order.refresh(&batch.offsets(), &self.window, &self.rules);
+            }
         }
     }
 }

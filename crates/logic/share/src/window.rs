@@ -15,8 +15,14 @@ use crate::range::{Durability, InFlight, State, length};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Window {
     start: Offset,
-    /// The ranges by their ends, as in the three indexes below.
+    /// The ranges by their ends.
     ranges: BTreeMap<Offset, InFlight>,
+    index: Index,
+}
+
+/// What the ranges add up to. It names a range by its end.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+struct Index {
     unwritten: BTreeSet<Offset>,
     unsent_letters: BTreeSet<Offset>,
     timers: BTreeSet<(TimestampMs, Offset)>,
@@ -66,91 +72,97 @@ impl Window {
 
     /// The ranges that the next write takes.
     pub(crate) fn unwritten(&self) -> impl Iterator<Item = &InFlight> {
-        self.unwritten.iter().filter_map(|end| self.ranges.get(end))
+        self.index.unwritten.iter().filter_map(|end| self.ranges.get(end))
     }
 
     /// The ranges whose ARCHIVING is stored, and whose dead letters aren't sent yet.
     pub(crate) fn unsent_letters(&self) -> impl Iterator<Item = &InFlight> {
-        self.unsent_letters.iter().filter_map(|end| self.ranges.get(end))
+        self.index.unsent_letters.iter().filter_map(|end| self.ranges.get(end))
     }
 
     /// The ranges with a lock or a retry delay, the earliest first.
     pub(crate) fn timed(&self) -> impl Iterator<Item = &InFlight> {
-        self.timers.iter().filter_map(|(_, end)| self.ranges.get(end))
+        self.index.timers.iter().filter_map(|(_, end)| self.ranges.get(end))
     }
 
     /// The number of records of each member that holds any.
     pub(crate) fn held(&self) -> &BTreeMap<Arc<str>, i64> {
-        &self.held
+        &self.index.held
     }
 
     /// The number of finished offsets.
     pub(crate) fn finished(&self) -> i64 {
-        self.finished
+        self.index.finished
     }
 
     /// Changes the ranges that have exactly these offsets, except those below the start offset. The window grows if it
     /// ends before them. `change` must leave a range's offsets as they are.
     pub(crate) fn change(&mut self, offsets: &Range<Offset>, mut change: impl FnMut(&mut InFlight)) {
-        let mut rest = offsets.start.max(self.start)..offsets.end;
-        if !rest.is_empty() && self.end() < rest.end {
-            self.join(InFlight::undelivered(self.end()..rest.end));
+        let (from, end) = (offsets.start.max(self.start), offsets.end);
+        if from >= end {
+            return;
         }
-        while let Some(mut range) = self.cut_first(&rest) {
-            rest.start = range.offsets.end;
-            change(&mut range);
-            self.join(range);
+        let old_end = self.end();
+        if old_end < end {
+            self.ranges.insert(end, InFlight::undelivered(old_end..end));
+        }
+        self.split_at(from);
+        self.split_at(end);
+        // The walk includes both neighbours, and merges each range into the next one if they are alike.
+        let mut previous: Option<&InFlight> = None;
+        let mut merged = Vec::new();
+        for (&range_end, range) in self.ranges.range_mut(from.min(old_end)..) {
+            if from < range_end && range_end <= end {
+                self.index.change(range, &mut change);
+            }
+            if let Some(previous) = previous.filter(|previous| previous.is_like(range)) {
+                self.index.note(previous, false);
+                self.index
+                    .change(range, |range| range.offsets.start = previous.offsets.start);
+                merged.push(previous.offsets.end);
+            }
+            if range_end > end {
+                break;
+            }
+            previous = Some(range);
+        }
+        for end in merged {
+            self.ranges.remove(&end);
         }
     }
 
     /// Moves the start offset over finished records (SHR-1, SHR-4).
     pub(crate) fn tidy(&mut self) {
-        while let Some((&end, _)) = self.ranges.first_key_value().filter(|(_, first)| first.is_finished()) {
-            self.remove(end);
-            self.start = end;
+        while let Some(first) = self.ranges.first_entry().filter(|first| first.get().is_finished()) {
+            self.start = *first.key();
+            self.index.note(&first.remove(), false);
         }
     }
 
-    /// Removes the first of these offsets, as far as they are in one range.
-    fn cut_first(&mut self, offsets: &Range<Offset>) -> Option<InFlight> {
-        let end = self.touching(offsets).next()?.offsets.end;
-        let mut range = self.remove(end)?;
-        for outside in [range.offsets.start..offsets.start, offsets.end..end] {
-            if !outside.is_empty() {
-                self.insert(InFlight {
-                    offsets: outside,
-                    ..range.clone()
-                });
-            }
+    /// Makes a range start at `offset`, if it is inside the window.
+    fn split_at(&mut self, offset: Offset) {
+        let upper = self
+            .ranges
+            .range_mut((Bound::Excluded(offset), Bound::Unbounded))
+            .next();
+        if let Some((_, upper)) = upper.filter(|(_, upper)| upper.offsets.start < offset) {
+            let mut lower = upper.clone();
+            lower.offsets.end = offset;
+            self.index.note(&lower, true);
+            self.index.change(upper, |upper| upper.offsets.start = offset);
+            self.ranges.insert(offset, lower);
         }
-        range.offsets = offsets.start..offsets.end.min(end);
-        Some(range)
+    }
+}
+
+impl Index {
+    fn change(&mut self, range: &mut InFlight, change: impl FnOnce(&mut InFlight)) {
+        self.note(range, false);
+        change(range);
+        self.note(range, true);
     }
 
-    /// Inserts a range, and merges it with equal neighbours.
-    fn join(&mut self, mut range: InFlight) {
-        let Range { start, end } = range.offsets;
-        if let Some(previous) = self.ranges.get(&start).filter(|previous| previous.is_like(&range)) {
-            range.offsets.start = previous.offsets.start;
-            self.remove(start);
-        }
-        if let Some(next) = self.at(end).filter(|next| range.is_like(next)) {
-            range.offsets.end = next.offsets.end;
-            self.remove(range.offsets.end);
-        }
-        self.insert(range);
-    }
-
-    fn insert(&mut self, range: InFlight) {
-        self.index(&range, true);
-        self.ranges.insert(range.offsets.end, range);
-    }
-
-    fn remove(&mut self, end: Offset) -> Option<InFlight> {
-        self.ranges.remove(&end).inspect(|range| self.index(range, false))
-    }
-
-    fn index(&mut self, range: &InFlight, is_present: bool) {
+    fn note(&mut self, range: &InFlight, is_present: bool) {
         let end = range.offsets.end;
         let records = length(&range.offsets) * if is_present { 1 } else { -1 };
         if range.durability == Durability::Unwritten {
