@@ -122,7 +122,7 @@ impl Loaded<'_> {
 
     /// Deletes a topic, and waits until its files are gone.
     pub(super) fn delete(&self, topic: &str) -> anyhow::Result<()> {
-        self.klamm(&format!("topic delete {topic}"))?;
+        self.klamm(&format!("topic delete {topic} --purge"))?;
         self.nodes.wait_for_deletion(topic)
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 pub use client::metadata_request;
 use client::{ApiRange, Client, ClientError, Connector};
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataResponse};
 use wire::protocol::Request;
 
@@ -152,6 +152,33 @@ impl Brokers {
             self.clients.remove(&broker);
         }
         answer.map_err(|error| call_error(error, self.are_controllers()))
+    }
+
+    /// Sends one request to each of these brokers, all at the same time.
+    pub(crate) async fn call_each<R: Request>(
+        &mut self,
+        requests: Vec<(i32, R)>,
+        timeout: Duration,
+    ) -> Vec<(i32, Result<R::Response>)> {
+        let (mut calls, mut responses) = (Vec::new(), Vec::new());
+        for (broker, request) in requests {
+            let mut one = Self {
+                addresses: self.addresses.clone(),
+                clients: self.clients.remove_entry(&broker).into_iter().collect(),
+                timeout,
+                connector: self.connector.clone(),
+                active_controller: self.active_controller,
+            };
+            calls.push(async move {
+                let response = one.call(broker, &request).await;
+                (broker, response, one.clients)
+            });
+        }
+        for (broker, response, clients) in join_all(calls).await {
+            self.clients.extend(clients);
+            responses.push((broker, response));
+        }
+        responses
     }
 
     /// The API versions that the broker supports.

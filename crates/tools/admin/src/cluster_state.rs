@@ -17,7 +17,7 @@ use super::duration::deadline_in;
 use super::error_advice::accepted;
 use super::message_fields::str_bytes;
 use super::quorum::quorum_request;
-use super::topics::{creatable_topic, delete_topics};
+use super::topics::{Deletion, creatable_topic, deleted_topics};
 
 /// FindCoordinator's key type for transactional ids.
 const TRANSACTION_KEY: i8 = 1;
@@ -79,17 +79,26 @@ impl ClusterState {
         Ok(())
     }
 
-    /// Deletes the topic.
+    /// Deletes the topic, and keeps nothing for an undelete.
     pub fn delete_topic(&self, topic: &str) -> Result<()> {
-        let results = self.runtime.block_on(async {
+        self.runtime.block_on(async {
             let mut cluster = self.connection.connect().await?;
-            delete_topics(&mut cluster, &[topic.to_owned()], self.connection.timeout_ms()).await
-        })?;
-        for result in results {
-            let what = "deleting the run's topic";
-            accepted(what, result.error_code, result.error_message.as_deref())?;
-        }
-        Ok(())
+            let deletion = Deletion::plan(&mut cluster, topic).await?;
+            deletion.purge(&mut cluster, self.connection.timeout_ms()).await
+        })
+    }
+
+    /// Purges the deleted topics of this name.
+    pub fn purge_deleted(&self, topic: &str) -> Result<()> {
+        self.runtime.block_on(async {
+            let mut cluster = self.connection.connect().await?;
+            for deleted in deleted_topics(&mut cluster).await?.unwrap_or_default() {
+                if deleted.topic == topic {
+                    deleted.purge(&mut cluster).await?;
+                }
+            }
+            Ok(())
+        })
     }
 
     /// Waits until the cluster is healthy. That is, `brokers` brokers are registered, all partitions of these topics

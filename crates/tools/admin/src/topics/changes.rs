@@ -13,7 +13,7 @@ use crate::error_advice::accepted;
 use crate::message_fields::{str_bytes, topic_name};
 
 /// From this version of DeleteTopics on, the request lists topics in `topics` instead of `topic_names`.
-const VERSION_WITH_STATES: i16 = 6;
+pub(super) const VERSION_WITH_STATES: i16 = 6;
 
 /// Builds a topic for a CreateTopics request. If `partitions` or `replication_factor` is `None`, the cluster's default
 /// applies.

@@ -2,20 +2,30 @@
 
 mod changes;
 mod configs;
+mod deletion;
 mod description;
 mod emptying;
 mod extents;
 mod history;
 mod internal;
+mod kept;
+mod leaders;
 mod listing;
 mod record_deletion;
+mod undeletion;
 
 pub use changes::{add_partitions, creatable_topic, delete_topics};
 pub use configs::{MIN_ISR, effective_configs, min_isr_of};
+pub use deletion::{Deletion, check_room};
 pub use description::{PartitionDescription, TopicDescription, add_configs, describe_one, describe_topics, topics_in};
 pub use emptying::{Emptied, Emptying};
 pub use extents::{Extent, extents_of};
 pub use history::records_between;
 pub use internal::deletion_warning;
+pub use kept::{DeletedTopic, KeptLogs, NO_UNDO, deleted_topics, kept_logs, parse_topic_id};
+pub use leaders::wait_for_leaders;
 pub use listing::{ListedTopic, list_topics};
 pub use record_deletion::delete_records;
+pub use undeletion::{
+    Doubts, Inspection, NameTaken, TRANSACTION_RISK, UndeleteOptions, Undeleted, Undeletion, choose_deletion, read_acls,
+};

@@ -4,28 +4,25 @@
 //! step deletes a record, so the command can be repeated after an interruption.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use admin::brokers::{Brokers, describe_cluster};
 use admin::cluster::AsideLog;
 use admin::connection::Connection;
 use admin::output::{Output, join_ids, note, table};
 use admin::pair::parse_config;
+use admin::topics::wait_for_leaders;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use metadata::proto::set_aside_call::Call;
 use metadata::proto::{ConfigEntry, RescueTopicRequest, SetAsidePaths, SetTopicAsideRequest};
 use metadata::rescue_plan::{Candidate, KEEPING, in_rescue_order, is_ambiguous, plan, topic_losing_offsets};
 use serde::Serialize;
-use tokio::time::{Instant, sleep};
 use wire::messages::MetadataResponse;
 
 use super::set_aside::{aside_logs, call, call_about};
 
 /// A higher partition number comes from a damaged directory name. The rescue would create all partitions below it.
 const PARTITIONS_MAX: i32 = 100_000;
-/// The pause between two checks for the leaders of the rescued topics.
-const LEADER_POLL: Duration = Duration::from_millis(50);
 
 /// `klamm log rescue`.
 #[derive(Debug, Args)]
@@ -106,7 +103,10 @@ impl RescueArgs {
             rescued.push(carry_out(&mut brokers, rescue).await.context(what)?);
         }
         if !rescued.is_empty() || failures.is_empty() {
-            self.wait_for_leaders(&mut brokers, &rescued).await?;
+            let names: Vec<&str> = rescued.iter().map(|rescued| rescued.topic.as_str()).collect();
+            if !wait_for_leaders(&mut brokers, &names).await? {
+                note("some partitions have no leader yet: see `klamm cluster describe`");
+            }
             self.report(&rescued)?;
         }
         ensure!(failures.is_empty(), failures.join("\n"));
@@ -198,23 +198,6 @@ impl RescueArgs {
             request,
             candidates,
         }))
-    }
-
-    async fn wait_for_leaders(&self, brokers: &mut Brokers, rescued: &[Rescued]) -> Result<()> {
-        let names: Vec<&str> = rescued.iter().map(|rescued| rescued.topic.as_str()).collect();
-        let deadline = Instant::now() + self.connection.timeout();
-        loop {
-            let topics = brokers.refresh(Some(&names)).await?.topics;
-            let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
-            if topics.iter().all(|topic| topic.error_code == 0) && partitions.all(|found| found.leader_id.0 >= 0) {
-                return Ok(());
-            }
-            if Instant::now() >= deadline {
-                note("some partitions have no leader yet: see `klamm cluster describe`");
-                return Ok(());
-            }
-            sleep(LEADER_POLL).await;
-        }
     }
 
     fn report(&self, rescued: &[Rescued]) -> Result<()> {

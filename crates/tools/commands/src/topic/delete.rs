@@ -1,16 +1,20 @@
 //! `klamm topic delete`.
 
-use admin::connection::Connection;
-use admin::error_advice::refusal;
+use std::collections::BTreeSet;
+
+use admin::brokers::Brokers;
+use admin::connection::{Cluster, Connection};
+use admin::error_advice::{Refusal, is_refused_with};
 use admin::mirrors::offsets_lost_with;
-use admin::output::{Output, note, table};
-use admin::topics::{delete_topics, deletion_warning};
+use admin::output::{Output, join_ids, note, table};
+use admin::point_in_time::utc_text;
+use admin::topics::{DeletedTopic, Deletion, check_room, deleted_topics, deletion_warning, parse_topic_id};
 use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
-use types::ErrorCode;
+use types::{ErrorCode, TopicId};
 
-use crate::question::ask;
+use crate::question::{ask, confirm};
 
 /// `klamm topic delete`.
 #[derive(Debug, Args)]
@@ -21,7 +25,13 @@ pub struct DeleteArgs {
     /// Succeed if a topic doesn't exist
     #[arg(long)]
     if_exists: bool,
-    /// Don't ask on a terminal before an internal or mirrored topic is deleted
+    /// Keep nothing for `klamm topic undelete`. Also erases the topics of this name that are already deleted
+    #[arg(long)]
+    purge: bool,
+    /// Purge only the topic with this id, if several have had the name
+    #[arg(long, requires = "purge", allow_hyphen_values = true, value_parser = parse_topic_id)]
+    id: Option<TopicId>,
+    /// Don't ask about a topic that is internal, mirrored or too large to keep, or before purging both an existing and a deleted one
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -32,54 +42,91 @@ pub struct DeleteArgs {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct DeletedTopic {
+struct Outcome {
     topic: String,
     deleted: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kept_until_ms: Option<i64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    brokers_without_room: Vec<i32>,
 }
 
 impl DeleteArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let mut cluster = self.connection.connect().await?;
-        self.confirm().await?;
-        let responses = delete_topics(&mut cluster, &self.names, self.connection.timeout_ms()).await?;
-        let mut results = Vec::new();
-        let mut failures = Vec::new();
-        for topic in responses {
-            let name = topic.name.map(|name| name.to_string()).unwrap_or_default();
-            let is_missing = topic.error_code == ErrorCode::UnknownTopicOrPartition.code();
-            if is_missing && self.if_exists {
-                results.push(DeletedTopic {
-                    topic: name,
-                    deleted: false,
-                });
-                continue;
-            }
-            let what = format!("deleting topic {name}");
-            match refusal(&what, topic.error_code, topic.error_message.as_deref()) {
-                Some(error) => failures.push(error.to_string()),
-                None => results.push(DeletedTopic {
-                    topic: name,
-                    deleted: true,
+        let (mut deletions, mut failures, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for name in self.names.iter().filter(|name| seen.insert(*name)) {
+            match Deletion::plan(&mut cluster, name).await {
+                Ok(other) if self.id.is_some() && self.id != other.id => deletions.push(Deletion {
+                    id: None,
+                    exists: false,
+                    ..other
                 }),
+                Ok(deletion) => deletions.push(deletion),
+                Err(error) if error.is::<Refusal>() => failures.push(error.to_string()),
+                Err(error) => return Err(error),
             }
         }
-        if !results.is_empty() {
-            self.output.write(&results, |results| {
-                let word = |deleted: bool| if deleted { "yes" } else { "no" }.to_owned();
-                table(
-                    &["topic", "deleted"],
-                    results.iter().map(|topic| [topic.topic.clone(), word(topic.deleted)]),
-                )
-            })?;
+        let earlier = self.earlier_to_purge(&mut cluster, &deletions).await?;
+        self.warn(&mut deletions).await?;
+        let mut done = Vec::new();
+        for deletion in deletions {
+            match self.delete(&mut cluster, &deletion, &earlier).await {
+                Ok(()) => done.push((deletion, true)),
+                Err(error) if self.if_exists && is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) => {
+                    done.push((deletion, false))
+                }
+                Err(error) if error.is::<Refusal>() => failures.push(error.to_string()),
+                Err(error) => failures.push(format!("deleting topic {}: {error:#}", deletion.topic)),
+            }
+        }
+        if !done.is_empty() {
+            self.report(&mut cluster, done).await?;
         }
         ensure!(failures.is_empty(), failures.join("\n"));
         Ok(())
     }
 
-    /// Says what is lost with each internal or mirrored topic. Asks only on a terminal, so that scripts keep working.
-    async fn confirm(&self) -> Result<()> {
-        let mut warnings: Vec<String> = self.names.iter().filter_map(|name| deletion_warning(name)).collect();
-        warnings.extend(offsets_lost_with(&self.connection, &self.names).await);
+    /// The deleted topics that `--purge` erases. If their name is in use again, the operator may mean only one of them.
+    async fn earlier_to_purge(&self, cluster: &mut Cluster, deletions: &[Deletion]) -> Result<Vec<DeletedTopic>> {
+        if !self.purge {
+            return Ok(Vec::new());
+        }
+        let mut earlier = deleted_topics(cluster).await?.unwrap_or_default();
+        earlier.retain(|it| it.undeleted_as.is_none() && self.id.is_none_or(|id| id == it.topic_id));
+        for Deletion { topic, id, .. } in deletions {
+            let choices =
+                Vec::from_iter(earlier.iter().filter(|it| it.topic == *topic).map(DeletedTopic::choice)).join("\n");
+            if let Some(id) = id.filter(|_| !self.yes && !choices.is_empty()) {
+                note(&format!(
+                    "Several topics have had the name {topic}. To purge only one, give its id:\n{choices}\n  --id {id}: exists now"
+                ));
+                confirm("Purge all of them? This can't be undone.")?;
+            }
+        }
+        Ok(earlier)
+    }
+
+    /// Says what is lost with an internal, mirrored or large topic. Asks only on a terminal, so that scripts keep working.
+    async fn warn(&self, deletions: &mut [Deletion]) -> Result<()> {
+        if !self.purge && deletions.iter().any(|deletion| deletion.keep_ms > 0) {
+            let silent = check_room(&mut Brokers::reach(&self.connection).await?, deletions).await;
+            if !silent.is_empty() {
+                note(&format!(
+                    "note: couldn't check whether broker {} has room to keep the logs",
+                    join_ids(&silent)
+                ));
+            }
+        }
+        let names = Vec::from_iter(deletions.iter().filter(|it| it.exists).map(|it| it.topic.clone()));
+        let mut warnings: Vec<String> = names.iter().filter_map(|name| deletion_warning(name)).collect();
+        warnings.extend(offsets_lost_with(&self.connection, &names).await);
+        warnings.extend(
+            deletions
+                .iter()
+                .filter_map(Deletion::room_warning)
+                .map(|text| format!("warning: {text}")),
+        );
         if warnings.is_empty() {
             return Ok(());
         }
@@ -88,6 +135,58 @@ impl DeleteArgs {
             self.yes || ask("Delete anyway?")? != Some(false),
             "no topic was deleted"
         );
+        Ok(())
+    }
+
+    async fn delete(&self, cluster: &mut Cluster, deletion: &Deletion, earlier: &[DeletedTopic]) -> Result<()> {
+        let timeout_ms = self.connection.timeout_ms();
+        if !self.purge {
+            return deletion.apply(cluster, timeout_ms).await;
+        }
+        let earlier = Vec::from_iter(earlier.iter().filter(|it| it.topic == deletion.topic));
+        if deletion.exists || earlier.is_empty() {
+            deletion.purge(cluster, timeout_ms).await?;
+        }
+        for deleted in earlier {
+            deleted.purge(cluster).await?;
+        }
+        Ok(())
+    }
+
+    /// What is kept goes to standard error, so that the table stays as scripts know it.
+    async fn report(&self, cluster: &mut Cluster, done: Vec<(Deletion, bool)>) -> Result<()> {
+        let kept = deleted_topics(cluster).await.map(Option::unwrap_or_default);
+        let (mut results, mut notes) = (Vec::new(), Vec::new());
+        for (deletion, deleted) in done {
+            let entry = kept.iter().flatten().find(|it| Some(it.topic_id) == deletion.id);
+            let (topic, kept_until_ms) = (deletion.topic, entry.map(|it| it.kept_until_ms));
+            notes.extend(deleted.then(|| match kept_until_ms.map(utc_text) {
+                Some(time) if !deletion.without_room.is_empty() => format!("Only the logs of {topic} that fit are kept, until {time}."),
+                Some(time) => format!(
+                    "The records, configs and groups' offsets of {topic} are kept until {time}, unless a disk needs the space.\n\
+                     `klamm topic undelete {topic}` brings them back, and `klamm topic delete {topic} --purge` erases them."
+                ),
+                None if kept.is_err() => format!("Couldn't check whether {topic} is kept: see `klamm topic list --deleted`."),
+                None if deletion.has_bucket => format!("This deletion of {topic} can't be undone. The bucket keeps its copy for klamm.bucket.keep.ms."),
+                None => format!("This deletion of {topic} can't be undone."),
+            }));
+            results.push(Outcome {
+                topic,
+                deleted,
+                kept_until_ms,
+                brokers_without_room: deletion.without_room,
+            });
+        }
+        self.output.write(&results, |results| {
+            let word = |deleted: bool| if deleted { "yes" } else { "no" }.to_owned();
+            table(
+                &["topic", "deleted"],
+                results.iter().map(|topic| [topic.topic.clone(), word(topic.deleted)]),
+            )
+        })?;
+        for text in notes {
+            note(&text);
+        }
         Ok(())
     }
 }

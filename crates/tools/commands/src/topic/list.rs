@@ -1,9 +1,11 @@
 //! `klamm topic list`.
 
+use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::output::{Output, table};
-use admin::topics::list_topics;
-use anyhow::Result;
+use admin::point_in_time::utc_text;
+use admin::topics::{KeptLogs, NO_UNDO, kept_logs, list_topics};
+use anyhow::{Context as _, Result};
 use clap::Args;
 
 /// `klamm topic list`.
@@ -12,6 +14,9 @@ pub struct ListArgs {
     /// Leave out internal topics, such as __consumer_offsets
     #[arg(long)]
     exclude_internal: bool,
+    /// List the deleted topics that are kept for `klamm topic undelete`
+    #[arg(long)]
+    deleted: bool,
     #[command(flatten)]
     connection: Connection,
     #[command(flatten)]
@@ -20,6 +25,12 @@ pub struct ListArgs {
 
 impl ListArgs {
     pub(crate) async fn run(self) -> Result<()> {
+        if self.deleted {
+            let kept = kept_logs(&mut Brokers::reach(&self.connection).await?, false)
+                .await?
+                .context(NO_UNDO)?;
+            return self.output.write(&kept, |kept| deleted_table(kept));
+        }
         let mut cluster = self.connection.connect().await?;
         let topics = list_topics(&mut cluster, self.exclude_internal).await?;
         self.output.write(&topics, |topics| {
@@ -40,4 +51,33 @@ impl ListArgs {
             table(&["topic", "partitions", "replicas", "internal"][..columns], rows)
         })
     }
+}
+
+fn deleted_table(all: &[KeptLogs]) -> String {
+    if all.is_empty() {
+        return "no deleted topic that you may describe is kept; klamm.undo.keep.ms sets the time".to_owned();
+    }
+    let row = |kept: &KeptLogs| {
+        [
+            kept.deleted.topic.clone(),
+            kept.deleted.topic_id.to_string(),
+            utc_text(kept.deleted.deleted_ms),
+            utc_text(kept.deleted.kept_until_ms),
+            kept.deleted.partitions.to_string(),
+            kept.partitions_with_logs.to_string(),
+            kept.size_bytes.to_string(),
+        ]
+    };
+    table(
+        &[
+            "topic",
+            "id",
+            "deleted",
+            "kept until",
+            "partitions",
+            "with logs",
+            "bytes",
+        ],
+        all.iter().map(row),
+    )
 }

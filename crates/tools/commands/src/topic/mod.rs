@@ -8,5 +8,6 @@ mod empty;
 mod list;
 mod replication_factor;
 mod topic_command;
+mod undelete;
 
 pub use topic_command::TopicCommand;

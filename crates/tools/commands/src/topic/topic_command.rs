@@ -10,6 +10,7 @@ use super::delete::DeleteArgs;
 use super::describe::DescribeArgs;
 use super::empty::EmptyArgs;
 use super::list::ListArgs;
+use super::undelete::UndeleteArgs;
 
 /// Commands for topics.
 #[derive(Debug, Subcommand)]
@@ -24,8 +25,10 @@ pub enum TopicCommand {
     Alter(AlterArgs),
     /// Delete all records of a topic, and keep the topic.
     Empty(EmptyArgs),
-    /// Delete topics and all their records.
+    /// Delete topics and all their records. Says until when this can be undone.
     Delete(DeleteArgs),
+    /// Bring deleted topics back, with their records, configurations and groups' offsets.
+    Undelete(UndeleteArgs),
 }
 
 impl TopicCommand {
@@ -38,6 +41,7 @@ impl TopicCommand {
             Self::Alter(args) => runtime.block_on(args.run()),
             Self::Empty(args) => runtime.block_on(args.run()),
             Self::Delete(args) => runtime.block_on(args.run()),
+            Self::Undelete(args) => runtime.block_on(args.run()),
         }
     }
 }

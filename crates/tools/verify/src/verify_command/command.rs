@@ -474,6 +474,14 @@ impl VerifyArgs {
         if let Some(Err(error)) = queue.map(|queue| queue.remove(&mut Probe::new(runner.admin.clone())?)) {
             progress.say(&format!("warning: {error:#}"));
         }
+        // The administrator has deleted its topic during the run, as a client would.
+        if let Some(Err(error)) = third
+            .as_ref()
+            .filter(|_| summary.passed)
+            .map(|it| runner.state.purge_deleted(it))
+        {
+            progress.say(&format!("warning: {error:#}"));
+        }
         let topics = [first, second, third, queue.map(|queue| queue.letters.clone())];
         for topic in topics.into_iter().flatten().filter(|_| summary.passed) {
             if let Err(error) = runner.state.delete_topic(&topic) {
