@@ -42,6 +42,7 @@ impl Rights {
             "/topic" => Subject::Topic(visit.url.get("name")?.to_owned()),
             "/group" => Subject::Group(visit.url.get("name")?.to_owned()),
             "/nodes" | "/node" | "/access" => Subject::Cluster,
+            "/topics" if visit.url.get("deleted").is_some() => Subject::Cluster,
             _ => return None,
         };
         let key = format!("rights {subject:?}");
@@ -85,7 +86,7 @@ impl Rights {
             "reset-offsets" | "undo-offsets" => (self.group, Operation::Read),
             "delete-group" | "delete-offsets" => (self.group, Operation::Delete),
             "create-user" | "delete-user" | "add-acl" | "delete-acl" | "elect-leaders" | "cordon" | "maintenance"
-            | "resume" | "drain" | "balance" | "cancel-balance" => (self.cluster, Operation::Alter),
+            | "resume" | "drain" | "balance" | "cancel-balance" | "undelete-topic" => (self.cluster, Operation::Alter),
             // The right depends on a name that the user has yet to type.
             _ => return true,
         };

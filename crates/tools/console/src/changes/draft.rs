@@ -62,7 +62,7 @@ impl Draft {
         }
     }
 
-    /// Marks a change that can't be undone.
+    /// Marks a change that destroys something.
     pub(super) fn dangerous(self) -> Self {
         Self {
             is_dangerous: true,
@@ -70,7 +70,7 @@ impl Draft {
         }
     }
 
-    /// Marks a change that can't be undone, and applies it only if the user types `name`.
+    /// Marks a change that destroys something, and applies it only if the user types `name`.
     pub(super) fn confirmed_by(self, name: impl Into<String>) -> Self {
         Self {
             confirmation: Some(name.into()),

@@ -22,6 +22,7 @@ mod produce;
 mod send_again;
 mod table;
 mod topics;
+mod undelete_topic;
 mod users;
 
 pub(crate) use acls::parameters_of as acl_parameters;

@@ -4,7 +4,7 @@ use admin::balance::Job;
 
 use super::draft::Draft;
 use super::form::Form;
-use super::{acls, balance, config, empty_topic, groups, leaders, produce, send_again, topics, users};
+use super::{acls, balance, config, empty_topic, groups, leaders, produce, send_again, topics, undelete_topic, users};
 use crate::url::DIALOG;
 use crate::visit::Visit;
 
@@ -15,6 +15,7 @@ pub(super) async fn draft(visit: &Visit, form: &Form<'_>) -> Option<Draft> {
         "add-partitions" => Box::pin(topics::add_partitions(visit, form)).await,
         "empty-topic" => Box::pin(empty_topic::empty_topic(visit, form)).await,
         "delete-topic" => Box::pin(topics::delete(visit, form)).await,
+        "undelete-topic" => Box::pin(undelete_topic::undelete_topic(visit, form)).await,
         "edit-config" => Box::pin(config::edit(visit, form)).await,
         "produce" => Box::pin(produce::produce(visit, form)).await,
         "send-again" => Box::pin(send_again::send_again(visit, form)).await,

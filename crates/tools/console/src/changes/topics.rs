@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use admin::error_advice::accepted;
 use admin::pair::parse_config;
-use admin::topics::{TopicDescription, creatable_topic, delete_topics, deletion_warning, describe_one};
+use admin::topics::{Deletion, TopicDescription, check_room, creatable_topic, deletion_warning, describe_one};
 use maud::{Markup, html};
 use wire::messages::CreateTopicsRequest;
 use wire::messages::create_topics_response::CreatableTopicResult;
@@ -202,22 +202,25 @@ async fn plan_deletion(visit: &Visit, form: &Form<'_>) -> Result<Plan, Hold> {
     let records = sample.as_ref().and_then(|sample| sample.records(&name));
     let groups = sample.as_ref().and_then(|sample| sample.groups.as_ref()?.as_ref().ok());
     let readers = groups.and_then(|groups| Some(groups.of_topic(&name)?.groups));
-    let effect = loss(&topic, records, readers.unwrap_or(0));
+    let deletion = Deletion::plan(&mut viewer.any_broker().await?, &name).await;
+    let mut deletion = deletion.map_err(|error| refused(error, format!("Describe on topic {name}")))?;
+    let mut brokers = viewer.brokers().await?;
+    check_room(&mut brokers, std::slice::from_mut(&mut deletion)).await;
+    // While the dialog was open, the topic may have been created again, or the way back may have closed.
+    let premise = format!("{:?} {} {:?}", deletion.id, deletion.keep_ms, deletion.without_room);
+    let effect = loss(&topic, &deletion, records, readers.unwrap_or(0));
     let command = CommandLine::new(&viewer, ["topic", "delete"]).name(&name);
     let plan = Plan::new(effect, command, async move {
         let (mut cluster, timeout_ms) = (viewer.any_broker().await?, viewer.connection.timeout_ms());
-        for result in delete_topics(&mut cluster, std::slice::from_ref(&name), timeout_ms).await? {
-            accepted("deleting the topic", result.error_code, result.error_message.as_deref())
-                .map_err(|error| refused(error, format!("Delete on topic {name}")))?;
-        }
+        let deleted = deletion.apply(&mut cluster, timeout_ms).await;
+        deleted.map_err(|error| refused(error, format!("Delete on topic {name}")))?;
         Ok(Done::at(Url::parse("/topics"), format!("Deleted topic {name}")))
     });
-    // The topic may have been deleted and created again while the dialog was open.
-    Ok(plan.resting_on(topic.topic_id.clone()))
+    Ok(plan.resting_on(Some(premise)))
 }
 
 /// The number of records is an upper bound, because markers and compacted records also have offsets.
-fn loss(topic: &TopicDescription, records: Option<i64>, readers: usize) -> Markup {
+fn loss(topic: &TopicDescription, deletion: &Deletion, records: Option<i64>, readers: usize) -> Markup {
     html! {
         (warning(html! {
             "Deletes " (format::plural(topic.partitions.len(), "partition"))
@@ -226,9 +229,15 @@ fn loss(topic: &TopicDescription, records: Option<i64>, readers: usize) -> Marku
                 Some(records) => { " with up to " (format::plural(records, "record")) "." }
                 None => { " with all records." }
             }
-            @if readers > 0 { " The offsets of " (format::plural(readers, "group")) " in it are lost, too." }
-            " This can't be undone."
+            @if readers > 0 { " The offsets of " (format::plural(readers, "group")) " in it are deleted, too." }
+            @if deletion.keep_ms == 0 { " This can't be undone." }
         }))
+        @if let Some(text) = deletion.room_warning() { (warning(text)) } @else if deletion.keep_ms > 0 {
+            p {
+                "It can be undeleted for " (format::duration(deletion.keep_ms)) ", unless a disk needs the space. "
+                "To erase its records now, run the command with " code { "--purge" } "."
+            }
+        }
         @if let Some(internal) = deletion_warning(&topic.topic) { (warning(internal.trim_start_matches("warning: "))) }
     }
 }

@@ -81,7 +81,7 @@ pub(super) fn place(page: &mut Page, name: &str) -> Markup {
 fn missing(visit: &Visit, name: &str) -> Markup {
     let text = html! {
         p {
-            "It may have been deleted. " a href="/topics" { "See all topics" }
+            "It may have been " a href="/topics?deleted=1" { "deleted" } ". " a href="/topics" { "See all topics" }
             @if !name.is_empty() { ", or create it:" }
         }
         @if !name.is_empty() { (ui::command(CommandLine::new(&visit.viewer, ["topic", "create"]).name(name))) }

@@ -3,7 +3,7 @@
 use admin::topics::TopicDescription;
 use maud::{Markup, Render as _, html};
 
-use super::{Health, Summary, figure};
+use super::{Health, Summary, deleted, figure};
 use crate::command_line::CommandLine;
 use crate::pages::groups::lag_time;
 use crate::sampler::Snapshot;
@@ -13,10 +13,14 @@ use crate::visit::Visit;
 
 /// The parameter that also lists the internal topics.
 const INTERNAL: &str = "internal";
+/// The parameter that lists the deleted topics instead.
+const DELETED: &str = "deleted";
 
 /// All topics that the user may describe.
 pub(crate) async fn page(visit: &Visit) -> Page {
+    let shows_deleted = visit.url.get(DELETED).is_some();
     let (count, list) = match visit.viewer.sampler.latest().await {
+        Ok(_) if shows_deleted => (html! {}, deleted::card(visit).await),
         Ok(snapshot) => content(visit, &snapshot),
         Err(problem) => (html! {}, Card::default().with(problem)),
     };
@@ -26,6 +30,7 @@ pub(crate) async fn page(visit: &Visit) -> Page {
     let fields = html! {
         (form::search(&visit.url, "Search topics"))
         (form::checkbox(INTERNAL, "Internal topics", visit.url.get(INTERNAL).is_some()))
+        (form::checkbox(DELETED, "Deleted topics", shows_deleted))
     };
     let body = html! {
         (form::filter(&visit.url, &["sort"], fields))

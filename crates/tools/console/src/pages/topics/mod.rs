@@ -1,5 +1,6 @@
-//! The list of topics. All its figures come from the sampler, so the page sends no request of its own.
+//! The list of topics. All its figures come from the sampler, so only the list of deleted topics sends requests.
 
+mod deleted;
 mod health;
 mod list;
 mod summary;

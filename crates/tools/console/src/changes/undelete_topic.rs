@@ -1,0 +1,153 @@
+//! Brings a deleted topic back.
+
+use std::sync::Arc;
+
+use admin::pair::parse_config;
+use admin::topics::{
+    DeletedTopic, Doubts, Inspection, NO_UNDO, NameTaken, TRANSACTION_RISK, UndeleteOptions, choose_deletion,
+    deleted_topics, parse_topic_id, read_acls,
+};
+use maud::{Markup, html};
+
+use super::draft::{Done, Draft, Hold, Plan};
+use super::effect::{refused, warning};
+use super::form::Form;
+use crate::command_line::CommandLine;
+use crate::problem::Problem;
+use crate::ui::form::{Field, checkbox};
+use crate::ui::format;
+use crate::url;
+use crate::visit::Visit;
+
+const NEEDED: &str = "Alter and Describe on the cluster, and Describe on the topic";
+
+/// `undelete-topic`.
+pub(super) async fn undelete_topic(visit: &Visit, form: &Form<'_>) -> Draft {
+    let old_name = form.subject("topic");
+    let name = Some(form.text("as"))
+        .filter(|name| !name.is_empty())
+        .unwrap_or(old_name);
+    let (doubts, plan) = match inspect(visit, form, name).await {
+        Ok((deleted, inspection)) => (
+            inspection.doubts.clone(),
+            plan(visit, form, name, &deleted, inspection).await,
+        ),
+        Err(hold) => (Doubts::default(), Err(hold)),
+    };
+    let choice = |key: &str, label: &str| checkbox(key, label, form.is_on(key));
+    let fields = html! {
+        (Field::new("as", "Name").placeholder(old_name).text(form.text("as")))
+        (Field::new("configs", "Other configs").placeholder("As before the deletion")
+            .hint("One key=value in each line. The topic's retention acts at once, unless you set retention.ms=-1.").area(form.raw("configs"), 2))
+        (choice("replace", "Set a newer topic aside"))
+        @if !doubts.losses.is_empty() { (choice("loss", "Accept that records may be missing")) }
+        @if !doubts.open_transactions.is_empty() { (choice("transactions", "Accept the open transactions")) }
+    };
+    Draft::new(format!("Undelete topic {old_name}"), "Undelete", fields, plan)
+}
+
+async fn inspect(visit: &Visit, form: &Form<'_>, name: &str) -> Result<(DeletedTopic, Inspection), Hold> {
+    let id = visit
+        .url
+        .get("id")
+        .map(parse_topic_id)
+        .transpose()
+        .map_err(Hold::Invalid)?;
+    let all = deleted_topics(&mut visit.viewer.any_broker().await?).await?;
+    let all = all.ok_or_else(|| Problem::failed(NO_UNDO))?;
+    let deleted = choose_deletion(&all, form.subject("topic"), name, id)?.clone();
+    let mut brokers = visit.viewer.brokers().await?;
+    let inspection = Inspection::of(&mut brokers, deleted.topic_id).await;
+    Ok((deleted, inspection.map_err(|error| refused(error, NEEDED))?))
+}
+
+async fn plan(
+    visit: &Visit,
+    form: &Form<'_>,
+    name: &str,
+    deleted: &DeletedTopic,
+    inspection: Inspection,
+) -> Result<Plan, Hold> {
+    let lines = Vec::from_iter(form.lines("configs").into_iter().map(str::trim));
+    let configs: Result<Vec<_>, _> = lines.iter().copied().map(parse_config).collect();
+    let is_renamed = name != deleted.topic;
+    let options = UndeleteOptions {
+        name: name.to_owned(),
+        replace: form.is_on("replace") && !is_renamed,
+        configs: configs.map_err(|error| Hold::Invalid(format!("A config is wrong: {error}")))?,
+        accept_loss: form.is_on("loss"),
+        accept_open_transactions: form.is_on("transactions"),
+    };
+    let risks = risks(&inspection.doubts);
+    if inspection.doubts.check(&options).is_err() {
+        return Err(Hold::Invalid(format!(
+            "The topic may not come back whole. To go on, accept this:\n{risks}"
+        )));
+    }
+    let viewer = Arc::clone(&visit.viewer);
+    let mut brokers = viewer.brokers().await?;
+    let undeletion = match inspection.plan(&mut brokers, &options).await {
+        Err(error) if error.is::<NameTaken>() => {
+            let other_way = if is_renamed { "" } else { ", or set that topic aside" };
+            return Err(Hold::Invalid(format!(
+                "A topic {name} exists. Enter another name{other_way}."
+            )));
+        }
+        result => result.map_err(|error| refused(error, NEEDED))?,
+    };
+    let (replaced, acls) = (undeletion.replaced(), read_acls(&mut brokers, name).await?);
+    let effect = html! {
+        p {
+            "Brings back " (format::plural(deleted.partitions, "partition")) " as " strong { (format::name(name)) }
+            ", with the records, configs and groups' offsets of " (format::time(deleted.deleted_ms))
+            ". First stop its clients, and any topic operator that would delete it again."
+        }
+        @if replaced.is_some() {
+            (warning(format::prose("The newer topic is set aside. `klamm log rescue --as` takes its records back.")))
+        }
+        @if !risks.is_empty() { (warning(html! { p.lines { (risks) } })) }
+        @if let Some(acls) = &acls { (readers(acls)) }
+    };
+    let command = CommandLine::new(&viewer, ["topic", "undelete"])
+        .name(&deleted.topic)
+        .option("--id", deleted.topic_id)
+        .options("--as", is_renamed.then_some(name))
+        .options("--config", lines)
+        .flag_if("--replace", options.replace)
+        .flag_if("--accept-loss", options.accept_loss)
+        .flag_if("--accept-open-transactions", options.accept_open_transactions);
+    let plan = Plan::new(effect, command, async move {
+        let done = undeletion.apply(&mut brokers).await?;
+        if !done.unfinished.is_empty() {
+            return Err(Problem::failed(format!(
+                "The topic is back, but {}",
+                done.unfinished.join("\n")
+            )));
+        }
+        Ok(Done::at(
+            url::topic(&done.topic),
+            format!("Undeleted topic {}", done.topic),
+        ))
+    });
+    // The user's word holds only for the risks and the newer topic that the dialog has shown.
+    Ok(plan.resting_on(Some(format!("{replaced:?} {risks}"))))
+}
+
+/// One line for each doubt.
+fn risks(doubts: &Doubts) -> String {
+    let lines = doubts
+        .losses
+        .iter()
+        .chain(&doubts.open_transactions)
+        .map(String::as_str);
+    Vec::from_iter(lines.chain(doubts.open_transactions.first().map(|_| TRANSACTION_RISK))).join("\n")
+}
+
+fn readers(acls: &[String]) -> Markup {
+    html! {
+        p.lines.muted {
+            @if acls.is_empty() { "No ACL allows or denies reading it." }
+            @else { "These ACLs decide who may read it:\n" (acls.join("\n")) }
+        }
+    }
+}
