@@ -1,6 +1,7 @@
 // Changes through dialogs, with and without script.
 import assert from "node:assert/strict";
 import { startConsole } from "../lib/cluster.js";
+import { inspectPage } from "../lib/inspection.js";
 import { until } from "../lib/processes.js";
 import { records, rowOf, see } from "../lib/stage.js";
 
@@ -47,6 +48,35 @@ async function lifeOfTopic(stage, topic, javaScriptEnabled) {
 export default [
   { name: "create, fill and delete a topic", run: (stage) => lifeOfTopic(stage, "story.script", true) },
   { name: "create, fill and delete a topic without script", run: (stage) => lifeOfTopic(stage, "story.plain", false) },
+  {
+    name: "undelete a topic whose name is taken",
+    async run(stage) {
+      const { cluster, origin } = await stage.shop();
+      const topic = "story.undo";
+      await cluster.run(`topic create ${topic} --partitions 1`);
+      await cluster.run(`produce ${topic} precious`);
+      const page = await stage.open(`${origin}/topics?do=delete-topic&topic=${topic}`);
+      const dialog = page.locator("dialog.change");
+      await see(dialog, "It can be undeleted for");
+      await dialog.getByLabel("to confirm").fill(topic);
+      await dialog.getByRole("button", { name: "Delete", exact: true }).click();
+      await see(page.getByRole("status"), `Deleted topic ${topic}`);
+      await cluster.run(`topic create ${topic} --partitions 1`);
+      await cluster.run(`produce ${topic} newer`);
+
+      await page.getByRole("checkbox", { name: "Deleted topics" }).check();
+      await page.locator("tr", { hasText: topic }).getByRole("link", { name: "Undelete" }).click();
+      await see(dialog, `A topic ${topic} exists`);
+      await dialog.getByLabel("Set a newer topic aside").check();
+      await see(dialog, `klamm topic undelete ${topic}`, "--replace", "The newer topic is set aside");
+      await inspectPage(stage, page);
+      await dialog.getByRole("button", { name: "Undelete", exact: true }).click();
+      await see(page.getByRole("status"), `Undeleted topic ${topic}`);
+      await see(records(page), "precious");
+      await cluster.run(`log discard ${topic} --yes`);
+      await cluster.run(`topic delete ${topic} --purge`);
+    },
+  },
   {
     name: "filter, search and open a record without script",
     isReading: true,

@@ -17,6 +17,7 @@ const MAIN_PAGES = {
 
 /** @type {typeof MAIN_PAGES} */
 const OTHER_PAGES = {
+  "/topics?deleted=1&q=nothing": ["No deleted topic was found"],
   "/topics?q=nothing": [/No topic/],
   "/topic?name=orders&live=1": ["Stop live", "EUR"],
   "/topic?name=orders&q=Lisbon": ["50 hits", "Lisbon"],

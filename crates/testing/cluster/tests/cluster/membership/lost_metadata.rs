@@ -75,9 +75,9 @@ fn the_topics_of_an_emptied_controller_are_rescued_from_the_most_complete_logs()
     run(&cluster, "produce orders -p 0 e");
     replicas::wait_identical(&cluster, TOPIC, SECONDS).unwrap();
 
-    // A topic that is deleted while a broker is down isn't set aside.
+    // A topic that is purged while a broker is down isn't set aside.
     cluster.terminate(1).unwrap();
-    run(&cluster, "topic delete orders");
+    run(&cluster, "topic delete orders --purge");
     wait_until("the empty list to be no yes", SECONDS, || {
         let output = cluster.klamm(&["log", "list"])?;
         let is_named = String::from_utf8(output.stderr)?.contains("couldn't check the logs of broker 1");

@@ -84,7 +84,7 @@ impl Site {
     }
 
     #[track_caller]
-    pub(super) fn refuses(&self, line: &str, text: &str) -> String {
+    pub(crate) fn refuses(&self, line: &str, text: &str) -> String {
         self.spawn(line).end(1, text)
     }
 

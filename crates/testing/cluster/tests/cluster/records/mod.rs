@@ -4,3 +4,4 @@ mod compaction;
 mod delete_records;
 mod produce_consume;
 mod throttles;
+mod undelete;

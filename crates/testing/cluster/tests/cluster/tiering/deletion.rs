@@ -1,4 +1,4 @@
-//! The three ways in which tiered records are deleted.
+//! The three ways in which tiered records are deleted, and an undelete.
 
 use anyhow::ensure;
 use cluster::wait_until;
@@ -17,6 +17,13 @@ fn delete_records_and_retention_raise_the_start_within_the_bucket() {
 
     tiered.cluster.kill9(1).unwrap();
     tiered.cluster.restart(1).unwrap();
+    tiered.await_offset("latest", 150);
+    tiered.assert_holds(27..150);
+
+    // The records that only the bucket has return too, and retention still reaches them.
+    drop(producer);
+    tiered.run("topic delete old");
+    tiered.run("topic undelete old");
     tiered.await_offset("latest", 150);
     tiered.assert_holds(27..150);
 

@@ -31,6 +31,10 @@ fn wait_for_no_topics(cluster: &Cluster) {
         anyhow::bail!("{left:?}")
     })
     .unwrap();
+    assert_eq!(
+        cluster.klamm_json(&["topic", "list", "--deleted"]).unwrap()[0],
+        Value::Null
+    );
 }
 
 fn number(value: &Value) -> f64 {

@@ -29,7 +29,7 @@ type Step = (&'static str, &'static [(&'static str, &'static str)], &'static str
 
 const CONFIRMED: &[(&str, &str)] = &[("confirmation", "NAME")];
 #[rustfmt::skip]
-const STEPS: [Step; 18] = [
+const STEPS: [Step; 19] = [
     ("create-topic", &[("topic", "NAME"), ("partitions", "3"),
         ("retention.ms", "7d"), ("configs", "segment.bytes=50MB")], TOPIC),
     ("add-partitions&topic=NAME", &[("partitions", "7")], TOPIC),
@@ -51,6 +51,7 @@ const STEPS: [Step; 18] = [
         &[], ACLS),
     ("delete-user&user=NAME", CONFIRMED, USER),
     ("delete-topic&topic=NAME", CONFIRMED, TOPIC),
+    ("undelete-topic&topic=NAME", &[("configs", "retention.ms=9d"), ("replace", "1")], TOPIC),
 ];
 
 /// Runs a line in a shell, with the password as its input. Returns its output, or its error.
