@@ -216,6 +216,17 @@ struct AppendTimes {
 }
 
 impl State {
+    /// Whether the batch at `offset` may be from before an undelete. A producer may begin its sequences anew for the new
+    /// topic id, so equal sequences don't prove a retry. Answering it as one would lose its records.
+    fn may_precede_undelete(&self, offset: Offset) -> bool {
+        let before = LeaderEpoch(self.undelete_epoch.0 - 1);
+        before.0 >= 0
+            && self
+                .log
+                .end_offset_for_epoch(before)
+                .is_none_or(|end| offset < end.end_offset)
+    }
+
     fn decide_append(
         &mut self,
         kind: BatchKind<'_>,
@@ -284,6 +295,15 @@ impl State {
             timestamp,
         } = admission
         {
+            if self.may_precede_undelete(last_offset) {
+                let producer_id = batch.header.producer_id;
+                let refusal = SequenceError::OutOfOrderSequence {
+                    producer_id,
+                    sequence: batch.header.base_sequence,
+                    last_sequence: producers.entry(producer_id).map_or(-1, ProducerEntry::last_sequence),
+                };
+                return Err(AdmissionRefusal::from(refusal).into());
+            }
             let append_time = self.settings.log_append_time.then_some(timestamp);
             let wait = self.wait_if(acks, last_offset.next());
             return Ok(Decision::Duplicate(Appended {

@@ -148,6 +148,8 @@ pub(super) struct State {
     pub(super) complete_since: Option<LeaderEpoch>,
     /// Whether a mirror writes to the partition in the current leader epoch.
     pub(super) mirroring: Mirroring,
+    /// The first leader epoch after an undelete, or 0.
+    pub(super) undelete_epoch: LeaderEpoch,
     /// The leader epoch in which this leader has cut its mirrored log. It leads again only in a later one (HW-2).
     pub(super) resigned_in: Option<LeaderEpoch>,
     /// What the bucket has of the partition.
@@ -232,6 +234,7 @@ impl Partition {
             unclean_epoch: LeaderEpoch::NONE,
             complete_since: None,
             mirroring: Mirroring::Never,
+            undelete_epoch: LeaderEpoch(0),
             resigned_in: None,
             tier: TierState::default(),
             end_at_round: log.log_end_offset(),

@@ -58,6 +58,7 @@ impl Partition {
             }
             state.partition_epoch = registration.partition_epoch;
             state.mirroring = registration.mirroring;
+            state.undelete_epoch = registration.undelete_epoch;
             let is_complete = registration.recovery != LeaderRecovery::Recovering
                 && (registration.isr.contains(&local) || registration.elr.contains(&local));
             state.complete_since = is_complete.then_some(state.complete_since.unwrap_or(registration.leader_epoch));

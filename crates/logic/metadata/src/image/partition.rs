@@ -79,6 +79,8 @@ pub struct PartitionRegistration {
     pub recovery: LeaderRecovery,
     /// Whether a mirror writes to the partition.
     pub mirroring: Mirroring,
+    /// The first leader epoch after an undelete, or 0. Earlier batches were written under another topic id.
+    pub undelete_epoch: LeaderEpoch,
     /// What the bucket has of the partition. A change of the mark raises no epoch.
     pub tier: Option<Arc<proto::TierMark>>,
 }
@@ -106,6 +108,7 @@ impl PartitionRegistration {
             removing: Vec::new(),
             recovery: LeaderRecovery::Recovered,
             mirroring: Mirroring::Never,
+            undelete_epoch: LeaderEpoch(0),
             tier: None,
         }
     }
@@ -151,6 +154,7 @@ impl PartitionRegistration {
             removing: broker_ids(&record.removing),
             recovery: recovery_from(record.recovering),
             mirroring: Mirroring::from_fields(record.mirrored, record.stop_epoch),
+            undelete_epoch: LeaderEpoch(record.undelete_epoch),
             tier: None,
         }
     }
@@ -173,6 +177,7 @@ impl PartitionRegistration {
             recovering: self.recovery == LeaderRecovery::Recovering,
             mirrored: self.mirroring == Mirroring::Mirrored,
             stop_epoch: self.mirroring.stop_epoch().map_or(0, |epoch| epoch.0),
+            undelete_epoch: self.undelete_epoch.0,
         }
     }
 

@@ -27,6 +27,7 @@ fn since(record: &Record) -> Level {
         Record::Mirror(mirror) if !mirror.groups.is_empty() => Level::HOSTS,
         Record::MirrorTopic(topic) if !topic.skipped.is_empty() => Level::HOSTS,
         Record::Mirror(_) | Record::RemoveMirror(_) | Record::MirrorTopic(_) | Record::MirrorAcl(_) => Level::MIRRORS,
+        Record::Partition(partition) if partition.undelete_epoch != 0 => Level::HOSTS,
         Record::Partition(partition) if partition.mirrored || partition.stop_epoch != 0 => Level::MIRRORS,
         Record::PartitionChange(change) if change.mirrored.is_some() => Level::MIRRORS,
         Record::TierMark(_) | Record::BucketState(_) => Level::BUCKET,

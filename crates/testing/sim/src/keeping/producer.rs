@@ -92,8 +92,8 @@ impl Producer {
         self.send(id, &changes).await
     }
 
-    /// Sends one batch until it is acknowledged. Returns false if the topic is gone, or the transaction has failed. A
-    /// transactional producer begins a transaction if it has none.
+    /// Sends one batch until it is acknowledged. Returns false if the topic is gone or was undeleted, or the
+    /// transaction has failed. A transactional producer begins a transaction if it has none.
     pub(super) async fn send(&mut self, id: TopicIdPartition, changes: &[Change]) -> bool {
         while self.identity == ProducerIdAndEpoch::NONE {
             self.init().await;
@@ -114,6 +114,12 @@ impl Producer {
                     | ErrorCode::OutOfOrderSequenceNumber,
                     _,
                 )) if self.transaction.is_some() => return false,
+                // An undeleted log still has the sequences that this producer used under the old id.
+                Some((ErrorCode::OutOfOrderSequenceNumber, _)) if self.ledger.lock().undo.is_successor(id.topic_id) => {
+                    self.sequences.clear();
+                    self.identity = ProducerIdAndEpoch::NONE;
+                    return false;
+                }
                 Some((code, _)) if !is_retriable(code) => self.router.odd(format!("Produce to {id} got {code}")),
                 Some((code, _)) => self.ledger.lock().last_refusal = Some((id, code)),
                 None => {}

@@ -43,6 +43,10 @@ impl Undo {
         *self.counts.entry(kind).or_default() += 1;
     }
 
+    pub(super) fn is_successor(&self, id: TopicId) -> bool {
+        self.successors.values().any(|it| *it == id)
+    }
+
     /// The id that a topic has after all its undeletes.
     pub(super) fn latest(&self, id: TopicId) -> TopicId {
         self.successors.get(&id).map_or(id, |next| self.latest(*next))

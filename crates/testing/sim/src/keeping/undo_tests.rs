@@ -95,3 +95,22 @@ fn a_full_disk_gives_its_kept_log_up_and_the_others_bring_the_topic_back() {
         Ok(())
     });
 }
+
+#[test]
+fn a_new_batch_with_a_sequence_from_before_the_deletion_is_no_duplicate() {
+    keeps_the_promises(|world| {
+        create(world)?;
+        let (old, mut producer) = (world.first_partition(SCRATCH)?, world.producer(None));
+        let mut producer = world.perform("the first write", async move {
+            assert!(producer.send(old, &[(1, true)]).await);
+            producer
+        })?;
+        world.administer(1, SCRATCH, Action::Delete)?;
+        assert!(undelete(world, old.topic_id)?);
+        let new = world.first_partition(SCRATCH)?;
+        world.perform("the next writes", async move {
+            assert!(!producer.send(new, &[(2, true)]).await);
+            assert!(producer.send(new, &[(2, true)]).await);
+        })
+    });
+}
