@@ -55,4 +55,13 @@ fn a_topic_that_is_created_again_during_the_question_keeps_its_records() {
     assert_eq!(records().trim(), "new");
     assert!(confirm_after(&cluster, &empty, || ()).success());
     assert_eq!(records(), "");
+
+    // A purge asks, because the first topic is still kept.
+    let outdated = confirm_after(&cluster, &["topic", "delete", "t", "--purge", "--timeout=60s"], || {
+        run(&["topic", "delete", "t"]);
+        create_with("newest");
+    });
+    assert!(outdated.success());
+    assert_eq!(records().trim(), "newest");
+    assert_eq!(run(&["topic", "list", "--deleted", "-o", "json"]).trim(), "[]");
 }
