@@ -33,17 +33,22 @@ impl ListedDirectory {
 
     /// Whether the list proves that there is no such file.
     fn lacks(&self, path: &Path) -> bool {
+        self.lists(path) == Some(false)
+    }
+
+    /// Whether there is such a file. `None` if the list can't tell.
+    fn lists(&self, path: &Path) -> Option<bool> {
         let rest = path
             .as_os_str()
             .as_bytes()
             .strip_prefix(self.directory.as_os_str().as_bytes());
-        let Some([b'/', name @ ..]) = rest else { return false };
-        self.is_current.load(Ordering::Relaxed)
-            && !name.contains(&b'/')
-            && self
-                .names
+        let Some([b'/', name @ ..]) = rest else { return None };
+        let can_tell = self.is_current.load(Ordering::Relaxed) && !name.contains(&b'/');
+        can_tell.then(|| {
+            self.names
                 .binary_search_by(|listed| listed.as_bytes().cmp(name))
-                .is_err()
+                .is_ok()
+        })
     }
 
     /// The file system for a call that may change the names.
@@ -55,7 +60,7 @@ impl ListedDirectory {
 
 impl FileSystem for ListedDirectory {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
-        if mode.create {
+        if mode.create && self.lists(path) != Some(true) {
             self.changing().open(path, mode)
         } else if self.lacks(path) {
             Err(ErrorKind::NotFound.into())
@@ -141,6 +146,7 @@ mod tests {
             disk.create_dir_all(Path::new("/a-10")).unwrap();
             disk.open(old, OpenMode::CREATE).unwrap();
             let listed = ListedDirectory::read(Arc::new(disk), directory).unwrap();
+            listed.open(old, OpenMode::CREATE).unwrap();
             assert!(listed.lacks(new));
             assert!(listed.exists(old).unwrap() && listed.exists(Path::new("/a-10")).unwrap());
             if renames {
