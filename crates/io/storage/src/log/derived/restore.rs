@@ -246,6 +246,8 @@ impl Log {
         stored: Option<SegmentChecksums>,
     ) -> Result<(), LogError> {
         let recovery_point = self.recovery_point();
+        // In other logs, the evidence also reveals a lost last segment, a moved batch or a lost abort.
+        let is_plain = self.segments.closed().is_empty() && !self.damage.has_gaps && aborted.is_empty();
         let active = self.segments.active_mut();
         active.set_aborted(&self.files, aborted, recovery_point)?;
         if active.size_bytes == 0 {
@@ -254,10 +256,18 @@ impl Log {
         // A roll may have written the evidence of a closed segment, and then failed.
         let closed = self.files.path(active.base_offset, CHECKSUMS);
         let was_closed = self.files.fs().exists(&closed).during("stat", &closed)?;
+        let evidence = self.files.directory().join(ACTIVE_CHECKSUMS);
         if was_closed {
             self.files.remove(&closed)?;
         } else if active.checksums() == stored {
             active.checksummed_bytes = active.size_bytes;
+            return Ok(());
+        } else if is_plain
+            && active.offset_index.size_bytes() == 0
+            && !self.files.fs().exists(&evidence).during("stat", &evidence)?
+        {
+            // Without an index entry, each startup reads the whole segment anyway. Creating three files for each of
+            // many small logs would only slow this one.
             return Ok(());
         }
         ignore_passing(self.write_active_checksums())

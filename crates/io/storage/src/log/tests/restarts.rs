@@ -210,3 +210,20 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_start_after_a_kill_creates_no_file_for_a_log_without_index_entries() {
+    for is_synced in [false, true] {
+        let (disk, config) = (MemoryFileSystem::new(), LogConfig::default());
+        let mut log = open(&disk, &config, unclean(Offset(0)));
+        let batches = fill(&mut log, 2, 1);
+        if is_synced {
+            log.flush_now().unwrap();
+        }
+        disk.kill();
+        let names = disk.read_dir(Path::new(DIRECTORY)).unwrap();
+        let log = open(&disk, &config, unclean(log.recovery_point()));
+        assert_eq!(read_all(&log, Offset(0), 1_000), batches);
+        assert_eq!(disk.read_dir(Path::new(DIRECTORY)).unwrap(), names);
+    }
+}
