@@ -10,6 +10,8 @@ use crate::logs::RecoveryThreads;
 
 /// Maximum blocking jobs that a pool runs at the same time. More concurrent jobs wouldn't make a disk faster.
 const POOL_JOBS: usize = 16;
+/// Copying and checking this many bytes takes about as long as a small request.
+const TURN_BYTES: usize = 256 << 10;
 
 /// The cores that this process may use.
 pub(crate) static CORES: LazyLock<usize> =
@@ -79,6 +81,14 @@ impl BlockingPool {
                 tokio::task::spawn_blocking(work).await.ok()
             }
         }
+    }
+}
+
+/// Lets other tasks run if the caller has just copied many bytes on its thread. The runtime often has one active thread,
+/// and doesn't count this work. A reader of old records would otherwise hold it for megabytes.
+pub(crate) async fn yield_after(bytes: usize) {
+    if bytes >= TURN_BYTES {
+        tokio::task::yield_now().await;
     }
 }
 

@@ -15,7 +15,7 @@ use types::{BrokerId, EpochEnd, LeaderEpoch, Offset};
 
 use super::partition::{LogEpochs, Partition, Role, State};
 use super::tiered::RemoteRead;
-use crate::blocking::BlockingPool;
+use crate::blocking::{BlockingPool, yield_after};
 
 /// One partition of a Fetch request.
 #[derive(Debug, Clone, Copy)]
@@ -129,7 +129,10 @@ impl Partition {
             let outcome = match prepared {
                 PreparedRead::Ready(outcome) => outcome,
                 PreparedRead::File(file) => match self.noting_damage(file.run_cached())? {
-                    Some(outcome) => outcome,
+                    Some(outcome) => {
+                        yield_after(outcome.size_bytes).await;
+                        outcome
+                    }
                     None => {
                         let read = pool.run(move || file.run()).await.ok_or(ReadRefusal::NotLeader)?;
                         self.note_file_read();
@@ -414,6 +417,35 @@ impl State {
             LeaderEpoch::NONE
         } else {
             self.role.leader_epoch()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+    use partition::Acks;
+    use records::{Batch, BatchBuilder, NewRecord};
+    use types::PartitionIndex;
+
+    use super::*;
+    use crate::testing::LoneReplicas;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_large_read_from_a_file_lets_other_tasks_run() {
+        for (bytes, is_at_once) in [(100, true), (512 << 10, false)] {
+            let lone = LoneReplicas::with_topics(&["a"]).await;
+            let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+            let mut batch = BatchBuilder::new();
+            batch.append(NewRecord::new(partition.shared.clock.now(), "k", vec![0_u8; bytes]));
+            let _ = partition
+                .append(Batch::parse(&batch.finish().unwrap()).unwrap(), Acks::All, None)
+                .unwrap();
+            partition.lock().log.release_idle();
+            let pool = BlockingPool::Inline;
+            let read = || partition.read_unbounded(Offset::ZERO, 1 << 20, &pool);
+            assert_eq!(read().now_or_never().is_some(), is_at_once);
+            assert!(read().await.unwrap().size_bytes > bytes);
         }
     }
 }

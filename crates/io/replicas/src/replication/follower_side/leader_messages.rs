@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::LEADER_LACKED;
+use metadata::proto::Message as _;
 use partition::PushRefusal;
 use rpc::proto::leader_to_follower::Message as FromLeader;
 use rpc::proto::{Lane, LeaderToFollower, Push};
@@ -13,6 +14,7 @@ use types::{ErrorCode, FollowId, TopicIdPartition};
 
 use super::super::to_leader::{Closed, ToLeaderTx, unfollow};
 use super::{FULL_PAUSE, LaneTask};
+use crate::blocking::yield_after;
 use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback};
 
 /// Each partition that already pauses on a stream adds this to the minimum pause of the next one, up to the limit below.
@@ -30,8 +32,11 @@ impl LaneTask {
     pub(super) async fn handle(&mut self, message: LeaderToFollower, tx: &ToLeaderTx) -> Result<(), Closed> {
         match message.message {
             Some(FromLeader::Pushes(batch)) => {
-                for push in batch.pushes {
-                    self.on_push(&push, tx).await?;
+                for push in &batch.pushes {
+                    self.on_push(push, tx).await?;
+                }
+                if self.lane == Lane::CatchUp {
+                    yield_after(batch.encoded_len()).await;
                 }
                 Ok(())
             }
