@@ -245,6 +245,10 @@ impl FollowerStream {
             bytes += length;
             batch.pushes.push(push);
         }
+        if bytes > 0 {
+            // The follower's acknowledgements will advance the high watermark. Marks alone aren't acknowledged.
+            self.awaits_marks.store(true, Ordering::Release);
+        }
         batch
     }
 }
@@ -367,9 +371,6 @@ impl ReplicationService for ReplicationServer {
                 if send(ToFollower::Pushes(batch)).await.is_err() {
                     break;
                 }
-                // The follower's acknowledgements will advance the high watermark, so the writer must soon check for a
-                // new high watermark to send.
-                stream.awaits_marks.store(true, Ordering::Release);
             }
         };
         tokio::select! {

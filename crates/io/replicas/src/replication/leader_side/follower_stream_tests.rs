@@ -125,3 +125,27 @@ async fn a_stream_without_a_first_message_is_closed() {
     let (_silent, far) = Link::<FollowerToLeader, LeaderToFollower>::pair();
     assert_eq!(timeout(HELLO_TIMEOUT * 2, server.stream(far)).await, Ok(()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_writer_sets_no_timer_after_a_message_without_records() {
+    let lone = LoneReplicas::with_topics(&["small"]).await;
+    let server = ReplicationServer::new(Arc::clone(&lone.replicas), PeerIdentity::new(BrokerId(1), None));
+    let peer = Peer {
+        replica: BrokerId(2),
+        broker_epoch: BrokerEpoch(2),
+        tail_lane: false,
+    };
+    let stream = Arc::new(FollowerStream::new(peer.replica, 0));
+    let FromFollower::Follow(request) = follow(&lone, 1, "small", 10) else {
+        unreachable!()
+    };
+    server.on_follow(&stream, &peer, &request);
+    assert!(!stream.gather(&lone.replicas).pushes[0].records.is_empty());
+    assert!(stream.awaits_marks.load(Ordering::Acquire));
+
+    let partition = lone.replicas.partition_by_name("small", PartitionIndex(0)).unwrap();
+    partition.delete_records(Offset(1)).unwrap();
+    stream.queue_marks();
+    assert_eq!(stream.gather(&lone.replicas).pushes[0].log_start_offset, 1);
+    assert!(!stream.awaits_marks.load(Ordering::Acquire));
+}
