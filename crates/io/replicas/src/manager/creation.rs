@@ -57,6 +57,7 @@ impl ReplicaManager {
             // The largest copies choose their directories first, as they did in the controller's plan.
             ids.sort_by_cached_key(|id| Reverse(image.running_move(*id).map_or(0, |moved| moved.replica_bytes)));
         }
+        self.put_elected_first(image, &mut ids);
         let (mut settings, mut news) = (Settings::new(), RoleNews::default());
         for ids in ids.chunks(MADE_AT_ONCE) {
             let mut made = self.make_logs(image, ids, &mut settings, &mut volumes).await;
@@ -81,6 +82,18 @@ impl ReplicaManager {
             }
         }
         news.log();
+    }
+
+    /// Moves the replicas to the front that are about to become leaders. Nobody serves their partitions until then, and
+    /// their followers would be refused. A failed broker changes several times as many others.
+    fn put_elected_first(&self, image: &MetadataImage, ids: &mut [TopicIdPartition]) {
+        let is_elected = |id| {
+            image
+                .partition(id)
+                .is_some_and(|it| it.leader == Some(self.shared.local))
+                && self.partition(id).is_some_and(|it| !it.gauges().is_leader)
+        };
+        ids.sort_by_cached_key(|id| !is_elected(*id));
     }
 
     /// Returns this broker's replica of the partition, and creates it if it is missing. Returns `None` if the replica
@@ -438,6 +451,26 @@ mod tests {
                 Offset(end)
             );
         }
+    }
+
+    #[tokio::test]
+    async fn a_new_leader_gets_its_role_before_the_other_replicas() {
+        let (lone, topic_id) = (LoneReplicas::with_topics(&["a"]).await, topic_id_of("a"));
+        let election = metadata::proto::PartitionChange {
+            topic_id: metadata::record::uuid_bytes(topic_id.0),
+            index: 2,
+            leader: Some(1),
+            leader_epoch: 1,
+            partition_epoch: 1,
+            ..Default::default()
+        };
+        let mut image = image(&["a"]);
+        image.replay(&election.into()).unwrap();
+        let mut ids = [0, 1, 2]
+            .map(PartitionIndex)
+            .map(|partition| TopicIdPartition { topic_id, partition });
+        lone.replicas.put_elected_first(&image, &mut ids);
+        assert_eq!(ids.map(|id| id.partition.0), [2, 0, 1]);
     }
 
     fn has_log(disk: &MemoryFileSystem) -> bool {
