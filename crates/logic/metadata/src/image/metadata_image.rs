@@ -10,6 +10,7 @@ use types::{BrokerEpoch, BrokerId, ClusterId, MetadataOffset, ProducerId, TopicI
 use super::balancer::BalancerImage;
 use super::history::History;
 use super::mirrors::MirrorsImage;
+use super::partition_set::PartitionSet;
 use super::security::SecurityImage;
 use super::{BrokerRegistration, ConfigMap, ConfigResource, PartitionRegistration, QuotaEntity, QuotaMap, TopicImage};
 use crate::events::EventList;
@@ -29,7 +30,7 @@ pub struct MetadataImage {
     /// Topics whose names contain `.` or `_`, keyed by the name with each `.` replaced by `_`. The map is used to
     /// detect a new topic whose metric names would collide with those of an existing topic.
     pub(super) collision_names: OrdMap<TopicName, TopicId>,
-    pub(super) replicas_of: OrdMap<BrokerId, OrdSet<TopicIdPartition>>,
+    pub(super) replicas_of: OrdMap<BrokerId, PartitionSet>,
     /// The number of partitions whose first replica is on the broker. No entry is 0.
     pub(super) preferred_of: OrdMap<BrokerId, usize>,
     pub(super) leaderless: OrdSet<TopicIdPartition>,
@@ -185,7 +186,7 @@ impl MetadataImage {
     /// reassigned to another broker stays marked as full until this broker's next report.
     #[must_use]
     pub fn is_broker_full(&self, id: BrokerId) -> bool {
-        let replicas = self.replicas_of.get(&id).map_or(0, OrdSet::len);
+        let replicas = self.replicas_of.get(&id).map_or(0, PartitionSet::len);
         replicas > 0
             && self
                 .brokers
@@ -219,13 +220,13 @@ impl MetadataImage {
     /// The number of replicas of all partitions.
     #[must_use]
     pub fn replica_count(&self) -> usize {
-        self.replicas_of.values().map(OrdSet::len).sum()
+        self.replicas_of.values().map(PartitionSet::len).sum()
     }
 
     /// The number of replicas on the broker.
     #[must_use]
     pub fn replicas_on(&self, broker: BrokerId) -> usize {
-        self.replicas_of.get(&broker).map_or(0, OrdSet::len)
+        self.replicas_of.get(&broker).map_or(0, PartitionSet::len)
     }
 
     /// The number of partitions that have the broker as their preferred leader.
@@ -254,10 +255,7 @@ impl MetadataImage {
 
     /// The partitions with a replica on the broker, even if the broker isn't registered.
     pub fn partitions_of(&self, broker: BrokerId) -> impl Iterator<Item = TopicIdPartition> {
-        self.replicas_of
-            .get(&broker)
-            .into_iter()
-            .flat_map(|ids| ids.iter().copied())
+        self.replicas_of.get(&broker).into_iter().flat_map(PartitionSet::iter)
     }
 
     /// The partitions that the broker leads.

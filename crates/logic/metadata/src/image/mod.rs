@@ -17,6 +17,7 @@ mod kept;
 mod metadata_image;
 mod mirrors;
 mod partition;
+mod partition_set;
 mod quotas;
 mod replay;
 mod security;

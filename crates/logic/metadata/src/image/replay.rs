@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use types::{BrokerEpoch, BrokerId, ClusterId, MetadataOffset, ProducerId, TopicId, TopicIdPartition, TopicName};
 
+use super::partition_set::PartitionSet;
 use super::{BrokerRegistration, ConfigResource, MetadataImage, PartitionRegistration, TopicImage, collision_name};
 use crate::levels::{Level, Release};
 use crate::proto::metadata_record::Record;
@@ -338,13 +339,9 @@ fn count_preferred(preferred_of: &mut imbl::OrdMap<BrokerId, usize>, replicas: &
     }
 }
 
-fn unindex(
-    replicas_of: &mut imbl::OrdMap<BrokerId, imbl::OrdSet<TopicIdPartition>>,
-    replica: BrokerId,
-    id: TopicIdPartition,
-) {
+fn unindex(replicas_of: &mut imbl::OrdMap<BrokerId, PartitionSet>, replica: BrokerId, id: TopicIdPartition) {
     if let Some(ids) = replicas_of.get_mut(&replica) {
-        ids.remove(&id);
+        ids.remove(id);
         if ids.is_empty() {
             replicas_of.remove(&replica);
         }
