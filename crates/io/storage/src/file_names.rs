@@ -47,11 +47,20 @@ pub(crate) const LEFT: &str = "klamm.left";
 pub(crate) fn segment_file(directory: &Path, base_offset: Offset, suffix: &str) -> PathBuf {
     let mut name = String::with_capacity(21 + suffix.len());
     let _ = write!(name, "{:020}.{suffix}", base_offset.0);
-    // `Path::join` would allocate twice, and too much. Each log keeps four of these paths.
+    // `Path::join` would allocate twice, and too much.
     let mut path = PathBuf::with_capacity(directory.as_os_str().len() + 1 + name.len());
     path.push(directory);
     path.push(name);
     path
+}
+
+/// The file with this suffix that belongs to a `.log` or a `.log.cleaned`.
+pub(crate) fn beside_log(log: &Path, suffix: &str) -> PathBuf {
+    if log.extension().is_some_and(|last| last == CLEANED) {
+        log.with_extension("").with_extension(format!("{suffix}.{CLEANED}"))
+    } else {
+        log.with_extension(suffix)
+    }
 }
 
 /// Parses the base offset from a segment file's name. Returns `None` if the name doesn't have this suffix.
@@ -66,6 +75,13 @@ pub(crate) fn parse_segment_file(name: &str, suffix: &str) -> Option<Offset> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_index_is_named_after_its_log() {
+        let file = |suffix| segment_file(Path::new("/d.log/t.cleaned-0"), Offset(42), suffix);
+        assert_eq!(beside_log(&file(LOG), TIME_INDEX), file(TIME_INDEX));
+        assert_eq!(beside_log(&file("log.cleaned"), INDEX), file("index.cleaned"));
+    }
 
     #[test]
     fn names_are_kafkas() {

@@ -7,13 +7,13 @@
 //! Appends, recovery and truncation use this module. It doesn't depend on the log's other segments.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use records::BatchHeader;
 use types::{Offset, TimestampMs};
 
-use crate::file_names::{DERIVED, INDEX, LOG, SEGMENT_FILES, TIME_INDEX, TXN_INDEX};
+use crate::file_names::{DERIVED, LOG, SEGMENT_FILES, TXN_INDEX, beside_log};
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_config::LogConfig;
 use crate::log_error::{LogError, StorageContext};
@@ -44,7 +44,7 @@ pub(crate) struct ActiveSegment {
     /// The time of the last append. Retention uses it for records without timestamps, as Kafka uses the file's
     /// modification time.
     pub(crate) last_append: TimestampMs,
-    path: PathBuf,
+    pub(super) path: Arc<Path>,
     file: OnceLock<Arc<dyn File>>,
     /// The first batch's largest timestamp, if it has one. The segment's age for `segment.ms` is measured from this
     /// timestamp.
@@ -61,7 +61,6 @@ pub(crate) struct ActiveSegment {
     pub(crate) aborted: Vec<AbortedTransaction>,
     /// At least this many entries of `aborted` are in the `.txnindex` file.
     aborted_written: usize,
-    txn_index: PathBuf,
     pub(super) last_batch: LastBatch,
     /// False if a damaged batch has kept the indexes from being checked (DERIVED-4).
     pub(crate) is_proven: bool,
@@ -99,7 +98,7 @@ impl ActiveSegment {
 
     /// Creates the segment in memory only, without creating or opening any file.
     pub(crate) fn bare(files: &LogFiles, base_offset: Offset, created: TimestampMs) -> Self {
-        Self::named(base_offset, created, |suffix| files.path(base_offset, suffix))
+        Self::named(base_offset, created, files.path(base_offset, LOG).into())
     }
 
     /// Creates the output segment of a compaction. Its files have `.cleaned` names, so startup removes them after a
@@ -112,31 +111,30 @@ impl ActiveSegment {
         for suffix in SEGMENT_FILES {
             files.remove(&files.cleaned_path(base_offset, suffix))?;
         }
-        let segment = Self::named(base_offset, created, |suffix| files.cleaned_path(base_offset, suffix));
+        let segment = Self::named(base_offset, created, files.cleaned_path(base_offset, LOG).into());
         let path = segment.path();
         let file = files.fs().open(path, OpenMode::CREATE).during("create", path)?;
         let _ = segment.file.set(file);
         Ok(segment)
     }
 
-    fn named(base_offset: Offset, created: TimestampMs, name: impl Fn(&str) -> PathBuf) -> Self {
+    fn named(base_offset: Offset, created: TimestampMs, path: Arc<Path>) -> Self {
         Self {
             base_offset,
             size_bytes: 0,
             created,
             last_append: created,
-            path: name(LOG),
+            path: Arc::clone(&path),
             file: OnceLock::new(),
             rolling_timestamp: None,
             max_timestamp: None,
             understates: false,
             max_record_timestamp: None,
             bytes_since_index_entry: 0,
-            offset_index: SparseIndex::empty(name(INDEX)),
-            time_index: SparseIndex::empty(name(TIME_INDEX)),
+            offset_index: SparseIndex::empty(Arc::clone(&path)),
+            time_index: SparseIndex::empty(path),
             aborted: Vec::new(),
             aborted_written: 0,
-            txn_index: name(TXN_INDEX),
             last_batch: LastBatch::none(base_offset),
             is_proven: true,
             checksummed_bytes: 0,
@@ -159,7 +157,7 @@ impl ActiveSegment {
         let relative_bound = trusted_below.0.saturating_sub(base_offset.0);
         let mut position = None;
         let (offset_index, entries) =
-            SparseIndex::<OffsetEntry>::reopen(file_system, files.path(base_offset, INDEX), |entry| {
+            SparseIndex::<OffsetEntry>::reopen(file_system, Arc::clone(&segment.path), |entry| {
                 let rises = entry.key() >= 0
                     && entry.key() < relative_bound
                     && position.is_none_or(|last| entry.position > last)
@@ -175,10 +173,9 @@ impl ActiveSegment {
         };
         let last = last.filter(|_| trusted);
         let last_relative = last.map_or(-1, |entry| entry.relative_offset);
-        let (time_index, times) =
-            SparseIndex::<TimeEntry>::reopen(file_system, files.path(base_offset, TIME_INDEX), |entry| {
-                entry.relative_offset >= 0 && entry.relative_offset <= last_relative
-            })?;
+        let (time_index, times) = SparseIndex::<TimeEntry>::reopen(file_system, Arc::clone(&segment.path), |entry| {
+            entry.relative_offset >= 0 && entry.relative_offset <= last_relative
+        })?;
         segment.time_index = time_index;
         if last.is_none() {
             segment.offset_index.reset(file_system)?;
@@ -193,7 +190,7 @@ impl ActiveSegment {
         });
         segment.max_record_timestamp = segment.max_timestamp;
         if segment.size_bytes > 0 {
-            let mut scan = SegmentScan::new(Arc::clone(&file), segment.path.clone(), 0, length, base_offset);
+            let mut scan = SegmentScan::new(Arc::clone(&file), segment.path.to_path_buf(), 0, length, base_offset);
             let first = scan.next_header().ok().flatten();
             segment.rolling_timestamp = first
                 .map(|first| first.header.largest_timestamp())
@@ -233,10 +230,9 @@ impl ActiveSegment {
 
     /// Points the segment at its copy in another log directory.
     pub(crate) fn relocate(&mut self, files: &LogFiles) {
-        self.path = files.path(self.base_offset, LOG);
-        self.txn_index = files.path(self.base_offset, TXN_INDEX);
-        self.offset_index.relocate(files.path(self.base_offset, INDEX));
-        self.time_index.relocate(files.path(self.base_offset, TIME_INDEX));
+        self.path = files.path(self.base_offset, LOG).into();
+        self.offset_index.relocate(Arc::clone(&self.path));
+        self.time_index.relocate(Arc::clone(&self.path));
         self.file.take();
     }
 
@@ -320,8 +316,8 @@ impl ActiveSegment {
     /// Reads `.txnindex`, and removes the aborted transactions whose marker is at offset `end` or above.
     pub(crate) fn reopen_aborted(&mut self, file_system: &dyn FileSystem, end: Option<Offset>) -> Result<(), LogError> {
         self.aborted = match end {
-            Some(end) => aborted_transactions::truncate(file_system, &self.txn_index, end)?,
-            None => aborted_transactions::read(file_system, &self.txn_index)?,
+            Some(end) => aborted_transactions::truncate(file_system, &beside_log(&self.path, TXN_INDEX), end)?,
+            None => aborted_transactions::read(file_system, &beside_log(&self.path, TXN_INDEX))?,
         };
         self.aborted_written = self.aborted.len();
         Ok(())
@@ -411,7 +407,12 @@ impl ActiveSegment {
     /// Writes the in-memory index entries to the index files.
     pub(crate) fn write_entries(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
         if let Some(unwritten @ [_, ..]) = self.aborted.get(self.aborted_written..) {
-            aborted_transactions::write(file_system, &self.txn_index, self.aborted_written, unwritten)?;
+            aborted_transactions::write(
+                file_system,
+                &beside_log(&self.path, TXN_INDEX),
+                self.aborted_written,
+                unwritten,
+            )?;
             self.aborted_written = self.aborted.len();
         }
         self.offset_index.write_pending(file_system)?;

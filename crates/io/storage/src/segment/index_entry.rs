@@ -7,10 +7,14 @@
 //! In both indexes the keys increase strictly, which allows a binary search. Readers verify an offset index entry against
 //! the batch in the `.log` file. A time index entry speaks of all earlier batches, so they verify the file's checksum.
 
+use crate::file_names::{INDEX, TIME_INDEX};
+
 /// An index entry that can be stored in an index file and found by binary search.
 pub(crate) trait IndexEntry: Copy + std::fmt::Debug {
     /// The size of one entry on disk, in bytes.
     const BYTES: usize;
+    /// The suffix of the index file.
+    const SUFFIX: &'static str;
     /// The key by which entries are ordered.
     fn key(self) -> i64;
     fn encode(self, out: &mut Vec<u8>);
@@ -34,6 +38,7 @@ pub(crate) struct TimeEntry {
 
 impl IndexEntry for OffsetEntry {
     const BYTES: usize = 8;
+    const SUFFIX: &'static str = INDEX;
 
     fn key(self) -> i64 {
         i64::from(self.relative_offset)
@@ -56,6 +61,7 @@ impl IndexEntry for OffsetEntry {
 
 impl IndexEntry for TimeEntry {
     const BYTES: usize = 12;
+    const SUFFIX: &'static str = TIME_INDEX;
 
     fn key(self) -> i64 {
         self.timestamp

@@ -52,8 +52,8 @@ impl IndexBuilder {
 
     fn holding(files: &LogFiles, base_offset: Offset, offsets: Vec<OffsetEntry>, times: Vec<TimeEntry>) -> Self {
         let mut segment = ActiveSegment::bare(files, base_offset, TimestampMs(0));
-        segment.offset_index = SparseIndex::in_memory(files.path(base_offset, INDEX), offsets);
-        segment.time_index = SparseIndex::in_memory(files.path(base_offset, TIME_INDEX), times);
+        segment.offset_index = SparseIndex::in_memory(Arc::clone(&segment.path), offsets);
+        segment.time_index = SparseIndex::in_memory(Arc::clone(&segment.path), times);
         Self {
             files: files.clone(),
             segment,

@@ -7,6 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::file_names::beside_log;
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::segment::checksums::Checksum;
@@ -19,7 +20,8 @@ const MAX_PENDING: usize = 64;
 /// The offset index or the time index of the active segment.
 #[derive(Debug, Clone)]
 pub(crate) struct SparseIndex<E> {
-    path: PathBuf,
+    /// The segment's `.log`, after which the index file is named.
+    log: Arc<Path>,
     /// Number of entries that are written to the index file.
     written: u64,
     /// The checksum of the written entries. It is computed from memory, so it reveals later damage to the file.
@@ -32,9 +34,9 @@ pub(crate) struct SparseIndex<E> {
 
 impl<E: IndexEntry> SparseIndex<E> {
     /// An index without entries, whose file is empty or missing.
-    pub(crate) fn empty(path: PathBuf) -> Self {
+    pub(crate) fn empty(log: Arc<Path>) -> Self {
         Self {
-            path,
+            log,
             written: 0,
             written_checksum: Checksum::default(),
             pending: Vec::new(),
@@ -44,27 +46,28 @@ impl<E: IndexEntry> SparseIndex<E> {
     }
 
     /// An index that keeps `entries` and all later ones in memory, until [`Self::on_written`].
-    pub(crate) fn in_memory(path: PathBuf, entries: Vec<E>) -> Self {
+    pub(crate) fn in_memory(log: Arc<Path>, entries: Vec<E>) -> Self {
         Self {
             last: entries.last().copied(),
             pending: entries,
             max_pending: usize::MAX,
-            ..Self::empty(path)
+            ..Self::empty(log)
         }
     }
 
-    /// Changes the path of the index file.
-    pub(crate) fn relocate(&mut self, path: PathBuf) {
-        self.path = path;
+    /// Follows the `.log` to another path.
+    pub(crate) fn relocate(&mut self, log: Arc<Path>) {
+        self.log = log;
     }
 
     /// Opens an index file and loads its entries. It truncates the file at the first entry whose key doesn't rise, or
     /// that `keep` rejects.
     pub(crate) fn reopen(
         file_system: &dyn FileSystem,
-        path: PathBuf,
+        log: Arc<Path>,
         mut keep: impl FnMut(E) -> bool,
     ) -> Result<(Self, Vec<E>), LogError> {
+        let path = beside_log(&log, E::SUFFIX);
         let content = crate::atomic_file::read_file(file_system, &path)
             .during("read", &path)?
             .unwrap_or_default();
@@ -76,7 +79,7 @@ impl<E: IndexEntry> SparseIndex<E> {
             }
             entries.push(entry);
         }
-        let mut index = Self::empty(path);
+        let mut index = Self::empty(log);
         index.cut(file_system, &entries, content.len())?;
         Ok((index, entries))
     }
@@ -88,10 +91,9 @@ impl<E: IndexEntry> SparseIndex<E> {
         self.pending.clear();
         let kept_bytes = entries.len() * E::BYTES;
         if kept_bytes != file_bytes {
-            let file = file_system
-                .open(&self.path, OpenMode::CREATE)
-                .during("open", &self.path)?;
-            file.set_len(kept_bytes as u64).during("truncate", &self.path)?;
+            let path = beside_log(&self.log, E::SUFFIX);
+            let file = file_system.open(&path, OpenMode::CREATE).during("open", &path)?;
+            file.set_len(kept_bytes as u64).during("truncate", &path)?;
         }
         Ok(())
     }
@@ -134,7 +136,7 @@ impl<E: IndexEntry> SparseIndex<E> {
     /// The write that appends the pending entries to the file.
     pub(crate) fn pending_write(&self) -> IndexWrite {
         IndexWrite {
-            path: self.path.clone(),
+            path: beside_log(&self.log, E::SUFFIX),
             position: self.written_checksum.bytes,
             bytes: self.pending_bytes(),
         }
