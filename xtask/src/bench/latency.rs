@@ -10,6 +10,8 @@ use super::throughput::RECORDS;
 
 /// The load at a fixed rate. Records are sent in small groups, as Kafka's own benchmark sends them.
 pub(super) const FIXED_RATE: &str = "latency --rate 2000 --every 2ms";
+const SYNCED: &str = "--config flush.messages=1";
+const MANY_PARTITIONS: u64 = 500;
 /// The duration of a run, and of the client's own warm-up before it.
 const SECONDS: f64 = 4.0;
 const CLIENT_WARM_UP_SECONDS: f64 = 0.25;
@@ -26,8 +28,9 @@ pub(super) fn measure(loaded: &Loaded<'_>) {
     session.attempt("end-to-end", |name| loaded.latency(name, "end-to-end", 1, ""));
     session.attempt("latency", |name| loaded.latency(name, FIXED_RATE, PARTITIONS, ""));
     session.attempt("latency-synced", |name| {
-        loaded.latency(name, FIXED_RATE, PARTITIONS, "--config flush.messages=1")
+        loaded.latency(name, FIXED_RATE, PARTITIONS, SYNCED)
     });
+    scattered(loaded);
     session.attempt("catch-up", |name| {
         loaded.on_topic(PARTITIONS, |old| {
             loaded.write(old, RECORDS, "")?;
@@ -38,6 +41,27 @@ pub(super) fn measure(loaded: &Loaded<'_>) {
     });
     session.attempt("fan-out", |name| loaded.many_clients(name, "read"));
     session.attempt("connections", |name| loaded.many_clients(name, "batches"));
+}
+
+/// Each record goes to another partition, as with keys. librdkafka then sends a request for each partition, and Java one
+/// for each broker.
+fn scattered(loaded: &Loaded<'_>) {
+    let session = loaded.session;
+    for (kind, rate, options) in [("", 1_000, ""), ("-synced", 5_000, SYNCED)] {
+        for partitions in [PARTITIONS, MANY_PARTITIONS] {
+            let load = format!("latency --rate {rate} -X sticky.partitioning.linger.ms=0");
+            session.attempt(&format!("latency-keys{kind}-{partitions}"), |name| {
+                loaded.latency(name, &load, partitions, options)
+            });
+            if session.programs.has_kafka() {
+                session.attempt(&format!("latency-java{kind}-{partitions}"), |name| {
+                    let topic = loaded.create(partitions, options)?;
+                    loaded.repeat_warm(name, LITTLE_MEMORY, || loaded.latency_java(&topic, rate))?;
+                    loaded.delete(&topic)
+                });
+            }
+        }
+    }
 }
 
 impl Loaded<'_> {

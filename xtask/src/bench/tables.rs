@@ -21,8 +21,12 @@ const BATCHES: [(&str, &str); 3] = [
 ];
 /// The label of each row, its measurement and its key.
 #[rustfmt::skip]
-const FIGURES: [(&str, &str, &str); 15] = [
+const FIGURES: [(&str, &str, &str); 19] = [
     ("produce at 2,000 records/s: p99, ms", "latency", "p99"),
+    ("1,000 records/s over 500 partitions: broker CPU, % of a core", "latency-keys-500", "cpu"),
+    ("5,000 records/s with `flush.messages=1` over 12 partitions: p50, ms", "latency-keys-synced-12", "p50"),
+    ("the same over 500", "latency-keys-synced-500", "p50"),
+    ("the same with Java's producer", "latency-java-synced-500", "p50"),
     ("one record at a time, records/s", "one-at-a-time", "rate"),
     ("one record at a time, from end to end: p99, ms", "end-to-end", "p99"),
     ("1,000 connections that offer 10,000 batches/s: batches/s", "connections", "rate"),
