@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use metadata::control::{ChangeKind, ChangeReport};
 use metadata::proto::MetadataRecord;
-use metadata::proto::metadata_record::Record;
 
 /// Totals since the process started. They grow only while this node is the active controller.
 #[derive(Debug, Clone, Copy, Default)]
@@ -14,7 +14,7 @@ pub struct WriteTotals {
     pub records: u64,
     /// The total time that committing these entries took.
     pub commit_time: Duration,
-    /// Elections that put a partition into the recovering state (KIP-704).
+    /// Elections whose leader may lack acknowledged records.
     pub unclean_elections: u64,
 }
 
@@ -23,10 +23,12 @@ impl WriteTotals {
         self.entries += 1;
         self.records += entry.len() as u64;
         self.commit_time += took;
-        for record in entry {
-            if let Some(Record::PartitionChange(change)) = &record.record {
-                self.unclean_elections += u64::from(change.recovering == Some(true));
-            }
-        }
+    }
+
+    pub(crate) fn add_elections(&mut self, reports: &[ChangeReport]) {
+        let unclean = reports
+            .iter()
+            .filter(|report| report.kind == ChangeKind::UncleanElection);
+        self.unclean_elections += unclean.map(|report| report.partitions as u64).sum::<u64>();
     }
 }

@@ -221,7 +221,7 @@ impl Writer {
         decided_on: MetadataOffset,
         decision: &BatchDecision,
     ) -> Result<(), WriteFailure> {
-        let mut offset = decided_on;
+        let (mut offset, mut reports) = (decided_on, decision.reports.as_slice());
         for entry in run_for_records(decision.records.len(), || decision.entries()) {
             let began = Instant::now();
             offset = self.quorum.write(term, offset, entry).await.map_err(|error| {
@@ -235,6 +235,8 @@ impl Writer {
                 }
             })?;
             self.totals.lock().add(entry, began.elapsed());
+            // They count with the first entry, so that a batch that fails halfway hides none.
+            self.totals.lock().add_elections(std::mem::take(&mut reports));
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use types::{BrokerId, ErrorCode, TopicId, TopicIdPartition, TopicName, Uuid};
 
 use super::cluster::{Cluster, code};
 use crate::balance::Disk;
-use crate::control::expire_kept_topics;
+use crate::control::{ChangeKind, expire_kept_topics};
 use crate::levels::Level;
 use crate::proto::control_request::Request;
 use crate::proto::{self, ConfigResourceType, KeptLog, KeptLogState, KeptTopic, TierMark, UndeleteTopicRequest};
@@ -234,6 +234,7 @@ fn an_undelete_replaces_only_the_named_topic_and_can_be_repeated() {
     assert!(matches!(cluster.fate(1, namesake), LogFate::SetAside(_)));
     assert!(!cluster.image.is_rescued_from(topic_id, namesake.topic_id));
     assert!(cluster.report(new, &[(1, 0, 9), (2, 0, 9)]));
+    assert_eq!(cluster.reports.last().unwrap().kind, ChangeKind::LeaderElected);
     assert_eq!((cluster.state(new).0, cluster.partition(new).replicas.len()), (1, 3));
 
     request.name = "other".to_owned();
