@@ -47,6 +47,7 @@ impl KafkaError for AdmissionRefusal {
 impl KafkaError for SequenceError {
     fn code(&self) -> ErrorCode {
         match self {
+            Self::Inherited { .. } => ErrorCode::UnknownProducerId,
             Self::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
             Self::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
             Self::VerificationOutdated { .. } => ErrorCode::NotLeaderOrFollower,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use partition::producer_state::{ProducerEntry, SequenceError};
 use partition::{Acks, Admission, AdmissionRefusal, ProduceAttempt, VerificationGuard, admit, admit_marker};
-use records::{Batch, BatchError, stamp, stamp_log_append_time};
+use records::{Batch, BatchError, BatchHeader, stamp, stamp_log_append_time};
 use storage::LogError;
 use thiserror::Error;
 use tokio::sync::oneshot;
@@ -216,15 +216,26 @@ struct AppendTimes {
 }
 
 impl State {
-    /// Whether the batch at `offset` may be from before an undelete. A producer may begin its sequences anew for the new
-    /// topic id, so equal sequences don't prove a retry. Answering it as one would lose its records.
-    fn may_precede_undelete(&self, offset: Offset) -> bool {
-        let before = LeaderEpoch(self.undelete_epoch.0 - 1);
-        before.0 >= 0
-            && self
-                .log
-                .end_offset_for_epoch(before)
-                .is_none_or(|end| offset < end.end_offset)
+    /// Refuses a producer epoch that has written before an undelete or a rescue. The producer may have begun its
+    /// sequences anew for the new topic id, so they prove neither a retry nor the order. It must take a new epoch.
+    fn check_not_inherited(&self, header: &BatchHeader) -> Result<(), AdmissionRefusal> {
+        let (producer_id, epochs) = (header.producer_id, self.log.epochs());
+        if self.undelete_epoch.0 > 0
+            && header.base_sequence >= 0
+            && let Some(entry) = self.log.producers().entry(producer_id)
+            && let Some(last) = entry
+                .last_batch()
+                .filter(|_| entry.producer_epoch == header.producer_epoch)
+        {
+            let older = epochs.partition_point(|it| it.epoch < self.undelete_epoch);
+            let is_below = |offset: Offset| epochs.get(older).is_none_or(|first| offset < first.start_offset);
+            // Once the older epochs have expired, an expired batch may be from either side. It then proves no retry.
+            let is_doubtful_retry = entry.find_duplicate(header).is_some_and(|it| is_below(it.last_offset));
+            if (older > 0 && is_below(last.last_offset)) || is_doubtful_retry {
+                return Err(SequenceError::Inherited { producer_id }.into());
+            }
+        }
+        Ok(())
     }
 
     fn decide_append(
@@ -247,6 +258,7 @@ impl State {
                 AppendError::NotLeader
             });
         }
+        self.check_not_inherited(&batch.header)?;
         let attempt = ProduceAttempt {
             header: &batch.header,
             acks,
@@ -295,15 +307,6 @@ impl State {
             timestamp,
         } = admission
         {
-            if self.may_precede_undelete(last_offset) {
-                let producer_id = batch.header.producer_id;
-                let refusal = SequenceError::OutOfOrderSequence {
-                    producer_id,
-                    sequence: batch.header.base_sequence,
-                    last_sequence: producers.entry(producer_id).map_or(-1, ProducerEntry::last_sequence),
-                };
-                return Err(AdmissionRefusal::from(refusal).into());
-            }
             let append_time = self.settings.log_append_time.then_some(timestamp);
             let wait = self.wait_if(acks, last_offset.next());
             return Ok(Decision::Duplicate(Appended {

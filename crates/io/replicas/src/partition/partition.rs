@@ -148,7 +148,7 @@ pub(super) struct State {
     pub(super) complete_since: Option<LeaderEpoch>,
     /// Whether a mirror writes to the partition in the current leader epoch.
     pub(super) mirroring: Mirroring,
-    /// The first leader epoch after an undelete, or 0.
+    /// The first leader epoch after an undelete or a rescue, or 0.
     pub(super) undelete_epoch: LeaderEpoch,
     /// The leader epoch in which this leader has cut its mirrored log. It leads again only in a later one (HW-2).
     pub(super) resigned_in: Option<LeaderEpoch>,

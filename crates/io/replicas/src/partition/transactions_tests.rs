@@ -156,3 +156,22 @@ async fn a_closed_log_takes_no_marker_and_no_new_leadership() {
     assert_eq!(leader.abort(0), Err(ErrorCode::NotLeaderOrFollower));
     assert!(!leader.partition.has_unsynced());
 }
+
+#[tokio::test]
+async fn sequences_from_before_an_undelete_prove_neither_a_retry_nor_the_order() {
+    let leader = Leader::new(V1).await;
+    assert_eq!((leader.send(0, 0), leader.abort(0)), (Ok(0), Ok(())));
+    let image = leader.lone.shared.image.load_full();
+    let mut registration = (**image.partition(leader.partition.id()).unwrap()).clone();
+    registration.leader_epoch = registration.leader_epoch.next();
+    registration.partition_epoch = registration.partition_epoch.next();
+    registration.undelete_epoch = registration.leader_epoch;
+    leader.partition.apply_registration(&registration);
+    for sequence in [0, 1, 5] {
+        assert_eq!(leader.send(0, sequence), Err(ErrorCode::UnknownProducerId));
+    }
+    assert_eq!(
+        [0, 0, 1].map(|sequence| leader.send(1, sequence)),
+        [Ok(2), Ok(2), Ok(3)]
+    );
+}

@@ -79,7 +79,7 @@ pub struct PartitionRegistration {
     pub recovery: LeaderRecovery,
     /// Whether a mirror writes to the partition.
     pub mirroring: Mirroring,
-    /// The first leader epoch after an undelete, or 0. Earlier batches were written under another topic id.
+    /// The first leader epoch after an undelete or a rescue, or 0. Earlier batches were written under another topic id.
     pub undelete_epoch: LeaderEpoch,
     /// What the bucket has of the partition. A change of the mark raises no epoch.
     pub tier: Option<Arc<proto::TierMark>>,

@@ -56,6 +56,13 @@ pub enum SequenceError {
         /// Last sequence in the log with the batch's epoch, -1 if there is none.
         last_sequence: i32,
     },
+    /// The producer's state is from before an undelete or a rescue. `UNKNOWN_PRODUCER_ID` makes clients take a new epoch,
+    /// whereas `OUT_OF_ORDER_SEQUENCE_NUMBER` would be fatal for librdkafka.
+    #[error("producer {producer_id} has written to this topic before its undelete or rescue, and needs a new epoch")]
+    Inherited {
+        /// The producer.
+        producer_id: ProducerId,
+    },
     /// The producer is fenced: the log has a newer epoch of its producer id. `INVALID_PRODUCER_EPOCH`.
     #[error("epoch of producer {producer_id} is {epoch}, the last seen epoch is {current}")]
     InvalidProducerEpoch {

@@ -111,11 +111,14 @@ impl Producer {
                     | ErrorCode::ProducerFenced
                     | ErrorCode::InvalidTxnState
                     | ErrorCode::TransactionAbortable
+                    | ErrorCode::UnknownProducerId
                     | ErrorCode::OutOfOrderSequenceNumber,
                     _,
                 )) if self.transaction.is_some() => return false,
                 // An undeleted log still has the sequences that this producer used under the old id.
-                Some((ErrorCode::OutOfOrderSequenceNumber, _)) if self.ledger.lock().undo.is_successor(id.topic_id) => {
+                Some((ErrorCode::UnknownProducerId | ErrorCode::OutOfOrderSequenceNumber, _))
+                    if self.ledger.lock().undo.is_successor(id.topic_id) =>
+                {
                     self.sequences.clear();
                     self.identity = ProducerIdAndEpoch::NONE;
                     return false;

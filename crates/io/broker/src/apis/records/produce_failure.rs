@@ -11,7 +11,8 @@ pub(super) struct Failure {
     pub(super) message: String,
     /// The invalid records, by index in the batch, with their errors.
     pub(super) records: Vec<(usize, String)>,
-    /// The log start offset for the response. It is -1 unless the batch was refused for invalid records.
+    /// The log start offset for the response. It is -1 unless the batch was refused for invalid records, or for
+    /// its producer id.
     pub(super) log_start_offset: i64,
 }
 
@@ -65,6 +66,12 @@ impl From<AppendError> for Failure {
     fn from(error: AppendError) -> Self {
         match error {
             AppendError::Invalid(error) => error.into(),
+            // With -1, Java's producer repeats the batch until it expires. With the true start, a transactional one may
+            // blame retention, and keep its epoch.
+            other if other.code() == ErrorCode::UnknownProducerId => Self {
+                log_start_offset: 0,
+                ..Self::new(other.code(), &other.to_string())
+            },
             other => Self::new(other.code(), &other.to_string()),
         }
     }

@@ -287,3 +287,14 @@ fn every_version_carries_the_error_of_a_partition() {
         assert_eq!((current.leader_id.0, current.leader_epoch), named, "version {version}");
     }
 }
+
+#[test]
+fn an_unknown_producer_id_comes_with_a_log_start_offset() {
+    let producer_id = types::ProducerId(7);
+    let refusal = partition::producer_state::SequenceError::Inherited { producer_id };
+    let failure = Failure::from(replicas::AppendError::Refused(refusal.into()));
+    assert_eq!(
+        (failure.error, failure.log_start_offset),
+        (ErrorCode::UnknownProducerId, 0)
+    );
+}

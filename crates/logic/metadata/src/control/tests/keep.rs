@@ -121,6 +121,7 @@ fn the_longest_rescued_log_leads_in_a_higher_epoch() {
     assert!(cluster.report(id, &[(1, 9, 10), (2, 9, 20)]));
     assert_eq!(cluster.partition(id).leader, Some(BrokerId(2)));
     assert!(cluster.partition(id).leader_epoch > LeaderEpoch(9));
+    assert_eq!(cluster.partition(id).undelete_epoch, LeaderEpoch(10));
 }
 
 #[test]

@@ -134,9 +134,15 @@ fn partition_record(
     if holders.is_empty() {
         return Ok(partition_records(image, topic_id, index, vec![replicas])?);
     }
+    let leader_epoch = LeaderEpoch(rescued.last_epoch.max(0).saturating_add(1));
     let registration = PartitionRegistration {
         last_known_elr: holders,
-        leader_epoch: LeaderEpoch(rescued.last_epoch.max(0).saturating_add(1)),
+        leader_epoch,
+        undelete_epoch: if image.level() >= Level::HOSTS {
+            leader_epoch
+        } else {
+            LeaderEpoch(0)
+        },
         ..PartitionRegistration::new(replicas, Vec::new())
     };
     let partition = PartitionIndex(index);
