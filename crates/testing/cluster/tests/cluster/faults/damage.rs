@@ -86,6 +86,7 @@ fn readers_and_the_scrub_find_damage_and_the_replicas_repair_each_other() {
     flip(&segments(&folder(&mut cluster, 2))[1], 1000, 0);
     fs::remove_file(&segments(&folder(&mut cluster, 3))[2]).unwrap();
     cluster.start_all().unwrap();
+    cluster.wait_for_brokers(3, 60).unwrap();
     assert_eq!(offsets(&cluster), (0..RECORDS).collect::<Vec<_>>());
     wait_until_healed(&mut cluster, &good);
 
@@ -213,7 +214,7 @@ fn a_running_coordinator_does_not_copy_a_followers_skip_of_its_waiting_commit() 
     .unwrap();
 
     let skip = cluster
-        .klamm(&["log", "skip", &format!("{OFFSETS}/0"), "--force"])
+        .klamm(&["log", "skip", &format!("{OFFSETS}/0"), "--force", "--timeout", "60s"])
         .unwrap();
     let [printed, error] = [&skip.stdout, &skip.stderr].map(|text| String::from_utf8_lossy(text));
     assert!(printed.contains(&format!("Broker {follower} keeps")), "{skip:?}");
