@@ -4,11 +4,16 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::{Command, Output};
+use std::sync::{Mutex, PoisonError};
 
 use cluster::{can_cut_power, klamm_binary};
 use history::{AckOutcome, AckType, Delivery, Entry, Event, QueueEvent, Receipt, TransactionEvent};
 
+/// Runs take turns. Each has a cluster under load, which must recover within a time limit.
+static TURN: Mutex<()> = Mutex::new(());
+
 fn klamm_verify(arguments: &[&str]) -> Output {
+    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let mut command = Command::new(klamm_binary().unwrap());
     command.arg("verify").args(arguments).output().unwrap()
 }
