@@ -6,6 +6,7 @@ use admin::output::Output;
 use admin::quorum::{describe_quorum, directory_of};
 use anyhow::Result;
 use clap::Args;
+use types::ErrorCode;
 use wire::messages::RemoveRaftVoterRequest;
 
 use super::quorum_command::ChangedVoter;
@@ -35,7 +36,15 @@ impl RemoveArgs {
             .with_voter_directory_id(directory.0);
         let response = cluster.call(&request).await?;
         let what = format!("removing node {} from the metadata quorum", self.node);
-        accepted(&what, response.error_code, response.error_message.as_deref())?;
+        // The broker repeats a call that the controller's change has interrupted, and may then find the voter gone.
+        let id = Some(directory.to_string());
+        let was_listed = quorum
+            .replicas
+            .iter()
+            .any(|it| it.node == self.node && it.directory_id == id);
+        if !was_listed || response.error_code != ErrorCode::VoterNotFound.code() {
+            accepted(&what, response.error_code, response.error_message.as_deref())?;
+        }
         let removed = ChangedVoter {
             node: self.node,
             directory_id: directory.to_string(),
