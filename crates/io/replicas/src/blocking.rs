@@ -2,8 +2,6 @@
 
 use std::sync::{Arc, LazyLock};
 
-use futures::future::join_all;
-use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 
 use crate::logs::RecoveryThreads;
@@ -61,13 +59,6 @@ impl BlockingPool {
         }
     }
 
-    /// Runs `work` for all items, several at a time. A thread takes the next item by itself, without a task switch.
-    pub(crate) async fn run_each<T: Send + 'static>(&self, items: Vec<T>, work: fn(T)) {
-        let (jobs, items) = (items.len().min(POOL_JOBS), Arc::new(Mutex::new(items.into_iter())));
-        let job = move || std::iter::from_fn(|| items.lock().next()).for_each(work);
-        join_all(Vec::from_iter((0..jobs).map(|_| self.run(job.clone())))).await;
-    }
-
     /// Runs `work`. Returns `None` if it panicked or the runtime is shutting down.
     pub async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         match self {
@@ -89,26 +80,5 @@ impl BlockingPool {
 pub(crate) async fn yield_after(bytes: usize) {
     if bytes >= TURN_BYTES {
         tokio::task::yield_now().await;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Barrier;
-    use std::sync::atomic::{AtomicUsize, Ordering};
-
-    use super::*;
-
-    #[tokio::test]
-    async fn each_item_runs_once_and_a_whole_pool_of_them_at_a_time() {
-        let shared = Arc::new((Barrier::new(POOL_JOBS), AtomicUsize::new(0)));
-        let work = |item: Arc<(Barrier, AtomicUsize)>| {
-            item.0.wait();
-            item.1.fetch_add(1, Ordering::Relaxed);
-        };
-        BlockingPool::threads()
-            .run_each(vec![Arc::clone(&shared); 3 * POOL_JOBS], work)
-            .await;
-        assert_eq!(shared.1.load(Ordering::Relaxed), 3 * POOL_JOBS);
     }
 }

@@ -249,18 +249,18 @@ async fn flush_directory(
     let mut due = Vec::new();
     loop {
         due.clear();
-        // A round takes all requests. Those left behind would be met already, and still delay the newer ones.
-        if flushes.recv_many(&mut due, FLUSHES_DEPTH).await == 0 {
+        if flushes.recv_many(&mut due, 1024).await == 0 {
             return;
         }
         due.sort_unstable();
         due.dedup();
-        let partitions = Vec::from_iter(due.iter().filter_map(|id| replicas.partition(*id)));
-        // A failed sync takes the directory offline by itself.
-        replicas
-            .pool_of(directory)
-            .run_each(partitions, |partition| drop(partition.flush()))
-            .await;
+        let pool = replicas.pool_of(directory);
+        let jobs: Vec<_> = due
+            .iter()
+            .filter_map(|id| replicas.partition(*id))
+            .map(|partition| pool.run(move || partition.flush().map(|_| ())))
+            .collect();
+        futures::future::join_all(jobs).await;
     }
 }
 
