@@ -5,6 +5,8 @@
 //!   transaction only after all its markers are written (TXCO-2). So a completed transaction that is still open in the
 //!   partition has lost its marker.
 //! - LOST-2: the marker is an abort, unless the coordinator knows that this transaction is committed.
+//! - LOST-3: every leader checks the transactions from before an undelete, until they have ended. The first leader may be
+//!   replaced before it can append a marker.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +21,8 @@ use rpc::proto::transaction_call::Call;
 use rpc::proto::{FindResult, FoundResult};
 use tokio::time::timeout;
 use types::{
-    BrokerId, ErrorCode, PartitionIndex, ProducerIdAndEpoch, TopicIdPartition, TopicPartition, TransactionVersion,
+    BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerIdAndEpoch, TopicIdPartition, TopicPartition,
+    TransactionVersion,
 };
 
 use super::TransactionCalls;
@@ -49,6 +52,8 @@ impl UncleanPartitions {
             {
                 // An incomplete point may lack markers, too. After `klamm log skip`, a coordinator may lack transactions.
                 self.add(*id, restore.first_producer_id);
+            } else if partition.undelete_epoch.0 > 0 {
+                self.add(*id, 0);
             }
         }
     }
@@ -95,16 +100,35 @@ impl TransactionCalls {
         if partition.topic().as_str() == OFFSETS_TOPIC {
             return Ok(());
         }
-        let mut result = Ok(());
+        let (mut result, undeleted_end) = (Ok(()), self.undeleted_end(partition));
         for open in partition.inherited_transactions()? {
-            if open.producer_id.0 < below {
-                result = result.and(self.check_transaction(partition, &open).await);
+            let is_undeleted = open.current_txn_first_offset < undeleted_end;
+            if is_undeleted || open.producer_id.0 < below {
+                result = result.and(match self.check_transaction(partition, &open).await {
+                    // Its marker may already count as written, while those of other partitions are on their way.
+                    Ok(false) if is_undeleted => Err(ErrorCode::ConcurrentTransactions),
+                    checked => checked.map(drop),
+                });
             }
         }
         result
     }
 
-    async fn check_transaction(&self, partition: &Partition, open: &ProducerEntry) -> Result<(), ErrorCode> {
+    /// The end of the records that an undelete or a rescue has brought back.
+    fn undeleted_end(&self, partition: &Partition) -> Option<Offset> {
+        let first = self
+            .replicas
+            .shared()
+            .image
+            .load()
+            .partition(partition.id())?
+            .undelete_epoch;
+        let last = (first.0 > 0).then_some(LeaderEpoch(first.0 - 1))?;
+        Some(partition.end_of_epoch(last)?.end_offset)
+    }
+
+    /// Returns whether the transaction has ended.
+    async fn check_transaction(&self, partition: &Partition, open: &ProducerEntry) -> Result<bool, ErrorCode> {
         let name = TopicPartition {
             topic: partition.topic().clone(),
             partition: partition.id().partition,
@@ -123,7 +147,7 @@ impl TransactionCalls {
                 marker = if committed { "COMMIT" } else { "ABORT" },
                 "rewrote a transaction marker lost in an unclean leader election");
         }
-        Ok(())
+        Ok(ended)
     }
 
     /// Asks every transaction coordinator about a producer id, because the partition's log doesn't contain the
