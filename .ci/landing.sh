@@ -36,7 +36,7 @@ section_build() {
   wait "$downloads" || cat "$logs/download"
   install_linters
   check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh tests/bucket/*.sh tests/ports/*.sh \
-    tests/compat/java/controllers.sh deploy/docker/root/opt/kafka/*.sh
+    tests/compat/java/controllers.sh deploy/*.sh deploy/docker/root/opt/kafka/*.sh
   check actionlint actionlint
 }
 

@@ -65,7 +65,11 @@ jobs:
       - if: runner.os == 'Linux' && runner.arch == 'ARM64'
         run: sudo apt-get update && sudo apt-get install -y mold
       - if: runner.os == 'Linux'
-        run: cp "$(cargo xtask static-binary)" klamm
+        run: |
+          # Ubuntu's repositories drop the source of a superseded update.
+          sudo apt-get update && sudo apt-get install -y libc6-dev
+          bash deploy/glibc-source.sh "glibc-source-$(uname -m).tar"
+          cp "$(cargo xtask static-binary)" klamm
       - if: runner.os == 'macOS'
         env:
           # The wheel's tag promises this version.
@@ -74,7 +78,9 @@ jobs:
       - uses: actions/upload-artifact@v4
         with:
           name: binary-${{ matrix.runner }}
-          path: klamm
+          path: |
+            klamm
+            glibc-source-*.tar
 
   files:
     needs: [plan, binary]
@@ -94,6 +100,14 @@ jobs:
           IMAGE: ${{ needs.plan.outputs.image }}
           DRY_RUN: ${{ github.event_name != 'push' && 'yes' || '' }}
         run: cargo xtask release ${DRY_RUN:+--dry-run} --image "$IMAGE" --binaries dist/binaries/*/klamm
+      - name: Add the sources that the LGPL demands beside a static binary
+        run: |
+          git archive --prefix=klamm-source/ HEAD | tar -x -C "$RUNNER_TEMP"
+          (cd "$RUNNER_TEMP/klamm-source" && cargo vendor --locked >../vendor.toml && cat ../vendor.toml >>.cargo/config.toml)
+          cd dist/release
+          tar -cJf klamm-source.tar.xz -C "$RUNNER_TEMP" klamm-source
+          cp ../binaries/*/glibc-source-*.tar .
+          sha256sum klamm-source.tar.xz glibc-source-*.tar >>SHA256SUMS
       - run: bash tests/packages/images.sh dist/release
       - uses: actions/upload-artifact@v4
         with:
