@@ -157,6 +157,17 @@ mod tests {
             (SHARE_WINDOW_TAG, 10_030),
             (MIRROR_TAG, 10_040),
             (BALANCE_TAG, 10_050),
+            (CUT_OFF_TAG, 10_130),
+            (POINT_TAG, 10_190),
+            (STALE_VIEW_TAG, 10_220),
+            (HIDDEN_TOPICS_TAG, 10_221),
+            (SCHEMA_REGISTRY_TAG, 10_290),
+            (MISFITS_TAG, 10_310),
+            (EVENTS_TAG, 10_320),
+            (ACTIVITY_TAG, 10_340),
+            (KEPT_TAG, 10_360),
+            (SAVED_OFFSETS_TAG, 10_380),
+            (SAVED_GROUPS_TAG, 10_381),
         ] {
             assert_eq!(tag, released);
         }
@@ -170,6 +181,19 @@ mod tests {
         assert_eq!(proto::SetAsideCall::default().request(), log_dirs(10_010));
         assert_eq!(proto::MirrorCall::default().request(), cluster(10_040));
         assert_eq!(proto::BalanceCall::default().request(), cluster(10_050));
+        assert_eq!(proto::MakePointRequest::default().request(), log_dirs(10_190));
+        assert_eq!(proto::MisfitsCall::default().request(), cluster(10_310));
+        assert_eq!(proto::EventsCall::default().request(), cluster(10_320));
+        assert_eq!(proto::ActivityCall::default().request(), cluster(10_340));
+        assert_eq!(proto::KeptCall::default().request(), cluster(10_360));
+        assert_eq!(
+            proto::SavedOffsetsCall::default().request(),
+            OffsetFetchRequest::default().with_unknown_tagged_field(10_380, "".into())
+        );
+        assert_eq!(
+            proto::SavedGroupsCall::default().request(),
+            ListGroupsRequest::default().with_unknown_tagged_field(10_381, "".into())
+        );
     }
 
     #[test]
