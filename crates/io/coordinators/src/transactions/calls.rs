@@ -15,7 +15,7 @@ use types::{
     ErrorCode, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicName, TopicPartition, TransactionVersion, Uuid,
 };
 
-use super::lost_markers::UncleanPartitions;
+use super::lost_markers::LedPartitions;
 use crate::metrics::{CoordinatorMetrics, TransactionMetrics};
 use crate::peer_calls::{LeaderCalls, Leadership};
 use crate::shards::{GroupCoordinator, TransactionCoordinator};
@@ -32,7 +32,7 @@ pub struct TransactionCalls {
     pub(super) groups: Arc<GroupCoordinator>,
     pub(super) controllers: Arc<ControllerClient>,
     pub(super) leaders: LeaderCalls<TransactionCall>,
-    pub(super) unclean: UncleanPartitions,
+    pub(super) led: LedPartitions,
     pub(super) metrics: TransactionMetrics,
     /// The value of `transaction.partition.verification.enable`.
     verifies: AtomicBool,
@@ -59,7 +59,7 @@ impl TransactionCalls {
             groups: Arc::clone(groups),
             controllers: Arc::clone(controllers),
             leaders,
-            unclean: UncleanPartitions::default(),
+            led: LedPartitions::default(),
             metrics: metrics.transactions.clone(),
             verifies: AtomicBool::new(true),
         })
@@ -143,7 +143,7 @@ impl ImageListener for TransactionCalls {
                 Ordering::Relaxed,
             );
         }
-        self.unclean.on_image(image, delta, self.replicas.shared().local);
+        self.led.on_image(image, delta, self.replicas.shared().local);
         self.leaders.on_image();
     }
 }

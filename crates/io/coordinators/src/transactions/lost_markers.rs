@@ -5,8 +5,8 @@
 //!   transaction only after all its markers are written (TXCO-2). So a completed transaction that is still open in the
 //!   partition has lost its marker.
 //! - LOST-2: the marker is an abort, unless the coordinator knows that this transaction is committed.
-//! - LOST-3: every leader checks the transactions from before an undelete, until they have ended. The first leader may be
-//!   replaced before it can append a marker.
+//! - LOST-3: every leader checks the transactions that it has inherited, until they have ended. It can't know whether an
+//!   earlier leader was elected uncleanly, and left before its check.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,116 +19,143 @@ use partition::producer_state::ProducerEntry;
 use replicas::{KafkaError, OFFSETS_TOPIC, Partition, TRANSACTIONS_TOPIC};
 use rpc::proto::transaction_call::Call;
 use rpc::proto::{FindResult, FoundResult};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 use types::{
-    BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerIdAndEpoch, TopicIdPartition, TopicPartition,
+    BrokerId, ErrorCode, PartitionIndex, ProducerId, ProducerIdAndEpoch, TopicIdPartition, TopicPartition,
     TransactionVersion,
 };
 
 use super::TransactionCalls;
 
-/// The pause after a failed check for lost markers. It is long because each check writes a record to every partition of
-/// `__transaction_state`. A metadata update ends the pause early.
+/// The pause before the first check, and after a failed one. Most transactions end within it, and need no check. That
+/// matters because a check writes a record to each partition of `__transaction_state` that it asks.
 const PAUSE: Duration = Duration::from_secs(5);
+/// While a transaction is ongoing, the pause doubles up to this limit.
+const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// The partitions that this broker leads after an unclean election, and whose open transactions aren't checked yet.
-/// Each has the producer id below which they are in doubt.
+/// The partition of `__transaction_state` in which each producer was last found.
+type KnownShards = BTreeMap<ProducerId, i32>;
+
+/// The partitions that this broker may have begun to lead, each with [`Check::is_urgent`].
 #[derive(Debug, Default)]
-pub(super) struct UncleanPartitions(Mutex<BTreeMap<TopicIdPartition, i64>>);
+pub(super) struct LedPartitions(Mutex<BTreeMap<TopicIdPartition, bool>>);
 
-impl UncleanPartitions {
+impl LedPartitions {
     pub(super) fn on_image(&self, image: &MetadataImage, delta: &ImageDelta, local: BrokerId) {
         if image.topic(TRANSACTIONS_TOPIC).is_none() {
             return;
         }
+        let mut all = self.0.lock();
         for id in &delta.partitions_changed {
-            let Some(partition) = image.partition(*id).filter(|partition| partition.leader == Some(local)) else {
-                continue;
-            };
-            if partition.recovery == LeaderRecovery::Recovering {
-                self.add(*id, i64::MAX);
-            } else if let Some(restore) = image.restore()
-                && partition.tier.as_ref().is_some_and(|mark| mark.is_restored)
-            {
-                // An incomplete point may lack markers, too. After `klamm log skip`, a coordinator may lack transactions.
-                self.add(*id, restore.first_producer_id);
-            } else if partition.undelete_epoch.0 > 0 {
-                self.add(*id, 0);
+            if let Some(partition) = image.partition(*id).filter(|partition| partition.leader == Some(local)) {
+                *all.entry(*id).or_default() |= partition.recovery == LeaderRecovery::Recovering
+                    || partition.tier.as_ref().is_some_and(|mark| mark.is_restored);
             }
         }
     }
+}
 
-    fn add(&self, id: TopicIdPartition, below: i64) {
-        let mut all = self.0.lock();
-        let known = all.entry(id).or_default();
-        *known = below.max(*known);
+/// The next check of a partition with inherited transactions.
+#[derive(Debug)]
+struct Check {
+    due: Instant,
+    pause: Duration,
+    /// A loss is likely, so the check runs first, and at each metadata update until the coordinators have answered.
+    /// They know a result only until the producer's next transaction.
+    is_urgent: bool,
+}
+
+impl Check {
+    fn after(pause: Duration) -> Self {
+        Self {
+            due: Instant::now() + pause,
+            pause,
+            is_urgent: false,
+        }
     }
 }
 
 impl TransactionCalls {
-    /// Checks the open transactions of uncleanly elected partitions, one at a time, and appends the lost markers. Runs
-    /// until the async runtime shuts down.
+    /// Checks the inherited transactions, one at a time, and appends the lost markers. Runs until the async runtime
+    /// shuts down.
     pub fn start(self: &Arc<Self>) {
         tokio::spawn(Arc::clone(self).replace_lost_markers());
     }
 
     async fn replace_lost_markers(self: Arc<Self>) {
         let mut images = self.leaders.image_changes();
+        let (mut checks, mut shards) = (BTreeMap::<TopicIdPartition, Check>::new(), KnownShards::new());
         loop {
-            let due = std::mem::take(&mut *self.unclean.0.lock());
-            for (id, below) in due {
-                let Some(partition) = self.replicas.partition(id) else {
-                    continue;
-                };
-                if let Err(error) = self.check_partition(&partition, below).await {
-                    logging::debug!(partition = %partition.id(), %error,
-                        "failed to check the open transactions for lost markers, retrying");
-                    self.unclean.add(id, below);
+            let led = std::mem::take(&mut *self.led.0.lock());
+            for (id, is_urgent) in led.into_iter().filter(|(id, _)| self.has_inherited(*id)) {
+                checks.entry(id).or_insert_with(|| Check::after(PAUSE)).is_urgent |= is_urgent;
+            }
+            let now = Instant::now();
+            let mut due: Vec<_> = checks
+                .iter_mut()
+                .filter(|(_, it)| it.is_urgent || it.due <= now)
+                .collect();
+            due.sort_by_key(|(_, check)| (!check.is_urgent, check.due));
+            let mut ended = Vec::new();
+            for (id, check) in due {
+                let was_urgent = check.is_urgent;
+                match self.check_partition(*id, &mut shards).await {
+                    Ok(true) => ended.push(*id),
+                    Ok(false) => *check = Check::after(PAUSE_MAX.min(check.pause * 2)),
+                    Err(error) => {
+                        logging::debug!(partition = %id, %error,
+                            "failed to check the open transactions for lost markers, retrying");
+                        check.due = Instant::now() + PAUSE;
+                    }
+                }
+                // New metadata may have brought urgent checks.
+                if !was_urgent && images.has_changed().unwrap_or(false) {
+                    break;
                 }
             }
-            if self.unclean.0.lock().is_empty() {
-                let _ = images.changed().await;
+            for id in ended {
+                checks.remove(&id);
+            }
+            let next = checks.values().map(|check| check.due).min();
+            if let Some(next) = next {
+                let _ = timeout_at(next, images.changed()).await;
             } else {
-                let _ = timeout(PAUSE, images.changed()).await;
+                shards.clear();
+                let _ = images.changed().await;
             }
         }
     }
 
-    async fn check_partition(&self, partition: &Partition, below: i64) -> Result<(), ErrorCode> {
+    fn has_inherited(&self, id: TopicIdPartition) -> bool {
         // The offsets topic is skipped. Only the group coordinator may append to it, because the coordinator's
         // in-memory state must match the log.
-        if partition.topic().as_str() == OFFSETS_TOPIC {
-            return Ok(());
-        }
-        let (mut result, undeleted_end) = (Ok(()), self.undeleted_end(partition));
+        self.replicas.partition(id).is_some_and(|partition| {
+            partition.topic().as_str() != OFFSETS_TOPIC
+                && !partition.inherited_transactions().is_ok_and(|open| open.is_empty())
+        })
+    }
+
+    /// Returns whether all inherited transactions have ended. An ongoing one may still miss its marker, because a
+    /// coordinator with old metadata may send it to the former leader.
+    async fn check_partition(&self, id: TopicIdPartition, shards: &mut KnownShards) -> Result<bool, ErrorCode> {
+        let Some(partition) = self.replicas.partition(id) else {
+            return Ok(true);
+        };
+        let mut result: Result<bool, ErrorCode> = Ok(true);
         for open in partition.inherited_transactions()? {
-            let is_undeleted = open.current_txn_first_offset < undeleted_end;
-            if is_undeleted || open.producer_id.0 < below {
-                result = result.and(match self.check_transaction(partition, &open).await {
-                    // Its marker may already count as written, while those of other partitions are on their way.
-                    Ok(false) if is_undeleted => Err(ErrorCode::ConcurrentTransactions),
-                    checked => checked.map(drop),
-                });
-            }
+            let checked = self.check_transaction(&partition, &open, shards).await;
+            result = result.and_then(|all| checked.map(|ended| all && ended));
         }
         result
     }
 
-    /// The end of the records that an undelete or a rescue has brought back.
-    fn undeleted_end(&self, partition: &Partition) -> Option<Offset> {
-        let first = self
-            .replicas
-            .shared()
-            .image
-            .load()
-            .partition(partition.id())?
-            .undelete_epoch;
-        let last = (first.0 > 0).then_some(LeaderEpoch(first.0 - 1))?;
-        Some(partition.end_of_epoch(last)?.end_offset)
-    }
-
     /// Returns whether the transaction has ended.
-    async fn check_transaction(&self, partition: &Partition, open: &ProducerEntry) -> Result<bool, ErrorCode> {
+    async fn check_transaction(
+        &self,
+        partition: &Partition,
+        open: &ProducerEntry,
+        shards: &mut KnownShards,
+    ) -> Result<bool, ErrorCode> {
         let name = TopicPartition {
             topic: partition.topic().clone(),
             partition: partition.id().partition,
@@ -137,7 +164,7 @@ impl TransactionCalls {
             id: open.producer_id,
             epoch: open.producer_epoch,
         };
-        let FoundResult { ended, committed } = self.ask_coordinators(producer, &name).await?;
+        let FoundResult { ended, committed } = self.ask_coordinators(producer, &name, shards).await?;
         if ended {
             partition
                 .append_lost_marker(open, committed)
@@ -145,21 +172,22 @@ impl TransactionCalls {
             logging::warn!(topic = %name.topic, partition = %name.partition, producer_id = producer.id.0,
                 first_offset = open.current_txn_first_offset.map(|offset| offset.0),
                 marker = if committed { "COMMIT" } else { "ABORT" },
-                "rewrote a transaction marker lost in an unclean leader election");
+                "rewrote a transaction marker that no coordinator will send");
         }
         Ok(ended)
     }
 
     /// Asks every transaction coordinator about a producer id, because the partition's log doesn't contain the
-    /// producer's transactional id.
+    /// producer's transactional id. A coordinator that knew the producer before is asked first.
     async fn ask_coordinators(
         &self,
         producer: ProducerIdAndEpoch,
         name: &TopicPartition,
+        shards: &mut KnownShards,
     ) -> Result<FoundResult, ErrorCode> {
         let image = self.replicas.shared().image.load_full();
         let topic = image.topic(TRANSACTIONS_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
-        let calls = (0..).take(topic.partitions.len()).map(|shard| async move {
+        let ask = |shard: i32| async move {
             let coordinator = self
                 .leaders
                 .leadership(TRANSACTIONS_TOPIC, PartitionIndex(shard))
@@ -170,10 +198,19 @@ impl TransactionCalls {
             };
             self.call(coordinator, producer, TransactionVersion::V1, Call::FindResult(find))
                 .await
-        });
-        let replies = join_all(calls).await;
-        if let Some(found) = replies.iter().flatten().find_map(|reply| reply.found) {
+        };
+        if let Some(shard) = shards.get(&producer.id).copied()
+            && usize::try_from(shard).is_ok_and(|shard| shard < topic.partitions.len())
+            && let Some(found) = ask(shard).await?.found
+        {
             return Ok(found);
+        }
+        let replies = join_all((0..).take(topic.partitions.len()).map(ask)).await;
+        for (shard, reply) in (0..).zip(&replies) {
+            if let Some(found) = reply.as_ref().ok().and_then(|reply| reply.found) {
+                shards.insert(producer.id, shard);
+                return Ok(found);
+            }
         }
         // No coordinator knows the producer id. Abort the transaction, but only if the coordinators of all
         // `__transaction_state` partitions have answered.

@@ -1,7 +1,7 @@
 //! The calls between transaction coordinators and the leaders of partitions.
 //!
 //! Before a transaction's first batch, the leader asks the coordinator to add or verify the partition (`calls`). A
-//! coordinator sends markers (`marker_sender`). After an unclean election, a leader asks about its open transactions
+//! coordinator sends markers (`marker_sender`). A new leader asks about the open transactions that it inherits
 //! (`lost_markers`). `service` answers all calls. All calls to another broker share one stream (`peer_calls`).
 
 mod calls;

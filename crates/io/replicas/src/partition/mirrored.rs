@@ -228,9 +228,7 @@ impl Partition {
             .map(|(_, remote)| remote.end)
             .fold(Some(leader.high_watermark()), Ord::min);
         let before_stop = state.mirroring.stop_epoch().map(|epoch| LeaderEpoch(epoch.0 - 1));
-        let stop_offset = before_stop
-            .and_then(|epoch| state.log.end_offset_for_epoch(epoch))
-            .map(|end| end.end_offset);
+        let stop_offset = state.stop_offset();
         let mirrored_end = stop_offset.or_else(|| state.is_mirrored().then(|| state.log.log_end_offset()));
         Some(MirroredStatus {
             replicated: replicated.filter(|_| !leader.is_under_min_isr()),
@@ -251,6 +249,12 @@ impl Partition {
 impl State {
     pub(super) fn is_mirrored(&self) -> bool {
         self.mirroring == Mirroring::Mirrored
+    }
+
+    /// The end of the mirrored records, once the mirror has stopped.
+    pub(super) fn stop_offset(&self) -> Option<Offset> {
+        let before_stop = LeaderEpoch(self.mirroring.stop_epoch()?.0 - 1);
+        Some(self.log.end_offset_for_epoch(before_stop)?.end_offset)
     }
 
     /// The leader's state, if this replica leads and mirrors in `epoch`.

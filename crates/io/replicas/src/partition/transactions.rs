@@ -64,11 +64,12 @@ impl Partition {
         )
     }
 
-    /// The producers whose open transaction began before the current leader epoch. Empty on a follower, and if
-    /// the markers come from a mirror.
+    /// The producers whose open transaction began before the current leader epoch. Empty on a follower. Mirrored
+    /// transactions are left out, also after the stop (MIR-8), because their coordinator is in the source.
     ///
     /// # Errors
-    /// `NotEnoughReplicas` if the ISR is below `min.insync.replicas`, because no marker can be appended in that state.
+    /// `NotEnoughReplicas` if there are some, and the ISR is too small to append a marker.
+    /// `KafkaStorageError` if their markers may be among damaged batches, which a repair brings back.
     pub fn inherited_transactions(&self) -> Result<Vec<ProducerEntry>, ErrorCode> {
         let state = self.lock();
         let Role::Leader(leader) = &state.role else {
@@ -77,15 +78,20 @@ impl Partition {
         if state.is_mirrored() {
             return Ok(Vec::new());
         }
-        if leader.is_under_min_isr() {
-            return Err(ErrorCode::NotEnoughReplicas);
-        }
+        let mirrored_end = state.stop_offset().unwrap_or_default();
         let is_inherited = |entry: &&ProducerEntry| {
             entry
                 .current_txn_first_offset
-                .is_some_and(|first| first < leader.epoch_start())
+                .is_some_and(|first| (mirrored_end..leader.epoch_start()).contains(&first))
         };
-        Ok(state.log.producers().entries().filter(is_inherited).cloned().collect())
+        let open: Vec<ProducerEntry> = state.log.producers().entries().filter(is_inherited).cloned().collect();
+        if !open.is_empty() && leader.is_under_min_isr() {
+            return Err(ErrorCode::NotEnoughReplicas);
+        }
+        if !open.is_empty() && state.log.needs_healing() {
+            return Err(ErrorCode::KafkaStorageError);
+        }
+        Ok(open)
     }
 
     /// Appends a marker for an open transaction whose marker was lost, unless the producer's current state differs from

@@ -129,6 +129,24 @@ async fn a_guard_of_an_earlier_leadership_causes_a_retry() {
 }
 
 #[tokio::test]
+async fn no_marker_counts_as_lost_while_damage_may_hide_it() {
+    let leader = Leader::new(V1).await;
+    leader.send(0, 0).unwrap();
+    assert_eq!(leader.partition.inherited_transactions().unwrap().len(), 0);
+    let image = leader.lone.shared.image.load_full();
+    let mut registration = (**image.partition(leader.partition.id()).unwrap()).clone();
+    registration.leader_epoch = registration.leader_epoch.next();
+    registration.partition_epoch = registration.partition_epoch.next();
+    leader.partition.apply_registration(&registration);
+    assert_eq!(leader.partition.inherited_transactions().unwrap().len(), 1);
+    leader.partition.suspect(&[types::Offset::ZERO].into());
+    assert_eq!(
+        leader.partition.inherited_transactions(),
+        Err(ErrorCode::KafkaStorageError)
+    );
+}
+
+#[tokio::test]
 async fn a_lost_marker_is_not_replaced_after_another_batch_or_marker() {
     let leader = Leader::new(V1).await;
     let state = || leader.partition.producers().remove(0);

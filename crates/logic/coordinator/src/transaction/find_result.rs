@@ -20,7 +20,7 @@ pub enum TransactionResult {
 
 impl TransactionShard {
     /// Finds the outcome of a producer's transaction. This scans all transactional ids, because the partition's log
-    /// contains only the producer id. The function is only called after unclean leader elections, so an index isn't
+    /// contains only the producer id. The function is only called after leader elections, so an index isn't
     /// worthwhile.
     pub(super) fn find_result(&self, producer: ProducerIdAndEpoch, partition: &TopicPartition) -> TransactionResponse {
         let mut all = self.entries.values().map(|entry| &entry.metadata);

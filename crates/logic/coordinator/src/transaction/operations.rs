@@ -17,7 +17,7 @@ pub enum TransactionRequest {
     Producer(ProducerRequest),
     /// A notification that a transaction's marker is committed in one partition.
     MarkerWritten(Arc<MarkerJob>, TopicPartition),
-    /// A partition's leader asks for the outcome of a transaction that is still open in its log after an unclean leader
+    /// A partition's leader asks for the outcome of a transaction that is still open in its log after a leader
     /// election.
     FindResult(ProducerIdAndEpoch, TopicPartition),
     /// DescribeTransactions for one transactional id.

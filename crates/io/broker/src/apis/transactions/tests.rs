@@ -146,13 +146,13 @@ impl Fixture {
         results.map(|result| ErrorCode::from_code(result.error_code)).collect()
     }
 
-    async fn elect_uncleanly(&self) {
+    async fn elect(&self, is_unclean: bool) {
         let change = PartitionChange {
             topic_id: uuid_bytes(topic_id_of("a").0),
             leader: Some(1),
             leader_epoch: 1,
             partition_epoch: 1,
-            recovering: Some(true),
+            recovering: Some(is_unclean),
             ..Default::default()
         };
         self.publish(&[change.into()]).await;
@@ -292,7 +292,7 @@ async fn an_unclean_leader_replaces_a_lost_marker() {
         // End the transaction without adding this partition, so that its log gets no marker.
         broker.end(Vec::new(), commit).await;
         assert_eq!(broker.read_committed().await, (0, 0));
-        broker.elect_uncleanly().await;
+        broker.elect(true).await;
         assert_eq!(broker.read_committed().await, (2, aborted));
     }
 }
@@ -316,7 +316,45 @@ async fn an_unclean_leader_leaves_a_transaction_open_that_is_ongoing_or_has_no_c
             ..Default::default()
         };
         broker.publish(&[change.into()]).await;
-        broker.elect_uncleanly().await;
+        broker.elect(true).await;
         assert_eq!(broker.read_committed().await, (0, 0));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cleanly_elected_leader_replaces_a_marker_that_an_earlier_leader_has_lost() {
+    for (commit, aborted) in [(true, 0), (false, 1)] {
+        let broker = Fixture::new().await;
+        let guard = broker.partition.begin_verification(PRODUCER, 0, V2).unwrap();
+        broker
+            .partition
+            .append_in_transaction(batch(PRODUCER), Acks::All, None, guard)
+            .unwrap();
+        broker.end(Vec::new(), commit).await;
+        broker.elect(false).await;
+        assert_eq!(broker.read_committed().await, (2, aborted));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_inherited_transaction_is_checked_ever_more_rarely_until_it_commits() {
+    let broker = Fixture::new().await;
+    assert_eq!(broker.produce(12, PRODUCER, 1).await, [ErrorCode::None]);
+    let replicas = &broker.lone.context().replicas;
+    let shard = replicas
+        .partition_by_name(TRANSACTIONS_TOPIC, PartitionIndex(0))
+        .unwrap();
+    // Each check writes one record.
+    let checks_within = async |seconds| {
+        let before = shard.status().log_end_offset.0;
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        shard.status().log_end_offset.0 - before
+    };
+    broker.elect(false).await;
+    assert_eq!(checks_within(4).await, 0);
+    assert_eq!(checks_within(40).await, 3);
+    broker.end(vec![name(0)], true).await;
+    assert_eq!(broker.read_committed().await, (2, 0));
+    tokio::time::sleep(IDLE).await;
+    assert_eq!(checks_within(100).await, 0);
 }
