@@ -5,6 +5,7 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use access::{Operation, Resource};
 use metadata::schemas::is_registrys;
@@ -23,6 +24,9 @@ use crate::context::{ApiRequest, BrokerContext};
 
 /// Kafka's `INVALID_LOW_WATERMARK`.
 const NO_LOW_WATERMARK: i64 = -1;
+/// The shortest wait, which leaves time for the checkpoint. Kafka writes none, so with one replica it succeeds even
+/// with a timeout of 0.
+const WAIT_MIN: Duration = Duration::from_secs(1);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
@@ -36,7 +40,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .partitions
             .retain(|partition| seen.insert((name.clone(), partition.partition_index)));
     }
-    let deadline = Instant::now() + timeout(body.timeout_ms);
+    let deadline = Instant::now() + timeout(body.timeout_ms).max(WAIT_MIN);
     // Starts the deletion in all partitions before waiting for any, so that their followers delete in parallel.
     let mut begun = Vec::new();
     for topic in asked.into_iter().filter(|topic| !topic.partitions.is_empty()) {
@@ -138,4 +142,46 @@ fn delete(
         .delete_records(Offset(asked.offset))
         .map_err(|error| error.code())?;
     Ok((partition, before))
+}
+
+#[cfg(test)]
+mod tests {
+    use partition::Acks;
+    use records::{Batch, BatchBuilder, NewRecord};
+    use tokio::sync::watch;
+    use types::TimestampMs;
+    use wire::messages::delete_records_request::DeleteRecordsTopic;
+
+    use super::*;
+    use crate::BlockingPool;
+    use crate::apis::fixture::LoneBroker;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_timeout_of_zero_leaves_time_for_the_checkpoint_but_never_skips_it() {
+        for (stall_ms, error) in [(100, ErrorCode::None), (2_000, ErrorCode::RequestTimedOut)] {
+            let (directory, (disk_works, gate)) = (tempfile::TempDir::new().unwrap(), watch::channel(true));
+            let (paths, disk) = ([directory.path().to_str().unwrap()], Arc::new(storage::RealFileSystem));
+            let lone = LoneBroker::on_disk(&["a"], &paths, disk, BlockingPool::Gated(gate)).await;
+            let partition = lone
+                .context()
+                .replicas
+                .partition_by_name("a", PartitionIndex(0))
+                .unwrap();
+            let builder = BatchBuilder::new().with(NewRecord::new(TimestampMs(5), "k", "v"));
+            let batch = Batch::parse(&builder.finish().unwrap()).unwrap();
+            partition.append(batch, Acks::All, None).unwrap();
+            let topic = DeleteRecordsTopic::default()
+                .with_name(wire::messages::TopicName("a".into()))
+                .with_partitions(vec![DeleteRecordsPartition::default().with_offset(1)]);
+            let request = DeleteRecordsRequest::default()
+                .with_topics(vec![topic])
+                .with_timeout_ms(0);
+            disk_works.send_replace(false);
+            let (response, ()) = tokio::join!(lone.ask(2, &request), async {
+                tokio::time::sleep(Duration::from_millis(stall_ms)).await;
+                disk_works.send_replace(true);
+            });
+            assert_eq!(response.topics[0].partitions[0].error_code, error.code());
+        }
+    }
 }
