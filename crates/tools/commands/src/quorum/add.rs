@@ -10,6 +10,7 @@ use admin::output::{Output, note};
 use admin::quorum::{QuorumDescription, describe_quorum, directory_of};
 use anyhow::{Result, anyhow};
 use clap::Args;
+use types::{DirectoryId, ErrorCode};
 use wire::messages::AddRaftVoterRequest;
 use wire::messages::add_raft_voter_request::Listener;
 use wire::protocol::StrBytes;
@@ -59,7 +60,14 @@ impl AddArgs {
             .with_listeners(listeners);
         let response = cluster.call(&request).await?;
         let what = format!("adding node {} to the metadata quorum", self.node);
-        accepted(&what, response.error_code, response.error_message.as_deref())?;
+        // The broker repeats an interrupted call, and may then find the voter added. The same error code refuses a
+        // second directory of a live voter, so only the quorum tells which it is.
+        let is_added = response.error_code == ErrorCode::DuplicateVoter.code()
+            && !self.votes_in(&quorum, directory)
+            && self.votes_in(&describe_quorum(&mut cluster).await?, directory);
+        if !is_added {
+            accepted(&what, response.error_code, response.error_message.as_deref())?;
+        }
         let added = ChangedVoter {
             node: self.node,
             directory_id: directory.to_string(),
@@ -67,6 +75,12 @@ impl AddArgs {
         self.output.write(&added, |added| {
             format!("node {} is a voter (directory {})", added.node, added.directory_id)
         })
+    }
+
+    fn votes_in(&self, quorum: &QuorumDescription, directory: DirectoryId) -> bool {
+        let id = Some(directory.to_string());
+        let mut voters = quorum.replicas.iter().filter(|it| it.role.votes());
+        voters.any(|it| it.node == self.node && it.directory_id == id)
     }
 
     /// The quorum, once it knows the node's address or `--timeout` has passed. A voter that was just removed needs some

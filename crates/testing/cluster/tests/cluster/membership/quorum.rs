@@ -1,7 +1,11 @@
 //! The operator's commands for the metadata quorum: describe, add, remove and recover voters, and check whether a
 //! node can stop.
 
+use std::io::{self, Read, Write};
+use std::net::{TcpListener, TcpStream};
 use std::process::Output;
+use std::sync::mpsc::{Sender, channel};
+use std::thread;
 
 use cluster::{Cluster, ClusterBuilder, TopicSpec, Workload, WorkloadSpec, wait_until};
 use serde_json::Value;
@@ -11,6 +15,8 @@ use crate::{PARTITIONS, TOPIC, three_nodes, verify};
 
 const PROGRESS: usize = 1_000;
 const RECOVERY_SECONDS: u64 = 30;
+const ADD_RAFT_VOTER: u8 = 80;
+const REMOVE_RAFT_VOTER: u8 = 81;
 
 fn describe(cluster: &Cluster) -> anyhow::Result<Value> {
     cluster.klamm_json(&["quorum", "describe"])
@@ -197,6 +203,52 @@ fn a_node_is_safe_to_remove_after_its_drain_and_without_its_vote() {
     assert!(text.starts_with(&expected), "{text}");
     // The node hasn't joined as an observer yet.
     run(&cluster, &["quorum", "add", &node, "--timeout=60s"]);
+}
+
+fn read_frame(from: &mut TcpStream) -> io::Result<Vec<u8>> {
+    let mut length = [0; 4];
+    from.read_exact(&mut length)?;
+    let mut body = vec![0; usize::try_from(u32::from_be_bytes(length)).unwrap()];
+    from.read_exact(&mut body)?;
+    Ok([&length[..], &body[..]].concat())
+}
+
+/// Forwards a client's requests. It drops the reply to a change of the voters, repeats the request, and reports its key.
+fn repeat_changes(mut client: TcpStream, broker: &str, repeated: &Sender<u8>) -> io::Result<()> {
+    let mut broker = TcpStream::connect(broker)?;
+    loop {
+        let request = read_frame(&mut client)?;
+        if let key @ (ADD_RAFT_VOTER | REMOVE_RAFT_VOTER) = request[5] {
+            broker.write_all(&request)?;
+            read_frame(&mut broker)?;
+            repeated.send(key).unwrap();
+        }
+        broker.write_all(&request)?;
+        client.write_all(&read_frame(&mut broker)?)?;
+    }
+}
+
+#[test]
+fn a_change_of_the_voters_succeeds_if_it_is_repeated_after_a_lost_reply() {
+    let cluster = Cluster::start(3).unwrap();
+    let node = (cluster.active_controller().unwrap() % 3 + 1).to_string();
+    let broker = cluster.bootstrap().split(',').next().unwrap().to_owned();
+    let (listener, (sender, repeated)) = (TcpListener::bind("127.0.0.1:0").unwrap(), channel());
+    let proxy = listener.local_addr().unwrap().to_string();
+    thread::spawn(move || {
+        for client in listener.incoming() {
+            let (broker, sender) = (broker.clone(), sender.clone());
+            thread::spawn(move || repeat_changes(client?, &broker, &sender));
+        }
+    });
+    for (change, key) in [("remove", REMOVE_RAFT_VOTER), ("add", ADD_RAFT_VOTER)] {
+        run(
+            &cluster,
+            &["quorum", change, &node, "--timeout=60s", "--bootstrap-server", &proxy],
+        );
+        assert!(repeated.try_iter().any(|it| it == key));
+    }
+    wait_for_voters(&cluster, &[1, 2, 3]);
 }
 
 /// Adds a voter. The command is repeated, because a node that has just started may not be an observer yet.
