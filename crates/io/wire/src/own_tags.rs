@@ -87,6 +87,9 @@ pub const SCHEMA_REGISTRY_TAG: i32 = 10_290;
 /// `EventsReply`.
 pub const EVENTS_TAG: i32 = 10_320;
 
+/// In a topic of an OffsetCommit or AlterShareGroupOffsets request: the id that the topic must have.
+pub const EXPECTED_TOPIC_TAG: i32 = 10_420;
+
 /// An administration call that travels in a tagged field. Its handler is in the broker's `apis/own_calls`.
 pub trait OwnCall {
     /// The request of Kafka that carries the call.

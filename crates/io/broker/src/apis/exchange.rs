@@ -1,5 +1,6 @@
 //! Decodes requests and encodes responses, in the same way for every API.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,7 +8,7 @@ use futures::future::BoxFuture;
 use thiserror::Error;
 use types::{TopicId, TopicName};
 use wire::protocol::{Encodable, Message, Request, StrBytes};
-use wire::{DecodeError, EncodeError, RequestHeader, ResponseFrame, decode_body, encode_response};
+use wire::{DecodeError, EXPECTED_TOPIC_TAG, EncodeError, RequestHeader, ResponseFrame, decode_body, encode_response};
 
 /// A handler's result: a response frame, nothing (acks=0), or the reason to close the connection.
 pub(crate) type Handled = Result<Option<ResponseFrame>, ApiFault>;
@@ -66,6 +67,12 @@ pub(crate) fn wire_topic(name: &TopicName) -> wire::messages::TopicName {
 /// Converts a topic name from the wire.
 pub(crate) fn topic_name(name: &wire::messages::TopicName) -> TopicName {
     TopicName::new(name.0.as_str())
+}
+
+/// Whether a request's topic with these tagged fields may mean the topic `id` (UNDO-4).
+pub(crate) fn is_expected(id: TopicId, tags: &BTreeMap<i32, Bytes>) -> bool {
+    tags.get(&EXPECTED_TOPIC_TAG)
+        .is_none_or(|expected| expected[..] == id.0.as_bytes()[..])
 }
 
 /// Converts a topic id from the wire. Returns `None` for the all-zero id, which means that the id isn't set.

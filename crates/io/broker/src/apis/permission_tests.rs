@@ -360,6 +360,23 @@ async fn a_share_group_does_not_tell_whether_a_forbidden_topic_exists() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_share_group_gets_no_offset_that_is_meant_for_another_topic_id() {
+    let lone = member().await;
+    lone.finish_upgrade().await;
+    let other = metadata::record::uuid_bytes(topic_id_of("other").0);
+    for (name, error) in [("a", 3), ("b", 29)] {
+        let asked = alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic::default()
+            .with_topic_name(topic(name))
+            .with_unknown_tagged_field(wire::EXPECTED_TOPIC_TAG, other.clone())
+            .with_partitions(vec![Default::default()]);
+        let request = AlterShareGroupOffsetsRequest::default()
+            .with_group_id(GroupId(text("g")))
+            .with_topics(vec![asked]);
+        assert_eq!(lone.ask(0, &request).await.responses[0].partitions[0].error_code, error);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_streams_member_needs_describe_on_its_topics_and_create_for_the_missing_ones() {
     use streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
     let mut lone = member().await;

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
+use bytes::Bytes;
 use client::by_topic;
+use wire::EXPECTED_TOPIC_TAG;
 use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use wire::protocol::StrBytes;
@@ -17,13 +19,25 @@ use crate::message_fields::group_id;
 /// The newest OffsetCommit version to send. Newer versions identify topics by id only.
 const COMMIT_VERSION_MAX: i16 = 9;
 
+/// The ids that topics must have, by name. Only Klamm's brokers check them.
+#[derive(Debug, Default)]
+pub(crate) struct ExpectedIds(pub(super) BTreeMap<String, Bytes>);
+
+impl ExpectedIds {
+    /// The tagged fields for a topic of a request.
+    pub(super) fn tags(&self, topic: &str) -> BTreeMap<i32, Bytes> {
+        let tag = self.0.get(topic).map(|id| (EXPECTED_TOPIC_TAG, id.clone()));
+        tag.into_iter().collect()
+    }
+}
+
 /// Commits offsets for a group without members.
 pub async fn commit_offsets(brokers: &mut Brokers, group: &str, offsets: &BTreeMap<TopicPartition, i64>) -> Result<()> {
     let commits = offsets
         .iter()
         .map(|(place, offset)| (place.clone(), (*offset, StrBytes::default())));
     let commits = commits.collect();
-    commit_with_metadata(brokers, group, &commits).await
+    commit_with_metadata(brokers, group, &commits, &ExpectedIds::default()).await
 }
 
 /// Like [`commit_offsets`], with the metadata of each offset.
@@ -31,6 +45,7 @@ pub(crate) async fn commit_with_metadata(
     brokers: &mut Brokers,
     group: &str,
     offsets: &BTreeMap<TopicPartition, (i64, StrBytes)>,
+    expected: &ExpectedIds,
 ) -> Result<()> {
     let partitions = offsets.iter().map(|(place, (offset, metadata))| {
         let partition = OffsetCommitRequestPartition::default()
@@ -41,6 +56,7 @@ pub(crate) async fn commit_with_metadata(
     });
     let topics = by_topic(partitions).map(|(name, partitions)| {
         OffsetCommitRequestTopic::default()
+            .with_unknown_tagged_fields(expected.tags(name.as_str()))
             .with_name(name)
             .with_partitions(partitions)
     });

@@ -26,7 +26,7 @@ mod undo;
 
 pub use backlog::{Backlog, backlog};
 pub use commit::commit_offsets;
-pub(crate) use commit::commit_with_metadata;
+pub(crate) use commit::{ExpectedIds, commit_with_metadata};
 pub use coordinator::{at_coordinator, at_transaction_coordinator};
 pub(crate) use coordinator::{find_group_coordinator, found_group_coordinator};
 pub use delete::{delete_group, delete_offsets};

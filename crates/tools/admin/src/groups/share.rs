@@ -19,6 +19,7 @@ use wire::messages::{
 };
 use wire::{InFlightRange, SHARE_WINDOW_TAG, ShareWindow};
 
+use super::commit::ExpectedIds;
 use super::coordinator::ask_coordinator;
 use super::offsets::TopicPartition;
 use super::retry::ensure_coordinator_ready;
@@ -171,6 +172,16 @@ pub async fn alter_share_offsets(
     group: &str,
     offsets: &BTreeMap<TopicPartition, i64>,
 ) -> Result<()> {
+    alter_share_offsets_of(brokers, group, offsets, &ExpectedIds::default()).await
+}
+
+/// Like [`alter_share_offsets`], but refuses a topic with an unexpected id.
+pub(super) async fn alter_share_offsets_of(
+    brokers: &mut Brokers,
+    group: &str,
+    offsets: &BTreeMap<TopicPartition, i64>,
+    expected: &ExpectedIds,
+) -> Result<()> {
     let partitions = offsets.iter().map(|(place, offset)| {
         let partition = AlterShareGroupOffsetsRequestPartition::default()
             .with_partition_index(place.1)
@@ -179,6 +190,7 @@ pub async fn alter_share_offsets(
     });
     let topics = by_topic(partitions).map(|(name, partitions)| {
         AlterShareGroupOffsetsRequestTopic::default()
+            .with_unknown_tagged_fields(expected.tags(name.as_str()))
             .with_topic_name(name)
             .with_partitions(partitions)
     });

@@ -7,12 +7,12 @@ use client::{epoch_ends_request, leaders};
 use metadata::proto::SavedOffset;
 use types::{LeaderEpoch, PartitionIndex, TopicName};
 
-use super::commit::commit_with_metadata;
+use super::commit::{ExpectedIds, commit_with_metadata};
 use super::listing::{ListedGroup, SHARE, listed_groups};
 use super::offsets::{EARLIEST, LATEST, TopicPartition, committed_offsets, offsets_at, topics_of};
 use super::reset::{ResetPartition, ResetPlan};
 use super::saved::SavedOffsets;
-use super::share::{alter_share_offsets, start_offsets};
+use super::share::{alter_share_offsets_of, start_offsets};
 use crate::brokers::Brokers;
 use crate::message_fields::str_bytes;
 use crate::mirrors::counted;
@@ -143,7 +143,8 @@ impl UndoPlan {
         })
     }
 
-    /// Commits the offsets with their metadata. The coordinator refuses them if a member has joined meanwhile.
+    /// Commits the offsets with their metadata. The coordinator refuses them if a member has joined meanwhile, or
+    /// if a name now means another topic (UNDO-4).
     pub async fn execute(&mut self, brokers: &mut Brokers) -> Result<()> {
         if let Some(obstacle) = &self.obstacle {
             bail!("{obstacle}");
@@ -155,10 +156,15 @@ impl UndoPlan {
             starts.insert(place.clone(), one.after);
             commits.insert(place, (one.after, str_bytes(metadata)));
         }
+        let ids = self
+            .chosen
+            .iter()
+            .map(|(place, copy)| (place.0.clone(), copy.target_id.clone()));
+        let expected = ExpectedIds(ids.collect());
         if self.reset.is_share {
-            alter_share_offsets(brokers, &self.reset.group, &starts).await?;
+            alter_share_offsets_of(brokers, &self.reset.group, &starts, &expected).await?;
         } else {
-            commit_with_metadata(brokers, &self.reset.group, &commits).await?;
+            commit_with_metadata(brokers, &self.reset.group, &commits, &expected).await?;
         }
         self.reset.executed = true;
         Ok(())

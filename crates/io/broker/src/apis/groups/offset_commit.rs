@@ -13,7 +13,7 @@ use wire::{TopicReference, topic_reference};
 use super::group_answers::{ask, commit_error, owned, pick};
 use crate::apis::access::RequestAccess;
 use crate::apis::client_changes::ClientChanges;
-use crate::apis::exchange::{Handled, decode, respond, topic_name, wire_topic};
+use crate::apis::exchange::{Handled, decode, is_expected, respond, topic_name, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, OffsetCommit identifies topics by id.
@@ -103,7 +103,9 @@ fn skeleton(
             "" => Ok(()),
             name => access.check(Operation::Read, Resource::topic(name)),
         });
-        let found = image.topic(topic.name.0.as_str());
+        let found = image
+            .topic(topic.name.0.as_str())
+            .filter(|found| is_expected(found.id, &topic.unknown_tagged_fields));
         let partitions = topic.partitions.iter().map(|partition| {
             let index = PartitionIndex(partition.partition_index);
             let exists = found.is_some_and(|topic| topic.partition(index).is_some());
@@ -159,7 +161,7 @@ mod tests {
 
     use super::*;
     use crate::apis::exchange::text;
-    use crate::apis::fixture::LoneBroker;
+    use crate::apis::fixture::{LoneBroker, topic_id_of};
 
     fn commit(topic: &str, offset: i64) -> messages::OffsetCommitRequest {
         let partition = OffsetCommitRequestPartition::default()
@@ -192,6 +194,16 @@ mod tests {
             absent.topics[0].partitions[0].error_code,
             ErrorCode::UnknownTopicOrPartition.code()
         );
+        for (id_of, offset, error) in [("a", 42, ErrorCode::None), ("b", 7, ErrorCode::UnknownTopicOrPartition)] {
+            let (mut request, id) = (commit("a", offset), metadata::record::uuid_bytes(topic_id_of(id_of).0));
+            request.topics[0]
+                .unknown_tagged_fields
+                .insert(wire::EXPECTED_TOPIC_TAG, id);
+            assert_eq!(
+                lone.ask(9, &request).await.topics[0].partitions[0].error_code,
+                error.code()
+            );
+        }
         let topic = OffsetFetchRequestTopics::default()
             .with_name(TopicName(text("a")))
             .with_partition_indexes(vec![0]);

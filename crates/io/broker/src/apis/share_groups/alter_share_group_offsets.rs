@@ -16,7 +16,7 @@ use wire::messages::{AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRespon
 use super::share_answers::{check_served, message_of, reason_for};
 use crate::apis::access::RequestAccess;
 use crate::apis::client_changes::ClientChanges;
-use crate::apis::exchange::{Handled, decode, respond};
+use crate::apis::exchange::{Handled, decode, is_expected, respond};
 use crate::apis::groups::group_answers::check_group;
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -80,7 +80,9 @@ type Found = Result<(TopicIdPartition, Offset), ErrorCode>;
 
 fn find(access: &RequestAccess<'_>, image: &MetadataImage, asked: &AskedTopic) -> Vec<Found> {
     let permitted = access.check(Operation::Read, Resource::topic(&asked.topic_name.0));
-    let topic = image.topic(&asked.topic_name.0);
+    let topic = image
+        .topic(&asked.topic_name.0)
+        .filter(|topic| is_expected(topic.id, &asked.unknown_tagged_fields));
     let found = asked.partitions.iter().map(|asked| {
         permitted?;
         let partition = PartitionIndex(asked.partition_index);

@@ -12,7 +12,7 @@ use super::groups::{Commits, fetch, fetch_starts};
 use crate::brokers::Brokers;
 use crate::configs::{ConfigResource, ResourceType, describe_each};
 use crate::error_advice::Refusal;
-use crate::groups::{SHARE, alter_share_offsets, commit_with_metadata, listed_groups};
+use crate::groups::{ExpectedIds, SHARE, alter_share_offsets, commit_with_metadata, listed_groups};
 use crate::mirrors::{Call, CheckMirror, Finding, MirrorClient, MirrorStatus, Severity, Sides, State};
 
 /// What becomes of a group that is further on the source.
@@ -142,7 +142,7 @@ impl ReturningGroups {
                 .collect();
             alter_share_offsets(source, group, &starts).await?;
         } else if writes {
-            commit_with_metadata(source, group, &changes).await?;
+            commit_with_metadata(source, group, &changes, &ExpectedIds::default()).await?;
         }
         Ok(true)
     }
