@@ -271,6 +271,7 @@ impl Log {
         self.poisoning(completed)?;
         if self.damage.noted.is_some() {
             self.files.remove(&self.directory().join(DAMAGED_SEGMENTS))?;
+            self.durability.on_names_changed();
             self.damage.noted = None;
         }
         Ok(())

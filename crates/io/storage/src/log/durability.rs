@@ -98,6 +98,8 @@ pub(crate) struct Durability {
     names_synced: u64,
     /// Whether the parent log directory has been synced, so that the partition's directory survives a power cut.
     directory_synced: bool,
+    /// The log end offset of the last clean shutdown, if startup has found the log as it was closed.
+    closed_at: Option<Offset>,
     version: LogVersion,
 }
 
@@ -108,6 +110,7 @@ impl Durability {
             names_version: u64::from(!names_synced),
             names_synced: 0,
             directory_synced: names_synced,
+            closed_at: None,
             version: LogVersion {
                 flushes: Arc::default(),
                 truncations: 0,
@@ -155,6 +158,15 @@ impl Durability {
     /// Whether the directory has been synced since its change counter reached `names_version`.
     pub(crate) fn are_names_synced(&self, names_version: u64) -> bool {
         self.names_synced >= names_version
+    }
+
+    pub(crate) fn set_closed_at(&mut self, log_end_offset: Offset) {
+        self.closed_at = Some(log_end_offset);
+    }
+
+    /// Whether the log has the same records and file names as at its last clean shutdown, which has synced them.
+    pub(crate) fn is_as_closed(&self, log_end_offset: Offset) -> bool {
+        self.closed_at == Some(log_end_offset) && self.names_version == 0 && self.truncations() == 0
     }
 
     pub(crate) fn is_directory_synced(&self) -> bool {

@@ -145,20 +145,22 @@ impl FlushTask {
         }
         progress.aborted_written = progress.aborted_written.max(self.up_to);
         let directory = self.files.directory();
+        if self.sync_names {
+            self.sync_if_present(&directory.join(PARTITION_METADATA))?;
+        }
         if let Some((version, text)) = &self.epochs
             && *version > progress.epochs_written
         {
+            // This write also syncs the directory.
             let path = directory.join(LEADER_EPOCH_CHECKPOINT);
             write_with_copy(self.files.fs(), &path, text).during("write", &path)?;
             progress.epochs_written = *version;
+        } else if self.sync_names {
+            self.files.sync_names()?;
         }
         if let Some(content) = &self.snapshot {
             write_snapshot(&self.files, self.up_to, content)?;
             prune_snapshots(&self.files, self.high_watermark)?;
-        }
-        if self.sync_names {
-            self.sync_if_present(&directory.join(PARTITION_METADATA))?;
-            self.files.sync_names()?;
         }
         match directory.parent() {
             Some(parent) if self.sync_directory => self.files.fs().sync_dir(parent).during("sync", parent),
@@ -288,7 +290,9 @@ impl Log {
         // A log that never had a record needs no derived files. Once its directory is durable, closing it costs nothing.
         if self.log_end_offset > Offset::ZERO || self.durability.truncations() > 0 {
             self.write_derived()?;
-            self.durability.on_names_changed();
+            if !(self.durability.is_as_closed(self.log_end_offset) && self.are_epochs_stored()?) {
+                self.durability.on_names_changed();
+            }
         }
         self.flush_now()?;
         Ok(self.recovery_point())

@@ -31,6 +31,11 @@ impl ListedDirectory {
         })
     }
 
+    /// Whether a file may have been created, renamed or removed.
+    pub(super) fn has_changed(&self) -> bool {
+        !self.is_current.load(Ordering::Relaxed)
+    }
+
     /// Whether the list proves that there is no such file.
     fn lacks(&self, path: &Path) -> bool {
         self.lists(path) == Some(false)

@@ -91,14 +91,20 @@ impl Log {
         input: OpenInput,
     ) -> Result<Self, LogError> {
         let listed = ListedDirectory::read(Arc::clone(&file_system), directory).during("list", directory)?;
+        let listed = Arc::new(listed);
         let mut log = Self::load(
-            LogFiles::new(Arc::new(listed), directory),
+            LogFiles::new(Arc::<ListedDirectory>::clone(&listed), directory),
             true,
             topic_id,
             config,
             input,
         )?;
         log.files = log.files.on(file_system);
+        if listed.has_changed() {
+            log.durability.on_names_changed();
+        } else if input.clean_shutdown && !input.distrusts_cache {
+            log.durability.set_closed_at(log.log_end_offset);
+        }
         Ok(log)
     }
 
@@ -171,7 +177,12 @@ impl Log {
         if interrupted || !intact {
             log.make_cut_durable()?;
         }
+        let stored = epochs.filter(|_| !input.distrusts_cache && !proofs.epochs_need_repair());
         log.restore_offsets(proofs, &input)?;
+        if stored.is_some_and(|stored| stored.entries() == log.epochs()) {
+            // Recovery has only added the epochs again that it had removed. Writing them would cost three syncs.
+            log.durability.flushes().exclusive().epochs_written = log.epochs.version();
+        }
         if found {
             log.load_removal_horizon(input.high_watermark)?;
             log.load_lost_below()?;

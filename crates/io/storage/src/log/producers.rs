@@ -18,9 +18,8 @@ use partition::{UnreplicatedTransactions, is_snapshot_usable};
 use records::{Batch, BatchHeader};
 use types::{Offset, ProducerId, TimestampMs};
 
-use crate::atomic_file::read_file;
+use crate::atomic_file::{read_file, write_in_place};
 use crate::file_names::{SNAPSHOT, parse_segment_file};
-use crate::file_system::OpenMode;
 use crate::log::Log;
 use crate::log::read_outcome::ReadRequest;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
@@ -228,9 +227,9 @@ pub(crate) fn remove_snapshots(files: &LogFiles, range: impl RangeBounds<Offset>
 /// Writes a snapshot. It needs no sync, because its CRC reveals an incomplete file when it is loaded.
 pub(crate) fn write_snapshot(files: &LogFiles, offset: Offset, content: &[u8]) -> Result<(), LogError> {
     let path = files.path(offset, SNAPSHOT);
-    let file = files.fs().open(&path, OpenMode::CREATE).during("open", &path)?;
-    file.set_len(0).during("truncate", &path)?;
-    file.write_all_at(content, 0).during("write", &path)
+    write_in_place(files.fs(), &path, content)
+        .during("write", &path)
+        .map(drop)
 }
 
 impl Log {

@@ -76,6 +76,11 @@ impl EpochRuns {
 }
 
 impl Proofs {
+    /// Whether `leader-epoch-checkpoint` or its copy has to be written.
+    pub(in crate::log) fn epochs_need_repair(&self) -> bool {
+        !matches!(self.epochs, EpochRepair::Nothing)
+    }
+
     /// Reads the leader epochs. `None` means that recovery has to derive them from the batches.
     pub(in crate::log) fn read_epochs(
         &mut self,
@@ -121,6 +126,15 @@ impl Proofs {
 }
 
 impl Log {
+    /// Whether the checked copy has the epochs of all records. Startup drops an epoch without records anyway.
+    pub(in crate::log) fn are_epochs_stored(&self) -> Result<bool, LogError> {
+        let path = self.directory().join(LEADER_EPOCH_CHECKPOINT);
+        let copy = StoredCopy::read(self.files.fs(), &path).during("read", &copy_path(&path))?;
+        let offsets = Offset::ZERO..self.log_end_offset;
+        let stored = copy.text().and_then(EpochCache::decode);
+        Ok(stored.is_some_and(|stored| stored.within(offsets.clone()) == self.epochs.within(offsets)))
+    }
+
     pub(super) fn repair_epochs(&self, repair: &EpochRepair) -> Result<(), LogError> {
         let (fs, path) = (self.files.fs(), self.directory().join(LEADER_EPOCH_CHECKPOINT));
         let written = match repair {

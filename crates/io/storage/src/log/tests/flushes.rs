@@ -3,11 +3,11 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use types::Offset;
+use types::{LeaderEpoch, Offset};
 
-use super::fixture::{DIRECTORY, NOW, batch, fill, open, small_segments, unclean};
+use super::fixture::{DIRECTORY, NOW, batch, clean, fill, open, small_segments, unclean};
 use crate::testing::{MemoryFileSystem, Operation};
-use crate::{FileSystem, LogConfig, LogError};
+use crate::{FileSystem, Log, LogConfig, LogError};
 
 #[test]
 fn a_failed_sync_is_never_retried() {
@@ -81,4 +81,48 @@ fn a_flush_writes_nothing_after_the_directory_was_given_up() {
     let before = disk.calls_made();
     let _ = planned.run().unwrap();
     assert_eq!(disk.calls_made(), before, "the flush has changed the disk");
+}
+
+/// Whether a clean shutdown syncs the directory of a log that got this `change` since the previous one.
+fn close_syncs_after(change: impl FnOnce(&mut Log)) -> bool {
+    let (disk, config) = (MemoryFileSystem::new(), LogConfig::default());
+    let mut log = open(&disk, &config, unclean(Offset(0)));
+    fill(&mut log, 1, 1);
+    fill(&mut log, 1, 5);
+    log.close_clean().unwrap();
+    let mut log = open(&disk, &config, clean());
+    change(&mut log);
+    log.flush_now().unwrap();
+    disk.fail(Operation::SyncDir, DIRECTORY, ErrorKind::Other);
+    log.close_clean().is_err()
+}
+
+#[test]
+fn a_clean_shutdown_syncs_only_a_log_that_has_changed() {
+    assert!(!close_syncs_after(|_| {}));
+    assert!(!close_syncs_after(
+        |log| log.assign_epoch_start(LeaderEpoch(6), Offset(6))
+    ));
+    assert!(close_syncs_after(|log| drop(fill(log, 1, 5))));
+    assert!(close_syncs_after(|log| log.check_recovered_epoch(LeaderEpoch(2))));
+    assert!(close_syncs_after(|log| {
+        let _ = log.truncate_to(Offset(3), NOW).unwrap();
+        fill(log, 1, 5);
+    }));
+}
+
+#[test]
+fn a_flush_after_a_restart_writes_the_epochs_only_if_the_file_lacks_one() {
+    for (before_kill, after_kill) in [(1, 1), (1, 2), (2, 2)] {
+        let (disk, config) = (MemoryFileSystem::new(), LogConfig::default());
+        let mut log = open(&disk, &config, unclean(Offset(0)));
+        fill(&mut log, 1, 1);
+        log.flush_now().unwrap();
+        fill(&mut log, 1, before_kill);
+        disk.kill();
+        let mut log = open(&disk, &config, unclean(log.recovery_point()));
+        fill(&mut log, 1, after_kill);
+        disk.fail(Operation::Write, "leader-epoch", ErrorKind::Other);
+        assert_eq!(log.flush_now().is_ok(), after_kill == 1);
+    }
 }
