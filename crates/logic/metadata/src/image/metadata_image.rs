@@ -12,6 +12,7 @@ use super::history::History;
 use super::mirrors::MirrorsImage;
 use super::partition_set::PartitionSet;
 use super::security::SecurityImage;
+use super::shared_states::SharedStates;
 use super::{BrokerRegistration, ConfigMap, ConfigResource, PartitionRegistration, QuotaEntity, QuotaMap, TopicImage};
 use crate::events::EventList;
 use crate::levels::Level;
@@ -35,6 +36,7 @@ pub struct MetadataImage {
     pub(super) preferred_of: OrdMap<BrokerId, usize>,
     pub(super) leaderless: OrdSet<TopicIdPartition>,
     pub(super) partition_count: usize,
+    pub(super) states: SharedStates,
     pub(super) configs: OrdMap<ConfigResource, Arc<ConfigMap>>,
     pub(super) next_producer_id: ProducerId,
     pub(super) features: OrdMap<String, u16>,

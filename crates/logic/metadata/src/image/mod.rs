@@ -21,6 +21,7 @@ mod partition_set;
 mod quotas;
 mod replay;
 mod security;
+mod shared_states;
 mod snapshot;
 #[cfg(test)]
 mod tests;

@@ -208,7 +208,9 @@ impl MetadataImage {
         for replica in &registration.replicas {
             self.replicas_of.entry(*replica).or_default().insert(id);
         }
-        Arc::make_mut(topic).partitions.push_back(Arc::new(registration));
+        Arc::make_mut(topic)
+            .partitions
+            .push_back(self.states.share(registration));
         self.partition_count += 1;
         if leaderless {
             self.leaderless.insert(id);
@@ -249,7 +251,7 @@ impl MetadataImage {
         } else if !self.leaderless.is_empty() {
             self.leaderless.remove(&id);
         }
-        Arc::make_mut(topic).partitions.set(at, Arc::new(changed));
+        Arc::make_mut(topic).partitions.set(at, self.states.share(changed));
         Ok(())
     }
 
