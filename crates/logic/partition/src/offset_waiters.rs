@@ -54,6 +54,13 @@ impl<W> OffsetWaiters<W> {
         std::mem::take(&mut self.by_offset).into_values().collect()
     }
 
+    /// Frees the memory that earlier waiters have left, if none is waiting.
+    pub fn release_idle(&mut self) {
+        if self.is_empty() {
+            self.by_offset = BTreeMap::new();
+        }
+    }
+
     /// The number of waiters.
     #[must_use]
     pub fn len(&self) -> usize {

@@ -234,7 +234,7 @@ impl ReplicaManager {
                 continue;
             }
             let name = name_of(id, topic.clone());
-            let config = self.settings_of(image, id, topic, settings).log.clone();
+            let config = LogConfig::clone(&self.settings_of(image, id, topic, settings).log);
             let arrival = arrival(image, id);
             let directory = self
                 .preferred_directory(id, &cordoned)
@@ -258,11 +258,8 @@ impl ReplicaManager {
     ) -> Option<Arc<Partition>> {
         let _handover = self.handover.lock();
         let found = self.found.lock().remove(&id);
-        let (log, directory, high_watermark) = match (found, made.remove(&id)) {
-            (Some(mut found), _) => {
-                found.log.set_config(settings.log.clone());
-                (found.log, found.directory, found.high_watermark)
-            }
+        let (mut log, directory, high_watermark) = match (found, made.remove(&id)) {
+            (Some(found), _) => (found.log, found.directory, found.high_watermark),
             (None, Some((directory, Ok(log)))) => (Box::new(log), directory, Offset::ZERO),
             (None, Some((_, Err(error)))) if error.is_passing() && !error.is_full() => {
                 self.shared.warn_of_limit(&*error);
@@ -289,6 +286,7 @@ impl ReplicaManager {
                 return None;
             }
         };
+        log.set_config(Arc::clone(&settings.log));
         let partition = Partition::new(
             id,
             topic.clone(),

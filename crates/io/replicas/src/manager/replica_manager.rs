@@ -216,16 +216,17 @@ impl ReplicaManager {
     #[must_use]
     pub fn settings(&self, image: &MetadataImage, topic: &TopicName) -> PartitionSettings {
         let mut settings = resolve(image.topic_config(topic), &self.configs(image));
+        let log = Arc::make_mut(&mut settings.log);
         if topic.as_str() == OFFSETS_TOPIC
-            && let Some(compaction) = &mut settings.log.compaction
+            && let Some(compaction) = &mut log.compaction
         {
             compaction.roll_bytes = Some(OFFSETS_ROLL_BYTES);
         }
         if topic.as_str() == SHARE_STATE_TOPIC {
             // Only the coordinator knows which of its records are obsolete. Compaction would drop updates, and an
             // inherited `log.retention.bytes` would delete the only snapshot of an idle queue.
-            settings.log.delete = false;
-            settings.log.compaction = None;
+            log.delete = false;
+            log.compaction = None;
         }
         settings
     }

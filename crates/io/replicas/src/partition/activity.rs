@@ -165,6 +165,7 @@ impl Partition {
         let before = std::mem::replace(&mut state.end_at_round, end);
         if before == end {
             state.log.release_idle();
+            state.waiters.release_idle();
             if !state.has_work() {
                 self.set_busy(&mut state, false);
             }

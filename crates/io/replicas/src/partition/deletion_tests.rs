@@ -39,7 +39,7 @@ fn append(partition: &Arc<Partition>) {
 
 fn configure(partition: &Partition, change: impl FnOnce(&mut LogConfig)) {
     let mut settings = (*partition.settings()).clone();
-    change(&mut settings.log);
+    change(Arc::make_mut(&mut settings.log));
     partition.apply_settings(settings);
 }
 
@@ -62,7 +62,7 @@ async fn keeps_records_without_controller(old: fn(&mut LogConfig)) -> bool {
     configure(&partition, |log| log.segment_bytes = 1);
     (0..5).for_each(|_| append(&partition));
     with_controller(&lone, 1).await;
-    let (new, size) = (partition.settings().log.clone(), partition.status().size_bytes);
+    let (new, size) = ((*partition.settings().log).clone(), partition.status().size_bytes);
     configure(&partition, old);
     sleep(SECOND * 1_000).await;
     configure(&partition, |log| *log = new);

@@ -25,7 +25,8 @@ fn partition(lone: &LoneReplicas) -> Arc<Partition> {
 
 fn set_flush(partition: &Partition, messages: Option<i64>, ms: Option<i64>) {
     let mut settings = (*partition.settings()).clone();
-    (settings.log.flush_messages, settings.log.flush_ms) = (messages, ms);
+    let log = Arc::make_mut(&mut settings.log);
+    (log.flush_messages, log.flush_ms) = (messages, ms);
     partition.apply_settings(settings);
 }
 
@@ -117,7 +118,7 @@ async fn what_was_written_before_is_synced_at_once_when_acknowledgements_begin_t
     set_flush(&partition, None, None);
     let _ = append(&partition);
     let mut settings = (*partition.settings()).clone();
-    settings.log.flush_messages = Some(1);
+    Arc::make_mut(&mut settings.log).flush_messages = Some(1);
     partition.lock().settings = Arc::new(settings);
     partition.apply_registration(&registration(&lone, &partition, BrokerId(1)));
     assert!(synced(&partition).await < Duration::from_secs(1));
@@ -161,7 +162,7 @@ async fn a_follower_syncs_the_rest_of_its_log_after_a_truncation() {
     partition.begin_follow(&turn, FollowId(1), &Arc::default()).unwrap();
     // Changing the settings directly doesn't request a sync. This simulates a pending sync that the truncation cancels.
     let mut settings = (*partition.settings()).clone();
-    settings.log.flush_messages = Some(1);
+    Arc::make_mut(&mut settings.log).flush_messages = Some(1);
     partition.lock().settings = Arc::new(settings);
     let answer = rpc::proto::FollowTruncate {
         follow_id: 1,

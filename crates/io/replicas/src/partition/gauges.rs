@@ -92,7 +92,7 @@ impl SharedGauges {
 
     fn store(&self, state: &State) {
         let leader = match &state.role {
-            Role::Leader(leader) if !state.retired => Some(leader),
+            Role::Leader(leader) if !state.retired => Some(&**leader),
             Role::Leader(_) | Role::Follower(_) => None,
         };
         let isr = leader.map(|leader| leader.isr().committed().len().cmp(&leader.effective_min_isr()));

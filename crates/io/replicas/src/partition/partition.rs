@@ -36,7 +36,7 @@ use crate::metrics::{ReplicaMetrics, TopicTraffic};
 /// The replica's current role.
 #[derive(Debug)]
 pub(super) enum Role {
-    Leader(LeaderState),
+    Leader(Box<LeaderState>),
     Follower(FollowerState),
 }
 

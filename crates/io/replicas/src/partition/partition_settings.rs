@@ -11,7 +11,7 @@ use storage::{CompactionConfig, LogConfig};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionSettings {
     /// The settings of the log's storage, such as the segment size.
-    pub log: LogConfig,
+    pub log: Arc<LogConfig>,
     /// `min.insync.replicas`.
     pub min_insync_replicas: usize,
     /// `message.timestamp.type=LogAppendTime`.
@@ -45,7 +45,7 @@ pub(crate) fn resolve(overrides: &metadata::ConfigMap, defaults: &config::Broker
     let topic = config::TopicSettings::resolve(overrides, defaults);
     let policy = topic.cleanup_policy;
     PartitionSettings {
-        log: LogConfig {
+        log: Arc::new(LogConfig {
             segment_bytes: u32::try_from(topic.segment_bytes).unwrap_or(u32::MAX),
             // Only closed segments are compacted, so a segment must close within `max.compaction.lag.ms`.
             segment_ms: if policy.compact {
@@ -70,7 +70,7 @@ pub(crate) fn resolve(overrides: &metadata::ConfigMap, defaults: &config::Broker
             flush_messages: topic.flush_messages,
             flush_ms: topic.flush_ms,
             ..LogConfig::default()
-        },
+        }),
         min_insync_replicas: usize::try_from(topic.min_insync_replicas).unwrap_or(usize::MAX),
         log_append_time: topic.timestamp_type == config::TimestampType::LogAppendTime,
         max_message_bytes: usize::try_from(topic.max_message_bytes).unwrap_or(usize::MAX),

@@ -53,7 +53,7 @@ pub(super) struct FollowProgress {
     pub(super) kept_from: Option<Offset>,
     /// When the periodic check first found the follower waiting.
     waits_since: Option<Instant>,
-    finding: Option<StuckFinding>,
+    finding: Option<Box<StuckFinding>>,
 }
 
 /// Withdraws a replica's finding when it is dropped.
@@ -169,9 +169,11 @@ impl Partition {
         self.shared
             .findings
             .set(FindingKind::ReplicaStuck, &name, vec![finding]);
-        progress.finding.get_or_insert_with(|| StuckFinding {
-            shared: Arc::clone(&self.shared),
-            name,
+        progress.finding.get_or_insert_with(|| {
+            Box::new(StuckFinding {
+                shared: Arc::clone(&self.shared),
+                name,
+            })
         });
     }
 }

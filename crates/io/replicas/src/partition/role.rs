@@ -177,7 +177,7 @@ impl Partition {
         );
         logging::debug!(partition = %self.name(), epoch = %registration.leader_epoch,
             log_end_offset = %state.log.log_end_offset(), "became leader");
-        state.role = Role::Leader(leader);
+        state.role = Role::Leader(Box::new(leader));
         wakes.merge(state.settle(effects));
         (wakes, RoleChange::Leads { newly: true })
     }
@@ -241,7 +241,7 @@ impl Partition {
         self.uncleanable.store(false, Ordering::Release);
         let wakes = {
             let mut state = self.lock();
-            state.log.set_config(settings.log.clone());
+            state.log.set_config(Arc::clone(&settings.log));
             let min = settings.min_insync_replicas;
             self.settings.store(Arc::clone(&settings));
             state.settings = settings;

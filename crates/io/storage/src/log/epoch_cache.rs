@@ -67,6 +67,8 @@ impl EpochCache {
         {
             self.entries.pop();
         }
+        // Epochs are rare, and every log would pay for spare room.
+        self.entries.reserve_exact(1);
         self.entries.push(EpochEntry { epoch, start_offset });
         self.version += 1;
     }

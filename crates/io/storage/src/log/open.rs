@@ -155,7 +155,7 @@ impl Log {
             } else {
                 KnownDamage::default()
             },
-            config,
+            config: Arc::new(config),
             files,
         };
         if !found

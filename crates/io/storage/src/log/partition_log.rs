@@ -33,6 +33,7 @@
 //! | `damage` | the segments that are suspect or damaged |
 
 use std::path::Path;
+use std::sync::Arc;
 
 use partition::producer_state::ProducerStates;
 use types::{EpochEnd, LeaderEpoch, Offset, TopicId};
@@ -55,7 +56,7 @@ use crate::log_files::LogFiles;
 #[derive(Debug)]
 pub struct Log {
     pub(super) topic_id: TopicId,
-    pub(super) config: LogConfig,
+    pub(super) config: Arc<LogConfig>,
     pub(super) log_start_offset: Offset,
     pub(super) log_end_offset: Offset,
     pub(super) files: LogFiles,
@@ -92,7 +93,8 @@ impl Log {
     }
 
     /// Replaces the configuration. It applies from the next operation on.
-    pub fn set_config(&mut self, config: LogConfig) {
+    pub fn set_config(&mut self, config: impl Into<Arc<LogConfig>>) {
+        let config: Arc<LogConfig> = config.into();
         if config.tail_cache_bytes != self.config.tail_cache_bytes {
             let budget = self.tail.budget().clone();
             self.tail = TailCache::new(config.tail_cache_bytes, budget, self.log_end_offset);

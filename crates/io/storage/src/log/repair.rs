@@ -124,7 +124,7 @@ impl Log {
         Some(SegmentRepair {
             source: self.check_segment(base_offset)?,
             version: self.durability.version().clone(),
-            config: self.config.clone(),
+            config: self.config().clone(),
             old: old.clone(),
             end,
             aborted: aborted.take_while(|entry| entry.last_offset < end).copied().collect(),

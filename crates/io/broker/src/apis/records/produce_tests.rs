@@ -9,7 +9,7 @@ use crate::apis::records::produce_outcome::RECORD_ERRORS_SINCE;
 
 fn settings() -> PartitionSettings {
     PartitionSettings {
-        log: storage::LogConfig::default(),
+        log: storage::LogConfig::default().into(),
         min_insync_replicas: 1,
         log_append_time: false,
         max_message_bytes: 10_000,
@@ -184,7 +184,8 @@ fn a_batch_that_no_segment_holds_is_refused() {
         log: storage::LogConfig {
             segment_bytes,
             ..storage::LogConfig::default()
-        },
+        }
+        .into(),
         ..settings()
     };
     let size = u32::try_from(records.len()).unwrap();

@@ -35,8 +35,8 @@ impl Side {
         let lone = LoneReplicas::on_disk(&["a"], &["/one", "/two"], Arc::new(disk.clone()), BlockingPool::Inline).await;
         let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
         let mut settings = (*partition.settings()).clone();
-        settings.log.segment_bytes = 1;
-        settings.log.retention_ms = None;
+        Arc::make_mut(&mut settings.log).segment_bytes = 1;
+        Arc::make_mut(&mut settings.log).retention_ms = None;
         partition.apply_settings(settings);
         Self { disk, lone, partition }
     }
@@ -88,7 +88,7 @@ impl Side {
     pub(super) fn compact(&self) {
         let partition = &self.partition;
         let mut settings = (*partition.settings()).clone();
-        settings.log.compaction = Some(CompactionConfig {
+        Arc::make_mut(&mut settings.log).compaction = Some(CompactionConfig {
             min_dirty_millionths: 0,
             min_lag_ms: 0,
             max_lag_ms: i64::MAX,
@@ -112,7 +112,7 @@ impl Side {
     /// Compacts all closed segments into one, so that no empty batches mark their ends.
     pub(super) fn compact_into_one_segment(&self) {
         let mut settings = (*self.partition.settings()).clone();
-        settings.log.segment_bytes = 1 << 20;
+        Arc::make_mut(&mut settings.log).segment_bytes = 1 << 20;
         self.partition.apply_settings(settings);
         self.compact();
     }

@@ -98,7 +98,7 @@ impl Log {
             aborted,
             files: self.files.clone(),
             version: self.durability.version().clone(),
-            config: self.config.clone(),
+            config: self.config().clone(),
             epochs: self.epochs().to_vec(),
             first_dirty,
             pass: CompactionPass {

@@ -71,7 +71,7 @@ impl Log {
         };
         (base == base_offset && !self.damage.concerns(base)).then(|| IndexCheck {
             files: self.files.clone(),
-            config: self.config.clone(),
+            config: self.config().clone(),
             version: self.content_version(),
             offsets: base..end,
             size_bytes,
