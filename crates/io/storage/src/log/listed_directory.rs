@@ -82,7 +82,7 @@ impl FileSystem for ListedDirectory {
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        Ok(!self.lacks(path) && self.inner.exists(path)?)
+        self.lists(path).map_or_else(|| self.inner.exists(path), Ok)
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {

@@ -173,7 +173,8 @@ impl Log {
             if input.distrusts_cache {
                 self.write_again(from)?;
             }
-            if let Some(changed) = changed {
+            let may_have_written = !intact || input.distrusts_cache || self.damage.has_gaps;
+            if let Some(changed) = changed.filter(|_| may_have_written) {
                 keep_young(self.files.fs(), &path, changed);
             }
             if !intact {
