@@ -196,8 +196,8 @@ async fn a_controller_that_dies_between_two_entries_says_so_and_its_successor_go
     let writer = start_writer(&first);
     crowd(&first, &writer).await;
     let before = led(&first);
-    // Allow enough disk calls to commit one Raft entry, but not all entries of the request.
-    disk.stop_after(6);
+    // Allow enough disk calls to commit one Raft entry, but not the second, which has the last elections.
+    disk.stop_after(4);
     assert_eq!(ask(&writer, fence(&first)).await.err(), Some(WriteFailure::Unknown));
     disk.power_cut(1);
     first.kill().await;
@@ -208,6 +208,9 @@ async fn a_controller_that_dies_between_two_entries_says_so_and_its_successor_go
     assert!(image(&second).is_active(BrokerId(1)));
     ask(&start_writer(&second), fence(&second)).await.unwrap();
     assert_eq!(led(&second), 0);
+    let after = image(&second);
+    let is_in_sync = |id| after.partition(id).unwrap().isr.contains(&BrokerId(1));
+    assert!(!after.partitions_of(BrokerId(1)).any(is_in_sync));
     assert!(!image(&second).is_active(BrokerId(1)));
     second.shutdown().await;
 }

@@ -36,6 +36,8 @@ mod tests;
 const REOPEN_PAUSE: Duration = Duration::from_millis(50);
 /// The pause before reopening a stream doubles up to this value while the leader is unreachable.
 const REOPEN_PAUSE_MAX: Duration = Duration::from_millis(500);
+/// A missing stream is noted in the replicas at most this often. That locks each of them while a failover needs the CPU.
+const LOSS_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval at which a replica in a full directory checks for free space.
 const FULL_PAUSE: Duration = Duration::from_millis(500);
 /// Maximum number of the leader's messages that the follower handles before it sends its acknowledgements.
@@ -62,6 +64,8 @@ pub(super) struct LaneTask {
     /// The numbers of the liveness probes sent on this stream that the leader hasn't answered yet (see
     /// `metadata/peers`).
     questions: VecDeque<u64>,
+    /// When a missing stream was last noted in the replicas. `None` if a stream was opened since.
+    loss_noted: Option<Instant>,
 }
 
 fn is_probe_reply(message: &LeaderToFollower) -> bool {
@@ -79,6 +83,7 @@ impl LaneTask {
             retries: BTreeSet::new(),
             acks: Arc::new(AckQueue::default()),
             questions: VecDeque::new(),
+            loss_noted: None,
         }
     }
 
@@ -99,6 +104,7 @@ impl LaneTask {
             match self.fetcher.open(self.route, self.lane).await {
                 Some(link) => {
                     let opened = Instant::now();
+                    self.loss_noted = None;
                     self.fetcher.shared.peers.on_reached(self.route.leader);
                     let goes_on = matches!(self.serve(link, &mut commands).await, Err(Closed));
                     self.questions.clear();
@@ -136,8 +142,12 @@ impl LaneTask {
     }
 
     /// Notes that there is no stream to the leader. `what` completes a sentence about the leader.
-    fn on_lost(&self, what: &str) {
+    fn on_lost(&mut self, what: &str) {
         self.fetcher.shared.peers.on_lost(self.route.leader);
+        if self.loss_noted.is_some_and(|noted| noted.elapsed() < LOSS_INTERVAL) {
+            return;
+        }
+        self.loss_noted = Some(Instant::now());
         let setback = Setback::Shared(format!("the leader, broker {}, {what}", self.route.leader).into());
         for Followed { turn, .. } in self.followed.values() {
             turn.partition.on_setback(turn, setback.clone());

@@ -42,10 +42,15 @@ pub fn fence_broker(
 }
 
 /// Moves all leaderships away from the broker, and removes it from every ISR in which it isn't the last member.
+///
+/// The elections come first, because nobody serves these partitions, and the records may need several Raft entries.
 pub(crate) fn leave_in_sync(image: &MetadataImage, id: BrokerId, context: &ControlContext<'_>) -> Vec<MetadataRecord> {
     let liveness = Liveness::without(image, id);
-    image
+    let (led, followed): (Vec<_>, Vec<_>) = image
         .partitions_of(id)
+        .partition(|partition| image.partition(*partition).is_some_and(|it| it.leader == Some(id)));
+    led.into_iter()
+        .chain(followed)
         .filter_map(|partition| {
             PartitionChangeBuilder::new(liveness, partition, context.defaults)?
                 .without_in_sync(id)

@@ -77,6 +77,13 @@ fn fencing_a_broker_with_100_000_partitions_can_stop_after_any_entry_and_be_repe
     let entries = decided.entries();
     assert!(entries.len() > 1);
     assert_eq!(entries.concat(), decided.records);
+    let mut halfway = image.clone();
+    halfway.replay_all(&decided.records[..50_000]).unwrap();
+    let is_led = |id| halfway.partition(id).unwrap().leader == Some(BrokerId(1));
+    assert!(
+        !image.partitions_of(BrokerId(1)).any(is_led),
+        "the elections come first"
+    );
     let mut after = image.clone();
     for entry in entries {
         assert!(entry.iter().map(encoded_len).sum::<usize>() <= MAX_BATCH_BYTES);
