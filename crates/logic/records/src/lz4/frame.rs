@@ -10,7 +10,7 @@ use std::io::{self, Read, Write};
 
 use twox_hash::XxHash32;
 
-use super::block::{compress_thoroughly, measure};
+use super::block::{compress_thoroughly, decompress};
 use crate::pack::in_blocks;
 use crate::unpack::{Decoder, Stop};
 
@@ -111,14 +111,7 @@ impl Decoder for Frame<'_> {
         if word & STORED != 0 {
             block.clone_into(piece);
         } else {
-            let measured = measure(block).filter(|measured| measured.plain_bytes <= self.max_block_bytes);
-            let measured = measured.ok_or_else(|| Stop::invalid("a block is invalid"))?;
-            if measured.plain_bytes > room {
-                return Err(Stop::NoRoom);
-            }
-            self.is_unusual |= !measured.ends_properly;
-            piece.resize(measured.plain_bytes, 0);
-            lz4_flex::block::decompress_into(block, piece).map_err(Stop::invalid)?;
+            self.is_unusual |= !decompress(block, piece, self.max_block_bytes, room)?;
         }
         self.content_bytes += piece.len() as u64;
         if let Some(content) = &mut self.content_checksum {
