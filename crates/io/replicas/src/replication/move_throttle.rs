@@ -10,6 +10,7 @@ use std::time::Duration;
 use metadata::MetadataImage;
 use metadata::balance::settings::{BYTES_PER_SECOND, BalanceSettings};
 use parking_lot::Mutex;
+use quota::Windows;
 use rpc::proto::Push;
 use types::{BrokerId, TopicIdPartition};
 
@@ -53,17 +54,15 @@ pub(super) struct MoveThrottle {
     has_moves: AtomicBool,
 }
 
-impl Default for MoveThrottle {
-    fn default() -> Self {
+impl MoveThrottle {
+    pub(super) fn new(burst: Windows) -> Self {
         Self {
-            throttle: Throttle::new(BYTES_PER_SECOND),
+            throttle: Throttle::with_burst(BYTES_PER_SECOND, burst),
             paces: Mutex::default(),
             has_moves: AtomicBool::new(false),
         }
     }
-}
 
-impl MoveThrottle {
     /// Takes the rate from the image, and the new replicas whose leader and broker `is_own` accepts.
     pub(super) fn follow(&self, image: &MetadataImage, is_own: impl Fn(Option<BrokerId>, BrokerId) -> bool) {
         let (mut file, mut own) = (BalanceSettings::default(), Vec::new());
@@ -116,6 +115,7 @@ mod tests {
     use types::PartitionIndex;
 
     use super::*;
+    use crate::replication::throttle::MOVE_BURST;
     use crate::testing::{image, topic_id_of};
 
     /// A throttle of 1,000 bytes a second, for a move to broker 2.
@@ -135,7 +135,7 @@ mod tests {
             ..MoveNote::default()
         };
         image.replay_all(&[change.into(), note.into()]).unwrap();
-        let (throttle, partition) = (MoveThrottle::default(), PartitionIndex(0));
+        let (throttle, partition) = (MoveThrottle::new(MOVE_BURST), PartitionIndex(0));
         throttle.follow(&image, |_, _| true);
         (throttle, (TopicIdPartition { topic_id, partition }, BrokerId(2)))
     }
@@ -163,6 +163,17 @@ mod tests {
                 begin.elapsed()
             );
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_move_keeps_its_rate_from_the_first_push() {
+        let (throttle, replica) = moving(true);
+        let push = Push {
+            records: vec![0; 100].into(),
+            ..Push::default()
+        };
+        throttle.count(replica, &push);
+        assert_eq!(throttle.wait(), Some(Duration::from_millis(80)));
     }
 
     #[test]

@@ -26,10 +26,16 @@ use super::move_throttle::MoveThrottle;
 use crate::manager::ReplicaManager;
 use crate::partition::Partition;
 
-/// The throttle allows a burst of one second's worth of bytes without a delay.
+/// By default, a throttle allows a burst of one second's worth of bytes without a delay.
 const BURST: Windows = Windows {
     count: 1,
     length_ms: 1_000,
+};
+/// The burst of a leader for the balancer's moves. A second's worth would copy most of a small replica at full speed, and
+/// delay producers. The receiver keeps the longer burst, because each of its pauses costs a new request.
+pub(super) const MOVE_BURST: Windows = Windows {
+    count: 1,
+    length_ms: 20,
 };
 /// Interval at which a throttled replica is checked again. By then the configured rate may have changed, or the replica
 /// may have joined the ISR.
@@ -44,14 +50,20 @@ pub(crate) struct Throttle {
     /// The configuration key of the rate, in bytes per second.
     rate_key: &'static str,
     rate: AtomicU64,
+    burst: Windows,
     since: Instant,
     bucket: Mutex<TokenBucket>,
 }
 
 impl Throttle {
     pub(crate) fn new(rate_key: &'static str) -> Self {
+        Self::with_burst(rate_key, BURST)
+    }
+
+    pub(super) fn with_burst(rate_key: &'static str, burst: Windows) -> Self {
         Self {
             rate_key,
+            burst,
             rate: AtomicU64::new(UNLIMITED),
             since: Instant::now(),
             bucket: Mutex::default(),
@@ -92,7 +104,7 @@ impl Throttle {
 
     /// How long to wait before checking the throttle again; `None` if data may be transferred now.
     pub(crate) fn wait(&self) -> Option<Duration> {
-        let debt_ms = self.bucket.lock().debt_ms(BURST, self.now(), self.limit()?);
+        let debt_ms = self.bucket.lock().debt_ms(self.burst, self.now(), self.limit()?);
         let debt = Duration::from_millis(u64::try_from(debt_ms).unwrap_or(0));
         (!debt.is_zero()).then(|| debt.min(SLICE))
     }
@@ -109,7 +121,7 @@ impl Throttle {
         if let Some(limit) = self.limit() {
             #[expect(clippy::cast_precision_loss, reason = "far below 2^53 bytes")]
             let used = bytes as f64;
-            self.bucket.lock().take(BURST, self.now(), limit, used);
+            self.bucket.lock().take(self.burst, self.now(), limit, used);
         }
     }
 }
@@ -133,8 +145,8 @@ impl Default for Throttles {
         Self {
             sending: Throttle::new("leader.replication.throttled.rate"),
             taking: Throttle::new("follower.replication.throttled.rate"),
-            moves_out: MoveThrottle::default(),
-            moves_in: MoveThrottle::default(),
+            moves_out: MoveThrottle::new(MOVE_BURST),
+            moves_in: MoveThrottle::new(BURST),
             mirroring: Throttle::new("mirror.replication.throttled.rate"),
             uploading: Throttle::new("remote.log.manager.copy.max.bytes.per.second"),
             downloading: Throttle::new("remote.log.manager.fetch.max.bytes.per.second"),
