@@ -5,6 +5,7 @@
 //! The frequent tasks visit only the busy replicas (IDLE-1), and write only the outdated checkpoints (IDLE-2).
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +21,7 @@ use super::ReplicaManager;
 use super::retention::check_retention;
 use super::sync_turns::SyncTurns;
 use crate::broker_shared::FlushRequest;
+use crate::logs::on_threads;
 use crate::partition::Partition;
 
 /// Number of checks for lagging replicas per `replica.lag.time.max.ms`. The next two constants bound the interval.
@@ -29,6 +31,9 @@ const LAG_CHECK_MAX: Duration = Duration::from_secs(3);
 /// Interval of the periodic fsync of the logs, which `sync_turns` selects. The same task also drops cached records that
 /// are more than one interval old.
 const SYNC_ROUND: Duration = Duration::from_secs(5);
+/// A round gets one thread for this many syncs. The first sync of a log takes several milliseconds.
+const SYNCS_PER_THREAD: usize = 500;
+const SYNC_THREADS_MAX: usize = 8;
 /// Minimum interval between two checkpoint writes. It prevents a busy loop if the configured interval is 0.
 const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
 /// Checkpoints that haven't changed are written at this interval, which replaces a damaged or deleted file.
@@ -109,15 +114,23 @@ fn sync_round(replicas: &ReplicaManager, directory: usize, round: usize, turns: 
     }
     let busy = || replicas.busy_partitions().filter(|busy| busy.directory() == directory);
     let due = turns.select(round, busy().filter_map(|busy| Some((busy.id(), busy.sync_need()?))));
-    for partition in busy() {
-        if due.contains(&partition.id()) {
+    let threads = (due.len() / SYNCS_PER_THREAD).clamp(1, SYNC_THREADS_MAX);
+    let threads = replicas.pool().recovery_threads(threads).logs();
+    // A long round holds only ids, so that it keeps no removed replica's files open.
+    let ids = Vec::from_iter(busy().map(|busy| busy.id()));
+    let Ok(_) = on_threads(threads, &ids, |id| {
+        let Some(partition) = replicas.partition(*id).filter(|it| it.directory() == directory) else {
+            return Ok::<_, Infallible>(());
+        };
+        if due.contains(id) {
             // Errors need no handling here, because a failed sync takes the directory offline. If the disk is full, the
             // next periodic sync retries.
             let _ = partition.flush();
         }
         partition.release_old();
         partition.renew_retention_point();
-    }
+        Ok(())
+    });
 }
 
 /// Stores the position of each new metadata image in a directory. The replicas don't wait for this write, because a slow
