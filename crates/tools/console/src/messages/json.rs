@@ -108,10 +108,13 @@ impl<'a> Tokens<'a> {
 
     fn find_in_object(&mut self, path: &[u8], depth: usize, test: &impl Fn(&[u8]) -> bool) -> Option<Token> {
         loop {
+            self.skip_byte(b',');
             let name = self.next_item()?;
-            self.next()?;
+            if !self.skip_byte(b':') {
+                self.next()?;
+            }
             let value = self.next()?;
-            match after_step(path, &self.content(&name)) {
+            match self.after_name(path, &name) {
                 Some(rest) => {
                     if let Some(found) = self.find_in(value, rest, depth, test) {
                         return Some(found);
@@ -120,6 +123,24 @@ impl<'a> Tokens<'a> {
                 None => self.skip_value(&value),
             }
         }
+    }
+
+    /// As [`after_step`]. The first letter rules out most names, without a look for escapes.
+    #[inline]
+    fn after_name<'p>(&self, path: &'p [u8], name: &Token) -> Option<&'p [u8]> {
+        match &self.bytes[name.span.clone()] {
+            [b'"', first, ..] if !matches!(first, b'"' | b'\\') && path.first() != Some(first) => None,
+            _ => after_step(path, &self.content(name)),
+        }
+    }
+
+    /// Passes the next byte if it is `expected`. Half of all tokens are separators, and this is quicker than reading them.
+    fn skip_byte(&mut self, expected: u8) -> bool {
+        let is_there = self.bytes.get(self.at) == Some(&expected);
+        if is_there {
+            self.at += 1;
+        }
+        is_there
     }
 
     fn find_in_array(&mut self, path: &[u8], depth: usize, test: &impl Fn(&[u8]) -> bool) -> Option<Token> {
@@ -148,7 +169,8 @@ impl<'a> Tokens<'a> {
 impl Iterator for Tokens<'_> {
     type Item = Token;
 
-    #[inline]
+    /// Always inlined, so that each step of a search has its own branch on the kind, which is then predictable.
+    #[inline(always)]
     fn next(&mut self) -> Option<Token> {
         while self.bytes.get(self.at)?.is_ascii_whitespace() {
             self.at += 1;
@@ -303,6 +325,13 @@ mod tests {
         let document = r#"{"a":{"b":"}\"\\","c":["]",{"id":"\\\"{"}],"id":1},"id":2}"#;
         assert!(has(document, "id", "2"));
         assert!(!has(document, "id", "1"));
+    }
+
+    #[test]
+    fn a_name_may_be_empty_start_with_an_escape_or_stand_between_spaces() {
+        let document = r#"{"":{"a":1} , "\u0062" : 2}"#;
+        assert!(has(document, ".a", "1"));
+        assert!(has(document, "b", "2"));
     }
 
     #[test]
