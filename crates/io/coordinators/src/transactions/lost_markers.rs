@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
 use metadata::{ImageDelta, LeaderRecovery, MetadataImage};
 use parking_lot::Mutex;
 use partition::producer_state::ProducerEntry;
@@ -21,7 +22,7 @@ use rpc::proto::transaction_call::Call;
 use rpc::proto::{FindResult, FoundResult};
 use tokio::time::{Instant, timeout_at};
 use types::{
-    BrokerId, ErrorCode, PartitionIndex, ProducerId, ProducerIdAndEpoch, TopicIdPartition, TopicPartition,
+    BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, ProducerIdAndEpoch, TopicIdPartition, TopicPartition,
     TransactionVersion,
 };
 
@@ -36,7 +37,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The partition of `__transaction_state` in which each producer was last found.
 type KnownShards = BTreeMap<ProducerId, i32>;
 
-/// The partitions that this broker may have begun to lead, each with [`Check::is_urgent`].
+/// The partitions that this broker may have begun to lead, and whether their election was unclean.
 #[derive(Debug, Default)]
 pub(super) struct LedPartitions(Mutex<BTreeMap<TopicIdPartition, bool>>);
 
@@ -48,8 +49,7 @@ impl LedPartitions {
         let mut all = self.0.lock();
         for id in &delta.partitions_changed {
             if let Some(partition) = image.partition(*id).filter(|partition| partition.leader == Some(local)) {
-                *all.entry(*id).or_default() |= partition.recovery == LeaderRecovery::Recovering
-                    || partition.tier.as_ref().is_some_and(|mark| mark.is_restored);
+                *all.entry(*id).or_default() |= partition.recovery == LeaderRecovery::Recovering;
             }
         }
     }
@@ -87,8 +87,10 @@ impl TransactionCalls {
         let (mut checks, mut shards) = (BTreeMap::<TopicIdPartition, Check>::new(), KnownShards::new());
         loop {
             let led = std::mem::take(&mut *self.led.0.lock());
-            for (id, is_urgent) in led.into_iter().filter(|(id, _)| self.has_inherited(*id)) {
-                checks.entry(id).or_insert_with(|| Check::after(PAUSE)).is_urgent |= is_urgent;
+            for (id, is_unclean) in led {
+                if let Some(is_revived) = self.inherits_revived(id) {
+                    checks.entry(id).or_insert_with(|| Check::after(PAUSE)).is_urgent |= is_unclean || is_revived;
+                }
             }
             let now = Instant::now();
             let mut due: Vec<_> = checks
@@ -99,7 +101,7 @@ impl TransactionCalls {
             let mut ended = Vec::new();
             for (id, check) in due {
                 let was_urgent = check.is_urgent;
-                match self.check_partition(*id, &mut shards).await {
+                match self.check_partition(*id, was_urgent, &mut shards).await {
                     Ok(true) => ended.push(*id),
                     Ok(false) => *check = Check::after(PAUSE_MAX.min(check.pause * 2)),
                     Err(error) => {
@@ -126,25 +128,50 @@ impl TransactionCalls {
         }
     }
 
-    fn has_inherited(&self, id: TopicIdPartition) -> bool {
+    /// Whether an inherited transaction is from before a restore or an undelete. `None` if there is nothing to check.
+    fn inherits_revived(&self, id: TopicIdPartition) -> Option<bool> {
         // The offsets topic is skipped. Only the group coordinator may append to it, because the coordinator's
         // in-memory state must match the log.
-        self.replicas.partition(id).is_some_and(|partition| {
-            partition.topic().as_str() != OFFSETS_TOPIC
-                && !partition.inherited_transactions().is_ok_and(|open| open.is_empty())
-        })
+        let partition = self
+            .replicas
+            .partition(id)
+            .filter(|it| it.topic().as_str() != OFFSETS_TOPIC)?;
+        let image = self.replicas.shared().image.load();
+        let first = image.partition(id)?.undelete_epoch.0;
+        let undeleted = (first > 0)
+            .then(|| partition.end_of_epoch(LeaderEpoch(first - 1)))
+            .flatten();
+        let is_revived = |open: &ProducerEntry| {
+            open.current_txn_first_offset < undeleted.as_ref().map(|end| end.end_offset)
+                || image
+                    .restore()
+                    .is_some_and(|it| open.producer_id.0 < it.first_producer_id)
+        };
+        partition.inherited_transactions().iter().map(is_revived).max()
     }
 
     /// Returns whether all inherited transactions have ended. An ongoing one may still miss its marker, because a
     /// coordinator with old metadata may send it to the former leader.
-    async fn check_partition(&self, id: TopicIdPartition, shards: &mut KnownShards) -> Result<bool, ErrorCode> {
+    async fn check_partition(
+        &self,
+        id: TopicIdPartition,
+        is_urgent: bool,
+        shards: &mut KnownShards,
+    ) -> Result<bool, ErrorCode> {
         let Some(partition) = self.replicas.partition(id) else {
             return Ok(true);
         };
         let mut result: Result<bool, ErrorCode> = Ok(true);
-        for open in partition.inherited_transactions()? {
+        let mut inherited = partition.inherited_transactions();
+        inherited.sort_by_key(|open| open.current_txn_first_offset);
+        for open in inherited {
+            partition.may_replace_markers()?;
             let checked = self.check_transaction(&partition, &open, shards).await;
             result = result.and_then(|all| checked.map(|ended| all && ended));
+            // Only the oldest open transaction blocks consumers, and there may be thousands.
+            if !is_urgent && result != Ok(true) {
+                break;
+            }
         }
         result
     }
@@ -205,16 +232,20 @@ impl TransactionCalls {
         {
             return Ok(found);
         }
-        let replies = join_all((0..).take(topic.partitions.len()).map(ask)).await;
-        for (shard, reply) in (0..).zip(&replies) {
+        let calls = (0..)
+            .take(topic.partitions.len())
+            .map(|shard| ask(shard).map(move |reply| (shard, reply)));
+        let (mut replies, mut answered) = (calls.collect::<FuturesUnordered<_>>(), Ok(()));
+        while let Some((shard, reply)) = replies.next().await {
             if let Some(found) = reply.as_ref().ok().and_then(|reply| reply.found) {
                 shards.insert(producer.id, shard);
                 return Ok(found);
             }
+            answered = answered.and(reply.map(drop));
         }
         // No coordinator knows the producer id. Abort the transaction, but only if the coordinators of all
         // `__transaction_state` partitions have answered.
-        replies.into_iter().try_for_each(|reply| reply.map(drop))?;
+        answered?;
         Ok(FoundResult {
             ended: true,
             committed: false,

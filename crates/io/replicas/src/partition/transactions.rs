@@ -66,17 +66,13 @@ impl Partition {
 
     /// The producers whose open transaction began before the current leader epoch. Empty on a follower. Mirrored
     /// transactions are left out, also after the stop (MIR-8), because their coordinator is in the source.
-    ///
-    /// # Errors
-    /// `NotEnoughReplicas` if there are some, and the ISR is too small to append a marker.
-    /// `KafkaStorageError` if their markers may be among damaged batches, which a repair brings back.
-    pub fn inherited_transactions(&self) -> Result<Vec<ProducerEntry>, ErrorCode> {
+    pub fn inherited_transactions(&self) -> Vec<ProducerEntry> {
         let state = self.lock();
         let Role::Leader(leader) = &state.role else {
-            return Ok(Vec::new());
+            return Vec::new();
         };
         if state.is_mirrored() {
-            return Ok(Vec::new());
+            return Vec::new();
         }
         let mirrored_end = state.stop_offset().unwrap_or_default();
         let is_inherited = |entry: &&ProducerEntry| {
@@ -84,14 +80,22 @@ impl Partition {
                 .current_txn_first_offset
                 .is_some_and(|first| (mirrored_end..leader.epoch_start()).contains(&first))
         };
-        let open: Vec<ProducerEntry> = state.log.producers().entries().filter(is_inherited).cloned().collect();
-        if !open.is_empty() && leader.is_under_min_isr() {
-            return Err(ErrorCode::NotEnoughReplicas);
+        state.log.producers().entries().filter(is_inherited).cloned().collect()
+    }
+
+    /// Checks that lost markers can be replaced now.
+    ///
+    /// # Errors
+    /// `NotEnoughReplicas` if the ISR is too small to append one. `KafkaStorageError` if the markers may be among
+    /// damaged batches, which a repair brings back.
+    pub fn may_replace_markers(&self) -> Result<(), ErrorCode> {
+        let state = self.lock();
+        match &state.role {
+            Role::Follower(_) => Err(ErrorCode::NotLeaderOrFollower),
+            Role::Leader(leader) if leader.is_under_min_isr() => Err(ErrorCode::NotEnoughReplicas),
+            Role::Leader(_) if state.log.may_hide_markers() => Err(ErrorCode::KafkaStorageError),
+            Role::Leader(_) => Ok(()),
         }
-        if !open.is_empty() && state.log.needs_healing() {
-            return Err(ErrorCode::KafkaStorageError);
-        }
-        Ok(open)
     }
 
     /// Appends a marker for an open transaction whose marker was lost, unless the producer's current state differs from

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use partition::{Acks, VerificationGuard};
 use records::{Batch, BatchBuilder, NewRecord};
+use storage::{Log, LogConfig, OpenInput, RealFileSystem};
 use types::TransactionVersion::{self, V1, V2};
-use types::{ErrorCode, PartitionIndex, ProducerIdAndEpoch, TimestampMs, TransactionMarker};
+use types::{ErrorCode, Offset, PartitionIndex, ProducerIdAndEpoch, TimestampMs, TransactionMarker};
 
 use super::Partition;
 use crate::KafkaError;
@@ -131,17 +132,30 @@ async fn a_guard_of_an_earlier_leadership_causes_a_retry() {
 #[tokio::test]
 async fn no_marker_counts_as_lost_while_damage_may_hide_it() {
     let leader = Leader::new(V1).await;
-    leader.send(0, 0).unwrap();
-    assert_eq!(leader.partition.inherited_transactions().unwrap().len(), 0);
-    let image = leader.lone.shared.image.load_full();
-    let mut registration = (**image.partition(leader.partition.id()).unwrap()).clone();
-    registration.leader_epoch = registration.leader_epoch.next();
-    registration.partition_epoch = registration.partition_epoch.next();
-    leader.partition.apply_registration(&registration);
-    assert_eq!(leader.partition.inherited_transactions().unwrap().len(), 1);
-    leader.partition.suspect(&[types::Offset::ZERO].into());
+    // The marker is much younger than the records, and would begin a new segment.
+    leader.partition.lock().log.set_config(LogConfig {
+        segment_ms: i64::MAX,
+        ..LogConfig::default()
+    });
+    assert_eq!((leader.send(0, 0), leader.abort(0)), (Ok(0), Ok(())));
+    let marker_end = usize::try_from(leader.partition.status().size_bytes).unwrap();
+    assert_eq!((leader.send(0, 1), leader.send(0, 2)), (Ok(2), Ok(3)));
+    assert_eq!(leader.partition.may_replace_markers(), Ok(()));
+    leader.partition.lock().log.flush_now().unwrap();
+    let directory = leader.partition.lock().log.directory().to_owned();
+    let path = directory.join("00000000000000000000.log");
+    let mut bytes = std::fs::read(&path).unwrap();
+    bytes[marker_end - 1] ^= 1;
+    std::fs::write(&path, bytes).unwrap();
+    let input = OpenInput {
+        recovery_point: Offset(4),
+        high_watermark: Offset(4),
+        ..OpenInput::default()
+    };
+    let (disk, topic_id) = (Arc::new(RealFileSystem), leader.partition.id().topic_id);
+    *leader.partition.lock().log = Log::open_existing(disk, &directory, topic_id, LogConfig::default(), input).unwrap();
     assert_eq!(
-        leader.partition.inherited_transactions(),
+        leader.partition.may_replace_markers(),
         Err(ErrorCode::KafkaStorageError)
     );
 }

@@ -239,6 +239,12 @@ impl Log {
         self.producers.states.may_have_forgotten_below(next);
     }
 
+    /// Whether a transaction may only seem open, because its marker is damaged.
+    #[must_use]
+    pub fn may_hide_markers(&self) -> bool {
+        self.producers.undecided_from.is_some()
+    }
+
     /// The last stable offset at this high watermark. `read_committed` consumers read only below it.
     #[must_use]
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
