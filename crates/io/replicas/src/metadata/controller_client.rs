@@ -18,6 +18,9 @@ use crate::broker_shared::BrokerShared;
 
 /// Pause after all controllers were asked and none was active. An election takes tens of milliseconds.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
+const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
+/// A search for the active controller keeps the shortest pause for this long.
+const QUICK_SEARCH: Duration = Duration::from_secs(1);
 /// Timeout of one attempt, so that a silent controller doesn't use up the whole deadline.
 const ATTEMPT: Duration = Duration::from_millis(1_500);
 
@@ -237,7 +240,8 @@ impl ControllerClient {
         deadline: Duration,
         attempt: impl Fn(PeerAddress, Duration) -> F,
     ) -> Result<R, ControllerError> {
-        let until = Instant::now() + deadline;
+        let began = Instant::now();
+        let until = began + deadline;
         let mut unreachable = BTreeSet::new();
         while Instant::now() < until {
             for address in self.candidates() {
@@ -262,7 +266,7 @@ impl ControllerClient {
                     }
                 }
             }
-            sleep(RETRY_PAUSE.min(until.saturating_duration_since(Instant::now()))).await;
+            sleep(retry_pause(began.elapsed()).min(until.saturating_duration_since(Instant::now()))).await;
         }
         Err(ControllerError::NoController { unreachable })
     }
@@ -279,5 +283,21 @@ impl ControllerClient {
             }
         }
         Ok(())
+    }
+}
+
+/// The pause grows in a long search. Every waiting request asks all voters, which may be too busy to hold an election.
+fn retry_pause(searched: Duration) -> Duration {
+    (searched.saturating_sub(QUICK_SEARCH) / 5).clamp(RETRY_PAUSE, RETRY_PAUSE_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_search_slows_down_only_after_its_first_second() {
+        let pauses = [0, 1, 2, 60].map(|seconds| retry_pause(Duration::from_secs(seconds)).as_millis());
+        assert_eq!(pauses, [20, 20, 200, 500]);
     }
 }
