@@ -4,7 +4,6 @@
 //!
 //! The frequent tasks visit only the busy replicas (IDLE-1), and write only the outdated checkpoints (IDLE-2).
 
-use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,14 +14,14 @@ use parking_lot::Mutex;
 use storage::{Checkpoint, DeletionTask};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
-use types::{TopicIdPartition, TopicName};
+use types::TopicName;
 
 use super::ReplicaManager;
+use super::requested_syncs::flush_on_demand;
 use super::retention::check_retention;
 use super::sync_turns::SyncTurns;
 use crate::broker_shared::FlushRequest;
 use crate::logs::on_threads;
-use crate::partition::Partition;
 
 /// Number of checks for lagging replicas per `replica.lag.time.max.ms`. The next two constants bound the interval.
 const LAG_CHECKS: u32 = 10;
@@ -30,7 +29,7 @@ const LAG_CHECK_MIN: Duration = Duration::from_millis(100);
 const LAG_CHECK_MAX: Duration = Duration::from_secs(3);
 /// Interval of the periodic fsync of the logs, which `sync_turns` selects. The same task also drops cached records that
 /// are more than one interval old.
-const SYNC_ROUND: Duration = Duration::from_secs(5);
+pub(super) const SYNC_ROUND: Duration = Duration::from_secs(5);
 /// A round gets one thread for this many syncs. The first sync of a log takes several milliseconds.
 const SYNCS_PER_THREAD: usize = 500;
 const SYNC_THREADS_MAX: usize = 8;
@@ -38,8 +37,6 @@ const SYNC_THREADS_MAX: usize = 8;
 const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
 /// Checkpoints that haven't changed are written at this interval, which replaces a damaged or deleted file.
 const CHECKPOINTS_RENEWAL: Duration = Duration::from_secs(60 * 60);
-/// Maximum number of partitions in one directory's queue of requested fsyncs.
-const FLUSHES_DEPTH: usize = 16_384;
 
 /// Starts the maintenance tasks. They run until the async runtime shuts down.
 pub(crate) fn start(
@@ -209,71 +206,6 @@ async fn checkpoint_log_starts(replicas: Arc<ReplicaManager>, directory: usize) 
         // After an error, the periodic checkpoint retries.
         let written = move || drop(job.write_checkpoints_with(directory, None, &[Checkpoint::LogStartOffset]));
         replicas.pool_of(directory).run(written).await;
-    }
-}
-
-/// Passes each partition's fsync request to the task of its data directory. A request caused by `flush.ms` is delayed
-/// until it is due.
-async fn flush_on_demand(replicas: Arc<ReplicaManager>, mut flushes: mpsc::Receiver<FlushRequest>) {
-    let tasks: Vec<_> = (0..replicas.logs().directory_count())
-        .map(|directory| {
-            let (tx, rx) = mpsc::channel(FLUSHES_DEPTH);
-            tokio::spawn(flush_directory(Arc::clone(&replicas), directory, rx));
-            tx
-        })
-        .collect();
-    let hand_over = |partition: &Partition| {
-        if let Some(task) = tasks.get(partition.directory()) {
-            // If the queue is full, the request is dropped. The next periodic sync flushes the partition instead.
-            let _ = task.try_send(partition.id());
-        }
-    };
-    // The timers of the delayed fsync requests, at most one for each partition.
-    let mut timers = BTreeSet::new();
-    loop {
-        let next = timers.first().map(|(at, _)| *at);
-        tokio::select! {
-            request = flushes.recv() => {
-                let Some(FlushRequest { partition: id, within }) = request else { return };
-                if !within.is_zero() {
-                    timers.insert((Instant::now() + within.min(SYNC_ROUND), id));
-                } else if let Some(partition) = replicas.partition(id) {
-                    hand_over(&partition);
-                }
-            }
-            () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {
-                let partition = timers.pop_first().and_then(|(_, id)| replicas.partition(id));
-                if let Some(partition) = partition {
-                    partition.end_flush_timer();
-                    hand_over(&partition);
-                }
-            }
-        }
-    }
-}
-
-/// Syncs the requested partitions of one directory. Appends that arrive during a sync share the next one (group
-/// commit).
-async fn flush_directory(
-    replicas: Arc<ReplicaManager>,
-    directory: usize,
-    mut flushes: mpsc::Receiver<TopicIdPartition>,
-) {
-    let mut due = Vec::new();
-    loop {
-        due.clear();
-        if flushes.recv_many(&mut due, 1024).await == 0 {
-            return;
-        }
-        due.sort_unstable();
-        due.dedup();
-        let pool = replicas.pool_of(directory);
-        let jobs: Vec<_> = due
-            .iter()
-            .filter_map(|id| replicas.partition(*id))
-            .map(|partition| pool.run(move || partition.flush().map(|_| ())))
-            .collect();
-        futures::future::join_all(jobs).await;
     }
 }
 

@@ -17,6 +17,7 @@ mod moved_logs;
 mod moves;
 mod removal;
 mod replica_manager;
+mod requested_syncs;
 mod rescue;
 mod retention;
 mod role_news;
