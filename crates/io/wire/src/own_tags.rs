@@ -171,6 +171,7 @@ mod tests {
             (KEPT_TAG, 10_360),
             (SAVED_OFFSETS_TAG, 10_380),
             (SAVED_GROUPS_TAG, 10_381),
+            (EXPECTED_TOPIC_TAG, 10_420),
         ] {
             assert_eq!(tag, released);
         }
