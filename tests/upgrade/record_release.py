@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Records the data and the interface of a release: record_release.py BINARY SOURCES FOLDER. Needs confluent-kafka and faketime.
+"""Records the data and the interface of a release: record_release.py BINARY SOURCES FOLDER. Needs confluent-kafka and faketime,
+which only works with a dynamically linked binary.
 
 clean.tar.gz and killed.tar.gz hold the data directory and the bucket of one node, and answers.json: commands with the lines that the
 release printed for them. interface.txt lists commands, options, API versions, metrics and settings.
@@ -31,6 +32,7 @@ CONFIGS = {
     "--broker-defaults": "log.retention.bytes=9000000000",
     "--group modern": "consumer.session.timeout.ms=50000",
     "--group workers": "share.auto.offset.reset=earliest",
+    "--group sorters": "share.auto.offset.reset=earliest,klamm.share.order=key,klamm.share.order.handover.ms=0",
     "--client-metrics watch": "interval.ms=70000",
     "--client shop": "producer_byte_rate=100000",
     "--user ada": "request_percentage=50",
@@ -41,7 +43,7 @@ CONFIGS = {
 UNLISTED = """\
 alias produce --acks=-1
 alias consume --tail 1
-alias consume --from-timestamp 1
+alias consume --from-timestamp 0
 alias config describe topics
 alias config describe brokers
 alias config describe groups
@@ -75,8 +77,8 @@ def clock_in_the_future() -> dict[str, str]:
 class Node:
     def __init__(self, folder: Path, founder: "Node | None" = None) -> None:
         """Starts node 1, or broker 2 of the founder's cluster."""
-        sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
-        self.address, controller, self.http = (f"127.0.0.1:{each.getsockname()[1]}" for each in sockets)
+        sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(4)]
+        self.address, controller, self.http, registry = (f"127.0.0.1:{each.getsockname()[1]}" for each in sockets)
         for each in sockets:
             each.close()
         self.folder = folder
@@ -90,6 +92,7 @@ listeners=PLAINTEXT://{self.address}{"" if founder else ",CONTROLLER://" + contr
 controller.listener.names=CONTROLLER
 controller.quorum.voters=1@{self.voter}
 klamm.http.listener={self.http}
+klamm.schema.registry.listener={"" if founder else registry}
 log.dirs=data
 log.cleaner.backoff.ms=100
 log.flush.start.offset.checkpoint.interval.ms=100
@@ -110,7 +113,7 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
 """)
         arguments = [BINARY, "server", "server.properties", "--log", "error"]
-        self.process = subprocess.Popen(arguments, cwd=folder, env=clock_in_the_future())
+        self.process = subprocess.Popen(arguments, cwd=folder, env=clock_in_the_future() | {"KLAMM_BOOT_ID": "recorded"})
 
     def get(self, path):
         try:
@@ -173,6 +176,28 @@ def fill_queue(node: Node) -> list[str]:
     return [read("jobs")]
 
 
+def fill_ordered_queue(node: Node) -> list[str]:
+    """An ordered share group accepts the first record of a key. Returns the commands that show the records."""
+    node.run("kafka-topics --create --topic parcels --config retention.ms=-1")
+    node.run("produce parcels --fixed-key parcel packed sent")
+    assert node.run("consume parcels --share -g sorters -n 1") == ["packed"]
+    return [read("parcels")]
+
+
+def fill_registry(node: Node) -> None:
+    (node.folder / "name.avsc").write_text('"string"')
+    node.run("schema register names-value name.avsc")
+
+
+def fill_undo(node: Node) -> None:
+    """Deletes a topic and a group, which the node keeps."""
+    node.run("kafka-topics --create --topic regretted --config retention.ms=-1")
+    node.run("produce regretted kept")
+    node.run("kafka-topics --delete --topic regretted")
+    node.run("kafka-consumer-groups --group forgotten --reset-offsets --topic events:0 --to-offset 33 --execute")
+    node.run("kafka-consumer-groups --group forgotten --delete")
+
+
 def fill_tier(node: Node, configs: str) -> list[str]:
     """Writes records of which the oldest are only in the bucket. Returns the commands that show them."""
     tiered = "--config remote.storage.enable=true --config retention.ms=-1 --config local.retention.bytes=1"
@@ -233,10 +258,13 @@ def fill(node):
     assert len(node.run(read("events"))) == 73
     node.run("consume events --from-beginning -g classic -n 20 -X group.protocol=classic")
     node.run("consume events --from-beginning -g modern -n 45 -X group.protocol=consumer")
+    fill_registry(node)
+    fill_undo(node)
     return [
         *fill_transactions(node),
         *fill_security(node),
         *fill_queue(node),
+        *fill_ordered_queue(node),
         *fill_tier(node, common),
         *fill_balancer(node),
         read("events"),

@@ -50,11 +50,27 @@ fn data_of_release_0_3_is_whole_after_a_kill() {
 }
 
 #[test]
+fn data_of_release_0_4_is_whole_after_a_clean_stop() {
+    check_level_4(&upgrade(with_registry(), "0.4/clean.tar.gz"));
+}
+
+#[test]
+fn data_of_release_0_4_is_whole_after_a_kill() {
+    check_level_4(&upgrade(with_registry(), "0.4/killed.tar.gz"));
+}
+
+#[test]
 fn a_blank_node_restores_the_bucket_of_release_0_3() {
-    let (mut cluster, mut answers) = unpack(
-        with_acls().property("klamm.bucket.restore", "latest"),
-        "0.3/killed.tar.gz",
-    );
+    restore("0.3/killed.tar.gz");
+}
+
+#[test]
+fn a_blank_node_restores_the_bucket_of_release_0_4() {
+    restore("0.4/killed.tar.gz");
+}
+
+fn restore(archive: &str) {
+    let (mut cluster, mut answers) = unpack(with_acls().property("klamm.bucket.restore", "latest"), archive);
     cluster.nodes()[0].wipe().unwrap();
     // A restore drops transactional ids, users, and the configs of single brokers.
     answers.retain(|command, _| command.starts_with("consume") || command.contains("groups"));
@@ -72,6 +88,23 @@ fn a_blank_node_restores_the_bucket_of_release_0_3() {
 fn check_level_3(cluster: &Cluster) {
     assert_eq!(run(cluster, "consume jobs --share -g workers -n 1"), ["open"]);
     assert_eq!(cluster.describe().unwrap()["balance"]["policy"], "new-brokers");
+}
+
+/// The ordered queue goes on, the schema and the events are there, and both deletions can be undone.
+fn check_level_4(cluster: &Cluster) {
+    check_level_3(cluster);
+    run(cluster, "topic undelete regretted --timeout 60s");
+    run(cluster, "group undo forgotten --execute --timeout 60s");
+    for (command, expected) in [
+        ("consume parcels --share -g sorters -n 1", "sent"),
+        ("schema describe names-value --timeout 60s", "names-value 1 1 AVRO"),
+        ("cluster events --kind deletion", "deleted topic regretted"),
+        ("consume regretted --from-beginning -n 1", "kept"),
+        ("kafka-consumer-groups --describe --group forgotten", "events 0 33 "),
+    ] {
+        let lines = run(cluster, command);
+        assert!(lines.iter().any(|line| line.contains(expected)), "{command}: {lines:?}");
+    }
 }
 
 #[test]
@@ -160,6 +193,10 @@ fn with_acls() -> ClusterBuilder {
         .property("super.users", "User:ANONYMOUS")
 }
 
+fn with_registry() -> ClusterBuilder {
+    with_acls().property("klamm.schema.registry.listener", "127.0.0.1:0")
+}
+
 fn upgrade(builder: ClusterBuilder, archive: &str) -> Cluster {
     let (mut cluster, mut answers) = unpack(builder, archive);
     start(&mut cluster, &answers);
@@ -171,7 +208,12 @@ fn upgrade(builder: ClusterBuilder, archive: &str) -> Cluster {
     }
 
     let finished = run(&cluster, "cluster upgrade finish --yes");
-    assert_eq!(finished, ["The upgrade is finished. The cluster is at level 4."]);
+    let expected = if archive.starts_with("0.4/") {
+        "The cluster is at level 4. No upgrade is under way."
+    } else {
+        "The upgrade is finished. The cluster is at level 4."
+    };
+    assert_eq!(finished, [expected]);
     cluster.terminate(1).unwrap();
     start(&mut cluster, &answers);
     repeat_last_batch(&cluster);
@@ -204,8 +246,11 @@ fn unpack(builder: ClusterBuilder, archive: &str) -> (Cluster, Answers) {
         node.set_property("klamm.bucket.copy", "true").unwrap();
     }
     // Change the stored boot id, so that the node detects a reboot even on the machine that wrote the archive.
+    // Since 0.4 the file has a CRC, so the archives have a made-up id.
     let incarnation = folder.join("data/klamm.incarnation");
-    if let Ok(text) = fs::read_to_string(&incarnation) {
+    if let Ok(text) = fs::read_to_string(&incarnation)
+        && !text.contains("boot.id=recorded")
+    {
         fs::write(incarnation, text.replace("boot.id=", "boot.id=0")).unwrap();
     }
     let answers: Answers = serde_json::from_slice(&fs::read(folder.join("answers.json")).unwrap()).unwrap();
