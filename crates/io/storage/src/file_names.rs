@@ -46,10 +46,7 @@ pub(crate) const LEFT: &str = "klamm.left";
 /// `<directory>/<20 digits>.<suffix>`.
 pub(crate) fn segment_file(directory: &Path, base_offset: Offset, suffix: &str) -> PathBuf {
     let mut name = String::with_capacity(21 + suffix.len());
-    // Opening a log builds dozens of these names, and `{:020}` writes each zero with a call of its own.
-    let _ = write!(name, "{}", base_offset.0);
-    name.insert_str(0, "00000000000000000000".get(name.len()..).unwrap_or_default());
-    name.extend([".", suffix]);
+    let _ = write!(name, "{:020}.{suffix}", base_offset.0);
     // `Path::join` would allocate twice, and too much.
     let mut path = PathBuf::with_capacity(directory.as_os_str().len() + 1 + name.len());
     path.push(directory);
