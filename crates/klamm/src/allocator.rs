@@ -66,8 +66,10 @@ pub(crate) fn set_up() {
 #[cfg(not(target_env = "gnu"))]
 pub(crate) fn set_up() {}
 
-/// Starts the thread that returns free memory to the kernel while the node is idle.
+/// Starts the thread that returns free memory to the kernel while the node is idle. Call it before the node starts.
 pub(crate) fn return_memory_when_idle() -> io::Result<()> {
+    // The parser of the command line has freed its pages. Buffers that stay mostly unused would take and keep them.
+    return_free_memory();
     let cpu_time = || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
     let watch = move || {
         let mut idleness = Idleness::default();
