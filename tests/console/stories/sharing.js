@@ -134,7 +134,7 @@ export default [
           return String(links.flatMap((link) => new URL(link).searchParams.getAll("do"))) === names;
         });
       await signIn(app, "app", "of-app");
-      await offers("reset-offsets");
+      await offers("reset-offsets,undo-offsets");
       await app.goto("/topic?name=orders");
       await see(records(app), "first-order");
       await offers("");
