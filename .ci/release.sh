@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic processes queues ordered mirror bucket stores trust balance scale hosts growth clients schemas console image packages kubernetes upgrade ports)
+sections=(build logic keeping processes damage queues ordered mirror bucket stores trust balance scale hosts growth differ clients schemas console image packages kubernetes upgrade ports)
 
 use_shipped_binary() {
   install_compiler
@@ -37,7 +37,6 @@ section_logic() {
   install_compiler
   check 'keystores with many rounds' cargo test --locked --package tls --lib the_stores_of_nss -- --ignored
   check '3,000 seeds' cargo xtask sim --release --ordinary --seeds 3000
-  check '3,000 seeds with damage and administration' cargo xtask sim --release --keeping --seeds 3000
   check '400 seeds with transactions' cargo xtask sim --release --transactions --seeds 400
   local seed=$RANDOM
   check "property tests with the seed $seed" env PROPTEST_RNG_SEED=$seed cargo xtask test logic
@@ -47,7 +46,13 @@ section_logic() {
   check 'fuzzing before a login' env KLAMM_FUZZ_INPUTS=100000 cargo test --locked --workspace --test fuzz
 }
 
-# The cluster tests, the memory of an idle node, all short chaos runs, and the long one with flipped bits.
+# Damaged files, deletions and undeletes in the simulation.
+section_keeping() {
+  install_compiler
+  check '3,000 seeds with damage and administration' cargo xtask sim --release --keeping --seeds 3000
+}
+
+# The cluster tests, the memory of an idle node, and all short chaos runs.
 section_processes() {
   install_faults
   use_shipped_binary
@@ -57,6 +62,12 @@ section_processes() {
   step '10,000 partitions with 1,024 open files' cargo xtask test cluster open_files:: -- --ignored
   # A static binary can't load libfaketime. The landing check has this fault.
   check 'chaos runs' cargo xtask chaos --short --without clock
+}
+
+# Real nodes repair damaged files under load.
+section_damage() {
+  install_faults
+  use_shipped_binary
   check 'chaos run: 50 flipped bits' cargo xtask chaos --full --only corrupt
 }
 
@@ -146,12 +157,18 @@ section_growth() {
   step '100,000 metadata changes and a million connections' cargo xtask test cluster scaling::long_run:: -- --ignored --show-output
 }
 
-# A running Apache Kafka and its tools beside Klamm. All clients, also old versions, Node, Rust and Kafka Connect.
+# The same requests go to a running Apache Kafka and to Klamm.
+section_differ() {
+  install_clients
+  use_shipped_binary
+  step 'live differ' bash tests/compat/diff/run.sh --live
+}
+
+# Kafka's tools beside Klamm's. All clients, also old versions, Node, Rust and Kafka Connect.
 section_clients() {
   install_clients
   install_node
   use_shipped_binary
-  step 'live differ' bash tests/compat/diff/run.sh --live
   step 'all clients' bash tests/compat/run.sh
 }
 
