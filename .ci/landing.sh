@@ -56,7 +56,7 @@ section_tests() {
   cargo xtask test
 }
 
-# 132 seeds of the simulation, and its deliberate bugs. Then the cluster tests of faults, mirrors, the bucket and `klamm verify`.
+# A few seeds of each workload of the simulation, and its deliberate bugs. Then the cluster tests of faults, mirrors, the bucket and `klamm verify`.
 section_long() {
   install_compiler
   install_faults
