@@ -7,7 +7,7 @@ use records::BatchHeader;
 use types::Offset;
 
 use crate::log_error::LogError;
-use crate::segment::checked_scan::BatchRules;
+use crate::segment::batch_rules::BatchRules;
 use crate::segment::gap_check::Gaps;
 use crate::segment::scan::CRC_COVERS_FROM;
 
@@ -82,12 +82,13 @@ impl ReadBytes<'_> {
 
     /// Checks the base offset of the batch that ends at byte `end` (CHECK-1).
     fn is_in_place(&self, header: &BatchHeader, end: usize, previous_end: Option<Offset>, rules: &BatchRules) -> bool {
+        let next = || Some(self.header_at(end).filter(|next| rules.may_start(next))?.base_offset);
         match previous_end {
             Some(previous_end) if header.base_offset <= previous_end => header.base_offset == previous_end,
             _ if self.ends_segment && end == self.buffer.len() => rules.may_end_with(header),
-            _ => self
-                .header_at(end)
-                .is_some_and(|next| next.base_offset >= header.next_offset()),
+            // The search has checked no CRC, so the header before the first batch may be damaged (CHECK-6).
+            None if !rules.may_have_gaps => next() == Some(header.next_offset()),
+            _ => next() >= Some(header.next_offset()),
         }
     }
 

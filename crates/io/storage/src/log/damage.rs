@@ -17,7 +17,8 @@ use crate::log::Log;
 use crate::log::partition_log::ContentVersion;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
-use crate::segment::checked_scan::{BatchRules, CheckedScan, Damage, Ending, Piece};
+use crate::segment::batch_rules::{BatchRules, Ending};
+use crate::segment::checked_scan::{CheckedScan, Damage, Piece};
 use crate::segment::gap_check::GapCheck;
 use crate::segment::scan::SegmentScan;
 
@@ -165,7 +166,13 @@ impl Log {
             epochs: self.epochs.within(base_offset..end).to_vec(),
             epochs_end: Offset(i64::MAX),
             gap_check: gap_check.map(Box::new),
+            may_have_gaps: self.damage.has_gaps
+                || (self.may_be_compacted() && base_offset < self.segments.active().base_offset),
         }
+    }
+
+    pub(super) fn may_be_compacted(&self) -> bool {
+        self.config.compaction.is_some() || self.cleaned_up_to().is_some()
     }
 
     /// The size and the end offset of the segment that starts at `base_offset`.

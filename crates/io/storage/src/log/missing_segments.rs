@@ -18,7 +18,7 @@ use crate::file_system::OpenMode;
 use crate::log::{Log, OpenInput};
 use crate::log_error::{LogError, StorageContext};
 use crate::offset_file;
-use crate::segment::checked_scan::are_missing;
+use crate::segment::batch_rules::are_missing;
 use crate::segment::checksums::{SegmentChecksums, read_derived};
 use crate::segment::{ActiveSegment, ClosedSegment};
 

@@ -24,7 +24,8 @@ use crate::log::epoch_cache::EpochCache;
 use crate::log::open::OpenInput;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
-use crate::segment::checked_scan::{BatchRules, CheckedScan, Damage, Ending, Piece};
+use crate::segment::batch_rules::{BatchRules, Ending};
+use crate::segment::checked_scan::{CheckedScan, Damage, Piece};
 use crate::segment::gap_check::{GapCheck, Gaps};
 use crate::segment::salvage::{as_one_batch, declared_size, span_of_last};
 use crate::segment::scan::{SEQUENTIAL_CHUNK_BYTES, SegmentScan};
@@ -50,6 +51,7 @@ struct Recovery<'a> {
     /// The content of `leader-epoch-checkpoint`. `None` if the epochs have to be derived from the batches.
     epochs: Option<EpochCache>,
     has_gaps: bool,
+    may_be_compacted: bool,
     /// The old index of the last segment, which may be scanned twice.
     last_gap_check: Option<GapCheck>,
 }
@@ -81,6 +83,7 @@ impl Recovery<'_> {
                 Some(_) => self.input.recovery_point,
             },
             gap_check: gap_check.map(Box::new),
+            may_have_gaps: self.has_gaps || (self.may_be_compacted && at + 1 < self.bases.len()),
         })
     }
 }
@@ -100,6 +103,7 @@ impl Log {
             bases,
             epochs: (!derive_epochs).then(|| self.epochs.clone()),
             has_gaps: self.damage.has_gaps,
+            may_be_compacted: self.may_be_compacted(),
             // Without the file `klamm.gaps`, recovery accepts no gap before the last batch anyway.
             last_gap_check: if self.damage.has_gaps {
                 GapCheck::of_stored(&self.files, last_base, input.kept_writes)?

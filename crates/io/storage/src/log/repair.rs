@@ -27,7 +27,8 @@ use crate::log::producers::remove_snapshots;
 use crate::log::{EpochEntry, Log, partition_metadata};
 use crate::log_config::LogConfig;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
-use crate::segment::checked_scan::{Damage, LARGE_BATCH_BYTES, Piece, are_missing};
+use crate::segment::batch_rules::are_missing;
+use crate::segment::checked_scan::{Damage, LARGE_BATCH_BYTES, Piece};
 use crate::segment::salvage::{as_one_batch, salvage};
 use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment, aborted_transactions};
 
@@ -128,9 +129,7 @@ impl Log {
             old: old.clone(),
             end,
             aborted: aborted.take_while(|entry| entry.last_offset < end).copied().collect(),
-            may_lack_aborts: self.producers.are_incomplete()
-                || self.config.compaction.is_some()
-                || self.cleaned_up_to().is_some(),
+            may_lack_aborts: self.producers.are_incomplete() || self.may_be_compacted(),
             has_transactions: false,
             output: None,
             unwritten: Vec::new(),

@@ -9,6 +9,8 @@
 //!   missing.
 //! - CHECK-3: a batch has the leader epoch that the log has recorded for its offsets. During recovery the newest epochs
 //!   aren't recorded yet, and only have to ascend.
+//! - CHECK-6: damage doesn't show where the batch beside it belongs. Its other neighbour, the index, or the number of the
+//!   damaged offsets must. Without them it counts as damaged too, unless the segment may have gaps.
 //!
 //! CHECK-4 and CHECK-5, about a batch that has moved within the gaps around it, are described in `gap_check`.
 
@@ -18,19 +20,15 @@ use bytes::Bytes;
 use records::{BATCH_HEADER_BYTES, BatchHeader};
 use types::{LeaderEpoch, Offset};
 
-use crate::log::EpochEntry;
 use crate::log_error::LogError;
-use crate::log_files::LogFiles;
-use crate::segment::ClosedSegment;
-use crate::segment::gap_check::{GapCheck, Gaps};
-use crate::segment::salvage::declared_size;
+use crate::segment::batch_rules::{BatchRules, Ending};
+use crate::segment::gap_check::Gaps;
+use crate::segment::salvage::{declared_size, span_of_last};
 use crate::segment::scan::{CRC_COVERS_FROM, Located, SegmentScan};
 
 /// A larger batch is read only if another batch or the segment's end follows it. So a damaged length can't cause a
 /// large allocation.
 pub(crate) const LARGE_BATCH_BYTES: usize = 8 << 20;
-/// An append leaves a gap between two segments only if the offsets don't fit into 32 bits. No segment is that long.
-const GAP_BETWEEN_SEGMENTS: i64 = 1 << 30;
 
 /// A part of a segment that has no valid batches.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,98 +41,6 @@ pub struct Damage {
     pub bytes: Range<u64>,
     /// What is wrong with the first damaged batch.
     pub reason: String,
-}
-
-/// Where the last batch of a segment must end.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Ending {
-    At(Offset),
-    /// Recovery doesn't know the log end yet. The last batch may follow a gap if the log has gaps, or if the batch ends
-    /// at the checkpointed offset.
-    Unknown {
-        has_gaps: bool,
-        checkpointed: Offset,
-    },
-}
-
-impl Ending {
-    pub(crate) const ANYWHERE: Self = Self::Unknown {
-        has_gaps: true,
-        checkpointed: Offset::ZERO,
-    };
-}
-
-/// What the log knows about the batches of one segment.
-#[derive(Debug, Clone)]
-pub(crate) struct BatchRules {
-    pub(crate) segment: Offset,
-    pub(crate) ending: Ending,
-    /// The leader epochs of the offsets below `epochs_end`.
-    pub(crate) epochs: Vec<EpochEntry>,
-    pub(crate) epochs_end: Offset,
-    /// `None` if the reader doesn't know the segment's index.
-    pub(crate) gap_check: Option<Box<GapCheck>>,
-}
-
-impl BatchRules {
-    /// Rules for a reader that knows neither the segment's end nor its epochs.
-    pub(crate) fn of_offsets_only(segment: Offset) -> Self {
-        Self {
-            segment,
-            ending: Ending::ANYWHERE,
-            epochs: Vec::new(),
-            epochs_end: Offset(i64::MAX),
-            gap_check: None,
-        }
-    }
-
-    /// Rules for a reader that doesn't know the epochs of the closed segment, which ends at `end`.
-    pub(crate) fn of_closed(files: &LogFiles, segment: &ClosedSegment, end: Offset) -> Self {
-        let index = segment.checksums.map(|known| known.index);
-        Self {
-            ending: Ending::At(end),
-            gap_check: Some(Box::new(GapCheck::of_closed(files, segment.base_offset, index))),
-            ..Self::of_offsets_only(segment.base_offset)
-        }
-    }
-
-    /// The recorded leader epoch of `offset`.
-    pub(crate) fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
-        let above = self.epochs.partition_point(|entry| entry.start_offset <= offset);
-        let entry = self.epochs.get(above.checked_sub(1)?)?;
-        (offset < self.epochs_end).then_some(entry.epoch)
-    }
-
-    /// Whether the batch lies in the segment, and has the recorded epoch (CHECK-3).
-    pub(crate) fn fits(&self, header: &BatchHeader) -> bool {
-        let epoch = self.epoch_at(header.last_offset());
-        self.holds(header) && epoch.is_none_or(|epoch| epoch == header.leader_epoch)
-    }
-
-    fn holds(&self, header: &BatchHeader) -> bool {
-        !matches!(self.ending, Ending::At(end) if header.next_offset() > end)
-    }
-
-    /// Whether a batch after a gap may be the last one of the segment.
-    pub(crate) fn may_end_with(&self, header: &BatchHeader) -> bool {
-        match self.ending {
-            Ending::At(_) => self.missing_after(header.next_offset()).is_none(),
-            Ending::Unknown { has_gaps, checkpointed } => has_gaps || header.next_offset() == checkpointed,
-        }
-    }
-
-    /// The segment's end offset, if the segment lacks records from `reached` on (CHECK-2).
-    pub(crate) fn missing_after(&self, reached: Offset) -> Option<Offset> {
-        match self.ending {
-            Ending::At(end) => are_missing(reached..end).then_some(end),
-            Ending::Unknown { .. } => None,
-        }
-    }
-}
-
-/// Whether the offsets between a segment's last batch and the next segment stand for missing records (CHECK-2).
-pub(crate) fn are_missing(between: Range<Offset>) -> bool {
-    (1..GAP_BETWEEN_SEGMENTS).contains(&(between.end.0 - between.start.0))
 }
 
 /// The next part of a segment.
@@ -289,7 +195,12 @@ impl CheckedScan {
                 }
                 Err(Objection { reason, includes_up_to }) => {
                     self.is_behind_damage = true;
-                    (reason, self.next_valid(position, includes_up_to, from)?)
+                    match self.next_valid(position, includes_up_to, from)? {
+                        Some(next) if !self.is_in_place_behind(position, &next, from)? => {
+                            (reason, self.next_valid(next.position, Some(end_of(&next)), from)?)
+                        }
+                        next => (reason, next),
+                    }
                 }
             }
         };
@@ -387,8 +298,9 @@ impl CheckedScan {
             let may_end = !follows_gap || self.is_behind_damage || self.rules.may_end_with(header);
             return Ok((!may_end).then(|| wrong_offset().into()));
         }
-        let Some(next) = self.header_at(after)? else {
-            return Ok(None);
+        let Some(next) = self.header_at(after)?.filter(|next| self.rules.may_start(next)) else {
+            let is_unexplained = follows_gap && !self.is_behind_damage && !self.rules.may_have_gaps;
+            return Ok((is_unexplained && !self.is_confirmed(located)?).then(|| wrong_offset().into()));
         };
         let both = Some(after + next.size_bytes() as u64);
         if follows_gap && next.base_offset < header.next_offset() && !self.is_confirmed(located)? {
@@ -432,6 +344,28 @@ impl CheckedScan {
             position += 1;
         }
         Ok(None)
+    }
+
+    /// Checks the base offset of the first valid batch behind the damage at `damaged` (CHECK-6).
+    fn is_in_place_behind(&mut self, damaged: u64, located: &Located, from: Offset) -> Result<bool, LogError> {
+        let header = &located.header;
+        let next = match self.rules.ending {
+            Ending::At(end) if end_of(located) >= self.scan.end() => Some(end),
+            _ => self.header_at(end_of(located))?.map(|next| next.base_offset),
+        };
+        if next == Some(header.next_offset()) || self.is_confirmed(located)? {
+            return Ok(true);
+        }
+        let span = if located.position - damaged <= LARGE_BATCH_BYTES as u64 {
+            span_of_last(self.bytes(damaged..located.position)?)
+        } else {
+            None
+        };
+        Ok(match span {
+            Some(span) if self.rules.may_have_gaps => header.base_offset >= from.plus(span),
+            Some(span) => header.base_offset == from.plus(span),
+            None => self.rules.may_have_gaps || next.is_none(),
+        })
     }
 
     /// Whether these bytes, taken as one batch, have the CRC `crc`.

@@ -6,6 +6,7 @@
 
 pub(crate) mod aborted_transactions;
 mod active;
+pub(crate) mod batch_rules;
 pub(crate) mod checked_scan;
 pub(crate) mod checksums;
 mod closed;

@@ -17,7 +17,7 @@ use crate::log::segments::SegmentInfo;
 use crate::log_error::LogError;
 use crate::log_files::LogFiles;
 use crate::segment::AbortedTransaction;
-use crate::segment::checked_scan::BatchRules;
+use crate::segment::batch_rules::BatchRules;
 use crate::segment::checksums::read_derived;
 
 /// A search for the transactions that were aborted at `from` or above. It needs no lock.

@@ -11,9 +11,9 @@ use crate::testing::MemoryFileSystem;
 use crate::{FileSystem, Log, LogConfig, LogError, OpenMode};
 
 /// The base offsets of batches of three records, in three segments. They have gaps on no, one or both sides.
-const BASES: [i64; 17] = [1, 7, 13, 16, 23, 29, 35, 38, 41, 47, 54, 60, 66, 73, 76, 83, 86];
+pub(super) const BASES: [i64; 17] = [1, 7, 13, 16, 23, 29, 35, 38, 41, 47, 54, 60, 66, 73, 76, 83, 86];
 
-fn with_gaps(log: &mut Log) {
+pub(super) fn with_gaps(log: &mut Log) {
     for base in BASES {
         log.append(&[batch(base, 1, 3, 20, base * 10)], NOW).unwrap();
     }

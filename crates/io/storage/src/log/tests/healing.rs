@@ -19,7 +19,7 @@ pub(super) enum While {
     Killed,
 }
 
-const TIMES: [While; 3] = [While::Running, While::Stopped, While::Killed];
+pub(super) const TIMES: [While; 3] = [While::Running, While::Stopped, While::Killed];
 
 /// Writes a log, and lets `harm` damage its disk.
 pub(super) fn harmed(
@@ -54,7 +54,7 @@ pub(super) fn whole(write: impl Fn(&mut Log)) -> Log {
 }
 
 /// Three segments of six batches, in three leader epochs.
-fn plain(log: &mut Log) {
+pub(super) fn plain(log: &mut Log) {
     for (count, epoch) in [(4, 0), (9, 1), (5, 4)] {
         fill(log, count, epoch);
     }
@@ -146,7 +146,7 @@ pub(super) fn failing_offsets(log: &Log, good: &Log, case: &str) -> Vec<i64> {
     (0..good.log_end_offset().0).filter(fails).collect()
 }
 
-fn assert_equal(log: &Log, good: &Log, case: &str) {
+pub(super) fn assert_equal(log: &Log, good: &Log, case: &str) {
     assert_eq!(
         read_all(log, Offset(0), 5000),
         read_all(good, Offset(0), 5000),

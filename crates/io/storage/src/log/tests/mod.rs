@@ -14,6 +14,7 @@ mod full;
 mod gaps;
 mod healing;
 mod model;
+mod neighbours;
 mod open_files;
 mod reads;
 mod relocation;
