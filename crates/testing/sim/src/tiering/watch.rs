@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use tier::proto::Point;
-use types::{Offset, TimestampMs, TopicIdPartition};
+use types::{BrokerId, Offset, TimestampMs, TopicIdPartition};
 
 use super::plan::{RETENTION_BYTES, RETENTION_MS, Retention};
 use crate::clients::TOPIC;
@@ -39,6 +39,8 @@ pub(super) struct Seen {
     pub(super) newest_point: Option<(String, Point)>,
     /// The time of the newest incomplete point.
     pub(super) incomplete_ms: i64,
+    /// The ELR of the partition that gets DeleteRecords.
+    elr: Vec<BrokerId>,
     next_probe_ms: u64,
 }
 
@@ -144,10 +146,18 @@ impl World {
         )
     }
 
-    /// Deleted records don't return from the bucket.
-    fn check_deletion(&self) -> Outcome {
+    /// Deleted records don't return from the bucket. Without tiered records, a leader from the ELR may have missed the
+    /// deletion, and uploads what its disk has.
+    fn check_deletion(&mut self) -> Outcome {
+        let Some(partition) = self.registration_of(Place::Output) else {
+            return Ok(());
+        };
+        let (mark, leader, elr) = (partition.tier.clone(), partition.leader, partition.elr.to_vec());
+        let old_elr = std::mem::replace(&mut self.tiering.seen.elr, elr);
+        if leader.is_some_and(|it| old_elr.contains(&it)) && mark.as_ref().is_none_or(|it| !it.has_remote()) {
+            self.tiering.answers.lock().deleted_below = Offset::ZERO;
+        }
         let below = self.tiering.answers.lock().deleted_below;
-        let mark = self.registration_of(Place::Output).and_then(|it| it.tier.clone());
         let has_returned = mark
             .as_ref()
             .is_some_and(|mark| mark.has_remote() && mark.start_offset < below.0);
