@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use ::metadata::MetadataImage;
 use bytes::Bytes;
-use records::{Batch, Tail, batches};
+use records::{Batch, BatchHeader, Tail, batches};
 use types::{LeaderEpoch, Offset, TopicIdPartition};
 
 use super::Violation;
@@ -23,7 +23,7 @@ use crate::view::{NodeView, ReplicaView, committed_after, has_older_epoch_at};
 
 #[derive(Debug, Default)]
 struct Fixed {
-    /// Batches by base offset, as they were first seen.
+    /// Batches by base offset, as they were first seen. Of a compacted batch, the copy with the most records.
     batches: BTreeMap<Offset, Bytes>,
     end: Offset,
     compacted: CompactedLog,
@@ -137,6 +137,11 @@ impl CommittedLog {
         self.fixed.get(&id).map_or(Offset::ZERO, |fixed| fixed.end)
     }
 
+    /// The offset below which records may have been deleted.
+    pub(crate) fn deletable(&self, id: TopicIdPartition) -> Offset {
+        self.deletable.get(&id).copied().unwrap_or_default()
+    }
+
     /// The number of records that compaction has removed.
     pub(crate) fn removed(&self) -> usize {
         self.fixed.values().map(|fixed| fixed.compacted.removed()).sum()
@@ -185,7 +190,7 @@ impl CommittedLog {
                 // Records may be committed and deleted between two checks.
                 let may_be_unseen = at < deletable;
                 if at >= fixed.end {
-                    if at != fixed.end && !((may_be_unseen || at <= fixed.source_start) && at <= replica.log_start) {
+                    if at != fixed.end && at > deletable.max(fixed.source_start).min(replica.log_start) {
                         return Err(Violation::new(
                             "ACK",
                             format!("a gap: {} is followed by {at}: {replica:?}", fixed.end),
@@ -233,12 +238,13 @@ impl CommittedLog {
         }
         *compared = (*compared).min(replica.log_end);
         let fixed = self.fixed.entry(replica.id).or_default();
+        let deletable = self.deletable.get(&replica.id).copied().unwrap_or_default();
         let broken = |why: String| Violation::new("COMPACT", format!("{why}: {replica:?}"));
         let (from, mut offsets) = (*compared, BTreeSet::new());
         while *compared < replica.high_watermark {
             let (bytes, next) = match node.scope.inside(|| committed_after(node, replica.id, *compared)) {
                 Ok(read) => read,
-                Err(_) if is_ailing => {
+                Err(_) if is_ailing || (*compared <= replica.log_start && replica.log_start < deletable) => {
                     self.blind = true;
                     return Ok(());
                 }
@@ -254,10 +260,11 @@ impl CommittedLog {
             for batch in batches(&bytes, Tail::Whole) {
                 let batch = batch.map_err(|error| broken(format!("a bad batch: {error}")))?;
                 offsets.extend(fixed.compacted.compare(&batch).map_err(broken)?);
-                fixed
-                    .batches
-                    .entry(batch.header.base_offset)
-                    .or_insert_with(|| Bytes::copy_from_slice(&batch.bytes));
+                // The first copy that was seen may have been compacted further than this one.
+                let known = fixed.batches.entry(batch.header.base_offset).or_default();
+                if !BatchHeader::parse(known).is_ok_and(|known| known.record_count >= batch.header.record_count) {
+                    *known = Bytes::copy_from_slice(&batch.bytes);
+                }
                 if batch.header.next_offset() > fixed.end {
                     fixed.end = batch.header.next_offset();
                     copies.check_copies(replica.id, fixed.end)?;

@@ -60,7 +60,9 @@ impl Sites<'_> {
     pub(super) fn read_all(&mut self, site: Site) -> Outcome {
         let mut readers = Vec::new();
         for place in Place::ALL {
-            let end = self.end(site, place);
+            // `Self::end` may be a log start from before a truncation.
+            let committed = self.worlds[site].invariants.committed();
+            let end = self.id(site, place).map_or(Offset::ZERO, |id| committed.end(id));
             readers.extend((1..=3).map(|node| self.actor(site).read_replica(node, place, Offset::ZERO..end)));
         }
         self.perform(site, |_| futures::future::join_all(readers)).map(drop)

@@ -38,8 +38,12 @@ impl Response {
         let end = written.0.end(written.1);
         match self {
             Self::Acked(offset, value) if *offset < end => {
-                let found = written.batches(*offset).next().map(|batch| values_of(&batch.bytes));
-                Some(found.is_some_and(|found| found.contains(&(*offset, value.to_string()))))
+                let found = written.batches(*offset).next();
+                Some(match found.filter(|batch| batch.header.base_offset <= *offset) {
+                    Some(batch) => values_of(&batch.bytes).contains(&(*offset, value.to_string())),
+                    // It may have been committed and deleted between two checks.
+                    None => *offset < written.0.deletable(written.1),
+                })
             }
             Self::Read {
                 range,
