@@ -74,7 +74,7 @@ impl ReadBytes<'_> {
             rules.missing_after(header.next_offset()).is_some()
         } else {
             self.header_at(end)
-                .is_some_and(|next| next.base_offset > header.next_offset())
+                .is_none_or(|next| next.base_offset > header.next_offset())
         };
         let before = previous_end.is_some_and(|previous_end| header.base_offset > previous_end);
         Gaps { before, after }

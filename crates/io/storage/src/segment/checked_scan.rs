@@ -9,8 +9,8 @@
 //!   missing.
 //! - CHECK-3: a batch has the leader epoch that the log has recorded for its offsets. During recovery the newest epochs
 //!   aren't recorded yet, and only have to ascend.
-//! - CHECK-6: damage doesn't show where the batch beside it belongs. Its other neighbour, the index, or the number of the
-//!   damaged offsets must. Without them it counts as damaged too, unless the segment may have gaps.
+//! - CHECK-6: damage doesn't show where the batch beside it belongs. Its other neighbour, the index, or what is left of the
+//!   damaged header must. Without them it counts as damaged too, unless the segment may have gaps.
 //!
 //! CHECK-4 and CHECK-5, about a batch that has moved within the gaps around it, are described in `gap_check`.
 
@@ -250,6 +250,11 @@ impl CheckedScan {
         Ok(Ok(located))
     }
 
+    /// Whether recovery would accept this batch after a gap as the last one, so also before a torn write.
+    fn ends_log(&self, header: &BatchHeader) -> bool {
+        matches!(self.rules.ending, Ending::Unknown { .. }) && self.rules.may_end_with(header)
+    }
+
     fn is_confirmed(&mut self, located: &Located) -> Result<bool, LogError> {
         let check = self.rules.gap_check.as_mut();
         check.map_or(Ok(false), |check| check.confirms(located.position, &located.header))
@@ -264,7 +269,7 @@ impl CheckedScan {
                 || self.rules.missing_after(header.next_offset()).is_some()
         } else {
             self.header_at(end)?
-                .is_some_and(|next| next.base_offset > header.next_offset())
+                .is_none_or(|next| next.base_offset > header.next_offset())
         };
         let before = header.base_offset > from && !self.is_behind_damage;
         match &mut self.rules.gap_check {
@@ -299,7 +304,8 @@ impl CheckedScan {
             return Ok((!may_end).then(|| wrong_offset().into()));
         }
         let Some(next) = self.header_at(after)?.filter(|next| self.rules.may_start(next)) else {
-            let is_unexplained = follows_gap && !self.is_behind_damage && !self.rules.may_have_gaps;
+            let is_unexplained =
+                follows_gap && !self.is_behind_damage && !self.rules.may_have_gaps && !self.ends_log(header);
             return Ok((is_unexplained && !self.is_confirmed(located)?).then(|| wrong_offset().into()));
         };
         let both = Some(after + next.size_bytes() as u64);
@@ -353,7 +359,16 @@ impl CheckedScan {
             Ending::At(end) if end_of(located) >= self.scan.end() => Some(end),
             _ => self.header_at(end_of(located))?.map(|next| next.base_offset),
         };
-        if next == Some(header.next_offset()) || self.is_confirmed(located)? {
+        let adjoins = |before: BatchHeader| {
+            before.next_offset() == header.base_offset
+                && before.base_offset >= from
+                && i64::from(before.record_count) <= i64::from(before.last_offset_delta) + 1
+                && damaged + before.size_bytes() as u64 == located.position
+        };
+        if next == Some(header.next_offset())
+            || self.header_at(damaged)?.is_some_and(adjoins)
+            || self.is_confirmed(located)?
+        {
             return Ok(true);
         }
         let span = if located.position - damaged <= LARGE_BATCH_BYTES as u64 {

@@ -1,8 +1,14 @@
 //! A damaged base offset beside another damaged batch (CHECK-6).
 
-use super::fixture::batch;
+use std::path::Path;
+
+use types::Offset;
+
+use super::fixture::{DIRECTORY, NOW, batch, open, read_all, small_segments, unclean};
 use super::gaps::{BASES, with_gaps};
-use super::healing::{TIMES, assert_equal, failing_offsets, flip, harmed, heal, plain, scrub, whole};
+use super::healing::{TIMES, While, assert_equal, failing_offsets, flip, harmed, heal, plain, scrub, whole};
+use crate::file_names::{ACTIVE_CHECKSUMS, GAPS};
+use crate::{FileSystem, Log, OpenMode};
 
 /// Bytes of the base offset, length, magic byte, a record, and the last offset delta. The last two cases hide the
 /// number of the batch's offsets.
@@ -73,4 +79,49 @@ fn intact_neighbours_do_not_count_as_damaged() {
             }
         }
     }
+}
+
+#[test]
+fn a_log_that_has_forgotten_its_gaps_keeps_the_batch_behind_a_damaged_record() {
+    let good = whole(with_gaps);
+    let (_, mut log) = harmed(with_gaps, While::Stopped, |disk| {
+        disk.remove_file(&Path::new(DIRECTORY).join(GAPS)).unwrap();
+        flip(disk, &good, 2, (100, 1));
+    });
+    assert_eq!(scrub(&mut log)[0].offsets, Offset(10)..Offset(16));
+}
+
+#[test]
+fn a_log_that_has_forgotten_its_gaps_keeps_a_synced_batch_before_a_torn_one() {
+    let batches = [0, 7].map(|base| batch(base, 1, 3, 20, 0));
+    let write = |log: &mut Log| {
+        log.append(&batches, NOW).unwrap();
+    };
+    let (disk, _) = harmed(write, While::Running, |disk| {
+        let path = Path::new(DIRECTORY).join("00000000000000000000.log");
+        disk.remove_file(&path.with_file_name(GAPS)).unwrap();
+        disk.remove_file(&path.with_file_name(ACTIVE_CHECKSUMS)).unwrap();
+        let index = disk.open(&path.with_extension("index"), OpenMode::READ_WRITE);
+        index.unwrap().set_len(0).unwrap();
+        let file = disk.open(&path, OpenMode::READ_WRITE).unwrap();
+        file.write_all_at(&[0; 20], file.len().unwrap()).unwrap();
+    });
+    let log = open(&disk, &small_segments(), unclean(Offset(10)));
+    assert_eq!(read_all(&log, Offset(0), 5000), batches);
+}
+
+#[test]
+fn the_index_notices_a_batch_that_has_closed_its_gap_before_an_unreadable_one() {
+    let write = |log: &mut Log| {
+        for base in [0, 7, 10, 13] {
+            log.append(&[batch(base, 1, 3, 20, 0)], NOW).unwrap();
+        }
+    };
+    let good = whole(write);
+    let (_, mut log) = harmed(write, While::Running, |disk| {
+        flip(disk, &good, 1, (7, 2));
+        flip(disk, &good, 2, (16, 1));
+    });
+    assert!(failing_offsets(&log, &good, "from 7 to 3").contains(&3));
+    assert_eq!(scrub(&mut log)[0].offsets, Offset(3)..Offset(13));
 }
