@@ -64,7 +64,7 @@ impl World {
         for replica in views.iter().flat_map(|view| view.replicas.values()) {
             self.check_starts(replica)?;
         }
-        self.check_deletion()?;
+        self.check_deletion(views)?;
         if self.now_ms >= self.tiering.seen.next_probe_ms {
             self.tiering.seen.next_probe_ms = self.now_ms + PROBE_EVERY_MS;
             self.send_probe();
@@ -148,16 +148,18 @@ impl World {
 
     /// Deleted records don't return from the bucket. Without tiered records, a leader from the ELR may have missed the
     /// deletion, and uploads what its disk has.
-    fn check_deletion(&mut self) -> Outcome {
+    fn check_deletion(&mut self, views: &[NodeView]) -> Outcome {
         let Some(partition) = self.registration_of(Place::Output) else {
             return Ok(());
         };
         let (mark, leader, elr) = (partition.tier.clone(), partition.leader, partition.elr.to_vec());
         let old_elr = std::mem::replace(&mut self.tiering.seen.elr, elr);
+        let below = &mut self.tiering.answers.lock().deleted_below;
         if leader.is_some_and(|it| old_elr.contains(&it)) && mark.as_ref().is_none_or(|it| !it.has_remote()) {
-            self.tiering.answers.lock().deleted_below = Offset::ZERO;
+            let view = views.iter().find(|view| Some(BrokerId(view.node)) == leader);
+            let replica = view.and_then(|view| view.replicas.get(&self.id_of(Place::Output)));
+            *below = replica.map_or(Offset::ZERO, |it| it.log_start).min(*below);
         }
-        let below = self.tiering.answers.lock().deleted_below;
         let has_returned = mark
             .as_ref()
             .is_some_and(|mark| mark.has_remote() && mark.start_offset < below.0);

@@ -61,6 +61,9 @@ pub(crate) fn live(world: &mut World, middle: fn(&mut World) -> Outcome) -> Outc
         world.invariants.allow_deletion(id, Offset(i64::MAX));
     }
     middle(world)?;
+    world.wait("a replica stays unreadable", |world| {
+        world.invariants.committed().saw_everything()
+    })?;
     check_records(world)
 }
 
