@@ -295,13 +295,12 @@ impl Broker {
     /// # Errors
     /// No usable directory is left.
     pub async fn close(&self) -> Result<(), LogManagerError> {
-        let replicas = Arc::clone(&self.context.replicas);
+        let replicas = &self.context.replicas;
         let configs = replicas.configs(&self.context.shared.image.load());
         let per_directory = configs.number("num.recovery.threads.per.data.dir");
         let per_directory = per_directory.and_then(|count| usize::try_from(count).ok());
-        let pool = replicas.pool().clone();
-        let threads = pool.recovery_threads(per_directory.unwrap_or(1));
-        pool.run(move || replicas.close(threads)).await;
-        self.context.replicas.logs().check_usable()
+        let threads = replicas.pool().recovery_threads(per_directory.unwrap_or(1));
+        replicas.close(threads).await;
+        replicas.logs().check_usable()
     }
 }

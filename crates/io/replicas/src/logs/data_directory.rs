@@ -375,7 +375,8 @@ impl Checkpoints {
             partition: partition.clone(),
             input: OpenInput {
                 recovery_point: offset_in(&self.recovery, partition),
-                clean_shutdown: last_end.clean,
+                // The marker speaks only for the listed logs (CLOSE-2).
+                clean_shutdown: last_end.clean && self.recovery.contains_key(partition),
                 distrusts_cache: last_end.unmarked,
                 kept_writes: last_end.kept_writes,
                 log_start_offset: offset_in(&self.log_starts, partition),

@@ -78,7 +78,7 @@ impl LogManager {
     }
 
     /// Whether the directory holds an unopened log.
-    pub(super) fn has_unopened(&self, at: usize) -> bool {
+    pub(crate) fn has_unopened(&self, at: usize) -> bool {
         self.unopened.lock().keys().any(|(_, place)| *place == at)
     }
 

@@ -1,7 +1,6 @@
-//! Work on a whole data directory: a full or failed disk, and the clean shutdown.
+//! Work on a whole data directory: a full or failed disk.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +12,7 @@ use tokio::time::sleep;
 use types::{ErrorCode, TopicIdPartition};
 
 use super::ReplicaManager;
-use crate::logs::{FoundLog, LogManagerError, RecoveryThreads, on_threads};
+use crate::logs::FoundLog;
 use crate::partition::Partition;
 
 /// How often a task that waits for disk work checks whether the log directory has gone offline.
@@ -186,30 +185,5 @@ impl ReplicaManager {
         let metrics = &self.shared.metrics;
         metrics.offline_log_directories.set(count(DirectoryStatus::Offline));
         metrics.full_log_directories.set(count(DirectoryStatus::Full));
-    }
-
-    /// Clean shutdown: stops replication, closes every log, and writes the clean-shutdown markers. Blocks on the disk.
-    ///
-    /// A failed or full directory gets no marker, so its logs are recovered at the next startup.
-    pub fn close(&self, threads: RecoveryThreads) {
-        self.fetchers.stop();
-        self.stop_moves();
-        let directories: Vec<usize> = (0..self.logs.directory_count()).collect();
-        let Ok(_) = on_threads(threads.directories(directories.len()), &directories, |directory| {
-            if let Err(error) = self.close_directory(*directory, threads.logs()) {
-                logging::warn!(path = %self.logs.path(*directory).display(), %error, "failed to close the log directory cleanly");
-            }
-            Ok::<_, Infallible>(())
-        });
-    }
-
-    fn close_directory(&self, directory: usize, threads: usize) -> Result<(), LogManagerError> {
-        on_threads(threads, &self.partitions_in(directory), |partition| partition.close())?;
-        self.write_checkpoints(directory)?;
-        let seen = *self.seen.borrow();
-        if let Some(seen) = seen {
-            self.logs.write_seen_metadata(directory, seen);
-        }
-        self.logs.write_clean_shutdown(directory, self.shared.broker_epoch())
     }
 }

@@ -23,6 +23,7 @@ mod retention;
 mod role_news;
 mod selection;
 mod set_aside;
+mod shutdown;
 mod sync_turns;
 mod tasks;
 mod tiered_recovery;
