@@ -17,6 +17,25 @@ pub struct ReportedOffsets {
     pub end_offsets: TaskOffsets,
 }
 
+/// How many assignments a member was sent since it last proved that it runs the newest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unconfirmed {
+    None,
+    One,
+    /// Even a report of the right tasks then proves nothing. The member may be about to take a task that one assignment
+    /// gave it, and have missed the next one, which revoked it (STR-1).
+    Several,
+}
+
+impl Unconfirmed {
+    pub(crate) fn one_more(self) -> Self {
+        match self {
+            Self::None => Self::One,
+            Self::One | Self::Several => Self::Several,
+        }
+    }
+}
+
 /// The state of a streams group that isn't durable.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StreamsMemory {
@@ -28,6 +47,8 @@ pub(crate) struct StreamsMemory {
     pub(crate) shutdown_by: Option<String>,
     /// An entry for each member that has sent a heartbeat to this coordinator.
     pub(crate) reported: BTreeMap<String, ReportedOffsets>,
+    /// A member without an entry counts as [`Unconfirmed::Several`].
+    pub(crate) unconfirmed: BTreeMap<String, Unconfirmed>,
     pub(crate) endpoints: PublishedEndpoints,
 }
 

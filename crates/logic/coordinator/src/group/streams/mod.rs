@@ -21,7 +21,7 @@ pub(crate) use configured::ConfiguredTopology;
 pub(crate) use endpoints::PublishedEndpoints;
 pub use endpoints::{EndpointPartitions, InputPartitions};
 pub use memory::ReportedOffsets;
-pub(crate) use memory::StreamsMemory;
+pub(crate) use memory::{StreamsMemory, Unconfirmed};
 pub(crate) use reconcile::next_tasks;
 pub use record::{
     CurrentTasks, Endpoint, StreamsGroupEpoch, StreamsKey, StreamsMemberMetadata, decode_target_tasks,

@@ -15,7 +15,7 @@ use crate::group::record::MemberState;
 use crate::group::shard::GroupShard;
 use crate::group::streams::{
     ConfiguredTopology, CurrentTasks, EndpointPartitions, HeldTasks, Refusal, ReportedOffsets, Status, StatusCode,
-    StreamsGroup, StreamsGroupEpoch, StreamsMemberMetadata, Tasks, Topology, next_tasks,
+    StreamsGroup, StreamsGroupEpoch, StreamsMemberMetadata, Tasks, Topology, Unconfirmed, next_tasks,
 };
 use crate::group::undo::Undo;
 use crate::{ClusterView, CoordinatorRecord, GroupEffects, ReplyToken};
@@ -36,6 +36,7 @@ struct Beat {
     has_stepped: bool,
     /// Whether the response has the member's tasks.
     tells_tasks: bool,
+    unconfirmed: Unconfirmed,
     /// The statuses that the topology, its topics and the delays lead to.
     statuses: Vec<Status>,
     configured: Arc<ConfiguredTopology>,
@@ -120,11 +121,19 @@ impl GroupShard {
         }
         let has_stepped = next.is_some();
         let is_changed = (next.as_ref()).is_some_and(|next| next.assigned != member.current.assigned);
+        let runs_assigned = (owned.as_ref()).is_some_and(|owned| owned.iter().eq(member.current.assigned.keys()));
         let current = next.unwrap_or(member.current);
         // A member reports its tasks again after a failed heartbeat. The lost response may have had its assignment.
         // A member that sends the epoch of its last step has had that step's response, if the step raised the epoch.
         let may_have_missed = request.member_epoch != current.epoch || current.previous_epoch == current.epoch;
-        let differs = may_have_missed && owned.is_some_and(|owned| !owned.iter().eq(current.assigned.keys()));
+        let unconfirmed = match memory.and_then(|memory| memory.unconfirmed.get(member_id)) {
+            _ if request.joins() => Unconfirmed::None,
+            Some(Unconfirmed::Several) | None if may_have_missed => Unconfirmed::Several,
+            _ if runs_assigned => Unconfirmed::None,
+            known => known.copied().unwrap_or(Unconfirmed::Several),
+        };
+        let repeats = may_have_missed && owned.is_some() && (!runs_assigned || unconfirmed == Unconfirmed::Several);
+        let is_new = is_changed || (request.joins() && !current.assigned.is_empty());
         let are_endpoints_current = draft.records.is_empty()
             && memory.is_some_and(|memory| memory.endpoints.is_current)
             && memory.and_then(|memory| memory.configured.as_ref().map(|known| known.version))
@@ -140,7 +149,8 @@ impl GroupShard {
             metadata: member.metadata,
             current,
             has_stepped,
-            tells_tasks: request.joins() || is_changed || differs,
+            tells_tasks: request.joins() || is_changed || repeats,
+            unconfirmed: if is_new { unconfirmed.one_more() } else { unconfirmed },
             configured,
             delayed_until,
             reported,
@@ -210,6 +220,7 @@ impl GroupShard {
         let id = self.group_id(&request.group_id);
         let memory = self.streams_memory.entry(id).or_default();
         memory.delayed_until = beat.delayed_until;
+        memory.unconfirmed.insert(request.member_id.clone(), beat.unconfirmed);
         let is_first = request.joins() || !memory.reported.contains_key(&request.member_id);
         let reported = memory.reported.entry(request.member_id.clone()).or_default();
         if let Some(offsets) = beat.reported {

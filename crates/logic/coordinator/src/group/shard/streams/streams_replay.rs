@@ -72,6 +72,7 @@ impl GroupShard {
         group.remove_member(member_id);
         if let Some(memory) = self.streams_memory.get_mut(group_id) {
             memory.reported.remove(member_id);
+            memory.unconfirmed.remove(member_id);
             memory.shutdown_by.take_if(|_| group.members.is_empty());
         }
     }

@@ -97,6 +97,9 @@ impl GroupShard {
         memory
             .reported
             .retain(|member_id, _| group.members.contains_key(member_id));
+        memory
+            .unconfirmed
+            .retain(|member_id, _| group.members.contains_key(member_id));
         memory.shutdown_by.take_if(|_| group.members.is_empty());
         memory.configured = None;
         // The endpoint epoch rises with changes that write records, so earlier coordinators' epochs are below the log's

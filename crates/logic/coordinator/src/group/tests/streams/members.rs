@@ -121,6 +121,23 @@ fn a_member_that_revokes_nothing_is_removed_after_its_rebalance_timeout() {
 }
 
 #[test]
+fn a_lost_revocation_is_repeated_although_the_member_has_not_taken_the_task_yet() {
+    let (mut shell, mut a, mut b) = second_has_joined();
+    settle(&mut shell, &mut [&mut a, &mut b]);
+    b.leave(&mut shell, -1);
+    let granted = send(&mut shell, a.request());
+    assert_eq!(granted.tasks, Some(tasks(&[0, 1], &[])));
+    a.epoch = granted.member_epoch;
+    Thread::new("c", "q").beat(&mut shell);
+    let lost = send(&mut shell, a.request());
+    assert_eq!(lost.tasks.as_ref(), Some(&a.tasks));
+    assert_eq!(send(&mut shell, a.request()).tasks, lost.tasks);
+    fail_over(&mut shell);
+    assert_eq!(a.beat(&mut shell).tasks, lost.tasks);
+    assert_eq!(a.beat(&mut shell).tasks, None);
+}
+
+#[test]
 fn a_lost_response_is_repeated_and_other_epochs_are_fenced() {
     let (mut shell, mut a, mut b) = second_has_joined();
     settle(&mut shell, &mut [&mut a, &mut b]);
