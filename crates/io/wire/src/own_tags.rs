@@ -9,7 +9,7 @@ use crate::protocol::Request;
 /// Marks a broker in a DescribeCluster response if its inter-broker address refuses connections. The tag has no value.
 pub const UNREACHABLE_BROKER_TAG: i32 = 10_000;
 
-/// Marks an ApiVersions response to a client with [`crate::SOFTWARE_NAME`] if the broker has no working session with an
+/// Marks an ApiVersions response to a client with `client::SOFTWARE_NAME` if the broker has no working session with an
 /// active controller. The tag has no value.
 pub const CUT_OFF_TAG: i32 = 10_130;
 
