@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use processes::ServerProcess;
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 
 use crate::deadline::wait_until;
 
@@ -284,7 +284,14 @@ impl Node {
     /// # Errors
     /// The node isn't running.
     pub fn pause(&self) -> anyhow::Result<()> {
-        self.process.signal(Signal::STOP)
+        self.process.signal(Signal::STOP)?;
+        // Until one thread has taken the signal, the others still answer requests.
+        let pid = self.pid().and_then(|pid| Pid::from_raw(pid.cast_signed()));
+        let pid = pid.context("the node has no process id")?;
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        wait_until(&format!("node {} to freeze", self.id), 60, || {
+            Ok(waitid(WaitId::Pid(pid), options)?.map(drop))
+        })
     }
 
     /// Sends SIGCONT after [`Node::pause`].
