@@ -114,6 +114,7 @@ pub const OWN_KEYS: &[&str] = &[
     "klamm.http.listener",
     "klamm.log.scrub.bytes.per.second",
     "klamm.log.scrub.interval.ms",
+    "klamm.memory.limit.bytes",
     "klamm.sasl.plain.from.scram",
     "klamm.schema.registry.client.listener",
     "klamm.schema.registry.listener",

@@ -57,9 +57,9 @@ pub use nearest::nearest;
 pub use pattern::compile_whole_match;
 pub use quorum::{QuorumConfig, QuorumVoter};
 pub use server::{
-    BucketConfig, BucketUrl, DeadLetterSettings, DrillBudget, GroupConfig, GroupLayers, LogConfig, NetworkConfig,
-    ProcessRoles, QuotaConfig, ReplicationConfig, RestoreChoice, RestoreOptions, ServerConfig, SessionConfig,
-    ShareConfig, ShareGroupSettings, ShareStateConfig, StoreKind, StreamsConfig, StreamsGroupSettings,
+    BucketConfig, BucketUrl, DeadLetterSettings, DrillBudget, GroupConfig, GroupLayers, LogConfig, MemoryConfig,
+    NetworkConfig, ProcessRoles, QuotaConfig, ReplicationConfig, RestoreChoice, RestoreOptions, ServerConfig,
+    SessionConfig, ShareConfig, ShareGroupSettings, ShareStateConfig, StoreKind, StreamsConfig, StreamsGroupSettings,
     TopicCreationConfig, TransactionConfig, refuse_unknown_keys,
 };
 pub use share_offset_reset::ShareOffsetReset;

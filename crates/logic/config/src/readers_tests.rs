@@ -46,7 +46,7 @@ const WITH_OTHERS: &[(&str, &str)] = &[
 ];
 
 /// Keys and key prefixes that only this crate reads: config providers, the listeners' security protocols, the rules
-/// for dead-letter topics, and the limits for group configurations.
+/// for dead-letter topics, the limits for group configurations, and the memory limit, which it divides into shares.
 const CHECKED_HERE: &[&str] = &[
     "config.providers",
     "errors.deadletterqueue.",
@@ -56,6 +56,7 @@ const CHECKED_HERE: &[&str] = &[
     "group.share.min.",
     "group.streams.max.",
     "group.streams.min.",
+    "klamm.memory.limit.bytes",
     "listener.security.protocol.map",
 ];
 

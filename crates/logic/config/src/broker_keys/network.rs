@@ -72,6 +72,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "How fast the scrub reads each log directory to find damaged records. 0 turns the scrub off. Kafka doesn't have this key.";
     "klamm.log.scrub.interval.ms": Long = "30000", AtLeast(1); ReadOnly Acts;
         "The pause before each pass of the scrub over a log directory. Kafka doesn't have this key.";
+    "klamm.memory.limit.bytes": Long = null, AtLeast(67_108_864); ReadOnly Acts;
+        "The memory that the node may use. By default, the limit of its cgroup, or else the memory of the machine. Kafka doesn't have this key.";
     "klamm.schema.registry.client.listener": String = null, Any; ReadOnly Acts;
         "The name of the listener whose certificate and users the schema registry has. By default the best protected one. Kafka doesn't have this key.";
     "klamm.schema.registry.listener": String = null, Any; ReadOnly Acts;

@@ -3,6 +3,7 @@
 pub(crate) mod aiven;
 mod bucket;
 mod groups;
+mod memory;
 mod overrides;
 mod restore_choice;
 mod server_config;
@@ -12,6 +13,7 @@ mod together;
 
 pub use bucket::{BucketConfig, BucketUrl, DrillBudget, StoreKind};
 pub use groups::GroupConfig;
+pub use memory::MemoryConfig;
 pub use overrides::GroupLayers;
 pub use restore_choice::{RestoreChoice, RestoreOptions};
 pub use server_config::{

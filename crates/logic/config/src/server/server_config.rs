@@ -11,6 +11,7 @@ use types::{BrokerId, ClusterId};
 
 use super::bucket::{BucketConfig, SYSTEM_ENABLE};
 use super::groups::GroupConfig;
+use super::memory::MemoryConfig;
 use super::share::{ShareConfig, ShareStateConfig};
 use super::streams::StreamsConfig;
 use crate::defaults::BrokerDefaults;
@@ -182,6 +183,8 @@ pub struct ServerConfig {
     pub http_listener: Option<Endpoint>,
     /// The limits of connections and requests.
     pub network: NetworkConfig,
+    /// The memory limit.
+    pub memory: MemoryConfig,
     /// The settings of retention checks, checkpoints, log recovery and compaction.
     pub log: LogConfig,
     /// The settings of follower lag, preferred leader election and fetching from followers.
@@ -295,6 +298,7 @@ impl ServerConfig {
             suspend_idle_threads: reader.boolean("klamm.suspend.idle.threads.enable"),
             http_listener: read_http_listener(reader),
             network: read_network(reader),
+            memory: MemoryConfig::read(reader),
             log: read_log(reader),
             replication: ReplicationConfig {
                 replica_lag_time_max: reader.milliseconds("replica.lag.time.max.ms"),
