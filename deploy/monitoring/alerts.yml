@@ -82,6 +82,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a disk has failed"
           action: "Replace the disk, and restart the node."
+      - alert: KlammLogDirectoryStalled
+        expr: klamm_log_manager_stalled_log_directories > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: a disk has stopped answering"
+          action: "Check the disk or its storage system. The node resumes by itself."
       - alert: KlammLogDirectoryFull
         expr: klamm_log_manager_full_log_directories > 0
         labels:

@@ -31,9 +31,8 @@ use crate::systemd::report_start;
 const DEFAULT_LOG: &str =
     "info,openraft=off,h2=error,hyper_util=error,tonic=error,tower=error,sled=error,object_store=off";
 
-/// The maximum number of threads in tokio's blocking pool. Each request that waits for a stalled disk may occupy one
-/// thread until that log directory goes offline. If the pool ran out of threads, the runtime's worker threads would
-/// have to wait, too.
+/// The maximum number of threads in tokio's blocking pool. Each kind of disk work has a much lower limit for each log
+/// directory, so a node comes near this one only with dozens of busy disks.
 const THREADS_MAX: usize = 4_096;
 
 /// Several shutdown signals within this time count as a single signal. The `timeout` command signals its child twice:

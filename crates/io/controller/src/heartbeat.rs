@@ -79,11 +79,12 @@ impl<'a> Heartbeats<'a> {
                 message = rx.recv() => {
                     let Some(message) = message else { return };
                     last_heard = Instant::now();
-                    let Some(FromBroker::Heartbeat(heartbeat)) = message.message else { continue };
+                    let Some(FromBroker::Heartbeat(mut heartbeat)) = message.message else { continue };
                     if !controller.sessions.heard(self.broker, stream, MetadataOffset(heartbeat.applied_offset)) {
                         return;
                     }
                     self.unanswered += 1;
+                    controller.working_disks.on_heartbeat(&controller.image(), self.broker, &mut heartbeat);
                     self.next = Some(heartbeat);
                     if self.deciding.is_none() {
                         self.decide_next();
@@ -227,10 +228,10 @@ impl Controller {
         let is_news = !heartbeat.full_replicas.iter().all(is_known) || heartbeat.not_full_replicas.iter().any(is_known);
         if is_news && self.image().level() >= Level::BROKER_MARKS {
             if let replica_count @ 1.. = heartbeat.full_replicas.len() {
-                tracing::info!(%broker, replica_count, "a broker reported replicas on a full disk");
+                tracing::info!(%broker, replica_count, "a broker reported replicas on a full or stalled disk");
             }
             if let replica_count @ 1.. = heartbeat.not_full_replicas.len() {
-                tracing::info!(%broker, replica_count, "a broker's replicas have disk space again");
+                tracing::info!(%broker, replica_count, "a broker's replicas take writes again");
             }
             let request = ReplicasFullRequest {
                 broker_id: broker.0,

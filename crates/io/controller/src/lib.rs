@@ -23,6 +23,7 @@ mod restore;
 mod service;
 mod session;
 mod sessions;
+mod stalled_disks;
 #[cfg(test)]
 mod tests;
 mod transport;

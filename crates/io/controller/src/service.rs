@@ -25,6 +25,7 @@ use crate::paths::PathReports;
 use crate::raft::MetadataQuorum;
 use crate::reachability::RefusedAddresses;
 use crate::sessions::Sessions;
+use crate::stalled_disks::WorkingDisks;
 use crate::voters::listener_message;
 use crate::write_totals::WriteTotals;
 use crate::writer::{WriteFailure, Writer, WriterHandle};
@@ -44,6 +45,7 @@ pub struct Controller {
     write_totals: Arc<Mutex<WriteTotals>>,
     pub(crate) sessions: Sessions,
     pub(crate) log_ends: LogEnds,
+    pub(crate) working_disks: WorkingDisks,
     pub(crate) balancer: BalancerMemory,
     pub(crate) refused_addresses: RefusedAddresses,
     pub(crate) paths: PathReports,
@@ -74,6 +76,7 @@ impl Controller {
             write_totals,
             sessions: Sessions::default(),
             log_ends: LogEnds::default(),
+            working_disks: WorkingDisks::default(),
             balancer,
             refused_addresses: RefusedAddresses::default(),
             paths: PathReports::default(),

@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io;
 use std::net::TcpStream;
+use std::ops::Range;
 use std::os::fd::{AsRawFd as _, BorrowedFd, OwnedFd};
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::SocketAddr;
@@ -60,6 +61,26 @@ fn append_cached(file: &File, bytes: &mut Vec<u8>, length: usize, position: u64)
 /// Reserves disk space for the first `length` bytes of a file. `OPNOTSUPP` and `NOSYS` mean that its file system can't.
 pub fn allocate(file: &File, length: u64) -> Result<(), Errno> {
     rustix::fs::fallocate(file, FallocateFlags::empty(), 0, length)
+}
+
+/// Sends the changed pages in `range` to the disk, and waits for them if `wait` is set. This makes nothing durable.
+///
+/// The kernel reports a failed write only once. So treat an error like that of a sync: a later sync may succeed.
+#[expect(unsafe_code, reason = "rustix has no sync_file_range")]
+pub fn write_out(file: &File, range: Range<u64>, wait: bool) -> io::Result<()> {
+    let waits = libc::SYNC_FILE_RANGE_WAIT_BEFORE | libc::SYNC_FILE_RANGE_WAIT_AFTER;
+    let flags = libc::SYNC_FILE_RANGE_WRITE | if wait { waits } else { 0 };
+    let (start, length) = (range.start.cast_signed(), (range.end - range.start).cast_signed());
+    // SAFETY: the call takes no pointer, and the descriptor is open.
+    if unsafe { libc::sync_file_range(file.as_raw_fd(), start, length, flags) } == 0 {
+        return Ok(());
+    }
+    let error = io::Error::last_os_error();
+    match Errno::from_io_error(&error) {
+        // A sandbox may lack the call.
+        Some(Errno::NOSYS | Errno::OPNOTSUPP) => crate::portable::write_out(file, range, wait),
+        _ => Err(error),
+    }
 }
 
 /// Frees the cached pages of a synced file. A failure only leaves them there. Blocks on the disk.

@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io;
 use std::net::TcpStream;
+use std::ops::Range;
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
@@ -34,6 +35,11 @@ pub(crate) fn printed_id(command: &mut Command) -> Option<String> {
 /// Fails with `WouldBlock`, because any read might wait for the disk.
 pub fn read_cached_at(_file: &File, _length: usize, _position: u64) -> io::Result<Vec<u8>> {
     Err(io::ErrorKind::WouldBlock.into())
+}
+
+/// Syncs the whole file if `wait` is set, because no call writes only a part of it.
+pub fn write_out(file: &File, _range: Range<u64>, wait: bool) -> io::Result<()> {
+    if wait { file.sync_data() } else { Ok(()) }
 }
 
 /// Reserves disk space for a file without holes, up to `length`. `OPNOTSUPP` means that its file system can't.

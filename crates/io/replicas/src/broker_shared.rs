@@ -20,6 +20,7 @@ use crate::metrics::ReplicaMetrics;
 use crate::partition::Activity;
 use crate::refused_topics::RefusedTopics;
 use crate::replication::FollowerSigns;
+use crate::write_gate::WriteGate;
 
 /// Capacity of the queue of partitions with an ISR change to send to the controller. If it overflows, the ISR reporter
 /// scans all partitions instead.
@@ -82,6 +83,8 @@ pub struct BrokerShared {
     /// The number of threads that are writing batches to a log right now. It is used to limit how many async runtime
     /// threads block on the disk (WRITER-3).
     pub writing: AtomicUsize,
+    /// For each data directory: the appends that wait for its disk.
+    pub(crate) gates: Vec<WriteGate>,
     /// Limits the warning about too many open files or too little memory.
     limit_warning: logging::Reminder<LIMIT_WARNING_SECONDS>,
     /// The replicas' metrics.
@@ -159,6 +162,7 @@ impl BrokerShared {
             tails: TailBudget::new(TAILS_BYTES),
             writing: AtomicUsize::new(0),
             limit_warning: logging::Reminder::default(),
+            gates: WriteGate::all(config),
             any_full: AtomicBool::new(false),
             metrics: Arc::default(),
             findings: Findings::default(),

@@ -20,6 +20,7 @@ mod partition;
 mod refused_topics;
 mod replication;
 pub mod testing;
+mod write_gate;
 
 pub use blocking::BlockingPool;
 pub use broker_shared::{BrokerShared, DiskQueues, Queues};

@@ -5,6 +5,7 @@
 //! - FILES-2: work that can't be undone or repeated waits for a free descriptor instead of failing.
 
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -211,6 +212,14 @@ impl File for BudgetedFile {
 
     fn sync_data(&self) -> io::Result<()> {
         self.inner.sync_data()
+    }
+
+    fn write_out(&self, range: Range<u64>, wait: bool) -> io::Result<()> {
+        self.inner.write_out(range, wait)
+    }
+
+    fn assume_unwritten(&self, range: Range<u64>) {
+        self.inner.assume_unwritten(range);
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {

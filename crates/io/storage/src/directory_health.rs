@@ -3,9 +3,9 @@
 //! ```text
 //! online ⇄ full          full: appends are refused; reads go on, and small writes use disk space reserved for them
 //!    ↘     ↓
-//!      offline           offline: a read, write or sync failed or hangs; this lasts until the process restarts
+//!      offline           offline: a read, write or sync failed; this lasts until the process restarts
 //! ```
-//! - HEALTH-1: an offline directory stays offline. A failed or hanging write may have lost bytes, so it is never
+//! - HEALTH-1: an offline directory stays offline. A failed write may have lost bytes, so it is never
 //!   retried (promise DISK in docs/reference/promises.md). After such a write, the file `klamm.incarnation` is removed.
 //!   If the file remained, a broker that restarts without a reboot of the machine would assume that no writes were
 //!   lost. If the removal fails, [`DirectoryHealth::is_wrongly_marked`] is true.
@@ -13,6 +13,8 @@
 //!   space.
 //! - HEALTH-3: a full directory is online again only after [`DirectoryHealth::resume`], because the broker has to write
 //!   its checkpoints first.
+//! - HEALTH-4: a directory whose disk makes no progress is *stalled*, and stays online. A late call that succeeds has lost
+//!   nothing, so the stall ends when the disk continues.
 //!
 //! This module detects hanging disk calls without a clock of its own. Each running disk call has a sequence number, its
 //! ticket. The broker polls the oldest ticket with `oldest_pending`. If that ticket stays the same for a long time, its
@@ -22,7 +24,9 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
+use crate::backlog::Backlog;
 use crate::directory::Incarnation;
 use crate::file_system::FileSystem;
 use crate::room::Reserve;
@@ -32,6 +36,8 @@ pub(crate) const DATA_RESERVE_BYTES: u64 = 2 << 20;
 /// The free space that a full directory needs before it accepts records again, in addition to `DATA_RESERVE_BYTES`.
 /// With less, the directory would be full again at once.
 pub(crate) const RESUME_BYTES: u64 = 8 << 20;
+/// A directory is stalled when a call has waited this long, and the disk has made no progress meanwhile.
+pub const STALLED_AFTER: Duration = Duration::from_secs(10);
 /// Maximum number of disk calls tracked at once. A call that starts while all slots are taken isn't tracked.
 const TICKETS: usize = 64;
 
@@ -65,6 +71,8 @@ pub struct DirectoryHealth {
     path: PathBuf,
     status: AtomicU8,
     slow: AtomicBool,
+    backlog: Backlog,
+    without_progress_ms: AtomicU64,
     reason: OnceLock<String>,
     file_system: Arc<dyn FileSystem>,
     /// One of the `MARK_` constants. It says whether writes are lost, and if so, whether `klamm.incarnation` has been
@@ -105,6 +113,8 @@ impl DirectoryHealth {
             path: path.to_owned(),
             status: AtomicU8::new(ONLINE),
             slow: AtomicBool::new(false),
+            backlog: Backlog::default(),
+            without_progress_ms: AtomicU64::new(0),
             reason: OnceLock::new(),
             reserve: Reserve::new(Arc::clone(&file_system), path, DATA_RESERVE_BYTES),
             file_system,
@@ -170,11 +180,28 @@ impl DirectoryHealth {
         }
     }
 
-    /// Takes the directory offline because a write or sync hangs. It doesn't block on the disk. The caller must call
-    /// [`Self::unmark`] later, so that the next startup assumes an unclean shutdown.
-    pub fn fail_hanging(&self, reason: &str) {
-        self.lose_writes();
-        self.fail(reason);
+    /// The records that wait for the disk.
+    #[must_use]
+    pub fn backlog(&self) -> &Backlog {
+        &self.backlog
+    }
+
+    /// How long a call has waited while the disk made no progress.
+    #[must_use]
+    pub fn without_progress(&self) -> Duration {
+        Duration::from_millis(self.without_progress_ms.load(Ordering::Relaxed))
+    }
+
+    /// Sets [`Self::without_progress`], which the broker measures.
+    pub fn set_without_progress(&self, time: Duration) {
+        let ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        self.without_progress_ms.store(ms, Ordering::Relaxed);
+    }
+
+    /// Whether the directory is stalled (HEALTH-4).
+    #[must_use]
+    pub fn is_stalled(&self) -> bool {
+        self.without_progress() >= STALLED_AFTER
     }
 
     /// Takes the directory offline after a failed write or sync. The page cache may still return bytes that never

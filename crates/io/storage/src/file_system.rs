@@ -10,6 +10,7 @@
 
 use std::fmt::Debug;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -88,6 +89,18 @@ pub trait File: Debug + Send + Sync {
     /// The disk's error, but never `StorageFull` (ROOM-1). After an error the bytes may be lost, even if a later sync
     /// succeeds.
     fn sync_data(&self) -> io::Result<()>;
+
+    /// Sends the written bytes in `range` to the disk, and waits for them if `wait` is set. This shortens the next sync,
+    /// but makes nothing durable.
+    ///
+    /// # Errors
+    /// As [`File::sync_data`], and with the same consequence.
+    fn write_out(&self, _range: Range<u64>, _wait: bool) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Notes that the bytes in `range` may be only in the page cache, where an earlier process has left them.
+    fn assume_unwritten(&self, _range: Range<u64>) {}
 
     /// Truncates the file to `length` bytes, or extends it with zeroes.
     ///

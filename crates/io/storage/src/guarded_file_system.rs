@@ -9,11 +9,13 @@
 //!   aren't tracked, because they can take a long time even on a healthy disk.
 
 use std::io::{self, ErrorKind, IoSlice};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
 use types::TimestampMs;
 
+use crate::backlog::RecordFile;
 use crate::descriptors::lacks_descriptors;
 use crate::directory_health::DirectoryHealth;
 use crate::file_names::{CLEANED, LOG};
@@ -31,8 +33,8 @@ pub(crate) struct GuardedFileSystem {
 struct GuardedFile {
     inner: Arc<dyn File>,
     health: Arc<DirectoryHealth>,
-    /// Whether the file holds records. Such a file must not use the disk space reserved for small writes.
-    records: bool,
+    /// Set if records can be written to the file. They must not use the disk space reserved for small writes.
+    records: Option<Arc<RecordFile>>,
 }
 
 impl GuardedFileSystem {
@@ -75,7 +77,12 @@ impl DirectoryHealth {
     }
 
     /// Runs a call that changes the disk. On a full disk it fails, without using the reserved space.
-    fn change<T>(&self, what: &str, path: Option<&Path>, call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    pub(crate) fn change<T>(
+        &self,
+        what: &str,
+        path: Option<&Path>,
+        call: impl FnOnce() -> io::Result<T>,
+    ) -> io::Result<T> {
         self.check()?;
         let _pending = self.begin();
         self.observe(what, path, call(), Self::fail_change)
@@ -132,12 +139,13 @@ pub(crate) fn is_process_limit(error: &io::Error) -> bool {
 }
 
 impl GuardedFile {
-    fn write(&self, call: impl Fn() -> io::Result<()>) -> io::Result<()> {
-        if self.records {
-            self.health.change("write in", None, call)
-        } else {
-            self.health.small_change("write in", None, call)
-        }
+    fn write(&self, position: u64, length: usize, call: impl Fn() -> io::Result<()>) -> io::Result<()> {
+        let Some(records) = &self.records else {
+            return self.health.small_change("write in", None, call);
+        };
+        self.health.change("write in", None, call)?;
+        records.on_written(position..position + length as u64);
+        Ok(())
     }
 }
 
@@ -153,15 +161,25 @@ impl File for GuardedFile {
     }
 
     fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
-        self.write(|| self.inner.write_all_at(bytes, position))
+        self.write(position, bytes.len(), || self.inner.write_all_at(bytes, position))
     }
 
     fn write_all_vectored_at(&self, slices: &[IoSlice<'_>], position: u64) -> io::Result<()> {
-        self.write(|| self.inner.write_all_vectored_at(slices, position))
+        let length = slices.iter().map(|slice| slice.len()).sum();
+        self.write(position, length, || self.inner.write_all_vectored_at(slices, position))
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.health.change("sync in", None, || self.inner.sync_data())
+        match &self.records {
+            Some(records) => records.sync(),
+            None => self.health.change("sync in", None, || self.inner.sync_data()),
+        }
+    }
+
+    fn assume_unwritten(&self, range: Range<u64>) {
+        if let Some(records) = &self.records {
+            records.on_written(range);
+        }
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
@@ -195,10 +213,12 @@ impl FileSystem for GuardedFileSystem {
         } else {
             self.health.read("open", Some(path), open)?
         };
+        let takes_records = mode.write && holds_records(path);
+        let records = takes_records.then(|| RecordFile::new(Arc::clone(&inner), Arc::clone(&self.health)));
         Ok(Arc::new(GuardedFile {
             inner,
             health: Arc::clone(&self.health),
-            records: holds_records(path),
+            records,
         }))
     }
 

@@ -9,6 +9,7 @@
 //! a power cut.
 
 mod atomic_file;
+mod backlog;
 mod checked_copy;
 mod checkpoint_file;
 mod descriptors;
@@ -30,12 +31,13 @@ mod suspect_segments;
 pub mod testing;
 
 pub use atomic_file::{create_dir_durably, read_file, read_text, write_file_atomically};
+pub use backlog::{Backlog, InFlight};
 pub use descriptors::{waiting_for_descriptors, with_file_budget};
 pub use directory::{
     Checkpoint, CheckpointEntry, CheckpointedOffsets, DirectoryError, DirectoryRemoval, Incarnation, KeptNote,
     LogDirectory, MetaProperties, PartitionDirectory, RetiredPartition, SeenMetadata, SetAsideLog, SetAsideNote,
 };
-pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall};
+pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall, STALLED_AFTER};
 pub use file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
 pub use log::{
     AgeCheck, BegunAppend, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, DeletionTask, EpochEntry,

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
@@ -65,6 +66,10 @@ impl File for RealFile {
 
     fn sync_data(&self) -> io::Result<()> {
         self.0.sync_data().map_err(lost_by_sync)
+    }
+
+    fn write_out(&self, range: Range<u64>, wait: bool) -> io::Result<()> {
+        platform::write_out(&self.0, range, wait)
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {

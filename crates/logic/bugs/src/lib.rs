@@ -166,6 +166,8 @@ pub enum Bug {
     SchemaAnsweredBeforeCommit,
     /// A broker remembers for good that an id names no schema.
     SchemaMissIsCached,
+    /// One sync covers all of a file's unsynced bytes, and a call that takes 10 s fails its directory.
+    LongSyncFailsDisk,
 }
 
 impl Bug {

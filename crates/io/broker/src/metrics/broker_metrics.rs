@@ -144,6 +144,31 @@ impl BrokerMetrics {
             "Ranges of damaged records that aren't repaired yet",
             self.replicas.damaged_ranges.clone(),
         );
+        registry.register(
+            "klamm_log_manager_stalled_log_directories",
+            "Data directories whose disk has made no progress for 10 s",
+            self.replicas.stalled_log_directories.clone(),
+        );
+        registry.register(
+            "klamm_log_disk_wait_seconds",
+            "How long the oldest running write or sync has seen no progress of its disk",
+            self.replicas.disk_wait_seconds.clone(),
+        );
+        registry.register(
+            "klamm_log_unwritten_bytes",
+            "Bytes of records that are only in the page cache",
+            self.replicas.unwritten_bytes.clone(),
+        );
+        registry.register(
+            "klamm_log_unwritten_limit_bytes",
+            "The unwritten bytes at which appends wait. Each data directory has an equal part",
+            self.replicas.unwritten_limit_bytes.clone(),
+        );
+        registry.register(
+            "klamm_log_delayed_appends",
+            "Appends that waited, because too many bytes were unwritten",
+            self.replicas.delayed_appends.clone(),
+        );
         let mut counter = |name: &str, text: &str, counter: &Counter| registry.register(name, text, counter.clone());
         counter(
             "klamm_log_repaired_segments",

@@ -172,6 +172,9 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
                 topic_id: topic.id,
                 partition: index,
             };
+            if self.replicas.is_postponed(id) {
+                continue;
+            }
             if let Some(handle) = self.start(id, registration.leader_epoch, &round) {
                 let shard = LedShard {
                     topic_id: topic.id,

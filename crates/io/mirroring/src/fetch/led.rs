@@ -162,7 +162,10 @@ impl Led {
                 .traffic()
                 .on_append(batch.bytes.len(), batch.header.record_count.unsigned_abs());
         }
-        copies.iter().map(Bytes::len).sum()
+        // The wait comes after the append, so that nothing can change between the decision and the write.
+        let bytes = copies.iter().map(Bytes::len).sum();
+        self.partition.leader_disk_ready(bytes).await;
+        bytes
     }
 
     pub(super) fn on_log_start(&self, mirror: &Running, start: Offset, now: TimestampMs) {

@@ -27,7 +27,6 @@ use storage::{
     Checkpoint, CheckpointEntry, DirectoryHealth, DirectoryRemoval, FileSystem, Incarnation, Log, LogConfig,
     LogDirectory, MetaProperties, RetiredPartition,
 };
-use tokio::time::Instant;
 use types::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, Offset, TimestampMs, TopicId, TopicIdPartition, TopicName,
     TopicPartition, Uuid,
@@ -37,9 +36,6 @@ use super::data_directory::{DataDirectory, UseError};
 use super::log_manager_error::LogManagerError;
 use super::set_aside::SetAsideLogs;
 use super::unopened::UnopenedLog;
-
-/// A directory goes offline when a write or sync hangs this long.
-const STALLED: Duration = Duration::from_secs(10);
 
 /// A log that was found at startup.
 #[derive(Debug)]
@@ -75,8 +71,6 @@ pub struct LogManager {
     /// The index of the data directory with this node's metadata log. The node can't run without that directory.
     pub(super) metadata: Option<usize>,
     pub(super) partitions: Mutex<Vec<usize>>,
-    /// For each directory, the id of its oldest unfinished write or sync, and when that call was first seen.
-    pub(super) pending: Mutex<Vec<Option<(u64, Instant)>>>,
     /// This process's boot id and broker epoch, once it is registered.
     pub(super) incarnation: Mutex<Option<Incarnation>>,
     /// Logs that couldn't be opened at startup because their directory was full.
@@ -109,7 +103,6 @@ impl LogManager {
             node,
             metadata: metadata.and_then(|metadata| paths.iter().position(|path| path == metadata)),
             partitions: Mutex::new(vec![0; directories.len()]),
-            pending: Mutex::new(vec![None; directories.len()]),
             incarnation: Mutex::default(),
             unopened: Mutex::default(),
             set_aside: Mutex::default(),
@@ -174,29 +167,11 @@ impl LogManager {
         self.directories.iter().any(|directory| directory.health.is_offline())
     }
 
-    /// Returns the age of the oldest running write or sync. If one hangs, its directory is taken offline.
-    ///
-    /// Call it several times a second, from a task that never waits for a disk.
-    pub fn watch_pending(&self, now: Instant) -> Duration {
-        let mut pending = self.pending.lock();
-        let mut oldest = Duration::ZERO;
-        for (seen, directory) in pending.iter_mut().zip(&self.directories) {
-            let ticket = directory.health.oldest_pending();
-            *seen = match (ticket, *seen) {
-                (Some(ticket), Some((before, since))) if ticket == before => Some((ticket, since)),
-                (ticket, _) => ticket.map(|ticket| (ticket, now)),
-            };
-            let Some((_, since)) = *seen else { continue };
-            let age = now.saturating_duration_since(since);
-            if age >= STALLED {
-                directory
-                    .health
-                    .fail_hanging(&format!("a write or sync hangs for {} s", age.as_secs()));
-            } else if !directory.health.is_offline() {
-                oldest = oldest.max(age);
-            }
-        }
-        oldest
+    /// The longest time for which the disk of an online directory has made no progress.
+    #[must_use]
+    pub fn without_progress(&self) -> Duration {
+        let online = self.healths().filter(|health| !health.is_offline());
+        online.map(|health| health.without_progress()).max().unwrap_or_default()
     }
 
     /// Runs `work` in every online directory. A directory that fails goes offline, and the others continue.
@@ -258,7 +233,7 @@ impl LogManager {
     }
 
     /// Chooses the online directory with the lowest `rank`, then with the fewest partitions, and increments its
-    /// count. A full directory is chosen only if all online directories are full. A `cordoned` one is chosen only if
+    /// count. A full or stalled directory is chosen only if all online ones are. A `cordoned` one is chosen only if
     /// no other has room, because the replica is already assigned to this broker.
     #[must_use]
     pub fn choose<K: Ord>(&self, cordoned: &[usize], rank: impl Fn(usize) -> K) -> usize {
@@ -269,7 +244,14 @@ impl LogManager {
             .enumerate()
             .filter(|(_, (_, data))| !data.health.is_offline());
         let at = online
-            .min_by_key(|(at, (count, data))| (data.health.is_full(), cordoned.contains(at), rank(*at), **count))
+            .min_by_key(|(at, (count, data))| {
+                (
+                    data.health.is_full() || data.health.is_stalled(),
+                    cordoned.contains(at),
+                    rank(*at),
+                    **count,
+                )
+            })
             .map(|(at, _)| at);
         if let Some(count) = at.and_then(|at| counts.get_mut(at)) {
             *count += 1;

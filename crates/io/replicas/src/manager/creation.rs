@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use futures::future::join_all;
 use metadata::balance::Volumes;
@@ -15,7 +14,7 @@ use super::removal::name_of;
 use super::replica_manager::ReplicaManager;
 use super::role_news::RoleNews;
 use super::volumes::arrival;
-use crate::logs::LogManagerError;
+use crate::logs::{FoundLog, LogManagerError};
 use crate::partition::{Partition, PartitionSettings, ReplicaDisk, RoleChange};
 
 /// Maximum number of logs that one job on a directory's thread pool creates. It is small so that the first partitions
@@ -23,7 +22,7 @@ use crate::partition::{Partition, PartitionSettings, ReplicaDisk, RoleChange};
 const MADE_AT_ONCE: usize = 64;
 
 /// For each new replica: the index of its log directory, and its log or the error of the creation. A replica has no
-/// entry if its directory went offline meanwhile.
+/// entry if its directory went offline meanwhile, or if its creation is postponed.
 type MadeLogs = HashMap<TopicIdPartition, (usize, Result<Log, Arc<LogManagerError>>)>;
 
 /// A cache of topic settings, so that they are resolved and stored once per topic, and not for each partition.
@@ -42,8 +41,10 @@ impl ReplicaManager {
         image: &Arc<MetadataImage>,
         ids: &BTreeSet<TopicIdPartition>,
     ) {
-        self.remove_replaced(image, ids).await;
-        self.restore_rescued(image, ids).await;
+        if !self.postponed.is_running() {
+            self.remove_replaced(image, ids).await;
+            self.restore_rescued(image, ids).await;
+        }
         let mut ids: Vec<TopicIdPartition> = ids.iter().copied().collect();
         let is_missing = |id: &TopicIdPartition| {
             self.partition(*id).is_none()
@@ -52,7 +53,7 @@ impl ReplicaManager {
                     .is_some_and(|it| it.replicas.contains(&self.shared.local))
         };
         let mut volumes = Volumes::default();
-        if self.logs.directory_count() > 1 && ids.iter().any(is_missing) {
+        if self.logs.directory_count() > 1 && !self.postponed.is_running() && ids.iter().any(is_missing) {
             volumes = self.volumes_to_choose_from(image).await;
             // The largest copies choose their directories first, as they did in the controller's plan.
             ids.sort_by_cached_key(|id| Reverse(image.running_move(*id).map_or(0, |moved| moved.replica_bytes)));
@@ -68,7 +69,18 @@ impl ReplicaManager {
                 };
                 if registration.replicas.contains(&self.shared.local) {
                     if let Some(partition) = self.hosted(image, *id, topic, &mut made, &mut settings) {
+                        if !partition.is_responsive().await {
+                            self.postpone_replica(*id);
+                            continue;
+                        }
+                        let was_postponed = self.missing.lock().remove(id);
+                        if was_postponed {
+                            partition.apply_settings(self.settings_of(image, *id, topic, &mut settings));
+                        }
                         self.apply_role(&partition, registration, topic, &mut news);
+                        if was_postponed {
+                            self.postponed.on_caught_up(*id);
+                        }
                     }
                 } else {
                     self.offline.lock().remove(id);
@@ -165,9 +177,13 @@ impl ReplicaManager {
         volumes: &mut Volumes,
     ) -> MadeLogs {
         let mut made = MadeLogs::new();
+        if self.postponed.is_running() {
+            return made;
+        }
         let mut jobs = Vec::new();
         for (directory, wanted) in self.wanted_logs(image, ids, settings, volumes) {
             let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
+            let topics = Vec::from_iter(wanted.iter().map(|log| log.name.topic.clone()));
             let replicas = Arc::clone(self);
             let make = move || {
                 let forgotten = replicas.forget_removed(directory).map_err(Arc::new);
@@ -182,8 +198,28 @@ impl ReplicaManager {
                 };
                 wanted.into_iter().map(make).collect::<Vec<_>>()
             };
-            let making = self.pool_of(directory).run(make);
-            jobs.push(async move { (directory, self.unless_offline(directory, making).await) });
+            let replicas = Arc::clone(self);
+            let making = async move {
+                let making = replicas.pool_of(directory).run(make);
+                replicas.unless_offline(directory, making).await.unwrap_or_default()
+            };
+            // The topic may be gone when a late log is ready. Logs from startup have the same problem, and a way out.
+            let keep = move |replicas: &Self, logs: Vec<(TopicIdPartition, Result<Log, _>)>| {
+                let found = logs.into_iter().zip(topics).filter_map(|((id, log), topic)| {
+                    let (log, high_watermark) = (Box::new(log.ok()?), Offset::ZERO);
+                    Some((
+                        id,
+                        FoundLog {
+                            log,
+                            topic,
+                            high_watermark,
+                            directory,
+                        },
+                    ))
+                });
+                replicas.found.lock().extend(found);
+            };
+            jobs.push(async move { (directory, self.or_postpone(directory, making, keep).await) });
         }
         for (directory, logs) in join_all(jobs).await {
             let logs = logs.into_iter().flatten();
@@ -263,8 +299,7 @@ impl ReplicaManager {
             (None, Some((directory, Ok(log)))) => (Box::new(log), directory, Offset::ZERO),
             (None, Some((_, Err(error)))) if error.is_passing() && !error.is_full() => {
                 self.shared.warn_of_limit(&*error);
-                self.missing.lock().insert(id);
-                self.lacks_descriptors.store(true, Ordering::Release);
+                self.postpone_replica(id);
                 return None;
             }
             (None, Some((_, Err(error)))) => {
@@ -279,6 +314,10 @@ impl ReplicaManager {
                 } else {
                     self.mark_offline(vec![id]);
                 }
+                return None;
+            }
+            (None, None) if self.postponed.is_running() => {
+                self.postpone_replica(id);
                 return None;
             }
             (None, None) => {
@@ -299,7 +338,6 @@ impl ReplicaManager {
             settings,
             high_watermark,
         );
-        self.missing.lock().remove(&id);
         self.hosted.write().insert(id, Arc::clone(&partition));
         self.shared.activity.outdate(directory, &storage::Checkpoint::ALL);
         if partition.needs_healing() {
@@ -317,6 +355,7 @@ fn registered(image: &MetadataImage, id: TopicIdPartition) -> Option<(&Partition
 mod tests {
     use std::io::ErrorKind;
     use std::path::{Path, PathBuf};
+    use std::sync::atomic::Ordering;
     use std::time::Duration;
 
     use metadata::ImageDelta;
@@ -440,7 +479,7 @@ mod tests {
                 topic_id: topic_id_of("a"),
                 partition: PartitionIndex(0),
             };
-            assert!(lone.replicas.lacks_descriptors.load(Ordering::Acquire));
+            assert!(lone.replicas.retries_missing.load(Ordering::Acquire));
             assert!(lone.replicas.offline_to_report().is_empty());
             disk.heal();
             lone.replicas.make_missing().await;

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use metadata::proto::PartitionId;
 use storage::DirectoryStatus;
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use types::{ErrorCode, TopicIdPartition};
 
 use super::ReplicaManager;
@@ -37,8 +38,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Waits for work on a directory, or returns `None` if the directory goes offline first. Work on a hanging disk
-    /// never returns, and must not keep this broker from applying metadata.
+    /// Waits for work on a directory, or returns `None` if the directory goes offline first. Work on a failed disk
+    /// may never return.
     pub async fn unless_offline<T>(&self, directory: usize, work: impl Future<Output = Option<T>>) -> Option<T> {
         tokio::pin!(work);
         loop {
@@ -51,6 +52,24 @@ impl ReplicaManager {
                 }
             }
         }
+    }
+
+    /// Like [`Self::unless_offline`], but also returns `None` if the directory stalls. Use it for work that may be repeated.
+    pub(crate) async fn unless_stalled<T>(&self, directory: usize, work: impl Future<Output = Option<T>>) -> Option<T> {
+        let mut work = std::pin::pin!(self.unless_offline(directory, work));
+        while !self.logs.health(directory).is_stalled() {
+            if let Ok(done) = timeout(OFFLINE_CHECK, &mut work).await {
+                return done;
+            }
+        }
+        None
+    }
+
+    /// Whether appends to all log directories may begin without [`Partition::leader_disk_ready`].
+    #[must_use]
+    pub fn are_disks_ready(&self) -> bool {
+        let mut all = self.shared.gates.iter().zip(self.logs.healths());
+        all.all(|(gate, health)| gate.is_open(health))
     }
 
     pub(super) fn mark_offline(&self, lost: Vec<TopicIdPartition>) {
@@ -91,14 +110,15 @@ impl ReplicaManager {
 
     /// Returns two lists for the controller, with up to 10,000 replicas each. The first has those whose directory
     /// is full, although the metadata doesn't say so yet. The second has the replicas whose directory has free space,
-    /// although the metadata says it is full.
+    /// although the metadata says it is full. A stalled directory counts as full.
     #[must_use]
     pub fn full_to_report(&self) -> (Vec<PartitionId>, Vec<PartitionId>) {
         let image = self.shared.image.load();
         let local = self.shared.local;
         let known = image.broker(local).map(|broker| &broker.full_replicas);
         let mut full: BTreeSet<TopicIdPartition> = self.missing.lock().clone();
-        for directory in (0..self.logs.directory_count()).filter(|at| self.logs.health(*at).is_full()) {
+        let takes_nothing = |at: &usize| self.logs.health(*at).is_full() || self.logs.health(*at).is_stalled();
+        for directory in (0..self.logs.directory_count()).filter(takes_nothing) {
             full.extend(self.partitions_in(directory).iter().map(|partition| partition.id()));
         }
         full.retain(|id| {
@@ -159,6 +179,7 @@ impl ReplicaManager {
         match written {
             Ok(()) => {
                 health.resume();
+                self.retries_missing.store(true, Ordering::Release);
                 true
             }
             Err(error) => {
@@ -168,12 +189,21 @@ impl ReplicaManager {
         }
     }
 
-    /// Retries creating the replicas whose log couldn't be created for lack of disk space or file descriptors.
+    /// Retries creating the replicas whose log couldn't be created for lack of disk space or file descriptors, and the
+    /// postponed ones.
     pub async fn make_missing(self: &Arc<Self>) {
         let _one = self.applying.lock().await;
-        let missing = std::mem::take(&mut *self.missing.lock());
-        let image = self.shared.image.load_full();
+        // A newer image may be waiting for the lock, and its deletions must come before its new logs.
+        let Some(image) = self.applied.lock().clone() else {
+            return;
+        };
+        let missing = self.missing.lock().clone();
         self.apply_partitions(&image, &missing).await;
+        let offline = self.offline.lock().clone();
+        self.missing
+            .lock()
+            .retain(|id| self.is_assigned(&image, *id) && !offline.contains(id));
+        self.remove_strays(&image).await;
     }
 
     /// Updates the gauges of the data directories.

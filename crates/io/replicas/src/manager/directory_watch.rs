@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::ReplicaManager;
 use crate::fault::FaultSink;
@@ -57,21 +57,18 @@ async fn watch(replicas: Arc<ReplicaManager>, changed: Arc<Notify>) {
             () = changed.notified() => {}
             () = sleep(ROUND) => {}
         }
-        replicas.logs().watch_pending(Instant::now());
-        let mut resumed = false;
         for at in 0..replicas.logs().directory_count() {
             if replicas.logs().health(at).is_offline() {
                 replicas.take_offline(at);
             }
             if replicas.logs().health(at).is_full() {
                 let job = Arc::clone(&replicas);
-                resumed |= replicas
-                    .unless_offline(at, replicas.pool_of(at).run(move || job.make_room(at)))
-                    .await
-                    == Some(true);
+                replicas
+                    .unless_stalled(at, replicas.pool_of(at).run(move || job.make_room(at)))
+                    .await;
             }
         }
-        if resumed | replicas.lacks_descriptors.swap(false, Ordering::AcqRel) {
+        if replicas.retries_missing.swap(false, Ordering::AcqRel) {
             replicas.make_missing().await;
         }
     }

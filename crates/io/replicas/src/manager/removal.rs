@@ -34,7 +34,7 @@ struct Retiring {
 type ByDirectory = BTreeMap<usize, Vec<Retiring>>;
 
 impl ReplicaManager {
-    /// Removes these replicas, which have moved to other brokers. Returns after their directories have been renamed.
+    /// Removes these replicas, which have moved to other brokers. Waits until their directories are renamed (POSTPONE-1).
     pub(super) async fn remove(self: &Arc<Self>, image: &MetadataImage, leaving: Vec<(TopicIdPartition, TopicName)>) {
         let applied = self.applied.lock().clone();
         let retiring = self.end_replicas(leaving, |partition| {
@@ -56,7 +56,7 @@ impl ReplicaManager {
                 ..note_of(partition, MOVE_UNCHECKED)
             })
         });
-        self.retire_directories(retiring).await;
+        self.retire_or_postpone(retiring).await;
     }
 
     /// Removes the replicas of the topics that `image` no longer has.
@@ -87,7 +87,7 @@ impl ReplicaManager {
                 log.delay = Duration::ZERO;
             }
         }
-        self.retire_directories(retiring).await;
+        self.retire_or_postpone(retiring).await;
     }
 
     /// Takes replicas out of service. `note` says which of their logs are set aside.
@@ -150,6 +150,10 @@ impl ReplicaManager {
             return;
         }
         *self.sorted_out.lock() = true;
+        if self.postponed.is_running() {
+            // A postponed task may be opening one of these logs.
+            return;
+        }
         // An unopened log has no replica that a later deletion or reassignment would remove. So each image is checked.
         let fate = |log: StoredLog<'_>| fate_of(image, self.shared.local, log);
         let delay = |topic: &TopicName| self.settings(image, topic).log.file_delete_delay;
@@ -271,6 +275,14 @@ impl ReplicaManager {
     pub(super) fn is_assigned(&self, image: &MetadataImage, id: TopicIdPartition) -> bool {
         let registration = image.partition(id);
         registration.is_some_and(|registration| registration.replicas.contains(&self.shared.local))
+    }
+
+    async fn retire_or_postpone(self: &Arc<Self>, retiring: ByDirectory) {
+        for (directory, logs) in retiring {
+            let replicas = Arc::clone(self);
+            let retire = async move { replicas.retire_directories([(directory, logs)].into()).await };
+            self.or_postpone(directory, retire, |_, _| {}).await;
+        }
     }
 
     /// Renames the logs' directories. Returns whether all logs that had to be set aside were.

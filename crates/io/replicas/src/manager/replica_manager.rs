@@ -18,6 +18,7 @@ use super::checkpoints::Removals;
 use super::cleaner::CleanerSettings;
 use super::creation::Settings;
 use super::moves::Moves;
+use super::postponed::Postponed;
 use crate::blocking::BlockingPool;
 use crate::broker_shared::BrokerShared;
 use crate::internal_topics::{OFFSETS_TOPIC, SHARE_STATE_TOPIC};
@@ -58,14 +59,15 @@ pub struct ReplicaManager {
     pub(super) removals: Vec<Removals>,
     /// Held while a metadata image is applied, because that creates and removes replicas.
     pub(super) applying: tokio::sync::Mutex<()>,
-    /// Replicas whose log couldn't be created because the directory was full.
+    /// Replicas whose log couldn't be created because the directory was full, and those that a stall has postponed.
     pub(super) missing: Mutex<BTreeSet<TopicIdPartition>>,
-    /// Whether some of `missing` lacked file descriptors. No event announces free ones, so a timer retries.
-    pub(super) lacks_descriptors: AtomicBool,
+    /// Whether a timer retries `missing`. No event announces free file descriptors, or a free lock.
+    pub(super) retries_missing: AtomicBool,
     /// Replicas whose directory is offline.
     pub(super) offline: Mutex<BTreeSet<TopicIdPartition>>,
     pub(super) offline_changed: watch::Sender<u64>,
     pub(super) moves: Moves,
+    pub(super) postponed: Postponed,
     /// The metadata that the replicas act on. `None` before the first image.
     pub(super) seen: watch::Sender<Option<SeenMetadata>>,
     /// Held during an operator's call about set-aside logs.
@@ -109,10 +111,11 @@ impl ReplicaManager {
             removals,
             applying: tokio::sync::Mutex::default(),
             missing: Mutex::default(),
-            lacks_descriptors: AtomicBool::new(false),
+            retries_missing: AtomicBool::new(false),
             offline: Mutex::default(),
             offline_changed: watch::Sender::new(0),
             moves: Moves::default(),
+            postponed: Postponed::default(),
             seen: watch::Sender::new(None),
             rescuing: tokio::sync::Mutex::default(),
             applied: Mutex::default(),
@@ -270,7 +273,7 @@ impl ReplicaManager {
                 .retain(|id| !delta.topics_deleted.contains_key(&id.topic_id));
             self.remove_topics(image, delta).await;
         }
-        self.apply_configs(image, delta);
+        self.apply_configs(image, delta).await;
         self.warn_of_missing_logs(image);
         self.note_lost_logs(image);
         let changed = self.without_lost_logs(image, &delta.partitions_changed);
@@ -290,7 +293,7 @@ impl ReplicaManager {
     }
 
     /// Gives the replicas their new settings.
-    fn apply_configs(&self, image: &MetadataImage, delta: &ImageDelta) {
+    async fn apply_configs(&self, image: &MetadataImage, delta: &ImageDelta) {
         let mut topics = BTreeSet::new();
         let mut concerns_all = false;
         for resource in &delta.configs_changed {
@@ -311,6 +314,10 @@ impl ReplicaManager {
         };
         let mut settings = Settings::new();
         for partition in partitions {
+            if !partition.is_responsive().await {
+                self.postpone_replica(partition.id());
+                continue;
+            }
             partition.apply_settings(self.settings_of(image, partition.id(), partition.topic(), &mut settings));
         }
     }
@@ -318,7 +325,9 @@ impl ReplicaManager {
     /// Lets the leaders check their ISR, and the followers their progress.
     pub(super) async fn check_lag(&self) {
         for id in self.shared.activity.busy() {
-            if let Some(partition) = self.partition(id) {
+            if let Some(partition) = self.partition(id)
+                && partition.is_responsive().await
+            {
                 partition.tick();
                 partition.check_progress();
             }

@@ -25,6 +25,9 @@ pub enum RescueError {
     /// A kept log was discarded or undeleted during the call.
     #[error("the kept logs have changed meanwhile: repeat the command")]
     NotKept,
+    /// The list of kept logs may be incomplete (POSTPONE-1).
+    #[error("the broker is still waiting for a slow or stalled disk: repeat the command when the disk has caught up")]
+    Stalled,
     /// The log's data directory went offline.
     #[error("the log directory of {0} is offline")]
     Offline(String),

@@ -24,7 +24,8 @@ pub(super) async fn check_retention(replicas: Arc<ReplicaManager>, directory: us
         }
         let (partitions, failures) = (replicas.partitions_in(directory), Arc::clone(&failures));
         let apply = move || {
-            for partition in partitions {
+            // On a stalled disk, the deletion would hold the partition's lock.
+            for partition in partitions.iter().filter(|it| !it.health().is_stalled()) {
                 if let Err(error) = partition.apply_retention()
                     && failures.is_due()
                 {

@@ -17,7 +17,7 @@ impl ReplicaManager {
     /// Stops replication, closes every log, and writes the clean-shutdown markers. No metadata is applied afterwards.
     /// Call it only once.
     ///
-    /// A failed or full directory gets no marker, so its logs are recovered at the next startup.
+    /// A failed, stalled or full directory gets no marker, so its logs are recovered at the next startup.
     pub async fn close(self: &Arc<Self>, threads: RecoveryThreads) {
         // The lock stays held until the process ends (CLOSE-1).
         std::mem::forget(self.applying.lock().await);
@@ -38,6 +38,14 @@ impl ReplicaManager {
     }
 
     fn close_directory(&self, directory: usize, threads: usize) -> Result<(), LogManagerError> {
+        if self.logs.health(directory).is_stalled() {
+            let (path, effect) = (
+                self.logs.path(directory).display(),
+                "the next startup recovers the logs",
+            );
+            logging::warn!(%path, effect, "the broker stops without closing a stalled log directory");
+            return Ok(());
+        }
         on_threads(threads, &self.partitions_in(directory), |partition| partition.close())?;
         self.write_checkpoints(directory)?;
         let seen = *self.seen.borrow();
@@ -45,7 +53,7 @@ impl ReplicaManager {
             self.logs.write_seen_metadata(directory, seen);
         }
         let has_unused = self.found.lock().values().any(|log| log.directory == directory);
-        if has_unused || self.logs.has_unopened(directory) {
+        if has_unused || self.logs.has_unopened(directory) || self.postponed.is_running() {
             logging::info!(
                 path = %self.logs.path(directory).display(),
                 effect = "the next startup recovers the logs",

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use config::ServerConfig;
 
-use super::{ReplicaManager, cleaner, directory_watch, kept_logs, maintenance, moved_logs};
+use super::{ReplicaManager, cleaner, directory_watch, disk_progress, kept_logs, maintenance, moved_logs};
 use crate::broker_shared::DiskQueues;
 use crate::fault::FaultSink;
 use crate::healing;
@@ -13,6 +13,7 @@ impl ReplicaManager {
     /// Starts the directory watch, the cleaner, the healer and the maintenance. They run until the async runtime shuts down.
     pub fn start_tasks(self: &Arc<Self>, config: &ServerConfig, faults: FaultSink, queues: DiskQueues) {
         directory_watch::start(self, faults);
+        disk_progress::start(self);
         cleaner::start(self, config);
         healing::start(self, config);
         tokio::spawn(moved_logs::run(Arc::clone(self)));

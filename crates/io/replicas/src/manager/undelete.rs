@@ -51,6 +51,9 @@ impl ReplicaManager {
         wanted: Option<&BTreeSet<i32>>,
         work: impl Fn(&LogManager, usize, SetAsideLog) -> Result<T, LogManagerError> + Copy + Send + 'static,
     ) -> Result<Vec<T>, RescueError> {
+        if self.postponed.is_running() {
+            return Err(RescueError::Stalled);
+        }
         let (mut all, mut seen, mut results) = (self.kept_logs(), BTreeSet::new(), Vec::new());
         all.retain(|(_, log)| {
             let index = log.note.partition.partition.0;

@@ -56,7 +56,7 @@ impl ReplicaManager {
         let (at, logs) = (*directories.first()?, Arc::clone(&self.logs));
         // The directory's other pool may be busy with syncs.
         let asked = self.reads_of(at).run(move || logs.volume(at));
-        let (total, free) = self.unless_offline(at, asked).await??;
+        let (total, free) = self.unless_stalled(at, asked).await??;
         let is_full = directories.iter().all(|at| self.logs.health(*at).is_full());
         let free = if is_full { 0 } else { free };
         Some(Volume {

@@ -50,7 +50,7 @@ async fn apply(
 ) {
     let mut snapshot: Option<Vec<Bytes>> = None;
     let mut is_first = true;
-    while let Some(chunk) = chunks.recv().await {
+    while let Some(chunk) = publisher.announce_until(chunks.recv()).await {
         if std::mem::take(&mut is_first) {
             // Metadata gives the broker its roles, in which it stores times. The machine's clock may be wrong from boot.
             let compared = async {

@@ -151,6 +151,26 @@ impl MetadataPublisher {
         }
     }
 
+    /// Tells the listeners of each replica that gets its log or its role late, until `next` is ready. Call it only between
+    /// two batches of metadata.
+    pub(super) async fn announce_until<T>(&self, next: impl Future<Output = T>) -> T {
+        tokio::pin!(next);
+        loop {
+            let partitions_changed = tokio::select! {
+                biased;
+                caught_up = self.replicas.caught_up() => caught_up,
+                next = &mut next => return next,
+            };
+            let delta = ImageDelta {
+                partitions_changed,
+                ..ImageDelta::default()
+            };
+            for listener in &self.listeners {
+                listener.on_image(&self.shared.image.load_full(), &delta);
+            }
+        }
+    }
+
     /// Log end offsets of this broker's replicas for partitions without an eligible leader. The list is nearly always
     /// empty.
     ///

@@ -348,7 +348,7 @@ impl BrokerSession {
 
     fn heartbeat(&self) -> Heartbeat {
         let replicas = self.publisher.replicas();
-        let pending = replicas.logs().watch_pending(Instant::now());
+        let pending = replicas.logs().without_progress();
         let offline = replicas.logs().offline_directory_ids();
         let (full_replicas, not_full_replicas) = replicas.full_to_report();
         let shared = self.publisher.shared();

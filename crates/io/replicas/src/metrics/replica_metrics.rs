@@ -1,5 +1,7 @@
 //! The counters and gauges of the replicas, their logs and the applied metadata.
 
+use std::sync::atomic::AtomicU64;
+
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 
@@ -37,6 +39,16 @@ pub struct ReplicaMetrics {
     pub offline_log_directories: Gauge,
     /// The number of data directories that are too full to accept records.
     pub full_log_directories: Gauge,
+    /// Data directories whose disk makes no progress.
+    pub stalled_log_directories: Gauge,
+    /// The longest time for which a running write or sync has seen no progress of its disk.
+    pub disk_wait_seconds: Gauge<f64, AtomicU64>,
+    /// Bytes of records that are only in the page cache.
+    pub unwritten_bytes: Gauge,
+    /// The unwritten bytes at which appends wait.
+    pub unwritten_limit_bytes: Gauge,
+    /// Appends that have waited, because too many bytes were unwritten.
+    pub delayed_appends: Counter,
     /// Logs that are set aside.
     pub set_aside_logs: Gauge,
     /// Replicas whose log can't be compacted.

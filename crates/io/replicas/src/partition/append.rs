@@ -145,7 +145,10 @@ impl Partition {
     ) -> Result<Appended, AppendError> {
         let header = batch.header;
         let (now, steady) = (self.shared.clock.now(), self.shared.steady.now());
-        let _writer = self.writer_or_offline().map_err(AppendError::Log)?;
+        // If an earlier write hangs, the leadership moves, and the producer must follow it.
+        let _writer = self
+            .writer_while(|| self.is_named_leader())
+            .ok_or(AppendError::NotLeader)?;
         let mut state = self.lock();
         // Coordinators name their epoch. They would unload their state after this refusal (STALL-1).
         let is_produced = matches!(kind, BatchKind::Records(_)) && leader_epoch.is_none();

@@ -70,3 +70,4 @@ pub use role::RoleChange;
 pub use tiered::{RemoteRead, TierStatus};
 pub(crate) use truncation::Cut;
 pub use writer::REACTOR_WRITES;
+pub(crate) use writer::handed_over;

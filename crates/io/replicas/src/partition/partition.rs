@@ -30,6 +30,7 @@ use super::progress::FollowProgress;
 use super::stall::StallMark;
 use super::tiered::TierState;
 use super::wakes::{Waiter, Wakes};
+use super::writer::{WAIT_IN_PLACE, handed_over};
 use crate::broker_shared::BrokerShared;
 use crate::metrics::{ReplicaMetrics, TopicTraffic};
 
@@ -79,6 +80,8 @@ pub struct Partition {
     pub(super) settings: ArcSwap<PartitionSettings>,
     /// Held while the log's files are changed. It must be locked before `state` (WRITER-1).
     pub(super) writer: Mutex<()>,
+    /// The number of threads that have waited long for `writer` (WRITER-4).
+    pub(super) long_waits: AtomicUsize,
     /// Set when the replica is dropped after a disk failure. Threads then stop waiting for `writer` (WRITER-2).
     pub(super) given_up: AtomicBool,
     /// Set when the replica is removed. Its directory is then renamed, and the old paths may belong to a new topic.
@@ -263,6 +266,7 @@ impl Partition {
             health: ArcSwap::new(health),
             settings: ArcSwap::new(settings),
             writer: Mutex::new(()),
+            long_waits: AtomicUsize::new(0),
             given_up: AtomicBool::new(false),
             flush_timed: AtomicBool::new(false),
             behind: AtomicBool::new(false),
@@ -297,7 +301,9 @@ impl Partition {
     }
 
     pub(super) fn lock(&self) -> StateGuard<'_> {
-        StateGuard::new(self.state.lock(), self)
+        // A roll or a truncation holds the lock while it waits for the disk (WRITER-3).
+        let state = self.state.try_lock_for(WAIT_IN_PLACE);
+        StateGuard::new(state.unwrap_or_else(|| handed_over(|| self.state.lock())), self)
     }
 
     pub(super) fn try_lock_for(&self, wait: Duration) -> Option<StateGuard<'_>> {

@@ -10,21 +10,29 @@
 //! WRITER-3: at most [`REACTOR_WRITES`] threads of the async runtime write at a time. Any further thread first hands
 //! its tasks to another thread (`block_in_place`), and so does every thread while the disk is slow. Otherwise reads and
 //! heartbeats would wait for the disk.
+//!
+//! WRITER-4: appends first wait for [`Partition::disk_ready`], which takes no thread. So a slow disk, a writer lock that
+//! is held for long, or a lack of CPU doesn't turn each connection into a thread.
 
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::MutexGuard;
-use storage::{BegunAppend, DirectoryHealth, LogError, PendingAppend};
+use storage::{BegunAppend, LogError};
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::time::{sleep, timeout};
 use types::TimestampMs;
 
 use super::gauges::StateGuard;
 use super::partition::{Partition, State};
 use crate::blocking::CORES;
+use crate::write_gate::{Appender, WriteGate};
 
+/// A thread waits this long for a lock before it hands its tasks to another thread. The holder has usually only lost its
+/// core, and another thread would make that worse.
+pub(super) const WAIT_IN_PLACE: Duration = Duration::from_millis(5);
 /// How often a wait for the writer lock checks whether the directory is offline.
 const PATIENCE: Duration = Duration::from_millis(100);
 /// Maximum number of async runtime threads that may be blocked in log writes at once. The runtime must have more
@@ -52,7 +60,7 @@ pub(super) enum Written<T> {
 }
 
 /// Runs work that may block, after moving this thread's other async tasks to another thread.
-pub(super) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
+pub(crate) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
     let threads = Handle::try_current().is_ok_and(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread);
     if threads {
         tokio::task::block_in_place(work)
@@ -61,38 +69,110 @@ pub(super) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Writes an append's bytes (WRITER-3). Up to `REACTOR_WRITES` concurrent writers block their runtime thread, because
-/// `block_in_place` costs more than an ordinary write.
-fn write(pending: &PendingAppend, writing: &AtomicUsize, health: &DirectoryHealth) -> Result<(), LogError> {
-    let few = writing.fetch_add(1, Ordering::AcqRel) < *REACTOR_WRITES;
-    let began = Instant::now();
-    let written = if few && !health.is_slow() {
-        pending.write()
-    } else {
-        handed_over(|| pending.write())
-    };
-    health.note_slow(began.elapsed() > SLOW);
-    writing.fetch_sub(1, Ordering::AcqRel);
-    written
-}
-
 impl Partition {
+    fn gate(&self) -> &WriteGate {
+        &self.shared.gates[self.directory()]
+    }
+
+    /// Waits until the log's directory has room for an append of this size (GATE-1), and a thread for it (WRITER-4).
+    pub(crate) async fn disk_ready(&self, bytes: usize, appender: Appender) {
+        let gate = self.gate();
+        if bytes > 0 && !gate.has_room(&self.health.load()) {
+            self.shared.metrics.delayed_appends.inc();
+            let _ = gate.enqueue(bytes as u64, appender).await;
+        }
+        loop {
+            let is_held_up = self.long_waits.load(Ordering::Relaxed) > 0;
+            if (!is_held_up && gate.has_thread()) || self.is_lost() {
+                return;
+            } else if is_held_up {
+                sleep(PATIENCE).await;
+            } else {
+                let _ = timeout(PATIENCE, gate.free_thread()).await;
+            }
+        }
+    }
+
+    /// Waits until the leader's disk takes an append of this size. Returns false if the leadership moves first.
+    pub async fn leader_disk_ready(&self, bytes: usize) -> bool {
+        if self.is_disk_ready() {
+            return true;
+        }
+        let mut ready = Box::pin(self.disk_ready(bytes, Appender::Client));
+        while self.is_named_leader() {
+            if timeout(PATIENCE, &mut ready).await.is_ok() {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Whether [`Self::disk_ready`] is certain to return at once.
+    pub(crate) fn is_disk_ready(&self) -> bool {
+        self.gate().is_open(&self.health.load())
+    }
+
+    /// Whether a call to a stalled disk holds the partition's lock. It doesn't wait for a disk.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.health.load().is_stalled() && self.try_lock_for(WAIT_IN_PLACE).is_none()
+    }
+
+    /// Waits until the partition's lock is free. Returns false if the directory stalls first.
+    pub(crate) async fn is_responsive(&self) -> bool {
+        while self.try_lock_for(WAIT_IN_PLACE).is_none() {
+            if self.health.load().is_stalled() {
+                return false;
+            }
+            sleep(PATIENCE).await;
+        }
+        true
+    }
+
+    /// Whether the metadata names this broker as the leader. It takes no lock.
+    pub(super) fn is_named_leader(&self) -> bool {
+        let image = self.shared.image.load();
+        image
+            .partition(self.id)
+            .is_some_and(|it| it.leader == Some(self.shared.local))
+    }
+
+    fn is_lost(&self) -> bool {
+        self.health.load().is_offline() || self.given_up.load(Ordering::Acquire)
+    }
+
     /// Acquires the writer lock. Returns `None` if the wait ends because the log directory is offline, or because the
     /// broker has dropped the replica after a disk failure (WRITER-2).
     pub(super) fn writer(&self) -> Option<MutexGuard<'_, ()>> {
-        if let Some(place) = self.writer.try_lock() {
-            return Some(place);
+        self.writer_while(|| true)
+    }
+
+    /// Like [`Self::writer`], but waits only while `is_wanted`.
+    pub(super) fn writer_while(&self, is_wanted: impl Fn() -> bool) -> Option<MutexGuard<'_, ()>> {
+        let mut place = self.writer.try_lock();
+        if place.is_some() || !is_wanted() {
+            return place;
         }
-        handed_over(|| {
-            loop {
-                if let Some(place) = self.writer.try_lock_for(PATIENCE) {
-                    return Some(place);
-                }
-                if self.health.load().is_offline() || self.given_up.load(Ordering::Acquire) {
-                    return None;
-                }
+        let gate = self.gate();
+        place = gate.occupy(|| {
+            let place = self.writer.try_lock_for(WAIT_IN_PLACE);
+            place.or_else(|| handed_over(|| self.writer.try_lock_for(PATIENCE)))
+        });
+        if place.is_none() {
+            // From here on, this thread holds back only the appends to this log.
+            let counts = [&self.long_waits, &gate.long_waits];
+            for count in counts {
+                count.fetch_add(1, Ordering::Relaxed);
             }
-        })
+            handed_over(|| {
+                while place.is_none() && !self.is_lost() && is_wanted() {
+                    place = self.writer.try_lock_for(PATIENCE);
+                }
+            });
+            for count in counts {
+                count.fetch_sub(1, Ordering::Relaxed);
+            }
+        }
+        place
     }
 
     /// Like [`Self::writer`], but returns `LogError::Poisoned` instead of `None`.
@@ -109,6 +189,28 @@ impl Partition {
         &self,
         batches: &[Bytes],
         now: TimestampMs,
+        state: StateGuard<'a>,
+        has_role: impl FnOnce(&State) -> bool,
+    ) -> Result<Written<StateGuard<'a>>, NotWritten> {
+        let (gate, health) = (self.gate(), self.health.load());
+        let write = || {
+            let began = Instant::now();
+            let written = self.write_blocking(batches, now, state, has_role);
+            health.note_slow(began.elapsed() > SLOW);
+            written
+        };
+        // A few writers block their runtime thread, because `block_in_place` costs more than an ordinary write (WRITER-3).
+        let in_place = self.shared.writing.fetch_add(1, Ordering::AcqRel) < *REACTOR_WRITES && !health.is_slow();
+        let written = gate.occupy(|| if in_place { write() } else { handed_over(write) });
+        self.shared.writing.fetch_sub(1, Ordering::AcqRel);
+        gate.check_backlog(&health);
+        written
+    }
+
+    fn write_blocking<'a>(
+        &self,
+        batches: &[Bytes],
+        now: TimestampMs,
         mut state: StateGuard<'a>,
         has_role: impl FnOnce(&State) -> bool,
     ) -> Result<Written<StateGuard<'a>>, NotWritten> {
@@ -121,7 +223,7 @@ impl Partition {
             Ok(BegunAppend::Pending(pending)) => pending,
             Err(error) => return Err(self.not_written(error)),
         };
-        let written = state.unlocked(|| write(&pending, &self.shared.writing, &self.health.load()));
+        let written = state.unlocked(|| pending.write());
         if !has_role(&state) {
             let abandoned = state.log.abandon_append(pending);
             return abandoned.map(|()| Written::Deposed).map_err(NotWritten::Failed);

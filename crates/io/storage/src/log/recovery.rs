@@ -177,6 +177,10 @@ impl Log {
             if input.distrusts_cache {
                 self.write_again(from)?;
             }
+            let active = self.segments.active();
+            if let Some(file) = active.opened_file().filter(|_| self.log_end_offset > trusted) {
+                file.assume_unwritten(from..active.size_bytes);
+            }
             let may_have_written = !intact || input.distrusts_cache || self.damage.has_gaps;
             if let Some(changed) = changed.filter(|_| may_have_written) {
                 keep_young(self.files.fs(), &path, changed);

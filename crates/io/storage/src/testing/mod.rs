@@ -8,4 +8,4 @@ mod conformance;
 mod memory;
 
 pub use conformance::file_system_conformance;
-pub use memory::{CachedReads, MemoryFileSystem, Operation, Step};
+pub use memory::{CachedReads, DeviceWrite, MemoryFileSystem, Operation, Step};

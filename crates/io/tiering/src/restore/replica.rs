@@ -211,6 +211,7 @@ impl RestoredReplica {
 
     /// Appends the next batches, which come from `object` and match its checksum.
     pub(super) async fn append(&self, tier: &Tier, object: &str, bytes: Bytes) -> Result<(), Stop> {
+        self.partition.leader_disk_ready(bytes.len()).await;
         let (epoch, start, mut losses) = (
             self.epoch,
             (self.lowest_epoch(), self.local_start()),

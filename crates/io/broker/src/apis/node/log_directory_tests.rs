@@ -11,7 +11,7 @@ use ::metadata::proto::{
 use bytes::Bytes;
 use records::{BatchBuilder, NewRecord};
 use storage::testing::{MemoryFileSystem, Operation};
-use storage::{Checkpoint, FileSystem, RealFileSystem};
+use storage::{Checkpoint, FileSystem};
 use types::{BootId, BrokerEpoch, BrokerId, Clock, ErrorCode, Offset, PartitionIndex};
 use wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -307,20 +307,16 @@ async fn where_a_failed_directory_keeps_its_mark_the_others_lose_theirs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_hangs_for_ten_seconds_takes_its_directory_offline() {
+async fn a_producer_waits_while_too_many_bytes_are_unwritten() {
     let broker = LoneBroker::with_topics(&["a"]).await;
-    let logs = broker.context().replicas.logs();
-    let health = logs.health(0);
-    logs.write_incarnation(&BootId("boot".to_owned()), BrokerEpoch(1))
-        .unwrap();
-    let hangs = health.begin();
-    logs.watch_pending(tokio::time::Instant::now());
-    tokio::time::advance(std::time::Duration::from_secs(9)).await;
-    let age = logs.watch_pending(tokio::time::Instant::now());
-    assert!(age.as_secs() >= 9 && !health.is_offline());
-    tokio::time::advance(std::time::Duration::from_secs(2)).await;
-    logs.watch_pending(tokio::time::Instant::now());
-    assert!(health.is_offline());
-    unmarked(&RealFileSystem, logs.path(0)).await;
-    drop(hangs);
+    let health = Arc::clone(broker.context().replicas.logs().health(0));
+    let backlog = health.backlog().hold(1 << 40);
+    let mut request = Box::pin(produced(&broker));
+    assert!(
+        tokio::time::timeout(Duration::from_secs(5), &mut request)
+            .await
+            .is_err()
+    );
+    drop(backlog);
+    assert_eq!(request.await, (ErrorCode::None, 0));
 }

@@ -93,7 +93,7 @@ async fn pass_on(
 pub(super) fn refusal(error: RescueError) -> ApiError {
     let code = match error {
         RescueError::Unknown(_) | RescueError::Rescued(_) | RescueError::NotKept => ErrorCode::InvalidRequest,
-        RescueError::Offline(_) | RescueError::Disk(_) => ErrorCode::KafkaStorageError,
+        RescueError::Offline(_) | RescueError::Stalled | RescueError::Disk(_) => ErrorCode::KafkaStorageError,
     };
     ApiError::new(code, error.to_string())
 }

@@ -16,6 +16,7 @@ pub(super) mod list_offsets;
 pub(super) mod offset_for_leader_epoch;
 pub(super) mod produce;
 mod produce_checks;
+mod produce_delay;
 mod produce_failure;
 mod produce_in_transaction;
 mod produce_outcome;

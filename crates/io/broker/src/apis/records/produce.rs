@@ -1,7 +1,7 @@
 //! Produce (0): appends one batch per partition, and responds when the producer's `acks` setting is satisfied.
 //!
 //! PRODUCE-1: appends keep the order of a connection's requests. Usually every append of a request happens before the
-//! handler's first await. The exceptions are a batch whose check waits for a thread or the schema registry, and a
+//! handler's first await. The exceptions are a batch that waits for the disk, a thread or the schema registry, and a
 //! transaction's first batch, which waits for its coordinator. The connection reads no further request meanwhile (CONN-7).
 //! PRODUCE-2: a request with acks=0 gets no response. If it fails, the connection is closed, as in Kafka.
 //! PRODUCE-3: every record is checked before its batch is appended (VALID). Only short checks run on the async worker.
@@ -29,6 +29,7 @@ use super::check_threads::{CheckQueue, making_way};
 use super::current_leader::NamedLeaders;
 use super::departure_notice;
 use super::produce_checks::{BatchCheck, Budget, Checked, Progress, REQUEST_DECOMPRESSED_BYTES_MAX};
+use super::produce_delay::wait_for_disks;
 use super::produce_failure::Failure;
 use super::produce_in_transaction::{FirstBatch, enlist, has_several_producers, producer_of, protocol_of};
 use super::produce_outcome::{ProducedPartition, Taken, Target};
@@ -64,6 +65,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let arrived = Instant::now();
     let deadline = arrived + timeout(timeout_ms).min(WAIT_MAX);
     let acks = Acks::from_wire(acks);
+    if !broker.replicas.are_disks_ready() {
+        // A producer with acks=0 has no timeout, and wouldn't repeat its batches.
+        let patience = if acks == Some(Acks::None) {
+            WAIT_MAX
+        } else {
+            deadline - arrived
+        };
+        Box::pin(wait_for_disks(&broker, &request.client, &topic_data, patience)).await?;
+    }
     let transactional_id = transactional_id.map(|id| id.to_string());
     let mut appender = BatchAppender {
         has_several_producers: transactional_id.is_some() && has_several_producers(&topic_data),
@@ -359,6 +369,7 @@ impl BatchAppender<'_> {
         {
             return counted(&target.partition, outcome);
         }
+        target.partition.leader_disk_ready(0).await;
         self.append_checked(target, checked)
     }
 

@@ -15,7 +15,9 @@ use types::{ErrorCode, FollowId, TopicIdPartition};
 use super::super::to_leader::{Closed, ToLeaderTx, unfollow};
 use super::{FULL_PAUSE, LaneTask};
 use crate::blocking::yield_after;
-use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback};
+use crate::internal_topics::is_internal;
+use crate::partition::{Cut, Partition, PushError, PushOutcome, Setback, handed_over};
+use crate::write_gate::Appender;
 
 /// Each partition that already pauses on a stream adds this to the minimum pause of the next one, up to the limit below.
 const CROWD_PAUSE: Duration = Duration::from_micros(500);
@@ -32,6 +34,7 @@ impl LaneTask {
     pub(super) async fn handle(&mut self, message: LeaderToFollower, tx: &ToLeaderTx) -> Result<(), Closed> {
         match message.message {
             Some(FromLeader::Pushes(batch)) => {
+                self.wait_for_disk(&batch.pushes, tx).await?;
                 for push in &batch.pushes {
                     self.on_push(push, tx).await?;
                 }
@@ -53,13 +56,17 @@ impl LaneTask {
                 let Some(partition) = self.partition_of(FollowId(answer.follow_id)) else {
                     return Ok(());
                 };
-                self.follow_again(&partition, partition.on_truncate(&answer), tx).await
+                self.fetcher.sync_backlog(&partition).await;
+                let cut = handed_over(|| partition.on_truncate(&answer));
+                self.follow_again(&partition, cut, tx).await
             }
             Some(FromLeader::Restart(answer)) => {
                 let Some(partition) = self.partition_of(FollowId(answer.follow_id)) else {
                     return Ok(());
                 };
-                self.follow_again(&partition, partition.on_restart(&answer), tx).await
+                self.fetcher.sync_backlog(&partition).await;
+                let cut = handed_over(|| partition.on_restart(&answer));
+                self.follow_again(&partition, cut, tx).await
             }
             Some(FromLeader::Refused(refused)) => {
                 let Some(id) = self.by_follow.get(&FollowId(refused.follow_id)).copied() else {
@@ -81,6 +88,29 @@ impl LaneTask {
             }
             Some(FromLeader::Accepted(_) | FromLeader::Copy(_)) | None => Ok(()),
         }
+    }
+
+    /// Waits until the stream's log directory takes these batches. The coordinators' records never wait.
+    async fn wait_for_disk(&self, pushes: &[Push], tx: &ToLeaderTx) -> Result<(), Closed> {
+        let mut with_records = pushes.iter().filter(|push| !push.records.is_empty());
+        let partition = with_records.find_map(|push| self.partition_of(FollowId(push.follow_id)));
+        let Some(partition) = partition.filter(|it| !it.is_disk_ready() && !is_internal(it.topic().as_str())) else {
+            return Ok(());
+        };
+        self.send_acks(tx).await?;
+        // No producer waits for a replica that catches up, so it gets no more than one of them.
+        let appender = if self.lane == Lane::Tail {
+            Appender::Follower
+        } else {
+            Appender::Client
+        };
+        let bytes = pushes.iter().map(|push| push.records.len()).sum();
+        // The stream isn't read meanwhile, so Metadata requests must not wait for a sign of life on it (PEER-3).
+        let peers = &self.fetcher.shared.peers;
+        peers.on_closed(self.route.leader);
+        partition.disk_ready(bytes, appender).await;
+        peers.on_reached(self.route.leader);
+        Ok(())
     }
 
     /// Asks the leader for the partition's records again after a truncation. `done` is the truncation's result.

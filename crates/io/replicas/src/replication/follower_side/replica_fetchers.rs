@@ -48,6 +48,20 @@ impl FetcherShared {
         pool.run(move || drop(replicas.write_checkpoints(directory))).await;
     }
 
+    /// Syncs a log before its truncation, if the disk is behind. The truncation's own sync holds the partition's lock.
+    pub(super) async fn sync_backlog(&self, partition: &Arc<Partition>) {
+        let health = partition.health();
+        while health.is_stalled() && !health.is_offline() {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        if health.backlog().bytes() > health.backlog().step_bytes()
+            && let Some(replicas) = self.replicas.get().and_then(Weak::upgrade)
+        {
+            let (pool, partition) = (replicas.pool_of(partition.directory()), Arc::clone(partition));
+            pool.run(move || drop(partition.flush())).await;
+        }
+    }
+
     /// How long the follower throttle pauses this partition, if at all. See [`ReplicaManager::must_wait`].
     pub(crate) fn must_wait(&self, partition: &Partition) -> Option<Duration> {
         self.replicas.get()?.upgrade()?.must_wait(partition)

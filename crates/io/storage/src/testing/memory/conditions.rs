@@ -18,7 +18,21 @@ pub enum CachedReads {
     Nothing,
 }
 
+/// A call for which a real disk would need time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DeviceWrite {
+    /// The bytes that the call has moved from the page cache to the disk.
+    pub bytes: u64,
+    /// Whether the call was a sync, and not only a step before one.
+    pub is_sync: bool,
+}
+
 impl MemoryFileSystem {
+    /// The syncs and their steps since the last call of this method. The first call starts the recording.
+    pub fn take_device_writes(&self) -> Vec<DeviceWrite> {
+        self.state.lock().device_writes.replace(Vec::new()).unwrap_or_default()
+    }
+
     /// Sets the modification time that later writes give to files. Until this is called, files have no modification
     /// time.
     pub fn set_clock(&self, now: TimestampMs) {

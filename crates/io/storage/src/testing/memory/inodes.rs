@@ -51,6 +51,8 @@ pub(super) struct FileNode {
     pub(super) changed: Option<TimestampMs>,
     /// A fake creation time that is unique for every file and every copy.
     pub(super) created_ns: u64,
+    /// The written bytes that no sync and no step of one has taken yet.
+    pub(super) dirty_bytes: u64,
     synced: Vec<u8>,
     unsynced: Vec<FileChange>,
 }
@@ -65,6 +67,7 @@ impl FileNode {
 
     pub(super) fn write(&mut self, position: usize, bytes: &[u8]) {
         write_into(&mut self.current, position, bytes);
+        self.dirty_bytes += bytes.len() as u64;
         self.unsynced.push(FileChange::Write {
             position,
             bytes: bytes.to_vec(),
@@ -107,6 +110,7 @@ impl FileNode {
             allocated: self.allocated,
             changed: self.changed,
             created_ns: self.created_ns + COPIED_LATER_NS,
+            dirty_bytes: 0,
             synced: self.current.clone(),
             unsynced: Vec::new(),
         }

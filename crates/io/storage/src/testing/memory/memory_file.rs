@@ -1,13 +1,14 @@
 //! An open file on the simulated in-memory disk.
 
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 use types::TimestampMs;
 
-use super::conditions::CachedReads;
+use super::conditions::{CachedReads, DeviceWrite};
 use super::inodes::FileNode;
 use super::memory_file_system::{MemoryFileSystem, Operation, State};
 use crate::file_system::{File, OpenMode};
@@ -30,6 +31,30 @@ impl MemoryFile {
         }
         state.check(operation, &self.path)?;
         Ok(state)
+    }
+
+    fn write_to_device(&self, most_bytes: u64, is_sync: bool) -> io::Result<()> {
+        match self.begin(Operation::SyncData) {
+            Ok(mut state) => {
+                let mut node = self.node.lock();
+                let bytes = node.dirty_bytes.min(most_bytes);
+                node.dirty_bytes -= bytes;
+                if is_sync {
+                    node.sync();
+                }
+                if let Some(writes) = &mut state.device_writes {
+                    writes.push(DeviceWrite { bytes, is_sync });
+                }
+                Ok(())
+            }
+            Err(error) => {
+                let state = self.disk.state.lock();
+                if state.life == self.life && state.calls_left != Some(0) {
+                    self.node.lock().fail_sync();
+                }
+                Err(error)
+            }
+        }
     }
 }
 
@@ -101,18 +126,14 @@ impl File for MemoryFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        match self.begin(Operation::SyncData) {
-            Ok(_state) => {
-                self.node.lock().sync();
-                Ok(())
-            }
-            Err(error) => {
-                let state = self.disk.state.lock();
-                if state.life == self.life && state.calls_left != Some(0) {
-                    self.node.lock().fail_sync();
-                }
-                Err(error)
-            }
+        self.write_to_device(u64::MAX, true)
+    }
+
+    fn write_out(&self, range: Range<u64>, wait: bool) -> io::Result<()> {
+        if wait {
+            self.write_to_device(range.end - range.start, false)
+        } else {
+            Ok(())
         }
     }
 

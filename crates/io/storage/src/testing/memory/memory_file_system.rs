@@ -12,7 +12,7 @@ use std::sync::Arc;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use types::TimestampMs;
 
-use super::conditions::CachedReads;
+use super::conditions::{CachedReads, DeviceWrite};
 use super::inodes::{DirectoryNode, FileNode, Node, SeededRandom};
 use super::memory_file::MemoryFile;
 use crate::file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
@@ -89,6 +89,8 @@ pub(super) struct State {
     /// If set, opening or reading a path that contains this text hangs.
     pub(super) stalled: Option<String>,
     pub(super) stalled_calls: usize,
+    /// `None` until a test asks for them.
+    pub(super) device_writes: Option<Vec<DeviceWrite>>,
 }
 
 /// A simulated disk in memory. Clones share the same disk.

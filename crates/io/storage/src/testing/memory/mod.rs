@@ -7,5 +7,5 @@ mod memory_file_system;
 #[cfg(test)]
 mod tests;
 
-pub use conditions::CachedReads;
+pub use conditions::{CachedReads, DeviceWrite};
 pub use memory_file_system::{MemoryFileSystem, Operation, Step};

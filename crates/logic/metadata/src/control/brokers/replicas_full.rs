@@ -3,6 +3,8 @@
 //!
 //! An Apache Kafka broker with a full disk stops instead. In Klamm a full replica can still be read, so it stays leader
 //! if no other ISR member has room (META-11). A preferred replica becomes leader again when its directory has room.
+//!
+//! The replicas of a stalled directory get the same mark, because they also take no writes for a while and lose nothing.
 
 use std::collections::BTreeSet;
 

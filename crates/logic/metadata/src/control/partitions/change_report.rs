@@ -141,14 +141,14 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         Request::ReplicasDamaged(request) => of_broker(request.broker_id, "has a damaged or missing log"),
         Request::ReplicasFull(request) => of_broker(
             request.broker_id,
-            "has reported that a disk is full, or has free space again",
+            "has reported that a disk is full or stalled, or takes writes again",
         ),
         Request::BrokerReachability(request) if request.unreachable => of_broker(request.broker_id, "is unreachable"),
         Request::BrokerReachability(request) => of_broker(request.broker_id, "is reachable again"),
         Request::AlterPartition(request) => match kind {
             ChangeKind::IsrExpanded => format!("a follower has caught up with broker {}", request.broker_id),
             ChangeKind::IsrShrank => format!(
-                "a follower of broker {} lags, has a full disk, or was reassigned",
+                "a follower of broker {} lags, has a full or stalled disk, or was reassigned",
                 request.broker_id
             ),
             ChangeKind::UncleanElection | ChangeKind::LeaderLost | ChangeKind::LeaderElected => {

@@ -73,9 +73,7 @@ fn a_full_disk_refuses_records_even_after_a_kill_and_takes_them_again_by_itself(
     let history = load.finish().unwrap();
     assert!(history.not_acked().is_empty(), "{:?}", history.not_acked());
     history.check(&read_all(&cluster, TOPIC, 60).unwrap()).unwrap();
-    // A slow reader looks for its group's coordinator, and so creates the offsets topic on the full disk.
-    let errors = cluster.error_lines(&["failed to start a coordinator"]);
-    assert_eq!(errors, Vec::<String>::new());
+    assert_eq!(cluster.error_lines(&[]), Vec::<String>::new());
     cluster.terminate(1).unwrap();
 }
 
@@ -286,8 +284,8 @@ fn a_failed_sync_of_the_only_directory_ends_the_process_and_nothing_acknowledged
 }
 
 #[test]
-fn a_directory_whose_writes_hang_goes_offline_and_the_rest_of_the_node_goes_on() {
-    if !can_break_disks("a_directory_whose_writes_hang_goes_offline_and_the_rest_of_the_node_goes_on") {
+fn a_directory_whose_writes_hang_gives_up_its_roles_and_returns_by_itself() {
+    if !can_break_disks("a_directory_whose_writes_hang_gives_up_its_roles_and_returns_by_itself") {
         return;
     }
     let (mut cluster, load) = two_directories();
@@ -299,8 +297,20 @@ fn a_directory_whose_writes_hang_goes_offline_and_the_rest_of_the_node_goes_on()
         Ok(log.contains("hangs for").then_some(()))
     })
     .unwrap();
-    wait_until_moved(&mut cluster, &lost, 20);
+    wait_until(
+        "other leaders for the directory, and its hung replica out of the ISR",
+        20,
+        || {
+            let partitions = cluster.partitions(TOPIC)?;
+            let stays = partitions.iter().any(|it| {
+                (lost.contains(&it.partition) && it.leader == 2) || (it.partition == lost[0] && it.isr.contains(&2))
+            });
+            Ok((!stays).then_some(()))
+        },
+    )
+    .unwrap();
     load.wait_for_acks(500, 30).unwrap();
     drop(broken);
-    restart_and_verify(cluster, load, &[FAILED]);
+    cluster.wait_for_isr(TOPIC, 3, 60).unwrap();
+    restart_and_verify(cluster, load, &[]);
 }
