@@ -6,7 +6,7 @@
 //! load, this saves a sixth of the CPU time and a third of the memory.
 //!
 //! The free memory between used blocks would then never return to the kernel after a peak. So a thread returns it
-//! whenever the node is idle.
+//! whenever the node is idle, or holds more than half of its memory limit.
 
 #[cfg(target_env = "gnu")]
 use std::env::var_os;
@@ -30,6 +30,9 @@ const CORES_PER_HEAP: usize = 2;
 /// The maximum number of heaps. It is limited because each heap may keep [`KEPT_BYTES`] of free memory.
 #[cfg(target_env = "gnu")]
 const HEAPS_MAX: usize = 8;
+/// A node has at most one heap for this much of its memory limit. No heap can use the free memory of another.
+#[cfg(target_env = "gnu")]
+const BYTES_PER_HEAP: u64 = 512 << 20;
 /// The period over which the node's load is measured.
 const PERIOD: Duration = Duration::from_secs(5);
 /// A node is idle if it has used less CPU time in a period: 5 % of a core. Returning memory locks each heap for up to a
@@ -44,9 +47,10 @@ const REPEAT_PERIODS: u32 = 12;
     unsafe_code,
     reason = "the allocator of the C library is set up through a C function"
 )]
-pub(crate) fn set_up() {
+pub(crate) fn set_up(limit_bytes: u64) {
     let cores = available_parallelism().map_or(1, usize::from);
-    let heaps = cores.div_ceil(CORES_PER_HEAP).min(HEAPS_MAX);
+    let affordable = usize::try_from(limit_bytes / BYTES_PER_HEAP).unwrap_or(HEAPS_MAX);
+    let heaps = cores.div_ceil(CORES_PER_HEAP).min(affordable).clamp(1, HEAPS_MAX);
     let settings = [
         ("MALLOC_ARENA_MAX", libc::M_ARENA_MAX, i32::try_from(heaps).unwrap_or(1)),
         ("MALLOC_TRIM_THRESHOLD_", libc::M_TRIM_THRESHOLD, KEPT_BYTES),
@@ -64,19 +68,20 @@ pub(crate) fn set_up() {
 
 /// Does nothing, because only glibc's allocator needs settings.
 #[cfg(not(target_env = "gnu"))]
-pub(crate) fn set_up() {}
+pub(crate) fn set_up(_limit_bytes: u64) {}
 
 /// Starts the thread that returns free memory to the kernel while the node is idle. Call it before the node starts.
-pub(crate) fn return_memory_when_idle() -> io::Result<()> {
+pub(crate) fn return_memory_when_idle(limit_bytes: u64) -> io::Result<()> {
     // The parser of the command line has freed its pages. Buffers that stay mostly unused would take and keep them.
     return_free_memory();
     let cpu_time = || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
+    let is_short = move || platform::process_figure("status", "RssAnon").is_some_and(|kib| kib << 10 > limit_bytes / 2);
     let watch = move || {
         let mut idleness = Idleness::default();
         loop {
             let before = cpu_time();
             std::thread::park_timeout(PERIOD);
-            if idleness.is_due(cpu_time().saturating_sub(before)) {
+            if idleness.is_due(cpu_time().saturating_sub(before)) || is_short() {
                 return_free_memory();
             }
         }

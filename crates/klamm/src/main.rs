@@ -61,7 +61,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    allocator::set_up();
+    allocator::set_up(u64::MAX);
     static_resolver::set_up();
     if let Some(called) = kafka_tools::called(std::env::args_os()) {
         return called.run();

@@ -142,6 +142,16 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
         strimzi::prepare(&config)?;
     }
     let agent = arguments.strimzi.then_some(&arguments.agent);
+    config.memory.detected_bytes = platform::memory_limit();
+    let limit_bytes = config.memory.limit_bytes();
+    if let Some(available_bytes) = config.memory.detected_bytes.filter(|bytes| *bytes < limit_bytes) {
+        tracing::warn!(
+            limit_bytes,
+            available_bytes,
+            "klamm.memory.limit.bytes exceeds the available memory"
+        );
+    }
+    crate::allocator::set_up(limit_bytes);
     raise_file_limit();
     // Start one worker thread per core, plus spare ones. A write to a stalled disk blocks its thread, and the spare
     // threads keep the node running meanwhile (promise DISK in `docs/reference/promises.md`).
@@ -155,7 +165,7 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     if config.suspend_idle_threads {
         data_threads::watch(runtime.handle())?;
     }
-    crate::allocator::return_memory_when_idle()?;
+    crate::allocator::return_memory_when_idle(limit_bytes)?;
     let outcome = runtime.block_on(async {
         let mut stop = StopSignals::new()?;
         let node = tokio::select! {

@@ -7,6 +7,8 @@ mod closed_pipe;
 mod hangup;
 #[cfg(target_os = "linux")]
 mod linux;
+#[cfg(target_os = "linux")]
+mod memory_limit;
 pub mod portable;
 #[cfg(test)]
 #[cfg(target_os = "linux")]

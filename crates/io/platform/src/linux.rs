@@ -22,6 +22,28 @@ pub fn boot_id() -> Option<String> {
     fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()
 }
 
+/// The memory that this process may use: the limit of its cgroup, or else the machine's memory.
+pub fn memory_limit() -> Option<u64> {
+    crate::memory_limit::lowest(&|path| Some(String::from_utf8_lossy(&fs::read(path).ok()?).into_owned()))
+}
+
+/// Limits the bytes that wait in a TCP socket. Bytes on their way don't count, so a distant peer isn't slowed.
+#[expect(unsafe_code, reason = "rustix lacks this socket option")]
+pub fn limit_unsent(socket: BorrowedFd<'_>, bytes: usize) {
+    let bytes = libc::c_int::try_from(bytes).unwrap_or(libc::c_int::MAX);
+    let (value, length) = ((&raw const bytes).cast(), size_of_val(&bytes) as libc::socklen_t);
+    // SAFETY: the descriptor is open, and `value` points to `length` bytes that outlive the call.
+    unsafe {
+        libc::setsockopt(
+            socket.as_raw_fd(),
+            libc::IPPROTO_TCP,
+            libc::TCP_NOTSENT_LOWAT,
+            value,
+            length,
+        )
+    };
+}
+
 /// Reads up to `length` bytes from the page cache. Fails with `WouldBlock` if the read might wait for the disk.
 pub fn read_cached_at(file: &File, length: usize, position: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(length);

@@ -32,6 +32,15 @@ pub(crate) fn printed_id(command: &mut Command) -> Option<String> {
     String::from_utf8(output.stdout).ok().filter(|id| !id.trim().is_empty())
 }
 
+/// The machine's memory.
+pub fn memory_limit() -> Option<u64> {
+    let printed = printed_id(Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]))?;
+    printed.trim().parse().ok()
+}
+
+/// Leaves the socket's buffer to the kernel, which doesn't charge the process for it.
+pub fn limit_unsent(_socket: BorrowedFd<'_>, _bytes: usize) {}
+
 /// Fails with `WouldBlock`, because any read might wait for the disk.
 pub fn read_cached_at(_file: &File, _length: usize, _position: u64) -> io::Result<Vec<u8>> {
     Err(io::ErrorKind::WouldBlock.into())

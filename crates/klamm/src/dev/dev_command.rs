@@ -97,6 +97,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         Some(directory) => dev_bucket::properties(directory, &data, arguments.nodes)?,
         None => Vec::new(),
     };
+    overrides.extend(memory_limit(arguments.nodes));
     overrides.extend_from_slice(&arguments.overrides);
     let choice = match arguments.port {
         _ if arguments.free_ports => PortChoice::Free,
@@ -167,6 +168,13 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         note("stopping …");
     }
     cluster.stop()
+}
+
+/// The property that divides the memory among the nodes. `None` if a variable sets their limit.
+fn memory_limit(nodes: u16) -> Option<String> {
+    let is_set = std::env::vars().any(|(name, _)| name.ends_with("KLAMM_MEMORY_LIMIT_BYTES"));
+    let bytes = (platform::memory_limit()? / u64::from(nodes)).max(config::MemoryConfig::LEAST_BYTES);
+    (!is_set).then(|| format!("klamm.memory.limit.bytes={bytes}"))
 }
 
 /// Prepares the certificates and passwords for `--secure`. An existing cluster can't switch that option on or off,

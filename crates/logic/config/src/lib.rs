@@ -58,9 +58,9 @@ pub use pattern::compile_whole_match;
 pub use quorum::{QuorumConfig, QuorumVoter};
 pub use server::{
     BucketConfig, BucketUrl, DeadLetterSettings, DrillBudget, GroupConfig, GroupLayers, LogConfig, MemoryConfig,
-    NetworkConfig, ProcessRoles, QuotaConfig, ReplicationConfig, RestoreChoice, RestoreOptions, ServerConfig,
-    SessionConfig, ShareConfig, ShareGroupSettings, ShareStateConfig, StoreKind, StreamsConfig, StreamsGroupSettings,
-    TopicCreationConfig, TransactionConfig, refuse_unknown_keys,
+    MemoryShare, NetworkConfig, ProcessRoles, QuotaConfig, ReplicationConfig, RestoreChoice, RestoreOptions,
+    ServerConfig, SessionConfig, ShareConfig, ShareGroupSettings, ShareStateConfig, StoreKind, StreamsConfig,
+    StreamsGroupSettings, TopicCreationConfig, TransactionConfig, refuse_unknown_keys,
 };
 pub use share_offset_reset::ShareOffsetReset;
 pub use sources::encoding::{EncodingError, decode_properties, decode_text, is_first_line_of_utf16, without_utf8_mark};

@@ -13,7 +13,7 @@ mod together;
 
 pub use bucket::{BucketConfig, BucketUrl, DrillBudget, StoreKind};
 pub use groups::GroupConfig;
-pub use memory::MemoryConfig;
+pub use memory::{MemoryConfig, MemoryShare};
 pub use overrides::GroupLayers;
 pub use restore_choice::{RestoreChoice, RestoreOptions};
 pub use server_config::{
