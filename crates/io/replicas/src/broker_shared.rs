@@ -14,6 +14,7 @@ use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 use crate::clock::SteadyClock;
 use crate::findings::Findings;
 use crate::healing::DamageReports;
+use crate::memory::MemoryBudgets;
 use crate::metadata::event_reports::EventReports;
 use crate::metadata::{MetadataConfirmation, Peers, SessionLease};
 use crate::metrics::ReplicaMetrics;
@@ -40,6 +41,8 @@ pub struct BrokerShared {
     pub local: BrokerId,
     /// This broker's epoch, or [`BrokerEpoch::NONE`] before registration.
     pub broker_epoch: AtomicI64,
+    /// The shares of the memory limit.
+    pub budgets: MemoryBudgets,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
     /// A clock without jumps, for lags and windows. Its times are never stored or compared with those of `clock`.
@@ -142,6 +145,7 @@ impl BrokerShared {
         let shared = Arc::new(Self {
             local: config.node_id,
             broker_epoch: AtomicI64::new(BrokerEpoch::NONE.0),
+            budgets: MemoryBudgets::new(config.memory),
             steady: Arc::new(SteadyClock::starting_at(clock.now())),
             clock,
             image: ArcSwap::from_pointee(MetadataImage::new()),

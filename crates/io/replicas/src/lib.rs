@@ -13,6 +13,7 @@ mod internal_topics;
 mod log_reader;
 mod logs;
 mod manager;
+mod memory;
 mod metadata;
 mod metrics;
 pub mod misdirected;
@@ -32,6 +33,7 @@ pub use internal_topics::{OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, 
 pub use log_reader::{LogReadError, LogReader, RemoteRecords, SearchLimit, awaits_download};
 pub use logs::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads};
 pub use manager::{FutureReplica, ReplicaManager, RescueError};
+pub use memory::{MemoryBudgets, MemoryPool, Pace, Reservation};
 pub use metadata::MetadataConfirmation;
 pub use metadata::event_reports::report_events;
 pub use metadata::{

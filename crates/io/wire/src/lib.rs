@@ -53,4 +53,4 @@ pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, deco
 pub use response::{EncodeError, ResponseFrame, encode_response};
 pub use share_window::{Blocker, InFlightRange, InFlightState, ShareWindow, WindowOrder};
 pub use varint::skip_tagged_fields;
-pub use write::{write_bare_frame, write_frame};
+pub use write::{write_bare_frame, write_frame, write_frame_with};

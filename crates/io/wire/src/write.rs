@@ -31,6 +31,18 @@ pub async fn write_bare_frame<W: AsyncWrite + Unpin + ?Sized>(sink: &mut W, mess
 /// # Errors
 /// Writing to `sink` or flushing it fails. The error is `WriteZero` if `sink` accepts no more bytes.
 pub async fn write_frame<W: AsyncWrite + Unpin>(sink: &mut W, frame: ResponseFrame) -> io::Result<()> {
+    write_frame_with(sink, frame, |_| {}).await
+}
+
+/// Like [`write_frame`], and passes the size of each write to `on_written`.
+///
+/// # Errors
+/// As [`write_frame`].
+pub async fn write_frame_with<W: AsyncWrite + Unpin>(
+    sink: &mut W,
+    frame: ResponseFrame,
+    on_written: impl Fn(usize),
+) -> io::Result<()> {
     let mut chunks = frame.chunks;
     let mut pending: &mut [Bytes] = &mut chunks;
     loop {
@@ -52,6 +64,7 @@ pub async fn write_frame<W: AsyncWrite + Unpin>(sink: &mut W, frame: ResponseFra
         if written == 0 {
             return Err(io::ErrorKind::WriteZero.into());
         }
+        on_written(written);
         for chunk in pending.iter_mut() {
             let taken = written.min(chunk.len());
             chunk.advance(taken);

@@ -48,8 +48,8 @@ pub struct Cut {
     pub batches: Bytes,
     /// The offset after them.
     pub next_offset: Offset,
-    /// Whether the size limit has left out a batch.
-    pub is_limited: bool,
+    /// The size of the next batch if the size limit has left it out, or else 0.
+    pub withheld_bytes: usize,
 }
 
 /// The first batches of a block that have some of `offsets`. With `min_one`, the first one may exceed `max_bytes`.
@@ -57,7 +57,7 @@ pub struct Cut {
 /// # Errors
 /// The block doesn't consist of whole batches.
 pub fn cut(block: &Bytes, offsets: Range<Offset>, max_bytes: usize, min_one: bool) -> Result<Cut, BatchError> {
-    let (mut start, mut size, mut next_offset, mut is_limited) = (0, 0, offsets.start, false);
+    let (mut start, mut size, mut next_offset, mut withheld_bytes) = (0, 0, offsets.start, 0);
     for batch in batches(block, Tail::Whole) {
         let header = batch?.header;
         if header.next_offset() <= offsets.start {
@@ -67,8 +67,8 @@ pub fn cut(block: &Bytes, offsets: Range<Offset>, max_bytes: usize, min_one: boo
         if header.base_offset >= offsets.end {
             break;
         }
-        is_limited = size + header.size_bytes() > max_bytes && !(min_one && size == 0);
-        if is_limited {
+        if size + header.size_bytes() > max_bytes && !(min_one && size == 0) {
+            withheld_bytes = header.size_bytes();
             break;
         }
         (size, next_offset) = (size + header.size_bytes(), header.next_offset());
@@ -76,7 +76,7 @@ pub fn cut(block: &Bytes, offsets: Range<Offset>, max_bytes: usize, min_one: boo
     Ok(Cut {
         batches: block.slice(start..start + size),
         next_offset,
-        is_limited,
+        withheld_bytes,
     })
 }
 
@@ -146,7 +146,7 @@ mod tests {
         let taken = |from, to, max_bytes, min_one| {
             let cut = cut(&block(), Offset(from)..Offset(to), max_bytes, min_one).unwrap();
             let bases = batches(&cut.batches, Tail::Whole).map(|batch| batch.unwrap().header.base_offset.0);
-            (bases.collect::<Vec<_>>(), cut.next_offset.0, cut.is_limited)
+            (bases.collect::<Vec<_>>(), cut.next_offset.0, cut.withheld_bytes > 0)
         };
         assert_eq!(taken(11, 99, 3 * size, false), (vec![10, 12, 20], 22, false));
         assert_eq!(taken(11, 99, 3 * size - 1, true), (vec![10, 12], 14, true));

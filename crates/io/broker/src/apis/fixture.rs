@@ -168,6 +168,17 @@ where
     response
 }
 
+/// Reserves all of a pool but its overdraft.
+pub(crate) fn exhaust(pool: &Arc<replicas::MemoryPool>) -> Vec<replicas::Reservation> {
+    let mut all = Vec::new();
+    while let unused @ 1.. = pool.size_bytes() - pool.used_bytes() {
+        let mut room = pool.reservation();
+        assert!(room.try_grow(room.bytes() + unused.min(pool.size_bytes() / 4)));
+        all.push(room);
+    }
+    all
+}
+
 fn connection(listener: &str) -> Arc<ClientConnection> {
     let peer = SocketAddr::from(([127, 0, 0, 1], 40_000));
     Arc::new(ClientConnection::new(listener, peer, 0))

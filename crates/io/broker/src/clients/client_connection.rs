@@ -8,9 +8,11 @@ use std::time::Duration;
 use access::{Principal, Requester};
 use metadata::proto::Origin;
 use parking_lot::Mutex;
+use replicas::Reservation;
 use tokio::time::Instant;
 
 use super::{KnownDepartures, QuotaClient};
+use crate::apis::FetchTarget;
 
 /// A client's connection.
 #[derive(Debug)]
@@ -37,6 +39,10 @@ pub struct ClientConnection {
     /// Locked by a Produce request while it waits for a check or for the transaction coordinator before appending. The
     /// connection reads no further request meanwhile, so appends stay in order (CONN-7).
     pub(crate) pending_append: tokio::sync::Mutex<()>,
+    /// The memory of the records in the next response. A fetch is always the oldest request of its connection (CONN-5).
+    pub(crate) response_room: Mutex<Option<Reservation>>,
+    /// The partition that the next Fetch reads first (FETCH-API-4).
+    pub(crate) left_out: Mutex<Option<FetchTarget>>,
     /// Whether a stranded leader has refused a batch since the connection's last Metadata request (STALL-1).
     pub(crate) is_sent_away: AtomicBool,
     /// Whether `request_percentage` has delayed the connection since its last fetch.
@@ -69,6 +75,8 @@ impl ClientConnection {
             software: OnceLock::new(),
             muted_until: Mutex::default(),
             pending_append: tokio::sync::Mutex::default(),
+            response_room: Mutex::default(),
+            left_out: Mutex::default(),
             is_sent_away: AtomicBool::new(false),
             was_out_of_time: AtomicBool::new(false),
             known_departures: KnownDepartures::default(),

@@ -26,16 +26,17 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use login::Session;
-use replicas::misdirected;
+use replicas::{MemoryBudgets, Pace, misdirected};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 use wire::messages::{ApiKey, ApiVersionsRequest};
-use wire::{FrameError, FrameReader, RequestHeader, decode_body, decode_header, write_frame};
+use wire::{FrameError, FrameReader, RequestHeader, decode_body, decode_header};
 
 use super::dispatcher::Dispatcher;
 use super::in_flight::{Done, InFlight, Started};
 use super::limits::RequestBudget;
+use super::outgoing;
 use crate::apis::{ApiFault, api_name};
 use crate::clients::{ClientConnection, ClientSoftware};
 use crate::context::ApiRequest;
@@ -62,6 +63,8 @@ pub(super) struct ConnectionSettings {
     pub(super) max_idle: Duration,
     /// The node's memory budget for requests.
     pub(super) budget: RequestBudget,
+    /// The memory that all connections share.
+    pub(super) memory: MemoryBudgets,
 }
 
 /// A client's connection.
@@ -294,12 +297,15 @@ impl Connection {
             .request_seconds
             .get_or_create(&ApiLabels { api })
             .observe(started.elapsed());
+        let ConnectionSettings { memory, max_idle, .. } = &self.settings;
+        let room = self.client.response_room.lock().take();
+        let must_yield = |pace: &Pace| room.as_ref().is_some_and(|room| pace.must_yield(room));
         match done.handled {
             Ok(None) => Ok(()),
-            Ok(Some(frame)) => match timeout(self.settings.max_idle, write_frame(sink, frame)).await {
-                Ok(Ok(())) => Ok(()),
-                Ok(Err(error)) => Err(End::Write(error)),
-                Err(_) => Err(End::Stalled),
+            Ok(Some(frame)) => match outgoing::write(sink, frame, &memory.responses, *max_idle, must_yield).await {
+                Some(Ok(())) => Ok(()),
+                Some(Err(error)) => Err(End::Write(error)),
+                None => Err(End::Stalled),
             },
             Err(fault) => Err(End::Fault(fault)),
         }

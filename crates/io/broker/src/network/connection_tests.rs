@@ -88,6 +88,7 @@ impl Session {
             request_max_bytes: 1 << 20,
             max_idle: Duration::from_secs(600),
             budget: budget.clone(),
+            memory: MemoryBudgets::new(replicas::testing::lone_config(&["/data"]).memory),
         };
         let client_of = ClientConnection::new("PLAINTEXT", SocketAddr::from(([192, 0, 2, 1], 40_000)), 0);
         let metrics = Arc::new(BrokerMetrics::default());

@@ -77,6 +77,7 @@ impl ControllerClients {
             request_max_bytes,
             max_idle: config.network.connections_max_idle,
             budget: RequestBudget::new(request_max_bytes),
+            memory: node.shared.budgets.clone(),
         };
         Arc::new(Self {
             node,

@@ -12,6 +12,7 @@
 //! LISTEN-2: the first client already meets the dynamic keystores, truststores and limits for its address.
 
 use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -86,6 +87,7 @@ impl KafkaServer {
             request_max_bytes,
             max_idle: network.connections_max_idle,
             budget: RequestBudget::new(request_max_bytes),
+            memory: broker.shared.budgets.clone(),
         };
         Arc::new(Self {
             broker: Arc::clone(broker),
@@ -238,6 +240,10 @@ impl KafkaServer {
         }
         // Only clients' sockets get the configured buffer sizes, because a fixed size slows replication down.
         set_buffers(peer.stream.tcp(), &self.broker.config.network);
+        // A cgroup is charged for its sockets, and the kernel lets each grow to megabytes.
+        let unsent_bytes = self.broker.config.memory.unsent_bytes();
+        platform::limit_unsent(peer.stream.tcp().as_fd(), unsent_bytes);
+        peer.stream.limit_write_buffer(unsent_bytes);
         let is_admitted = match secured {
             Some(_) => peer.may_be_client(),
             None => self.admit(peer.stream.tcp(), &accepted, shutdown.clone()).await,

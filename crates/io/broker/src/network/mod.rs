@@ -10,6 +10,7 @@ mod dispatcher;
 mod in_flight;
 mod limits;
 mod listener;
+mod outgoing;
 
 pub use client_streams::ClientStreams;
 pub use connection_limits::connection_limits;

@@ -56,6 +56,20 @@ impl LedPartition {
             .await
     }
 
+    /// Whether a fetch may find records. It reads none.
+    pub(super) fn may_deliver(&self, replica: &Partition) -> bool {
+        let state = &mut *self.lock();
+        let (Some(view), Some(share)) = (self.begin_look(state, replica), &state.share) else {
+            return false;
+        };
+        let end = view.visible_end(state.settings.isolation);
+        if self.is_ordered {
+            share.has_heads() || share.unread().is_some_and(|from| from < end)
+        } else {
+            share.wanted(1).is_some_and(|wanted| wanted.start < end)
+        }
+    }
+
     /// Acquires records for a member.
     pub(super) async fn acquire(
         &self,

@@ -1,6 +1,9 @@
 //! The records of one ShareFetch, from all partitions of its session. It waits until there are some.
 //!
 //! The partitions take turns in being first, because the first one may use up the member's limits.
+//!
+//! Acquired records must be sent, so their memory is reserved first. The size of the first batch isn't known by then. The
+//! fetch reserves the topic's `max.message.bytes` for it, and returns what it hasn't used.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -8,9 +11,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use replicas::Partition;
+use replicas::{MemoryPool, Partition, Reservation};
 use share::{AcquireMode, AcquireRequest, AcquiredRange};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use types::{ErrorCode, TopicIdPartition};
 
 use super::acquiring::Supply;
@@ -104,12 +107,13 @@ struct Round {
 
 impl SharePartitions {
     /// Acquires records for the session's member, and waits for some if there are none. `may_read` checks that a
-    /// partition exists, and that the client may read it.
+    /// partition exists, and that the client may read it. `memory` gets the reservation for the records.
     pub fn fetch<'a>(
         &'a self,
         turn: &'a SessionTurn,
         mut limits: FetchLimits,
         may_read: MayRead<'a>,
+        memory: &'a mut Reservation,
     ) -> BoxFuture<'a, Vec<PartitionRecords>> {
         Box::pin(async move {
             let session = &*turn.session;
@@ -135,7 +139,17 @@ impl SharePartitions {
             };
             while !session.is_over() {
                 let is_last = Instant::now() >= limits.deadline;
-                let mut round = fetch.round(&mut targets.all, is_last).await;
+                *memory = self
+                    .services
+                    .replicas
+                    .shared()
+                    .budgets
+                    .responses
+                    .offer(limits.max_bytes);
+                let mut round = fetch.round(&mut targets.all, is_last, memory).await;
+                let bytes = round.answers.iter().map(PartitionRecords::size_bytes).sum();
+                memory.try_grow(bytes);
+                memory.shrink(bytes);
                 if round.answers.iter().any(has_moved) && self.keeps_quiet_to(session) {
                     round.answers.retain(|answer| !has_moved(answer));
                     limits.deadline = limits.deadline.min(Instant::now() + QUIET_WAIT);
@@ -174,8 +188,10 @@ impl Fetch<'_> {
             || (self.limits.min_bytes == 0 && round.has_room && !round.is_loading)
     }
 
-    async fn round(&self, targets: &mut [Target], is_last: bool) -> Round {
-        if self.limits.min_bytes > 1 && !is_last {
+    async fn round(&self, targets: &mut [Target], is_last: bool, memory: &mut Reservation) -> Round {
+        let max_bytes = self.limits.max_bytes.min(memory.bytes());
+        // Measuring reads ahead. Without the memory for that, the member gets what there is.
+        if (2..=max_bytes).contains(&self.limits.min_bytes) && !is_last {
             let round = self.measure(targets).await;
             if round.bytes < self.limits.min_bytes {
                 return round;
@@ -188,11 +204,18 @@ impl Fetch<'_> {
                 mode: self.limits.mode,
                 max_records: self.limits.max_records - round.records,
                 batch_size: self.limits.batch_size,
-                max_bytes: self.limits.max_bytes.saturating_sub(round.bytes),
+                max_bytes: max_bytes.saturating_sub(round.bytes),
                 is_first: round.bytes == 0,
             };
             // Also a partition that gets no turn is loaded, so that `latest` is resolved when its member arrives.
-            let supply = match self.find(target) {
+            let found = self.find(target);
+            if let Ok((led, replica)) = &found
+                && request.is_first
+                && !is_full
+            {
+                is_full = !self.reserve_batch(led, replica, memory).await;
+            }
+            let supply = match found {
                 Ok(_) if is_full || request.max_records <= 0 || request.max_bytes == 0 => continue,
                 Ok((led, replica)) if led.is_ordered => led.acquire_heads(&replica, &request).await,
                 Ok((led, replica)) => led.acquire(&replica, &request).await,
@@ -213,6 +236,15 @@ impl Fetch<'_> {
             round.answers.push(answer);
         }
         round
+    }
+
+    /// Reserves the memory for a first batch, if the partition has one. Returns whether the fetch may go on.
+    async fn reserve_batch(&self, led: &LedPartition, replica: &Partition, memory: &mut Reservation) -> bool {
+        let bytes = replica.settings().max_message_bytes.min(memory.pool().size_bytes() / 4);
+        if memory.try_grow(bytes) || !led.may_deliver(replica) {
+            return true;
+        }
+        timeout(MemoryPool::FETCH_WAIT, memory.exchange(bytes)).await.is_ok() && !self.session.is_over()
     }
 
     /// Adds up the bytes that are ready, without acquiring a record.

@@ -41,6 +41,8 @@ pub struct ReadRequest {
 pub struct ReadResult {
     /// Whole batches, as slices of the buffers that hold them.
     pub records: Vec<Bytes>,
+    /// The size of the next batch if a `max_bytes` above 0 has left it out, or else 0.
+    pub withheld_bytes: usize,
     /// For `read_committed` consumers: the aborted transactions that overlap the batches.
     pub aborted: Vec<AbortedTransaction>,
     /// High watermark.
@@ -118,7 +120,7 @@ impl Partition {
                 }
                 result.aborted = state.log.aborted_transactions(request.from, outcome.next_offset);
             }
-            result.records = outcome.slices;
+            (result.records, result.withheld_bytes) = (outcome.slices, outcome.withheld_bytes);
             return Ok(result);
         }
     }

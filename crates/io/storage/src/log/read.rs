@@ -309,6 +309,7 @@ impl FileRead {
         let mut outcome = ReadOutcome::empty(request.from);
         let first_bytes = first.header.size_bytes();
         if first_bytes > request.max_bytes && !request.min_one_batch {
+            outcome.withheld_bytes = first_bytes;
             return Ok(Some(outcome));
         }
         let left = usize::try_from(self.size_bytes.saturating_sub(first.position)).unwrap_or(usize::MAX);
@@ -336,7 +337,18 @@ impl FileRead {
         let Some(valid) = read.valid_batches(rules, admits)? else {
             return Ok(None);
         };
+        let next = buffer
+            .get(valid.size_bytes..)
+            .and_then(|rest| BatchHeader::parse(rest).ok());
+        outcome.withheld_bytes = next
+            .map(|next| next.size_bytes())
+            .filter(|bytes| valid.next_offset < request.up_to && valid.size_bytes + bytes > max_bytes)
+            .unwrap_or(0);
         buffer.truncate(valid.size_bytes);
+        if valid.size_bytes < length - length / 8 {
+            // Memory budgets count only the batches.
+            buffer.shrink_to_fit();
+        }
         (outcome.base_offset, outcome.next_offset) = (first.header.base_offset, valid.next_offset);
         outcome.size_bytes = valid.size_bytes;
         outcome.slices.push(Bytes::from(buffer));

@@ -47,6 +47,8 @@ pub struct ReadOutcome {
     pub slices: Vec<Bytes>,
     /// The total size of the slices, in bytes.
     pub size_bytes: usize,
+    /// The size of the next batch if `max_bytes` has left it out, or else 0. That batch isn't checked yet.
+    pub withheld_bytes: usize,
     /// The first batch's base offset, or the requested offset if no batch was read.
     pub base_offset: Offset,
     /// The offset after the last batch, or the requested offset if no batch was read.
@@ -61,6 +63,7 @@ impl ReadOutcome {
         Self {
             slices: Vec::new(),
             size_bytes: 0,
+            withheld_bytes: 0,
             base_offset: from,
             next_offset: from,
             continue_at: None,

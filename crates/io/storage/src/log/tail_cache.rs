@@ -137,7 +137,11 @@ impl TailCache {
         for batch in self.batches.range(first..) {
             let fits = outcome.size_bytes + batch.bytes.len() <= request.max_bytes
                 || (request.min_one_batch && outcome.slices.is_empty());
-            if batch.next_offset > request.up_to || !fits {
+            if batch.next_offset > request.up_to {
+                break;
+            }
+            if !fits {
+                outcome.withheld_bytes = batch.bytes.len();
                 break;
             }
             if outcome.slices.is_empty() {

@@ -42,10 +42,12 @@ impl Downloads {
             let min_one = request.min_one && read.records.is_empty();
             let cut = lookup::cut(&block.batches, from..source.end, left, min_one);
             let cut = cut.map_err(|error| undecodable(&source.mark.manifest, &error))?;
-            if cut.is_limited && cut.batches.is_empty() {
+            read.withheld_bytes = cut.withheld_bytes;
+            let is_limited = cut.withheld_bytes > 0;
+            if is_limited && cut.batches.is_empty() {
                 break;
             }
-            if self.cache().blocks.on_read(block.place, !cut.is_limited) {
+            if self.cache().blocks.on_read(block.place, !is_limited) {
                 self.read_ahead(source, &block);
             }
             if !cut.batches.is_empty() {
@@ -53,9 +55,15 @@ impl Downloads {
                     add_aborted(read, &block, from, cut.next_offset);
                 }
                 left = left.saturating_sub(cut.batches.len());
-                read.records.push(cut.batches);
+                // A slice keeps its whole block in memory, for as long as the client takes to read it.
+                let is_small = cut.batches.len() < block.batches.len() / 3;
+                read.records.push(if is_small {
+                    cut.batches.to_vec().into()
+                } else {
+                    cut.batches
+                });
             }
-            if cut.is_limited {
+            if is_limited {
                 return Ok(cut.next_offset);
             }
             from = block.place.offsets().end.min(source.end);

@@ -48,6 +48,13 @@ impl Stream {
         }
     }
 
+    /// Lowers the limit of the encrypted bytes that wait while the socket is full.
+    pub fn limit_write_buffer(&mut self, bytes: usize) {
+        if let Transport::Tls(tls) = &mut self.0 {
+            tls.limit_write_buffer(bytes);
+        }
+    }
+
     /// Waits for the next byte without consuming it. `None` if the peer has closed. It is cancel-safe.
     pub async fn peek_byte(&mut self) -> io::Result<Option<u8>> {
         match &mut self.0 {

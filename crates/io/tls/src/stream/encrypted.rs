@@ -48,6 +48,14 @@ impl Encrypted {
         &self.tls.get_ref().0.tcp
     }
 
+    pub(super) fn limit_write_buffer(&mut self, bytes: usize) {
+        let limit = Some(bytes.min(WRITE_BYTES));
+        match &mut self.tls {
+            TlsStream::Client(stream) => stream.get_mut().1.set_buffer_limit(limit),
+            TlsStream::Server(stream) => stream.get_mut().1.set_buffer_limit(limit),
+        }
+    }
+
     pub(super) fn poll_read(&mut self, cx: &mut Context<'_>, out: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         self.reading(|tls| tls.poll_read(cx, out))
     }

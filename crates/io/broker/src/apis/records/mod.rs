@@ -9,6 +9,9 @@ pub(super) mod delete_records;
 mod departure_notice;
 pub(super) mod describe_producers;
 pub(super) mod fetch;
+#[cfg(test)]
+mod fetch_memory_tests;
+mod fetch_reader;
 mod fetch_response;
 mod fetch_session;
 pub(super) mod fetch_session_cache;

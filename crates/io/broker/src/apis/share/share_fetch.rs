@@ -115,7 +115,9 @@ async fn fetch_within_quota(
     }
     limits.min_bytes = limits.min_bytes.min(limits.max_bytes);
     let may_read = |id| member.may_read(id);
-    let fetched = broker.share_partitions.fetch(turn, limits, &may_read).await;
+    let mut room = shared.budgets.responses.reservation();
+    let fetched = broker.share_partitions.fetch(turn, limits, &may_read, &mut room).await;
+    *request.client.response_room.lock() = Some(room);
     let bytes: usize = fetched.iter().map(PartitionRecords::size_bytes).sum();
     charge(bytes);
     broker.metrics.fetched_bytes.inc_by(bytes as u64);

@@ -195,3 +195,18 @@ async fn a_retry_delay_outlasts_the_leader_and_ends_for_good() {
     sleep(Duration::from_secs(600)).await;
     assert_eq!(at_once(queue.member("c").fetch(1)).await, [(0, 0, 2)]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_a_fetch_that_finds_records_waits_for_memory() {
+    for queue in [Queue::new().await, Queue::ordered().await] {
+        let all = crate::apis::fixture::exhaust(&queue.lone.context().shared.budgets.responses);
+        let (mut member, began) = (queue.member("a"), Instant::now());
+        assert_eq!(member.fetch(1).await, []);
+        assert!(began.elapsed() < 2 * WAIT);
+        queue.produce(1).await;
+        let mut waiting = pin!(member.fetch(1));
+        assert_waits(&mut waiting).await;
+        drop(all);
+        assert_eq!(at_once(waiting).await, [(0, 0, 1)]);
+    }
+}

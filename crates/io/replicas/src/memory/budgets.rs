@@ -1,0 +1,28 @@
+//! A broker's shares of the memory limit.
+
+use std::sync::Arc;
+
+use config::{MemoryConfig, MemoryShare};
+
+use super::MemoryPool;
+
+/// The memory limit, and the pools that follow from it. Clones share the pools.
+#[derive(Debug, Clone)]
+pub struct MemoryBudgets {
+    /// The limit and the sizes of its shares.
+    pub limit: MemoryConfig,
+    /// For the records of Fetch and ShareFetch responses.
+    pub responses: Arc<MemoryPool>,
+}
+
+impl MemoryBudgets {
+    /// Unused pools.
+    #[must_use]
+    pub fn new(limit: MemoryConfig) -> Self {
+        let pool = |share| MemoryPool::new(limit.bytes_for(share));
+        Self {
+            limit,
+            responses: pool(MemoryShare::Responses),
+        }
+    }
+}

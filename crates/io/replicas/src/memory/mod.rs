@@ -1,0 +1,7 @@
+//! The memory budgets that all clients of a broker share.
+
+mod budgets;
+mod pool;
+
+pub use budgets::MemoryBudgets;
+pub use pool::{MemoryPool, Pace, Reservation};
