@@ -88,6 +88,22 @@ impl NotKafka {
     }
 }
 
+/// What [`FrameReader::next_within`] has reached.
+#[derive(Debug)]
+pub enum FrameStep {
+    /// A frame without its size prefix.
+    Whole(Bytes),
+    /// The peer has closed the connection between two frames.
+    Closed,
+    /// The frame goes on only with a higher allowance.
+    Needs {
+        /// The allowance for the next read. It follows from the bytes that have arrived (WIRE-1).
+        bytes: usize,
+        /// The size of the whole frame.
+        frame_bytes: usize,
+    },
+}
+
 /// Splits the bytes of a connection into frames.
 #[derive(Debug)]
 pub struct FrameReader {
@@ -129,7 +145,12 @@ impl FrameReader {
             // the memory.
             return Ok(Some(std::mem::take(&mut self.buffer).freeze()));
         }
-        Ok(Some(self.buffer.split_to(size).freeze()))
+        let frame = self.buffer.split_to(size).freeze();
+        if size > GROWTH_BYTES_MAX {
+            // The rest would keep the frame's memory for as long as the connection lasts.
+            self.buffer = BytesMut::from(&self.buffer[..]);
+        }
+        Ok(Some(frame))
     }
 
     /// The next frame without its size prefix; `None` if the peer has closed the connection between two frames.
@@ -139,21 +160,47 @@ impl FrameReader {
     /// # Errors
     /// See [`FrameError`]. After an error the connection can't be used any more.
     pub async fn next<R: AsyncRead + Unpin>(&mut self, source: &mut R) -> Result<Option<Bytes>, FrameError> {
+        Ok(match self.next_within(source, usize::MAX).await? {
+            FrameStep::Whole(frame) => Some(frame),
+            FrameStep::Closed | FrameStep::Needs { .. } => None,
+        })
+    }
+
+    /// Like [`FrameReader::next`], but reads at most `allowed` bytes of a large frame.
+    ///
+    /// # Errors
+    /// As [`FrameReader::next`].
+    pub async fn next_within<R: AsyncRead + Unpin>(
+        &mut self,
+        source: &mut R,
+        allowed: usize,
+    ) -> Result<FrameStep, FrameError> {
         loop {
             if let Some(frame) = self.buffered()? {
-                return Ok(Some(frame));
+                return Ok(FrameStep::Whole(frame));
             }
-            let room = self.room()?;
+            let (room, mut most) = (self.room()?, u64::MAX);
+            if let Some(frame_bytes) = self.size()?.filter(|size| *size > allowed) {
+                let bytes = self.begun().len() + room;
+                if bytes > allowed {
+                    return Ok(FrameStep::Needs { bytes, frame_bytes });
+                }
+                most = room as u64;
+            }
             self.buffer.reserve(room);
-            if source.read_buf(&mut self.buffer).await? == 0 {
-                let received_bytes = self.buffer.len();
-                return if received_bytes == 0 {
-                    Ok(None)
-                } else {
-                    Err(FrameError::Cut { received_bytes })
+            if source.take(most).read_buf(&mut self.buffer).await? == 0 {
+                return match self.buffer.len() {
+                    0 => Ok(FrameStep::Closed),
+                    received_bytes => Err(FrameError::Cut { received_bytes }),
                 };
             }
         }
+    }
+
+    /// What has arrived of the next frame, without its size prefix.
+    #[must_use]
+    pub fn begun(&self) -> &[u8] {
+        self.buffer.get(SIZE_BYTES..).unwrap_or_default()
     }
 
     /// Like [`FrameReader::next`], but reads no byte beyond the frame. Logins use it, because another reader takes over

@@ -40,7 +40,7 @@ pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Vio
 pub use fetch_response::{
     FetchAbortedTransaction, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchTopic,
 };
-pub use frame::{FrameError, FrameReader, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
+pub use frame::{FrameError, FrameReader, FrameStep, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 pub use kafka_protocol::protocol;
 pub use metadata_response::{encode_metadata_response, encode_metadata_topic};
 pub use own_tags::{

@@ -6,14 +6,17 @@
 //!   ShareFetch. Reading pauses when their total size reaches twice `socket.request.max.bytes`. This limits the memory
 //!   for a client that doesn't read its responses.
 //! - CONN-4: while a request waits for the node's memory budget, the connection still writes responses. Otherwise it
-//!   could deadlock, because the budget is freed only when earlier requests finish.
+//!   could deadlock, because the budget is freed only when earlier requests finish. Produce frees it with its last append,
+//!   because the wait for followers needs no batch in memory.
 //! - CONN-5: no response shows an older state than the one before it. So a request is handled after all earlier ones were
 //!   answered, as in Kafka. Only those of [`STARTED_EARLY`] don't wait.
 //! - CONN-6: after a client exceeded its quota, nothing is read from its connection until the throttle time is over.
+//!   Only a request that has reserved memory is finished first.
 //! - CONN-7: nothing is read while a batch waits for its check, or a transaction's first batch for its coordinator.
 //!   Otherwise later batches would be appended before it (KAFKA-14920).
 //! - CONN-8: a client authenticates again only after all earlier requests were answered.
 //! - CONN-9: the connection of a client on another host is closed if it keeps asking for another broker's partition.
+//! - CONN-10: Produce, Fetch and ShareFetch wait for their turn on the CPU ([`Turns`]). Other requests don't.
 
 use std::io;
 use std::net::SocketAddr;
@@ -23,20 +26,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::StreamExt;
-use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use login::Session;
-use replicas::{MemoryBudgets, Pace, misdirected};
+use replicas::{MemoryBudgets, Pace, Reservation, misdirected};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
-use tokio::sync::{OwnedSemaphorePermit, watch};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
 use wire::messages::{ApiKey, ApiVersionsRequest};
-use wire::{FrameError, FrameReader, RequestHeader, decode_body, decode_header};
+use wire::{FrameError, RequestHeader, decode_body, decode_header};
 
 use super::dispatcher::Dispatcher;
 use super::in_flight::{Done, InFlight, Started};
-use super::limits::RequestBudget;
+use super::incoming::{Incoming, NoRequest, Received, is};
 use super::outgoing;
+use super::turns::Turns;
 use crate::apis::{ApiFault, api_name};
 use crate::clients::{ClientConnection, ClientSoftware};
 use crate::context::ApiRequest;
@@ -61,8 +64,7 @@ pub(super) struct ConnectionSettings {
     pub(super) request_max_bytes: usize,
     /// `connections.max.idle.ms`. Also the timeout for writing a response.
     pub(super) max_idle: Duration,
-    /// The node's memory budget for requests.
-    pub(super) budget: RequestBudget,
+    pub(super) turns: Arc<Turns>,
     /// The memory that all connections share.
     pub(super) memory: MemoryBudgets,
 }
@@ -74,16 +76,10 @@ pub(super) struct Connection {
     metrics: Arc<BrokerMetrics>,
     client: Arc<ClientConnection>,
     client_id: Option<String>,
+    /// The memory of the Produce request whose batches aren't all appended yet. There is at most one (CONN-7).
+    unappended: Option<Reservation>,
     /// The SASL session, if the client has logged in with SASL.
     pub(super) session: Option<Box<Session>>,
-}
-
-/// A request that was read from the connection, but whose handler can't start yet.
-enum WaitingRequest {
-    /// The request waits for all earlier requests (CONN-3, CONN-5, CONN-8).
-    BehindAll(Bytes),
-    /// The request waits for the node's memory budget.
-    ForRoom(Bytes, BoxFuture<'static, Option<OwnedSemaphorePermit>>),
 }
 
 /// Why a connection ended.
@@ -97,6 +93,7 @@ enum End {
     Write(io::Error),
     /// The client doesn't read its responses.
     Stalled,
+    SlowRequest,
     Misdirected,
 }
 
@@ -113,6 +110,7 @@ impl Connection {
             metrics,
             client: Arc::new(client),
             client_id: None,
+            unappended: None,
             session: None,
         }
     }
@@ -124,6 +122,7 @@ impl Connection {
         W: AsyncWrite + Unpin + Send,
     {
         let end = misdirected::watch(self.converse(&mut source, &mut sink, shutdown)).await;
+        self.unappended = None;
         self.dispatcher.on_connection_end(&self.client);
         self.log(&end);
         if matches!(
@@ -144,9 +143,10 @@ impl Connection {
         R: AsyncRead + Unpin + Send,
         W: AsyncWrite + Unpin + Send,
     {
-        let mut reader = FrameReader::new(self.settings.request_max_bytes);
+        let mut incoming = Incoming::new(self.settings.request_max_bytes);
         let mut in_flight = InFlight::default();
-        let mut held: Option<WaitingRequest> = None;
+        // The request that waits for all earlier ones (CONN-3, CONN-5, CONN-8).
+        let mut held: Option<Received> = None;
         let mut closing: Option<End> = None;
         let mut last_active = Instant::now();
         // Both outlive the requests, because setting either one takes a lock that all connections share.
@@ -159,41 +159,46 @@ impl Connection {
                 return end;
             }
             let open = closing.is_none();
-            let muted = self.client.muted();
+            if !open && incoming.holds_memory() {
+                incoming = Incoming::new(self.settings.request_max_bytes);
+            }
+            let muted = self.client.muted().filter(|_| !incoming.holds_memory());
             let is_appending = self.client.pending_append.try_lock().is_err();
+            self.unappended.take_if(|_| !is_appending);
             let may_read = open && !is_appending && held.is_none() && muted.is_none() && self.has_room(&in_flight);
-            let taken = tokio::select! {
+            let request = tokio::select! {
                 done = in_flight.next(), if !in_flight.is_empty() => {
                     if misdirected::is_stuck(done.started.api) && !self.client.address.to_canonical().is_loopback() {
                         closing.get_or_insert(End::Misdirected);
                     }
-                    if let Err(end) = self.answer(&mut sink, done).await {
+                    let holds_requests = incoming.holds_memory()
+                        || in_flight.holds_memory()
+                        || self.unappended.is_some()
+                        || held.as_ref().is_some_and(|held| held.room.is_some());
+                    if let Err(end) = self.answer(&mut sink, done, holds_requests).await {
                         return end;
                     }
                     last_active = Instant::now();
-                    match held.take_if(|held| matches!(held, WaitingRequest::BehindAll(_)) && in_flight.is_empty()) {
-                        Some(WaitingRequest::BehindAll(frame)) => self.admit(frame, &in_flight),
-                        _ => continue,
+                    match held.take_if(|_| in_flight.is_empty()) {
+                        Some(request) => request,
+                        None => continue,
                     }
                 }
-                room = room(&mut held), if open && matches!(held, Some(WaitingRequest::ForRoom(..))) => match held.take() {
-                    Some(WaitingRequest::ForRoom(frame, _)) => Ok((frame, room)),
-                    _ => continue,
-                },
-                frame = reader.next(&mut source), if may_read => match frame {
-                    Ok(Some(frame)) => {
+                request = incoming.next(&mut source, &self.settings.memory), if may_read => match request {
+                    Ok(request) => {
                         last_active = Instant::now();
                         if let Some(session) = &self.session
-                            && !self.renews_session(&frame)
+                            && !self.renews_session(&request.frame)
                             && let Err(reason) = session.check()
                         {
                             closing = Some(End::Session(reason));
                             continue;
                         }
-                        self.admit(frame, &in_flight)
+                        request
                     }
-                    Ok(None) => return End::Quiet("the client closed it"),
-                    Err(error) => {
+                    Err(NoRequest::Closed) => return End::Quiet("the client closed it"),
+                    Err(NoRequest::TooSlow) => return End::SlowRequest,
+                    Err(NoRequest::Frame(error)) => {
                         closing = Some(End::Frame(error));
                         continue;
                     }
@@ -215,18 +220,19 @@ impl Connection {
                     continue;
                 }
             };
-            match taken {
-                Ok((frame, _)) if self.renews_session(&frame) => {
-                    let Some(session) = &mut self.session else { continue };
-                    let peer = SocketAddr::new(self.client.address, self.client.port);
-                    let stream = tokio::io::join(&mut source, &mut sink);
-                    match Box::pin(session.renew(stream, &mut reader, frame, peer)).await {
-                        Some(renewed) => **session = renewed,
-                        None => return End::Quiet("the client failed to authenticate again"),
-                    }
+            if !in_flight.is_empty() && !STARTED_EARLY.iter().any(|api| is(*api, &request.frame)) {
+                held = Some(request);
+            } else if self.renews_session(&request.frame) {
+                let Some(session) = &mut self.session else { continue };
+                let peer = SocketAddr::new(self.client.address, self.client.port);
+                let stream = tokio::io::join(&mut source, &mut sink);
+                drop(request.room);
+                match Box::pin(session.renew(stream, &mut incoming.reader, request.frame, peer)).await {
+                    Some(renewed) => **session = renewed,
+                    None => return End::Quiet("the client failed to authenticate again"),
                 }
-                Ok((frame, room)) => closing = self.start(frame, room, &mut in_flight).await.err().or(closing),
-                Err(waiting) => held = Some(waiting),
+            } else {
+                closing = self.start(request, &mut in_flight).await.err().or(closing);
             }
         }
     }
@@ -236,37 +242,30 @@ impl Connection {
     }
 
     fn has_room(&self, in_flight: &InFlight) -> bool {
-        in_flight.len() < IN_FLIGHT_MAX && in_flight.bytes() < self.settings.request_max_bytes.saturating_mul(2)
-    }
-
-    /// Returns the request with its share of the memory budget if it may start now. Otherwise returns what it must wait
-    /// for.
-    fn admit(
-        &self,
-        frame: Bytes,
-        in_flight: &InFlight,
-    ) -> Result<(Bytes, Option<OwnedSemaphorePermit>), WaitingRequest> {
-        if !in_flight.is_empty() && !STARTED_EARLY.iter().any(|api| is(*api, &frame)) {
-            return Err(WaitingRequest::BehindAll(frame));
-        }
-        let length = frame.len();
-        match self.settings.budget.try_take(length) {
-            Some(room) => Ok((frame, Some(room))),
-            None => Err(WaitingRequest::ForRoom(
-                frame,
-                Box::pin(self.settings.budget.clone().take(length)),
-            )),
-        }
+        // A finished response goes first, because the next request may have to wait for its turn.
+        !in_flight.has_response()
+            && in_flight.len() < IN_FLIGHT_MAX
+            && in_flight.bytes() < self.settings.request_max_bytes.saturating_mul(2)
     }
 
     /// Starts a request's handler and polls it once (CONN-1).
-    async fn start(
-        &mut self,
-        mut frame: Bytes,
-        room: Option<OwnedSemaphorePermit>,
-        in_flight: &mut InFlight,
-    ) -> Result<(), End> {
+    async fn start(&mut self, request: Received, in_flight: &mut InFlight) -> Result<(), End> {
+        let Received { mut frame, mut room } = request;
         let started = Instant::now();
+        let is_produce = is(ApiKey::Produce, &frame);
+        let is_fetch = is(ApiKey::Fetch, &frame) || is(ApiKey::ShareFetch, &frame);
+        let mut turn = None;
+        if is_produce || is_fetch {
+            // An earlier fetch of this connection may stand in the same line.
+            tokio::select! {
+                biased;
+                () = self.settings.turns.wait() => turn = Some(Instant::now()),
+                never = in_flight.advance() => match never {},
+            }
+        }
+        if is_produce {
+            self.unappended = room.take();
+        }
         let bytes = frame.len();
         let header = decode_header(&mut frame).map_err(|error| End::Fault(error.into()))?;
         self.remember(&header, &frame);
@@ -277,9 +276,15 @@ impl Connection {
             body: frame,
             client: Arc::clone(&self.client),
         };
-        let work = self.dispatcher.dispatch(request);
+        let mut work = self.dispatcher.dispatch(request);
+        if is_fetch {
+            work = Box::pin(Arc::clone(&self.settings.turns).run(work));
+        }
         let started = Started { api, started, bytes };
         in_flight.start(started, work, room).await;
+        if let Some(turn) = turn {
+            self.settings.turns.spend(turn.elapsed());
+        }
         Ok(())
     }
 
@@ -291,7 +296,8 @@ impl Connection {
         remember_software(&self.client, header, body);
     }
 
-    async fn answer<W: AsyncWrite + Unpin>(&self, sink: &mut W, done: Done) -> Result<(), End> {
+    /// Writes a response. Later requests stand still meanwhile, and `holds_requests` says whether they have memory.
+    async fn answer<W: AsyncWrite + Unpin>(&self, sink: &mut W, done: Done, holds_requests: bool) -> Result<(), End> {
         let Started { api, started, .. } = done.started;
         self.metrics
             .request_seconds
@@ -299,7 +305,10 @@ impl Connection {
             .observe(started.elapsed());
         let ConnectionSettings { memory, max_idle, .. } = &self.settings;
         let room = self.client.response_room.lock().take();
-        let must_yield = |pace: &Pace| room.as_ref().is_some_and(|room| pace.must_yield(room));
+        let must_yield = |pace: &Pace| {
+            room.as_ref().is_some_and(|room| pace.must_yield(room))
+                || (holds_requests && memory.produce_requests.waiting() + memory.other_requests.waiting() > 0)
+        };
         match done.handled {
             Ok(None) => Ok(()),
             Ok(Some(frame)) => match outgoing::write(sink, frame, &memory.responses, *max_idle, must_yield).await {
@@ -336,6 +345,7 @@ impl Connection {
             End::Fault(fault) => fault,
             End::Session(reason) => reason,
             End::Misdirected => &"the client keeps asking for another broker's partition, and may have an old address",
+            End::SlowRequest => &"the client sends its request too slowly, and others wait for the memory",
             End::Stalled => &"the client doesn't read its responses",
         };
         tracing::info!(%listener, %client_address, connection_id, client_id,
@@ -362,21 +372,6 @@ pub(super) fn remember_software(client: &ClientConnection, header: &RequestHeade
 pub(super) async fn stopped(shutdown: &mut watch::Receiver<bool>) {
     // An error means that the sender was dropped, because the node stops.
     let _ = shutdown.wait_for(|stop| *stop).await;
-}
-
-/// Waits until the node's memory budget has room for the request in `held`.
-async fn room(held: &mut Option<WaitingRequest>) -> Option<OwnedSemaphorePermit> {
-    match held {
-        Some(WaitingRequest::ForRoom(_, room)) => room.await,
-        Some(WaitingRequest::BehindAll(_)) | None => std::future::pending().await,
-    }
-}
-
-/// Whether a request is for this API. Its first two bytes are the API key.
-fn is(api: ApiKey, frame: &[u8]) -> bool {
-    frame
-        .first_chunk::<2>()
-        .is_some_and(|key| i16::from_be_bytes(*key) == api as i16)
 }
 
 #[cfg(test)]

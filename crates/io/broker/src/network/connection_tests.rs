@@ -9,6 +9,7 @@ use wire::ResponseFrame;
 
 use super::*;
 use crate::apis::Handling;
+use crate::apis::fixture::exhaust;
 
 /// A fake dispatcher's state. The test decides when each request is answered. The order in which the handlers were
 /// polled is recorded.
@@ -18,6 +19,8 @@ struct Script {
     waiting: Mutex<Vec<(i32, oneshot::Sender<crate::apis::Handled>)>>,
     /// The throttle time for the client of the next request.
     mute: Mutex<Option<Duration>>,
+    /// The memory of the next response.
+    room: Mutex<Option<Reservation>>,
 }
 
 /// A shared handle to the script, so that the test can inspect it.
@@ -28,6 +31,7 @@ impl Dispatcher for Scripted {
     fn dispatch(&self, request: ApiRequest) -> Handling {
         let script = Arc::clone(&self.0);
         let id = request.header.correlation_id;
+        *request.client.response_room.lock() = script.room.lock().take();
         if let Some(wait) = script.mute.lock().take() {
             request.client.mute(wait);
         }
@@ -74,21 +78,23 @@ struct Session {
     script: Scripted,
     client: DuplexStream,
     stop: watch::Sender<bool>,
-    budget: RequestBudget,
     task: JoinHandle<()>,
 }
 
 impl Session {
     fn new() -> Self {
+        Self::within(&little_memory())
+    }
+
+    fn within(memory: &MemoryBudgets) -> Self {
         let script = Scripted::default();
         let (client, server) = duplex(1 << 16);
         let (stop, stopping) = watch::channel(false);
-        let budget = RequestBudget::new(1 << 20);
         let settings = ConnectionSettings {
-            request_max_bytes: 1 << 20,
+            request_max_bytes: 8 << 20,
             max_idle: Duration::from_secs(600),
-            budget: budget.clone(),
-            memory: MemoryBudgets::new(replicas::testing::lone_config(&["/data"]).memory),
+            turns: Turns::new(),
+            memory: memory.clone(),
         };
         let client_of = ClientConnection::new("PLAINTEXT", SocketAddr::from(([192, 0, 2, 1], 40_000)), 0);
         let metrics = Arc::new(BrokerMetrics::default());
@@ -99,23 +105,12 @@ impl Session {
             script,
             client,
             stop,
-            budget,
             task,
         }
     }
 
-    /// Sends a request of API version 0, with `id` as its correlation id, no client id and no body.
     async fn send(&mut self, key: ApiKey, id: i32) {
-        let mut frame = Vec::new();
-        frame.extend_from_slice(&(key as i16).to_be_bytes());
-        frame.extend_from_slice(&0_i16.to_be_bytes());
-        frame.extend_from_slice(&id.to_be_bytes());
-        frame.extend_from_slice(&(-1_i16).to_be_bytes());
-        self.client
-            .write_all(&(frame.len() as i32).to_be_bytes())
-            .await
-            .unwrap();
-        self.client.write_all(&frame).await.unwrap();
+        self.client.write_all(&request(key, id, 0)).await.unwrap();
     }
 
     async fn next_answer(&mut self) -> Option<i32> {
@@ -238,17 +233,107 @@ async fn no_state_is_looked_up_while_an_earlier_request_waits() {
     }
 }
 
-#[tokio::test]
-async fn a_request_waits_for_the_nodes_budget() {
-    let mut session = Session::new();
-    let all = session.budget.try_take(usize::MAX).unwrap();
-    session.send(ApiKey::Heartbeat, 1).await;
-    session.settle().await;
-    assert!(session.script.polled().is_empty());
+/// 8 MiB for responses, 4 MiB for Produce, and 1 MiB for other requests.
+fn little_memory() -> MemoryBudgets {
+    MemoryBudgets::new(config::MemoryConfig {
+        configured_bytes: Some(64 << 20),
+        detected_bytes: None,
+    })
+}
+
+/// A request of API version 0, with `id` as its correlation id and no client id.
+fn request(key: ApiKey, id: i32, body_bytes: usize) -> Vec<u8> {
+    let (size, key) = ((10 + body_bytes as i32).to_be_bytes(), (key as i16).to_be_bytes());
+    [
+        &size[..],
+        &key,
+        &[0, 0],
+        &id.to_be_bytes(),
+        &[255, 255],
+        &vec![0; body_bytes],
+    ]
+    .concat()
+}
+
+impl Session {
+    /// Returns whether the broker has read the bytes within 10 s.
+    async fn takes(&mut self, bytes: &[u8]) -> bool {
+        let written = timeout(Duration::from_secs(10), self.client.write_all(bytes)).await;
+        self.settle().await;
+        matches!(written, Ok(Ok(())))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_large_produce_requests_wait_behind_produce_requests() {
+    let memory = little_memory();
+    let all = exhaust(&memory.produce_requests);
+    let mut producer = Session::within(&memory);
+    assert!(producer.takes(&request(ApiKey::Produce, 1, 60_000)).await);
+    for (key, bytes) in [
+        (ApiKey::Produce, 9_000),
+        (ApiKey::Metadata, 0),
+        (ApiKey::OffsetCommit, 200_000),
+    ] {
+        let mut other = Session::within(&memory);
+        assert!(other.takes(&request(key, 2, bytes)).await);
+        assert_eq!(other.script.polled(), [2]);
+    }
+    assert!(producer.script.polled().is_empty());
     drop(all);
-    session.script.until_polled(&[1]).await;
-    session.script.answer(1, Scripted::frame(1));
-    assert_eq!(session.next_answer().await, Some(1));
+    producer.script.until_polled(&[1]).await;
+    assert_eq!(memory.produce_requests.used_bytes(), 0, "it only waits for followers");
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_that_fill_the_pool_halfway_through_all_arrive() {
+    for bytes in [2_000_000, 5_000_000] {
+        let (memory, large) = (little_memory(), request(ApiKey::Produce, 1, bytes));
+        let senders = (0..8).map(|_| async {
+            let mut session = Session::within(&memory);
+            session.takes(&large).await && session.script.polled() == [1]
+        });
+        assert_eq!(futures::future::join_all(senders).await, [true; 8]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_sender_loses_its_connection_only_when_others_wait() {
+    let (memory, large) = (little_memory(), request(ApiKey::Produce, 1, 900_000));
+    let mut slow = Session::within(&memory);
+    assert!(slow.takes(&large[..10_000]).await);
+    let _rest = exhaust(&memory.produce_requests);
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    assert!(!slow.task.is_finished());
+    assert!(Session::within(&memory).takes(&large).await);
+    assert!(slow.task.is_finished());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_loses_its_connection_only_if_it_is_slower_than_the_others_and_they_wait() {
+    for (own_rate, others_rate, is_wanted, stays) in [
+        (0, 0, true, false),
+        (1_000, 0, true, false),
+        (0, 0, false, true),
+        (60_000, 0, true, true),
+        (1_000, 1 << 20, true, true),
+    ] {
+        let memory = little_memory();
+        let (mut session, pool) = (Session::within(&memory), &memory.responses);
+        *session.script.0.room.lock() = Some(pool.offer(1 << 20));
+        assert!(session.takes(&request(ApiKey::Fetch, 1, 0)).await);
+        let chunks = vec![vec![0; 1 << 20].into()];
+        session.script.answer(1, Ok(Some(ResponseFrame { chunks })));
+        let (_rest, mut other) = (exhaust(pool), pool.reservation());
+        let waiting = tokio::spawn(async move { other.grow(usize::from(is_wanted) << 19).await });
+        for _ in 0..10 {
+            session.client.read_exact(&mut vec![0; own_rate]).await.unwrap();
+            pool.note_moved(others_rate);
+            tokio::time::sleep(Duration::from_millis(900)).await;
+        }
+        assert_eq!(session.task.is_finished(), !stays, "{own_rate} {others_rate}");
+        assert_eq!(waiting.is_finished(), !(stays && is_wanted));
+    }
 }
 
 #[tokio::test]

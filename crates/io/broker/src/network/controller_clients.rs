@@ -20,7 +20,7 @@ use wire::{RequestHeader, ResponseFrame};
 
 use super::connection::{Connection, ConnectionSettings};
 use super::dispatcher::Dispatcher;
-use super::limits::RequestBudget;
+use super::turns::Turns;
 use crate::apis::{ApiFault, AuditLog, Handling, dispatch_on_controller};
 use crate::clients::ClientConnection;
 use crate::context::{ApiRequest, NodeContext, QuorumMember, Role};
@@ -76,7 +76,7 @@ impl ControllerClients {
         let settings = ConnectionSettings {
             request_max_bytes,
             max_idle: config.network.connections_max_idle,
-            budget: RequestBudget::new(request_max_bytes),
+            turns: Turns::new(),
             memory: node.shared.budgets.clone(),
         };
         Arc::new(Self {

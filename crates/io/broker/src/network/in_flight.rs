@@ -1,10 +1,11 @@
 //! The requests in progress on one connection, in their order.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::future::poll_fn;
 use std::task::{Context, Poll};
 
-use tokio::sync::OwnedSemaphorePermit;
+use replicas::Reservation;
 use tokio::time::Instant;
 
 use crate::apis::{Handled, Handling};
@@ -31,7 +32,7 @@ enum Progress {
     /// The handler, and its share of the memory budget.
     Running {
         work: Handling,
-        _room: Option<OwnedSemaphorePermit>,
+        room: Option<Reservation>,
     },
     Finished(Handled),
 }
@@ -56,8 +57,8 @@ pub(super) struct InFlight {
 
 impl InFlight {
     /// Adds a request, and polls its handler once. Its share of the memory budget is freed when the handler returns.
-    pub(super) async fn start(&mut self, started: Started, work: Handling, room: Option<OwnedSemaphorePermit>) {
-        let mut progress = Progress::Running { work, _room: room };
+    pub(super) async fn start(&mut self, started: Started, work: Handling, room: Option<Reservation>) {
+        let mut progress = Progress::Running { work, room };
         poll_fn(|context| {
             progress.advance(context);
             Poll::Ready(())
@@ -83,6 +84,29 @@ impl InFlight {
             Poll::Ready(Done { started, handled })
         })
         .await
+    }
+
+    /// Keeps the handlers running, and leaves their responses in the queue.
+    pub(super) async fn advance(&mut self) -> Infallible {
+        poll_fn(|context| {
+            self.queue
+                .iter_mut()
+                .for_each(|(_, progress)| progress.advance(context));
+            Poll::Pending
+        })
+        .await
+    }
+
+    /// Whether the next response is ready.
+    pub(super) fn has_response(&self) -> bool {
+        matches!(self.queue.front(), Some((_, Progress::Finished(_))))
+    }
+
+    /// Whether a handler has a reservation.
+    pub(super) fn holds_memory(&self) -> bool {
+        self.queue
+            .iter()
+            .any(|(_, progress)| matches!(progress, Progress::Running { room: Some(_), .. }))
     }
 
     pub(super) fn len(&self) -> usize {

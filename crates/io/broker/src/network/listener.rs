@@ -36,7 +36,7 @@ use tokio::time::{sleep, timeout};
 use super::connection::{Connection, ConnectionSettings, remember_software, stopped};
 use super::connection_limits::{CreationRates, connection_limits};
 use super::dispatcher::{BrokerDispatcher, Dispatcher};
-use super::limits::RequestBudget;
+use super::turns::Turns;
 use crate::apis::dispatch;
 use crate::clients::ClientConnection;
 use crate::context::{ApiRequest, BrokerContext};
@@ -86,7 +86,7 @@ impl KafkaServer {
         let settings = ConnectionSettings {
             request_max_bytes,
             max_idle: network.connections_max_idle,
-            budget: RequestBudget::new(request_max_bytes),
+            turns: Turns::new(),
             memory: broker.shared.budgets.clone(),
         };
         Arc::new(Self {

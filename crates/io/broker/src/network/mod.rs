@@ -8,9 +8,10 @@ mod connection_limits;
 mod controller_clients;
 mod dispatcher;
 mod in_flight;
-mod limits;
+mod incoming;
 mod listener;
 mod outgoing;
+mod turns;
 
 pub use client_streams::ClientStreams;
 pub use connection_limits::connection_limits;

@@ -13,6 +13,10 @@ pub struct MemoryBudgets {
     pub limit: MemoryConfig,
     /// For the records of Fetch and ShareFetch responses.
     pub responses: Arc<MemoryPool>,
+    /// For Produce requests.
+    pub produce_requests: Arc<MemoryPool>,
+    /// For all other requests, so that they never wait behind records.
+    pub other_requests: Arc<MemoryPool>,
 }
 
 impl MemoryBudgets {
@@ -23,6 +27,8 @@ impl MemoryBudgets {
         Self {
             limit,
             responses: pool(MemoryShare::Responses),
+            produce_requests: pool(MemoryShare::ProduceRequests),
+            other_requests: pool(MemoryShare::OtherRequests),
         }
     }
 }

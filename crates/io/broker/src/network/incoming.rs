@@ -1,0 +1,135 @@
+//! Reads the requests of a connection within the node's memory budgets.
+//!
+//! The reservation of a large request grows with the bytes that have arrived. So a client that only announces a request
+//! holds nothing, and one that waits for memory leaves its bytes in the socket.
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use replicas::{MemoryBudgets, MemoryPool, Pace, Reservation};
+use tokio::io::AsyncRead;
+use tokio::time::timeout_at;
+use wire::messages::ApiKey;
+use wire::{FrameError, FrameReader, FrameStep};
+
+/// A whole request.
+pub(super) struct Received {
+    pub(super) frame: Bytes,
+    /// The memory of a large request.
+    pub(super) room: Option<Reservation>,
+}
+
+/// Why there is no further request.
+pub(super) enum NoRequest {
+    Closed,
+    /// Others wait for the memory of a request that hardly advances (POOL-3).
+    TooSlow,
+    Frame(FrameError),
+}
+
+/// The request that is on its way.
+pub(super) struct Incoming {
+    pub(super) reader: FrameReader,
+    room: Option<Reservation>,
+    /// Takes the place of `room` while that waits for more.
+    growing: Option<BoxFuture<'static, Reservation>>,
+    pace: Option<Pace>,
+    frame_bytes: usize,
+    /// The bytes of the frame that its pool knows to have moved.
+    noted_bytes: usize,
+}
+
+impl Incoming {
+    pub(super) fn new(request_max_bytes: usize) -> Self {
+        Self {
+            reader: FrameReader::new(request_max_bytes),
+            room: None,
+            growing: None,
+            pace: None,
+            frame_bytes: 0,
+            noted_bytes: 0,
+        }
+    }
+
+    /// Whether a request has memory, or a place in the queue for it.
+    pub(super) fn holds_memory(&self) -> bool {
+        self.room.is_some() || self.growing.is_some()
+    }
+
+    /// Waits for the next request. Cancel-safe.
+    pub(super) async fn next<R: AsyncRead + Unpin>(
+        &mut self,
+        source: &mut R,
+        memory: &MemoryBudgets,
+    ) -> Result<Received, NoRequest> {
+        loop {
+            if let Some(growing) = &mut self.growing {
+                self.room = Some(growing.await);
+                // The wait wasn't the client's fault.
+                (self.growing, self.pace) = (None, None);
+            }
+            match self.step(source).await? {
+                FrameStep::Whole(frame) => {
+                    (self.pace, self.noted_bytes) = (None, 0);
+                    return Ok(Received {
+                        frame,
+                        room: self.room.take(),
+                    });
+                }
+                FrameStep::Closed => return Err(NoRequest::Closed),
+                FrameStep::Needs { bytes, frame_bytes } => {
+                    self.frame_bytes = frame_bytes;
+                    let pool = if is(ApiKey::Produce, self.reader.begun()) {
+                        &memory.produce_requests
+                    } else {
+                        &memory.other_requests
+                    };
+                    let mut room = self.room.take().unwrap_or_else(|| pool.reservation());
+                    if room.try_grow(bytes) {
+                        self.room = Some(room);
+                    } else {
+                        self.growing = Some(Box::pin(async move {
+                            room.grow(bytes).await;
+                            room
+                        }));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Reads as far as the reservation allows.
+    async fn step<R: AsyncRead + Unpin>(&mut self, source: &mut R) -> Result<FrameStep, NoRequest> {
+        let Some(room) = &self.room else {
+            return self
+                .reader
+                .next_within(source, MemoryPool::FREE_BYTES)
+                .await
+                .map_err(NoRequest::Frame);
+        };
+        loop {
+            let begin = || Pace::begin(room.pool(), self.reader.begun().len(), self.frame_bytes);
+            let pace = *self.pace.get_or_insert_with(begin);
+            let step = timeout_at(pace.due, self.reader.next_within(source, room.bytes())).await;
+            let position = match &step {
+                Ok(Ok(FrameStep::Whole(frame))) => frame.len(),
+                _ => self.reader.begun().len(),
+            };
+            if step.is_err() && pace.is_slow(position) && pace.must_yield(room) {
+                return Err(NoRequest::TooSlow);
+            }
+            room.pool()
+                .note_moved(position - std::mem::replace(&mut self.noted_bytes, position));
+            match step {
+                Ok(step) => return step.map_err(NoRequest::Frame),
+                Err(_) => self.pace = None,
+            }
+        }
+    }
+}
+
+/// Whether a request is for this API. Its first two bytes are the API key.
+pub(super) fn is(api: ApiKey, frame: &[u8]) -> bool {
+    frame
+        .first_chunk::<2>()
+        .is_some_and(|key| i16::from_be_bytes(*key) == api as i16)
+}
