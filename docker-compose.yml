@@ -42,6 +42,8 @@ x-node: &node
     args:
       BIN_FROM: "${BIN_FROM:-build}"
   networks: [cluster]
+  # A node finds this limit, and sizes its buffers by it.
+  mem_limit: 512m
   restart: unless-stopped
   # The controlled shutdown needs time to move the leaderships to other brokers.
   stop_grace_period: 30s

@@ -148,6 +148,7 @@ controller: &nodes
   extraVolumeMounts: []
   initContainers: []
   sidecars: []
+  # If empty, a node requests 100m of CPU and 512Mi. It sizes its buffers by limits.memory, or else by the machine.
   resources: {}
   podLabels: {}
   podAnnotations: {}

@@ -138,7 +138,8 @@ spec:
           {{ $probe }}: {{ toJson $fields }}
           {{- end }}
           {{- end }}
-          resources: {{ toJson $nodes.resources }}
+          {{- /* As a default value, these requests would be merged with the user's limits, and could exceed them. */}}
+          resources: {{ $nodes.resources | default (dict "requests" (dict "cpu" "100m" "memory" "512Mi")) | toJson }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: configuration, mountPath: /etc/klamm}

@@ -108,6 +108,7 @@ impl Broker {
 
         replicas.start_tasks(config, faults.clone(), queues.disk);
         tokio::spawn(Arc::clone(&controllers).compare_images());
+        tokio::spawn(metrics.memory.clone().watch(Arc::clone(&shared)));
         transaction_calls.start();
         tokio::spawn(StallWatch::new(Arc::clone(&replicas), Arc::clone(network), config).run());
         tokio::spawn(report_isr_changes(
@@ -162,7 +163,7 @@ impl Broker {
             replicas,
             publisher,
             session: session.state(),
-            apis: ApiState::new(&config.network),
+            apis: ApiState::new(&config.network, &config.memory),
             quotas: ClientQuotas::new(config.quotas),
             telemetry,
             departures,

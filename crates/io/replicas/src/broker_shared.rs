@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use config::ServerConfig;
+use config::{MemoryShare, ServerConfig};
 use metadata::MetadataImage;
 use storage::{DeletionTask, TailBudget};
 use tokio::sync::{Notify, mpsc};
@@ -30,9 +30,6 @@ const PROPOSALS_DEPTH: usize = 16_384;
 const FLUSHES_DEPTH: usize = 16_384;
 /// Capacity of the queue of file deletions that wait for `file.delete.delay.ms`.
 const DELETIONS_DEPTH: usize = 16_384;
-/// Maximum bytes of recently appended batches that all logs together cache in memory. This is enough for 64 busy
-/// partitions. With thousands of busy partitions, followers are served from the operating system's page cache instead.
-const TAILS_BYTES: usize = 64 << 20;
 
 /// Shared by all partitions of a broker.
 #[derive(Debug)]
@@ -163,7 +160,7 @@ impl BrokerShared {
             lease: SessionLease::default(),
             confirmation: MetadataConfirmation::default(),
             log_start_moved: config.log_dirs.iter().map(|_| Notify::new()).collect(),
-            tails: TailBudget::new(TAILS_BYTES),
+            tails: TailBudget::new(config.memory.bytes_for(MemoryShare::Tails)),
             writing: AtomicUsize::new(0),
             limit_warning: logging::Reminder::default(),
             gates: WriteGate::all(config),
@@ -197,6 +194,12 @@ impl BrokerShared {
                 "the broker is out of file descriptors or memory"
             );
         }
+    }
+
+    /// The unacknowledged bytes of a new stream to a follower. At least two messages keep the link busy.
+    pub(crate) fn replication_window(&self) -> usize {
+        let followers = self.image.load().brokers().count().saturating_sub(1).max(1);
+        (self.budgets.limit.bytes_for(MemoryShare::Replication) / followers).clamp(2 << 20, 8 << 20)
     }
 
     /// Queues files for deletion. If the queue is full, the files stay until the broker's next startup deletes them.

@@ -29,7 +29,11 @@ pub(super) async fn upload_piece(
     let (aborted, producers) = partition.piece_facts(epoch, from..offsets.end).ok_or(Stop::Overtaken)?;
     let mut upload = tier.bucket.begin(&name).await?;
     let mut writer = PieceWriter::new(name, offsets.start, tier.now());
+    let (mut size_bytes, mut place) = (0, None);
     while from < offsets.end {
+        if size_bytes > BLOCK_BYTES / 2 && place.is_none() {
+            place = tier.large_uploads.acquire().await.ok();
+        }
         let pool = tier.replicas.reads_of(partition.directory());
         let read = partition.read_local(epoch, from..offsets.end, BLOCK_BYTES, pool).await;
         let block = read.map_err(|_| Stop::Overtaken)?.into_bytes();
@@ -38,6 +42,7 @@ pub(super) async fn upload_piece(
         }
         writer.add_block(&block).map_err(|_| Stop::Overtaken)?;
         tier.replicas.throttle_bucket_copy(block.len()).await;
+        size_bytes += block.len();
         upload.write(block).await?;
         from = writer.offsets().end;
     }

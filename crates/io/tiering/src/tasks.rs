@@ -5,15 +5,19 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use bucket::Bucket;
-use config::BucketConfig;
+use config::{BucketConfig, MemoryShare};
 use logging::RepeatedWarnings;
 use metadata::proto::{Finding, FindingKind};
 use parking_lot::Mutex;
 use replicas::{ControllerClient, FaultSink, LogReader, MetadataPublisher, ReplicaManager};
+use tokio::sync::Semaphore;
 use types::{NewUuid, TopicIdPartition};
 
 use super::{Points, local_retention, manifests, read, recover, restore, retention, upload};
 use crate::metrics::BucketMetrics;
+
+/// The memory of one upload: four parts in flight, and the next one.
+const UPLOAD_BYTES: usize = 5 * bucket::PART_BYTES;
 
 /// What the tasks share.
 #[derive(Debug)]
@@ -31,6 +35,8 @@ pub struct Tier {
     pub(super) suspects: Mutex<BTreeSet<TopicIdPartition>>,
     /// For each partition, the objects that were found damaged since its last check.
     pub(super) damaged: Mutex<BTreeMap<TopicIdPartition, BTreeSet<String>>>,
+    /// The places for uploads of large pieces.
+    pub(super) large_uploads: Semaphore,
     pub(super) skips: restore::Skips,
     pub(super) warnings: RepeatedWarnings,
     /// For each partition, the last manifest that this broker has found lost together with its spare.
@@ -50,6 +56,12 @@ impl Tier {
         new_uuid: &Arc<dyn NewUuid>,
         points: Points,
     ) -> Arc<Self> {
+        let upload_bytes = publisher
+            .replicas()
+            .shared()
+            .budgets
+            .limit
+            .bytes_for(MemoryShare::Uploads);
         let tier = Arc::new(Self {
             bucket,
             config,
@@ -61,6 +73,7 @@ impl Tier {
             manifests: manifests::Manifests::default(),
             suspects: Mutex::default(),
             damaged: Mutex::default(),
+            large_uploads: Semaphore::new((upload_bytes / UPLOAD_BYTES).max(1)),
             skips: restore::Skips::default(),
             warnings: RepeatedWarnings::default(),
             lost_manifests: Mutex::default(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use config::NetworkConfig;
+use config::{MemoryConfig, MemoryShare, NetworkConfig};
 use logging::RepeatedWarnings;
 
 use crate::apis::records::check_threads::CheckThreads;
@@ -28,11 +28,14 @@ pub struct ApiState {
 impl ApiState {
     /// Creates the handlers' state for a broker that hasn't served a request yet.
     #[must_use]
-    pub fn new(network: &NetworkConfig) -> Self {
+    pub fn new(network: &NetworkConfig, memory: &MemoryConfig) -> Self {
         Self {
-            fetch_sessions: FetchSessionCache::new(network.fetch_session_slots),
+            fetch_sessions: FetchSessionCache::new(
+                network.fetch_session_slots,
+                memory.bytes_for(MemoryShare::FetchSessions),
+            ),
             producer_ids: ProducerIdAllocator::default(),
-            check_threads: CheckThreads::default(),
+            check_threads: CheckThreads::new(memory),
             schemas: Arc::default(),
             misfits: Misfits::default(),
             throttled_readers: ThrottledReaders::default(),

@@ -13,6 +13,7 @@ use prometheus_client::registry::Registry;
 use queues::LetterMetrics;
 use replicas::ReplicaMetrics;
 
+use super::memory_metrics::MemoryMetrics;
 use super::request_times::RequestTimes;
 
 /// Labels of per-API metrics.
@@ -42,6 +43,7 @@ pub struct BrokerMetrics {
     pub fetched_bytes: Counter,
     /// Operations that the authorizer denied. Checks that only filter a list aren't counted.
     pub authorization_refusals: Counter,
+    pub(crate) memory: MemoryMetrics,
     pub(crate) coordinators: CoordinatorMetrics,
     pub(crate) letters: LetterMetrics,
 }
@@ -225,6 +227,7 @@ impl BrokerMetrics {
             "Client operations that the authorizer denied",
             &self.authorization_refusals,
         );
+        self.memory.register(registry);
         self.coordinators.register(registry);
         self.letters.register(registry);
         registry.register("klamm_network_requests", "Requests by API", self.requests.clone());

@@ -1,6 +1,7 @@
 //! The counters that requests update. The replicas' own counters are in `replicas/metrics`.
 
 mod broker_metrics;
+mod memory_metrics;
 mod request_times;
 
 pub use broker_metrics::{ApiLabels, BrokerMetrics};

@@ -139,7 +139,9 @@ fn assign(
         }
     }
     links.retain(|address, _| members.contains_key(address));
-    let response_bytes = IN_FLIGHT_BYTES / members.len().max(1);
+    let of_all = mirrors.shared.budgets.limit.bytes_for(config::MemoryShare::Mirrors);
+    let of_mirror = of_all / mirrors.shared.image.load().mirrors().count().max(1);
+    let response_bytes = of_mirror.min(IN_FLIGHT_BYTES) / members.len().max(1);
     for (address, members) in members {
         let (assignments, _) = links.entry(address).or_insert_with_key(|address| {
             let ((assignments, assigned), mut task) = (watch::channel(Assignment::default()), JoinSet::new());

@@ -191,7 +191,10 @@ impl Fetch<'_> {
     async fn round(&self, targets: &mut [Target], is_last: bool, memory: &mut Reservation) -> Round {
         let max_bytes = self.limits.max_bytes.min(memory.bytes());
         // Measuring reads ahead. Without the memory for that, the member gets what there is.
-        if (2..=max_bytes).contains(&self.limits.min_bytes) && !is_last {
+        if (2..=max_bytes).contains(&self.limits.min_bytes)
+            && !is_last
+            && !self.partitions.services.read_ahead_bytes.is_exceeded()
+        {
             let round = self.measure(targets).await;
             if round.bytes < self.limits.min_bytes {
                 return round;

@@ -16,8 +16,20 @@ use types::Offset;
 
 /// Batches that were delivered are kept up to this size, because their records may be released.
 const KEPT_BYTES: usize = 2 << 20;
-/// While all share-partitions of a broker keep more than this, each drops its batches after a fetch.
-pub(super) const BROKER_BYTES: usize = 64 << 20;
+
+/// What all share-partitions of a broker have read ahead.
+#[derive(Debug)]
+pub(super) struct BrokerBytes {
+    pub(super) used: AtomicUsize,
+    pub(super) max: usize,
+}
+
+impl BrokerBytes {
+    /// Whether each share-partition must drop its batches after a fetch.
+    pub(super) fn is_exceeded(&self) -> bool {
+        self.used.load(Ordering::Relaxed) > self.max
+    }
+}
 
 /// A batch, and its place in the buffer of a read.
 #[derive(Debug)]
@@ -35,12 +47,12 @@ pub(super) struct ReadAhead {
     offsets: Range<Offset>,
     batches: VecDeque<Cached>,
     added_bytes: usize,
-    broker_bytes: Arc<AtomicUsize>,
+    broker_bytes: Arc<BrokerBytes>,
 }
 
 impl ReadAhead {
     /// An empty cache. It adds its size to `broker_bytes`.
-    pub(super) fn new(broker_bytes: Arc<AtomicUsize>) -> Self {
+    pub(super) fn new(broker_bytes: Arc<BrokerBytes>) -> Self {
         Self {
             offsets: Offset::ZERO..Offset::ZERO,
             batches: VecDeque::new(),
@@ -100,7 +112,7 @@ impl ReadAhead {
             }
         }
         let added = self.added_bytes.wrapping_sub(before);
-        self.broker_bytes.fetch_add(added, Ordering::Relaxed);
+        self.broker_bytes.used.fetch_add(added, Ordering::Relaxed);
         self.offsets.contains(&from)
     }
 
@@ -128,7 +140,7 @@ impl ReadAhead {
 
     /// Drops the batches below the start offset, and as many below `delivered` as the limits require.
     pub(super) fn trim(&mut self, start_offset: Offset, delivered: Offset) {
-        if self.broker_bytes.load(Ordering::Relaxed) > BROKER_BYTES {
+        if self.broker_bytes.is_exceeded() {
             return self.clear();
         }
         let mut dropped = 0;
@@ -142,13 +154,13 @@ impl ReadAhead {
             self.offsets.start = end;
             self.batches.pop_front();
         }
-        self.broker_bytes.fetch_sub(dropped, Ordering::Relaxed);
+        self.broker_bytes.used.fetch_sub(dropped, Ordering::Relaxed);
     }
 
     /// Drops all batches.
     pub(super) fn clear(&mut self) {
         let bytes = self.bytes_from(self.offsets.start);
-        self.broker_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.broker_bytes.used.fetch_sub(bytes, Ordering::Relaxed);
         self.offsets.start = self.offsets.end;
         self.batches = VecDeque::new();
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use config::{ServerConfig, ShareOffsetReset};
@@ -15,6 +15,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use types::{EpochEnd, ErrorCode, LeaderEpoch, TimestampMs, TopicIdPartition};
 
+use super::read_ahead::BrokerBytes;
 use crate::dead_letters::DeadLetters;
 use crate::share_state::ShareStateClient;
 
@@ -29,7 +30,7 @@ pub(super) struct Services {
     /// The zero of [`Self::now`].
     pub(super) began: Instant,
     /// The size of all batches that share-partitions have read ahead.
-    pub(super) read_ahead_bytes: Arc<AtomicUsize>,
+    pub(super) read_ahead_bytes: Arc<BrokerBytes>,
     pub(super) failed_writes: AtomicU64,
     /// Limits the threads that unpack records, and so the memory of their decoders.
     pub(super) unpackers: Semaphore,

@@ -21,6 +21,7 @@ use tokio::time::{Instant, timeout};
 use types::{EpochEnd, ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 
 use super::led_partition::{AckFailure, LedPartition, PendingAck, TakeBack, nothing_held};
+use super::read_ahead::BrokerBytes;
 use super::services::Services;
 use super::sessions::{Session, SessionRequest, SessionTurn, Sessions};
 use super::task;
@@ -91,9 +92,12 @@ impl SharePartitions {
             state: Arc::clone(state),
             dead_letters: DeadLetters::new(config, replicas, reader, &state.controllers, &state.calls, metrics),
             began: Instant::now(),
-            read_ahead_bytes: Arc::default(),
+            read_ahead_bytes: Arc::new(BrokerBytes {
+                used: 0.into(),
+                max: config.memory.bytes_for(config::MemoryShare::Queues),
+            }),
             failed_writes: 0.into(),
-            unpackers: Semaphore::new(UNPACKERS),
+            unpackers: Semaphore::new(UNPACKERS.min(config.memory.decoders())),
             last_served: Mutex::default(),
             stopping: watch::Sender::new(false),
             warnings: RepeatedWarnings::default(),

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use records::{BATCH_HEADER_BYTES, BatchBuilder, BatchError, BatchHeader, Compression, Record, Tail};
@@ -16,7 +16,7 @@ use replicas::ReadResult;
 use share::{SharePartition, key_hash};
 use types::{Offset, TimestampMs};
 
-use super::read_ahead::{BROKER_BYTES, is_aborted};
+use super::read_ahead::{BrokerBytes, is_aborted};
 
 /// One read is unpacked up to this size in memory, also inside a batch.
 const SPAN_BYTES: usize = 4 << 20;
@@ -134,14 +134,14 @@ pub(super) struct Unpacked {
     bytes: usize,
     /// The size at which finished records are dropped next. It doubles what was left, so the cost for a record is constant.
     sweep_bytes: usize,
-    broker_bytes: Arc<AtomicUsize>,
+    broker_bytes: Arc<BrokerBytes>,
     /// The number of spans that were added.
     pub(super) spans: u64,
 }
 
 impl Unpacked {
     /// An empty cache. It adds its size to `broker_bytes`.
-    pub(super) fn new(broker_bytes: Arc<AtomicUsize>) -> Self {
+    pub(super) fn new(broker_bytes: Arc<BrokerBytes>) -> Self {
         Self {
             records: BTreeMap::new(),
             whole: Offset::ZERO..Offset::ZERO,
@@ -162,7 +162,7 @@ impl Unpacked {
     }
 
     pub(super) fn is_broker_full(&self) -> bool {
-        self.broker_bytes.load(Ordering::Relaxed) > BROKER_BYTES
+        self.broker_bytes.is_exceeded()
     }
 
     /// Gives the rules the next keys, as far as they are cached and the window has room.
@@ -205,7 +205,9 @@ impl Unpacked {
 
     fn resize(&mut self, bytes: usize) {
         let old = std::mem::replace(&mut self.bytes, bytes);
-        self.broker_bytes.fetch_add(bytes.wrapping_sub(old), Ordering::Relaxed);
+        self.broker_bytes
+            .used
+            .fetch_add(bytes.wrapping_sub(old), Ordering::Relaxed);
     }
 }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use config::{BrokerDefaults, ServerConfig};
+use config::{BrokerDefaults, MemoryConfig, MemoryShare, ServerConfig};
 use logging::Reminder;
 use storage::{Cleaning, CleaningStep, LogError};
 use tokio::time::{Instant, sleep};
@@ -38,7 +38,7 @@ const KEY_BYTES: &str = "log.cleaner.dedupe.buffer.size";
 #[derive(Debug)]
 pub(crate) struct CleanerSettings {
     backoff_ms: AtomicU64,
-    /// Bytes of memory for the key map of one compaction pass.
+    /// Bytes of memory for the key map of one compaction pass. 0 if the operator hasn't set it.
     key_bytes: AtomicU64,
     throttle: Throttle,
     /// Limits the warnings about disk errors, which repeat in every round.
@@ -60,7 +60,8 @@ impl CleanerSettings {
     pub(crate) fn configure(&self, configs: &BrokerDefaults) {
         let read = |key| configs.number(key).and_then(|value| u64::try_from(value).ok());
         self.backoff_ms.store(read(BACKOFF_MS).unwrap_or(0), Ordering::Relaxed);
-        self.key_bytes.store(read(KEY_BYTES).unwrap_or(0), Ordering::Relaxed);
+        let key_bytes = configs.get(KEY_BYTES).and(read(KEY_BYTES));
+        self.key_bytes.store(key_bytes.unwrap_or(0), Ordering::Relaxed);
         self.throttle.configure(configs);
     }
 
@@ -69,9 +70,11 @@ impl CleanerSettings {
         Duration::from_millis(self.backoff_ms.load(Ordering::Relaxed).max(10))
     }
 
-    fn key_bytes(&self) -> usize {
-        let bytes = self.key_bytes.load(Ordering::Relaxed).max(KEY_BYTES_MIN);
-        usize::try_from(bytes).unwrap_or(usize::MAX)
+    fn key_bytes(&self, memory: &MemoryConfig) -> usize {
+        match self.key_bytes.load(Ordering::Relaxed) {
+            0 => memory.bytes_for(MemoryShare::Cleaner),
+            bytes => usize::try_from(bytes.max(KEY_BYTES_MIN)).unwrap_or(usize::MAX),
+        }
     }
 }
 
@@ -177,7 +180,7 @@ impl ReplicaManager {
         let Ok(_rewriting) = partition.rewriting.try_lock() else {
             return;
         };
-        let key_bytes = self.cleaner.key_bytes() / self.logs().directory_count().max(1);
+        let key_bytes = self.cleaner.key_bytes(&self.shared().budgets.limit) / self.logs().directory_count().max(1);
         let planned = Arc::clone(partition);
         let plan = move || planned.plan_cleaning(checkpointed, key_bytes);
         let Some(Ok(Some(mut cleaning))) = self.pool_of(directory).run(plan).await else {

@@ -11,7 +11,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use types::Offset;
 
 use super::block_cache::{CachedBlock, Place};
-use super::downloads::{Downloads, Located, ROOM_BYTES, Source, room_of};
+use super::downloads::{Downloads, Located, Source};
 
 /// A read-ahead is divided among this many requests.
 const REQUESTS: u64 = 4;
@@ -47,7 +47,7 @@ impl Downloads {
     }
 
     fn has_spare_room(&self) -> bool {
-        self.room.available_permits() > ROOM_BYTES as usize / 2
+        self.room.available_permits() > self.room_bytes / 2
     }
 }
 
@@ -92,7 +92,9 @@ impl ReadAhead {
                 break;
             }
             *left = left.saturating_sub(block.size_bytes);
-            let room = Arc::clone(&downloads.room).try_acquire_many_owned(room_of(block)).ok();
+            let room = Arc::clone(&downloads.room)
+                .try_acquire_many_owned(downloads.room_of(block))
+                .ok();
             let place = Place::new(self.source.key(), offsets.clone());
             let Some(room) = room.filter(|_| cache.blocks.begin(place)) else {
                 open = 0;

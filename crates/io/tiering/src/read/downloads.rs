@@ -19,8 +19,6 @@ use types::{Offset, TopicIdPartition, TopicName};
 use super::block_cache::{BlockCache, CachedBlock, Content, LogKey, Place};
 use super::index_cache::{IndexCache, Load};
 
-/// The size of all blocks, with those on their way. Read-ahead leaves half of it to the reads that wait.
-pub(super) const ROOM_BYTES: u32 = 128 << 20;
 /// A smaller block takes this much room, which bounds the number of blocks.
 const BLOCK_ROOM_MIN: u64 = 64 << 10;
 /// The most requests at a time.
@@ -92,17 +90,20 @@ pub(super) struct Downloads {
     pub(super) bucket: Arc<dyn Bucket>,
     pub(super) host: Arc<dyn Host>,
     cache: Mutex<Cache>,
+    /// The size of all blocks, with those on their way. Read-ahead leaves half of it to the reads that wait.
+    pub(super) room_bytes: usize,
     pub(super) room: Arc<Semaphore>,
     pub(super) requests: Semaphore,
 }
 
 impl Downloads {
-    pub(super) fn new(bucket: Arc<dyn Bucket>, host: Arc<dyn Host>) -> Arc<Self> {
+    pub(super) fn new(bucket: Arc<dyn Bucket>, host: Arc<dyn Host>, room_bytes: usize) -> Arc<Self> {
         Arc::new(Self {
             bucket,
             host,
             cache: Mutex::default(),
-            room: Arc::new(Semaphore::new(ROOM_BYTES as usize)),
+            room_bytes,
+            room: Arc::new(Semaphore::new(room_bytes)),
             requests: Semaphore::new(REQUESTS_MAX),
         })
     }
@@ -118,7 +119,7 @@ impl Downloads {
     async fn expire(self: Arc<Self>) {
         loop {
             sleep(EXPIRY_INTERVAL).await;
-            if !self.cache.lock().expire() {
+            if !self.cache.lock().expire(self.room_bytes / 8) {
                 return;
             }
         }
@@ -215,9 +216,16 @@ impl Downloads {
             .map_err(|error| BucketError::Unavailable(error.to_string()))?
     }
 
+    pub(super) fn room_of(&self, block: &Block) -> u32 {
+        block.size_bytes.clamp(BLOCK_ROOM_MIN, self.room_bytes as u64) as u32
+    }
+
     /// Waits for the room that a block needs during its download (REMOTE-3).
     async fn room_for(&self, block: &Block) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.room).acquire_many_owned(room_of(block)).await.ok()
+        Arc::clone(&self.room)
+            .acquire_many_owned(self.room_of(block))
+            .await
+            .ok()
     }
 
     /// Downloads and checks a block. The caller holds its room.
@@ -328,13 +336,14 @@ impl Located {
 
 impl Cache {
     /// Returns whether entries are left.
-    fn expire(&mut self) -> bool {
+    fn expire(&mut self, index_bytes: usize) -> bool {
         self.blocks.expire();
         // A piece's name is about as large as its other fields.
-        self.manifests
-            .expire(|it| 2 * size_of_val(&*it.pieces) + size_of_val(&*it.epochs));
+        self.manifests.expire(index_bytes, |it| {
+            2 * size_of_val(&*it.pieces) + size_of_val(&*it.epochs)
+        });
         self.trailers
-            .expire(|it| size_of_val(&*it.blocks) + size_of_val(&*it.aborted));
+            .expire(index_bytes, |it| size_of_val(&*it.blocks) + size_of_val(&*it.aborted));
         self.is_watched = !self.is_empty();
         self.is_watched
     }
@@ -342,8 +351,4 @@ impl Cache {
     pub(super) fn is_empty(&self) -> bool {
         self.blocks.is_empty() && self.manifests.is_empty() && self.trailers.is_empty()
     }
-}
-
-pub(super) fn room_of(block: &Block) -> u32 {
-    u32::try_from(block.size_bytes.max(BLOCK_ROOM_MIN)).map_or(ROOM_BYTES, |bytes| bytes.min(ROOM_BYTES))
 }

@@ -9,8 +9,6 @@ use tokio::time::Instant;
 
 use super::block_cache::{FAILURE_KEPT, IDLE};
 
-/// The size to which each call of [`IndexCache::expire`] cuts a cache. The newest entry may exceed it.
-const BYTES_MAX: usize = 16 << 20;
 /// The size of an entry without its value.
 const ENTRY_BYTES: usize = 512;
 
@@ -55,8 +53,8 @@ impl<T: Clone + Send + Sync + 'static> IndexCache<T> {
         entry.load.clone()
     }
 
-    /// Drops old failures, idle entries, and the least recently used ones above the size limit.
-    pub(super) fn expire(&mut self, size_of: impl Fn(&T) -> usize) {
+    /// Drops old failures, idle entries, and the least recently used ones above `max_bytes`. The newest may exceed it.
+    pub(super) fn expire(&mut self, max_bytes: usize, size_of: impl Fn(&T) -> usize) {
         let now = Instant::now();
         self.0.retain(|_, entry| match entry.load.peek() {
             None => true,
@@ -72,7 +70,7 @@ impl<T: Clone + Send + Sync + 'static> IndexCache<T> {
         let mut kept_bytes = loaded.pop().map_or(0, |(_, _, bytes)| bytes);
         for (_, key, bytes) in loaded.into_iter().rev() {
             kept_bytes += bytes;
-            if kept_bytes > BYTES_MAX {
+            if kept_bytes > max_bytes {
                 self.0.remove(&key);
             }
         }

@@ -24,7 +24,17 @@ pub(crate) fn remote_records(tier: &Arc<Tier>) -> Box<dyn RemoteRecords> {
         tier: Arc::downgrade(tier),
         reported: Arc::default(),
     };
-    Box::new(BucketRecords(Downloads::new(Arc::clone(&tier.bucket), Arc::new(host))))
+    let room_bytes = tier
+        .replicas
+        .shared()
+        .budgets
+        .limit
+        .bytes_for(config::MemoryShare::Downloads);
+    Box::new(BucketRecords(Downloads::new(
+        Arc::clone(&tier.bucket),
+        Arc::new(host),
+        room_bytes,
+    )))
 }
 
 pub(super) fn source_of(partition: &Partition, remote: &RemoteRead) -> Source {

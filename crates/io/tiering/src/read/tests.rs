@@ -20,7 +20,9 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use types::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition, TopicName};
 
-use super::downloads::{Downloads, Host, ROOM_BYTES, Source};
+use super::downloads::{Downloads, Host, Source};
+
+const ROOM_BYTES: usize = 128 << 20;
 
 const LATENCY: Duration = Duration::from_millis(50);
 /// One connection carries 50 MB/s.
@@ -148,7 +150,7 @@ impl Tiered {
             }),
             end: Offset(end),
         };
-        let downloads = Downloads::new(Arc::clone(&world) as _, Arc::clone(&world) as _);
+        let downloads = Downloads::new(Arc::clone(&world) as _, Arc::clone(&world) as _, ROOM_BYTES);
         Self {
             world,
             downloads,
@@ -183,7 +185,7 @@ impl Tiered {
                     *next += 1;
                 }
             }
-            assert!(self.downloads.cache().blocks.size_bytes() <= ROOM_BYTES as usize);
+            assert!(self.downloads.cache().blocks.size_bytes() <= ROOM_BYTES);
             if positions == before {
                 self.world.woken.notified().await;
             }

@@ -100,7 +100,18 @@ impl Wave<'_> {
         for (&id, replica) in &self.intact {
             jobs.push(work(replica, self.tier).map(move |result| (id, result)).boxed());
         }
-        let results = stream::iter(jobs).buffer_unordered(AT_ONCE).collect::<Vec<_>>().boxed();
+        // Each holds 8 MiB. No consumer needs the share of downloads yet.
+        let share = self
+            .tier
+            .replicas
+            .shared()
+            .budgets
+            .limit
+            .bytes_for(config::MemoryShare::Downloads);
+        let results = stream::iter(jobs)
+            .buffer_unordered((share >> 23).clamp(1, AT_ONCE))
+            .collect::<Vec<_>>()
+            .boxed();
         for (id, result) in results.await {
             if let Err(stop) = result {
                 self.leave_out(id, &stop);

@@ -20,7 +20,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "log.cleaner.backoff.ms": Long = "15000", AtLeast(0); ClusterWide Acts;
         "The pause of a cleaner thread when no log needs compaction.";
     "log.cleaner.dedupe.buffer.size": Long = "134217728", Any; ClusterWide Acts;
-        "The memory for the keys of compacted records, of all cleaner threads together.";
+        "The memory for the keys of compacted records, of all cleaner threads together. Unless it is set, at most 1/32 of the memory limit.";
     "log.cleaner.delete.retention.ms": Long = "86400000", AtLeast(0); ClusterWide Acts;
         "How long a tombstone is kept after compaction.";
     "log.cleaner.enable": Boolean = "true", Any; ReadOnly Acts;

@@ -81,6 +81,12 @@ impl MemoryConfig {
         }
     }
 
+    /// How many decoders of one kind may run at a time. The usual levels of zstd need a window of up to 8 MiB.
+    #[must_use]
+    pub fn decoders(&self) -> usize {
+        (self.bytes_for(MemoryShare::Decoders) >> 23).max(1)
+    }
+
     /// The bytes that may wait in the socket of a client that doesn't read. A thousand such clients take an eighth.
     #[must_use]
     pub fn unsent_bytes(&self) -> usize {

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::thread::available_parallelism;
 
+use config::{MemoryConfig, MemoryShare};
 use records::BatchError;
 use replicas::BlockingPool;
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -15,8 +16,9 @@ use tokio::sync::{Semaphore, oneshot};
 use super::produce_checks::{BatchCheck, Budget, Checked, Place, Progress};
 
 const LIGHT_THREADS_MAX: usize = 32;
-/// Each may need zstd's largest window, 128 MiB.
-const HEAVY_THREADS_MAX: usize = 8;
+const SCHEMA_THREADS_MAX: usize = 8;
+/// A long check may need zstd's largest window.
+const HEAVY_BYTES: usize = 128 << 20;
 /// Writing a batch of this size takes some milliseconds.
 const LARGE_APPEND_BYTES: usize = 4 << 20;
 
@@ -58,18 +60,21 @@ pub(crate) struct CheckThreads {
     schemas: Arc<Semaphore>,
 }
 
-impl Default for CheckThreads {
-    fn default() -> Self {
+impl CheckThreads {
+    pub(crate) fn new(memory: &MemoryConfig) -> Self {
         let cores = available_parallelism().map_or(1, usize::from);
+        let heavy = (cores / 2)
+            .min(memory.bytes_for(MemoryShare::Decoders) / HEAVY_BYTES)
+            .max(1);
         Self {
-            light: Arc::new(Semaphore::new(cores.clamp(2, LIGHT_THREADS_MAX))),
-            heavy: Arc::new(Semaphore::new((cores / 2).clamp(1, HEAVY_THREADS_MAX))),
-            schemas: Arc::new(Semaphore::new((cores / 2).clamp(1, HEAVY_THREADS_MAX))),
+            light: Arc::new(Semaphore::new(cores.clamp(2, LIGHT_THREADS_MAX).min(memory.decoders()))),
+            heavy: Arc::new(Semaphore::new(heavy)),
+            schemas: Arc::new(Semaphore::new(
+                (cores / 2).clamp(1, SCHEMA_THREADS_MAX).min(memory.decoders()),
+            )),
         }
     }
-}
 
-impl CheckThreads {
     /// Finishes at least the first check of `queue`. Without threads in `pool`, as in the simulation, the checks run on
     /// the calling task. Returns `None` if a check panicked or the runtime is shutting down.
     pub(super) async fn advance(&self, pool: &BlockingPool, queue: CheckQueue) -> Option<CheckQueue> {

@@ -23,8 +23,8 @@ use super::fetch_session::FetchSession;
 /// A session that was unused for this time may be evicted for any new session. A session older than this may be evicted
 /// for one with more partitions (Kafka's `min.incremental.fetch.session.eviction.ms`).
 const EVICTION_AGE: Duration = Duration::from_secs(120);
-/// Maximum number of partitions in all sessions together. This many partitions use up to 200 MB of memory.
-const CACHED_PARTITIONS_MAX: usize = 1 << 20;
+/// The memory for one partition of a session.
+const PARTITION_BYTES: usize = 256;
 
 /// The session id of a client without a session.
 pub(crate) const NO_SESSION: i32 = 0;
@@ -111,6 +111,7 @@ struct Sessions {
     /// The partition count and id of each session that a new session with more partitions may evict, smallest first.
     evictable: BTreeSet<(usize, i32)>,
     partitions: usize,
+    partitions_max: usize,
 }
 
 #[derive(Debug)]
@@ -123,11 +124,14 @@ struct Entry {
 }
 
 impl FetchSessionCache {
-    /// A cache of at most `slots` sessions (`max.incremental.fetch.session.cache.slots`).
-    pub(crate) fn new(slots: u32) -> Self {
+    /// A cache of at most `slots` sessions (`max.incremental.fetch.session.cache.slots`) in `bytes` of memory.
+    pub(crate) fn new(slots: u32, bytes: usize) -> Self {
         Self {
             slots: usize::try_from(slots).unwrap_or(usize::MAX),
-            sessions: Mutex::default(),
+            sessions: Mutex::new(Sessions {
+                partitions_max: bytes / PARTITION_BYTES,
+                ..Sessions::default()
+            }),
         }
     }
 
@@ -254,13 +258,13 @@ impl Sessions {
             self.evictable.insert((size, id));
         }
         self.partitions = self.partitions.saturating_sub(before).saturating_add(size);
-        self.partitions <= CACHED_PARTITIONS_MAX
+        self.partitions <= self.partitions_max
     }
 
     /// Evicts one session if necessary and allowed (SESSION-3). Returns whether there is room for the new one.
     fn make_room(&mut self, slots: usize, size: usize, now: Instant) -> bool {
         let fits = |sessions: &Self| {
-            sessions.by_id.len() < slots && sessions.partitions.saturating_add(size) <= CACHED_PARTITIONS_MAX
+            sessions.by_id.len() < slots && sessions.partitions.saturating_add(size) <= sessions.partitions_max
         };
         if fits(self) {
             return true;

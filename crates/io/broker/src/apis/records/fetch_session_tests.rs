@@ -54,7 +54,7 @@ struct Fixture {
 impl Fixture {
     fn new(slots: u32) -> Self {
         Self {
-            cache: FetchSessionCache::new(slots),
+            cache: FetchSessionCache::new(slots, 256 << 20),
             now: Instant::now(),
             last_id: 0,
         }

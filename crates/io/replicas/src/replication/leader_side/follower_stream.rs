@@ -37,9 +37,6 @@ use crate::replication::throttle::Sending;
 
 /// A follower must send its first message within this time.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum unacknowledged bytes of a stream (REPL-1). It is enough to keep a fast disk busy, and limits the memory that
-/// a stalled follower ties up.
-const IN_FLIGHT_BYTES: usize = 8 << 20;
 /// Maximum number of replies that may be queued for a follower, beyond one for each replica on this broker.
 const REPLIES_MAX: usize = 100_000;
 /// How long a new high watermark or log start offset may wait to share a message with records. The delay is safe: a
@@ -62,6 +59,8 @@ pub(crate) struct FollowerStream {
     replies: Mutex<VecDeque<ToFollower>>,
     follows: Mutex<Follows>,
     in_flight: AtomicUsize,
+    /// The limit for `in_flight` (REPL-1). It bounds the memory that a stalled follower ties up.
+    window_bytes: usize,
     notify: Notify,
     /// The follower's broker.
     replica: BrokerId,
@@ -80,10 +79,11 @@ struct DelayedFollows {
 }
 
 impl FollowerStream {
-    fn new(replica: BrokerId, largest_pushes: u64) -> Self {
+    fn new(replica: BrokerId, largest_pushes: u64, window_bytes: usize) -> Self {
         let named = usize::try_from(largest_pushes).ok().filter(|named| *named > 0);
         Self {
             replica,
+            window_bytes,
             // The batch limit is below the message limit, because a message also holds other partitions' batches and
             // metadata.
             largest_batch: named.unwrap_or(LARGEST_PUSHES_BYTES).saturating_sub(2 * MESSAGE_BYTES),
@@ -147,7 +147,7 @@ impl FollowerStream {
     }
 
     fn over_budget(&self) -> bool {
-        self.in_flight.load(Ordering::Acquire) >= IN_FLIGHT_BYTES
+        self.in_flight.load(Ordering::Acquire) >= self.window_bytes
     }
 
     /// Reads a partition's records from the disk while the stream keeps sending other partitions (COLD-1). The
@@ -267,7 +267,7 @@ impl PushStream for FollowerStream {
     }
 
     fn freed(&self, bytes: usize) {
-        if bytes > 0 && self.in_flight.fetch_sub(bytes, Ordering::AcqRel) >= IN_FLIGHT_BYTES {
+        if bytes > 0 && self.in_flight.fetch_sub(bytes, Ordering::AcqRel) >= self.window_bytes {
             self.notify.notify_one();
         }
     }
@@ -317,7 +317,8 @@ impl ReplicationService for ReplicationServer {
             broker_epoch: BrokerEpoch(header.broker_epoch),
             tail_lane: hello.lane() == Lane::Tail,
         };
-        let stream = Arc::new(FollowerStream::new(peer.replica, hello.largest_pushes_bytes));
+        let window = self.replicas.shared().replication_window();
+        let stream = Arc::new(FollowerStream::new(peer.replica, hello.largest_pushes_bytes, window));
         let accepted = ReplicationAccepted {
             broker_epoch: self.replicas.shared().broker_epoch().0,
         };

@@ -135,7 +135,7 @@ async fn the_writer_sets_no_timer_after_a_message_without_records() {
         broker_epoch: BrokerEpoch(2),
         tail_lane: false,
     };
-    let stream = Arc::new(FollowerStream::new(peer.replica, 0));
+    let stream = Arc::new(FollowerStream::new(peer.replica, 0, 8 << 20));
     let FromFollower::Follow(request) = follow(&lone, 1, "small", 10) else {
         unreachable!()
     };
