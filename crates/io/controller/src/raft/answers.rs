@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -44,27 +44,22 @@ impl Matched {
         &self,
         target: u64,
         request: &AppendEntriesRequest<TypeConfig>,
-        answer: &AppendEntriesResponse<TypeConfig>,
+        answer: &AppendResult<TypeConfig>,
     ) -> Result<AppendOutcome, &'static str> {
         let term = request.vote.leader_id.term;
-        let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
         let mut matched = self.agreed.lock();
         let known = matched
             .get(&target)
             .filter(|known| known.0 == term)
             .map(|known| known.1);
         let agreed = match answer {
-            AppendEntriesResponse::Success => last,
-            AppendEntriesResponse::PartialSuccess(upto) => {
+            Ok(upto) => {
                 if !was_sent(request, upto.as_ref()) {
                     return Err("the member acknowledged entries that weren't sent");
                 }
                 *upto
             }
-            AppendEntriesResponse::Conflict => {
-                let Some(previous) = request.prev_log_id else {
-                    return Err("the member reported a conflict before the first entry");
-                };
+            Err(AppendError::Conflict { log_id: previous, .. }) => {
                 if known.is_some_and(|known| previous.index <= known) {
                     if !self.may_revert(target) {
                         return Err("the member reported a conflict at an entry that it had acknowledged");
@@ -74,7 +69,7 @@ impl Matched {
                 }
                 None
             }
-            AppendEntriesResponse::HigherVote(_) => None,
+            Err(AppendError::HigherVote(_)) => None,
         };
         if let Some(agreed) = agreed {
             if matched.len() >= MAX_MEMBERS {
@@ -156,24 +151,28 @@ mod tests {
     #[test]
     fn answers_that_cannot_be_count_as_none() {
         let matched = Matched::default();
-        let partial = |index| AppendEntriesResponse::PartialSuccess(Some(log_id(3, index)));
-        let conflict = AppendEntriesResponse::Conflict;
-        assert!(matched.check(7, &request(None, 0..0), &conflict).is_err());
-        assert!(matched.check(7, &request(Some(5), 6..9), &conflict).is_ok());
+        let partial = |index| Ok(Some(log_id(3, index)));
+        let conflict = |index| {
+            Err(AppendError::Conflict {
+                log_id: log_id(3, index),
+                hint: None,
+            })
+        };
+        assert!(matched.check(7, &request(Some(5), 6..9), &conflict(5)).is_ok());
         for index in [4, 9, 1_000] {
             assert!(matched.check(7, &request(Some(5), 6..9), &partial(index)).is_err());
         }
         assert!(matched.check(7, &request(Some(5), 6..9), &partial(7)).is_ok());
-        let reverted = matched.check(7, &request(Some(7), 8..9), &conflict);
+        let reverted = matched.check(7, &request(Some(7), 8..9), &conflict(7));
         assert_eq!(reverted, Ok(AppendOutcome::Reverted), "restored from a copy");
         assert!(matched.check(7, &request(Some(5), 6..9), &partial(7)).is_ok());
         assert!(
-            matched.check(7, &request(Some(7), 8..9), &conflict).is_err(),
+            matched.check(7, &request(Some(7), 8..9), &conflict(7)).is_err(),
             "once more at once"
         );
-        assert!(matched.check(7, &request(Some(8), 9..9), &conflict).is_ok());
+        assert!(matched.check(7, &request(Some(8), 9..9), &conflict(8)).is_ok());
         assert!(
-            matched.check(8, &request(Some(7), 8..9), &conflict).is_ok(),
+            matched.check(8, &request(Some(7), 8..9), &conflict(7)).is_ok(),
             "another member"
         );
     }

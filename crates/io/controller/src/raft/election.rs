@@ -35,10 +35,6 @@ const REDIAL: Duration = Duration::from_millis(2);
 const REDIAL_FOR: Duration = Duration::from_millis(100);
 
 /// Watches the leader until the node stops. If this node is the leader, this task sends the heartbeats.
-///
-/// openraft's own timer ticks ten times a second, which would be most of an idle node's CPU use. The
-/// timer only triggers elections and heartbeats. So it is disabled while the leader's heartbeats arrive, and while this
-/// node is the leader.
 pub(super) async fn watch_leader(node: Arc<Node>) {
     let mut leadership = node.leadership.subscribe();
     let started = Instant::now();
@@ -58,17 +54,14 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
             () = tokio::time::sleep(pause) => {}
         }
         hears_leader = false;
-        let clock = node.raft.runtime_config();
         // A voter that lost acknowledged entries in a disk restore must not stand for election, because it could win
         // without them (RAFT-8).
-        clock.elect(node.may_stand());
+        node.raft.runtime_config().elect(node.may_stand());
         let Some((leader, member)) = node.leader() else {
-            clock.tick(true);
             pause = patience;
             continue;
         };
         if leader == node.raft_id() {
-            clock.tick(false);
             let current = leadership.borrow().term;
             if std::mem::replace(&mut term, current) != current {
                 unanswered = 0;
@@ -78,12 +71,10 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
         }
         let silence = node.wire.peers.silence(leader).unwrap_or_else(|| started.elapsed());
         if let Some(left) = patience.checked_sub(silence) {
-            clock.tick(false);
             hears_leader = true;
             pause = left + TIMER_STEP;
             continue;
         }
-        clock.tick(true);
         if node.is_voter() {
             node.suspect(leader, &member).await;
         }

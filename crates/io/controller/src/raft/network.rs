@@ -15,7 +15,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{RPCTypes, RaftNetworkFactory, RaftNetworkV2};
@@ -277,7 +277,7 @@ impl Peer {
         let request = proto::VoteRequest {
             vote: Some(vote_to(&rpc.vote)),
             last_log_id: rpc.last_log_id.as_ref().map(log_id_to),
-            leadership_transfer: rpc.leadership_transfer,
+            leadership_transfer: rpc.leadership_transfer_from.is_some(),
         };
         let call = if pre_vote {
             Call::PreVote(request)
@@ -377,7 +377,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Request<AppendEntriesResponse<TypeConfig>> {
+    ) -> Request<AppendResult<TypeConfig>> {
         let deadline = if rpc.entries.is_empty() {
             option.hard_ttl()
         } else {
@@ -396,12 +396,19 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             return Err(Self::malformed("expected an Append response"));
         };
         let answer = match response.outcome() {
-            Outcome::Success => AppendEntriesResponse::Success,
-            Outcome::Partial => AppendEntriesResponse::PartialSuccess(response.matched.map(log_id_from)),
-            Outcome::Conflict => AppendEntriesResponse::Conflict,
-            Outcome::HigherVote if by_voter => AppendEntriesResponse::HigherVote(
+            Outcome::Success => Ok(rpc.last_log_id()),
+            Outcome::Partial => Ok(response.matched.map(log_id_from)),
+            Outcome::Conflict => match rpc.prev_log_id {
+                Some(log_id) => Err(AppendError::Conflict { log_id, hint: None }),
+                None => {
+                    return Err(Self::implausible(
+                        "the member reported a conflict before the first entry",
+                    ));
+                }
+            },
+            Outcome::HigherVote if by_voter => Err(AppendError::HigherVote(
                 vote_from(response.vote).map_err(|malformed| Self::malformed(malformed.0))?,
-            ),
+            )),
             Outcome::HigherVote => {
                 let vote = vote_from(response.vote).map_err(|malformed| Self::implausible(malformed.0))?;
                 return Err(self.refused_by_learner(&vote));

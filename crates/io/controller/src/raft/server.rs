@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
 use prost::Message;
 use storage::File;
 use types::ClusterId;
@@ -174,15 +174,18 @@ impl Node {
     }
 
     async fn vote(&self, request: proto::VoteRequest, pre_vote: bool) -> Result<Reply, RequestRefusal> {
+        let (vote, mine) = (vote_from(request.vote)?, self.metrics().vote);
+        // A successor stands in the term after its leader's. So a delayed request can't end a later leader's lease.
+        let succeeds_mine =
+            request.leadership_transfer && vote.leader_id.term.checked_sub(1) == Some(mine.leader_id.term);
         let request: VoteRequest<TypeConfig> = VoteRequest {
-            vote: vote_from(request.vote)?,
+            vote,
             last_log_id: request.last_log_id.map(log_id_from),
-            leadership_transfer: request.leadership_transfer,
+            leadership_transfer_from: succeeds_mine.then_some(mine),
         };
         if let Some(owed) = self.wire.owed()
             && !may_vote(owed, request.vote.leader_id.term, request.last_log_id)
         {
-            let mine = self.metrics().vote;
             let newest = if owed.term > mine.leader_id.term {
                 self.vote_of(owed)
             } else {
@@ -251,11 +254,12 @@ impl Node {
             leader_commit: request.leader_commit.map(log_id_from),
         };
         let committed = request.leader_commit.map(|id| id.index);
+        let last = request.last_log_id();
         let (outcome, matched, vote) = match self.raft.append_entries(request).await.map_err(stopped)? {
-            AppendEntriesResponse::Success => (Outcome::Success, None, None),
-            AppendEntriesResponse::PartialSuccess(matched) => (Outcome::Partial, matched, None),
-            AppendEntriesResponse::Conflict => (Outcome::Conflict, None, None),
-            AppendEntriesResponse::HigherVote(vote) => (Outcome::HigherVote, None, Some(vote)),
+            Ok(matched) if matched == last => (Outcome::Success, None, None),
+            Ok(matched) => (Outcome::Partial, matched, None),
+            Err(AppendError::Conflict { .. }) => (Outcome::Conflict, None, None),
+            Err(AppendError::HigherVote(vote)) => (Outcome::HigherVote, None, Some(vote)),
         };
         if let Some(committed) = committed.filter(|_| vote.is_none()) {
             self.committed_elsewhere.fetch_max(committed, Ordering::Relaxed);

@@ -125,7 +125,6 @@ async fn open(
     )
     .await
     .map_err(|error| QuorumError::Raft(error.to_string()))?;
-    raft.runtime_config().elect(false);
     let _ = wire.votes.0.set(raft.metrics());
     Ok(Arc::new(Node {
         config: config.clone(),
@@ -181,13 +180,15 @@ fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
         // two stored snapshots.
         max_in_snapshot_log_to_keep: u64::MAX,
         replication_lag_threshold: config.snapshot_entries.saturating_mul(2),
+        enable_tick: false,
+        enable_elect: false,
         enable_pre_vote: Some(true),
         // The leader resends lost entries to a member whose disk was restored from an older copy (RAFT-8). The module
         // `answers` limits how often that happens.
         allow_log_reversion: Some(true),
         // A restarted leader must win a new election, because it has lost the in-memory state of its old term.
         enable_leader_restore: Some(false),
-        backoff: "50ms 100ms 200ms ...500ms".to_owned(),
+        backoff: Some("50ms 100ms 200ms ...500ms".to_owned()),
         ..Config::default()
     };
     raft.validate().map_err(|error| QuorumError::Config(error.to_string()))

@@ -127,7 +127,7 @@ impl Node {
         let request = VoteRequest {
             vote,
             last_log_id: Some(log_id(term, 0)),
-            leadership_transfer: true,
+            leadership_transfer_from: Some(self.metrics().vote),
         };
         if !matches!(self.raft.vote(request).await, Ok(response) if response.vote_granted) {
             return false;
