@@ -110,7 +110,8 @@ impl Broker {
         tokio::spawn(Arc::clone(&controllers).compare_images());
         tokio::spawn(metrics.memory.clone().watch(Arc::clone(&shared)));
         transaction_calls.start();
-        tokio::spawn(StallWatch::new(Arc::clone(&replicas), Arc::clone(network), config).run());
+        let delays = identity.delays().clone();
+        tokio::spawn(StallWatch::new(Arc::clone(&replicas), Arc::clone(network), delays, config).run());
         tokio::spawn(report_isr_changes(
             Arc::clone(&replicas),
             Arc::clone(&controllers),

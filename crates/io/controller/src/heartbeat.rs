@@ -91,7 +91,12 @@ impl<'a> Heartbeats<'a> {
                         continue;
                     }
                 }
-                () = sleep_until(last_heard + controller.config.session_timeout) => return,
+                () = sleep_until(controller.session_ends(self.broker, last_heard)) => {
+                    if Instant::now() >= controller.session_ends(self.broker, last_heard) {
+                        return;
+                    }
+                    continue;
+                }
             }
             for _ in 0..std::mem::take(&mut self.unanswered) {
                 let Some(reply) = self.reply() else {
@@ -133,6 +138,7 @@ impl<'a> Heartbeats<'a> {
             remaining_leaderships: self.shutdown.remaining_leaderships,
             metadata_offset: image.offset().0,
             lease_ms: self.controller.lease_ms(),
+            slack_ms: millis(self.controller.identity.delays().slack(self.broker)),
             refused_addresses: self.controller.refused_addresses.of(self.broker, self.epoch),
         })
     }

@@ -65,7 +65,7 @@ impl Controller {
         let Some(address) = self.addresses(broker).into_iter().find(|address| address.inter_broker) else {
             return;
         };
-        match self.try_address(&address).await {
+        match self.try_address(broker.id, &address).await {
             DialOutcome::Refused if self.image().level() < Level::BROKER_MARKS => self.report(broker, &address, false),
             DialOutcome::Refused => {
                 self.report(broker, &address, true);
@@ -106,7 +106,7 @@ impl Controller {
 
     pub(crate) async fn dial_inter_broker(&self, broker: &BrokerRegistration) -> DialOutcome {
         match self.addresses(broker).iter().find(|address| address.inter_broker) {
-            Some(address) => self.try_address(address).await,
+            Some(address) => self.try_address(broker.id, address).await,
             None => DialOutcome::Silent,
         }
     }
@@ -136,7 +136,7 @@ impl Controller {
             let mut refused = BTreeSet::new();
             for address in self.addresses(broker) {
                 let text = address.endpoint.to_string();
-                match self.try_address(&address).await {
+                match self.try_address(broker.id, &address).await {
                     DialOutcome::Refused => {
                         // An address is reported only after its second refusal, because a broker that is just stopping
                         // may refuse once.
@@ -175,9 +175,11 @@ impl Controller {
         addresses_to_try(&image, broker, &self.config.inter_broker_listener)
     }
 
-    async fn try_address(&self, address: &AdvertisedAddress) -> DialOutcome {
+    async fn try_address(&self, broker: BrokerId, address: &AdvertisedAddress) -> DialOutcome {
         let to = PeerAddress::new(&address.endpoint.host, address.endpoint.port);
-        self.network.dial(&to, TRY_TIMEOUT).await
+        self.network
+            .dial(&to, TRY_TIMEOUT + self.identity.delays().slack(broker))
+            .await
     }
 
     fn report(&self, broker: &BrokerRegistration, address: &AdvertisedAddress, is_marked: bool) {

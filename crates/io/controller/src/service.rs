@@ -183,6 +183,9 @@ impl RaftService for Controller {
     async fn call(&self, call: RaftCall) -> Result<RaftReply, CallRefused> {
         let header = self.identity.check_release(call.header.as_ref())?;
         self.check_level(header)?;
+        if self.identity.check_cluster(Some(header)).is_ok() {
+            self.identity.delays().hear(header);
+        }
         Ok(RaftReply {
             payload: self.quorum.handle(call.payload).await,
         })

@@ -50,11 +50,11 @@ impl Controller {
         }
         let session = self.sessions.of(broker, epoch);
         let since = session.map_or_else(|| self.sessions.last_sign(broker), |session| session.last_seen);
-        let deadline = (since + self.config.session_timeout).max(self.grace_ends().unwrap_or(since));
+        let deadline = || self.session_ends(broker, since).max(self.grace_ends().unwrap_or(since));
         let mut pause = REDIAL;
         while self.active_term() == Some(term) && self.is_silent(broker, epoch) {
-            let may_dial = self.sessions.early_path_open(broker, epoch) && Instant::now() < deadline;
-            if may_dial && timeout_at(deadline, self.port_refuses(broker)).await == Ok(true) {
+            let may_dial = self.sessions.early_path_open(broker, epoch) && Instant::now() < deadline();
+            if may_dial && timeout_at(deadline(), self.port_refuses(broker)).await == Ok(true) {
                 if self.is_silent(broker, epoch) {
                     tracing::info!(%broker, "fencing the broker: its port refuses connections");
                     self.sessions.note_fenced_early(broker, epoch);
@@ -62,13 +62,13 @@ impl Controller {
                 }
                 return;
             }
-            let now = Instant::now();
+            let (now, deadline) = (Instant::now(), deadline());
             if now >= deadline {
                 if self.doubts_itself(broker, now - deadline) {
                     sleep(REDIAL_MAX).await;
                     continue;
                 }
-                if self.is_silent(broker, epoch) && self.is_overdue(broker, epoch) {
+                if self.is_silent(broker, epoch) && self.is_unheard_since(broker, epoch, since) {
                     tracing::info!(%broker, "fencing the broker: its session timed out");
                     self.fence(broker, epoch, term, false).await;
                 }
@@ -77,6 +77,13 @@ impl Controller {
             sleep_until(deadline.min(now + pause)).await;
             pause = (pause * 2).min(REDIAL_MAX);
         }
+    }
+
+    /// When the session of a broker that is silent since `since` times out (SLACK-1, SLACK-2).
+    pub(crate) fn session_ends(&self, broker: BrokerId, since: Instant) -> Instant {
+        self.identity
+            .delays()
+            .deadline(broker, since, self.config.session_timeout)
     }
 
     /// A new active controller gives the brokers this time to find it, before it takes leaderships from a live one.
@@ -101,11 +108,10 @@ impl Controller {
         self.is_unfenced(broker, epoch) && self.sessions.of(broker, epoch).is_none_or(|session| !session.open)
     }
 
-    /// Whether the broker has sent nothing for a whole session timeout. This is checked again before fencing, because
-    /// the broker may have reconnected and disconnected since the `watch` task started.
-    fn is_overdue(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
+    /// A broker may have reconnected and disconnected since the `watch` task started. A newer task then watches it.
+    fn is_unheard_since(&self, broker: BrokerId, epoch: BrokerEpoch, since: Instant) -> bool {
         let session = self.sessions.of(broker, epoch);
-        session.is_none_or(|session| session.last_seen.elapsed() >= self.config.session_timeout)
+        session.is_none_or(|session| session.last_seen <= since)
     }
 
     async fn port_refuses(&self, broker: BrokerId) -> bool {
@@ -144,7 +150,7 @@ impl Controller {
         let Link { tx, mut rx } = link;
         let Ok(Some(BrokerToController {
             message: Some(FromBroker::Hello(hello)),
-        })) = timeout(HELLO_TIMEOUT, rx.recv()).await
+        })) = timeout(HELLO_TIMEOUT + self.identity.delays().own_slack(), rx.recv()).await
         else {
             return;
         };
@@ -208,8 +214,8 @@ impl Controller {
                 "the session's first message has neither a registration nor a broker epoch",
             ));
         };
-        let lives = self.sessions.lives(broker, self.config.session_timeout)
-            || self.may_live_elsewhere(&image, broker, &register).await;
+        let patience = self.config.session_timeout + self.identity.delays().slack(broker);
+        let lives = self.sessions.lives(broker, patience) || self.may_live_elsewhere(&image, broker, &register).await;
         let request = RegisterBrokerRequest {
             broker_id: broker.0,
             previous_incarnation_lives: lives,

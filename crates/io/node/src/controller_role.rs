@@ -60,6 +60,10 @@ pub(crate) async fn start<P: Ports>(
     quorum_config.snapshot_bytes = config.quorum.snapshot_after_bytes;
     quorum_config.voters = voters(config);
     quorum_config.auto_join = config.quorum.auto_join;
+    quorum_config.fetch_timeout = config.quorum.fetch_timeout;
+    quorum_config.election_timeout = config.quorum.election_timeout;
+    quorum_config.election_backoff_max = config.quorum.election_backoff_max;
+    quorum_config.delays = identity.delays().clone();
     quorum_config.seed = environment.entropy.quorum_seed();
     environment.threads.set_up(&mut quorum_config);
     let (network, files) = (&environment.network, &environment.file_system);

@@ -37,6 +37,9 @@ pub enum NodeError {
     /// The controller's listeners can't be served.
     #[error("can't start accepting connections on the controller's listeners")]
     Serve(#[source] io::Error),
+    /// The thread of the broker's session could not be started.
+    #[error("can't start a thread")]
+    Thread(#[source] io::Error),
     /// The log directories can't be used.
     #[error(transparent)]
     Logs(#[from] LogManagerError),

@@ -14,6 +14,7 @@ mod directories;
 mod directory_refusal;
 mod environment;
 mod error;
+mod link_meter;
 mod node;
 mod ports;
 mod prober;

@@ -5,15 +5,14 @@ use std::sync::{Arc, OnceLock};
 use broker::whenever_closed;
 use config::ServerConfig;
 use controller::Controller;
-use controller::raft::{MetadataQuorum, VoterAddress};
-use rpc::PeerIdentity;
-use tokio::runtime::Handle;
+use controller::raft::{ControlRuntime, MetadataQuorum, RaftThreads, VoterAddress};
+use rpc::{PeerIdentity, Plane};
 use tokio::time::sleep;
 
 use crate::addresses::voters;
 use crate::broker_role::BrokerRole;
 use crate::clock::{ClusterClock, Comparison};
-use crate::environment::NodeEnvironment;
+use crate::environment::{NodeEnvironment, NodeThreads};
 use crate::error::{NodeError, NodeFault};
 use crate::ports::Ports;
 use crate::prober::Prober;
@@ -26,6 +25,8 @@ pub struct Node<P: Ports> {
     controller: Option<Arc<Controller>>,
     voters: Vec<VoterAddress>,
     broker: Option<BrokerRole<P>>,
+    /// Runs the session and the probes of a node without a quorum member.
+    control: ControlRuntime,
 }
 
 impl<P: Ports> Node<P> {
@@ -45,11 +46,16 @@ impl<P: Ports> Node<P> {
         let known = config.cluster_id.clone().or_else(|| named.id().cloned());
         let identity = PeerIdentity::new(config.node_id, known).with_release(environment.release.clone());
         let identity = identity.with_certificates(environment.security.clone());
+        let threads = match environment.threads {
+            NodeThreads::Own if !config.roles.controller => RaftThreads::Own,
+            _ => RaftThreads::Current,
+        };
         let mut node = Self {
             ports,
             controller: None,
             voters: voters(&config),
             broker: None,
+            control: ControlRuntime::start(threads, "session").map_err(NodeError::Thread)?,
         };
         if config.roles.controller {
             let started = controller_role::start(&config, &environment, &node.ports, &identity, named, &clock).await?;
@@ -58,8 +64,9 @@ impl<P: Ports> Node<P> {
         let (network, controller) = (Arc::clone(&environment.network), node.controller.clone());
         Comparison::start(clock, Arc::clone(&config), network, identity.clone(), controller);
         let quorum = node.controller.as_deref().map(Controller::quorum);
-        // The broker's session and the probes run on the quorum's runtime, if any, so that client load can't delay them.
-        let session_runtime = quorum.map_or_else(Handle::current, MetadataQuorum::runtime);
+        // The broker's session and the probes have a runtime apart from the clients', so that client load can't delay them.
+        let session_runtime = quorum.map_or_else(|| node.control.handle().clone(), MetadataQuorum::runtime);
+        session_runtime.spawn(identity.delays().clone().measure(Plane::Control));
         let opened = Arc::new(OnceLock::new());
         let prober = Prober {
             network: Arc::clone(&environment.network),
@@ -72,6 +79,7 @@ impl<P: Ports> Node<P> {
         if config.roles.broker {
             let broker =
                 BrokerRole::start(&config, &environment, node.ports.as_ref(), &identity, session_runtime).await?;
+            tokio::spawn(identity.delays().clone().measure(Plane::Data));
             let _ = opened.set(Arc::clone(broker.broker.context()));
             if let Some(quorum) = quorum {
                 let (quorum, session) = (quorum.clone(), broker.session.clone());

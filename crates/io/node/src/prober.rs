@@ -16,11 +16,23 @@ use rpc::{DialOutcome, Network, PeerAddress, PeerIdentity};
 use tokio::time::{Instant, sleep};
 use types::{BrokerEpoch, BrokerId};
 
+use crate::link_meter::LinkMeter;
+
 /// A node that is only a broker asks for the list of voters once in this many rounds.
 const VOTERS_EVERY: usize = 10;
+/// The metadata log's disk is named as scarce from this time for one write.
+const SLOW_WRITE: Duration = Duration::from_secs(2);
 static PADDING: [u8; PADDING_MAX] = [0; PADDING_MAX];
 
 type Target = (BrokerId, Port, PeerAddress);
+
+/// The result of one path's round.
+struct Probed {
+    /// The findings of the node at its end.
+    findings: Vec<Finding>,
+    /// The time of the quicker probe, or the whole round without an answer. `None` if the port refuses.
+    round_trip: Option<Duration>,
+}
 
 /// The task that probes a node's paths.
 #[derive(Debug)]
@@ -38,6 +50,7 @@ impl Prober {
     pub(crate) async fn run(self) {
         let mut watches: BTreeMap<Target, PathWatch> = BTreeMap::new();
         let mut voters = Vec::new();
+        let mut link = LinkMeter::default();
         for round in 0_usize.. {
             while !self.may_probe() {
                 sleep(ROUND / 4).await;
@@ -51,9 +64,13 @@ impl Prober {
             let asks = self.controller.is_none() && (voters.is_empty() || round.is_multiple_of(VOTERS_EVERY));
             let asking =
                 OptionFuture::from(asks.then(|| self.ask_for_voters(if voters.is_empty() { round } else { 0 })));
-            let (findings, asked, ()) = tokio::join!(biased; probes, asking, sleep(ROUND));
+            let (probed, asked, ()) = tokio::join!(biased; probes, asking, sleep(ROUND));
             voters = asked.flatten().unwrap_or(voters);
-            self.publish(findings);
+            let shortest = probed.iter().filter_map(|it| it.round_trip).min();
+            let full_link = link.on_round(self.network.as_ref(), self.identity.delays(), shortest);
+            self.name_scarce("network", "link", full_link);
+            self.name_scarce("disk", "metadata log", self.slow_metadata_disk());
+            self.publish(probed.into_iter().map(|it| it.findings).collect());
         }
     }
 
@@ -128,6 +145,7 @@ impl Prober {
             from: self.identity.node_id(),
             broker_epoch,
             paths: watches.iter().filter_map(path).collect(),
+            load: self.identity.delays().load(),
         };
         let report = report_message(&report, Duration::ZERO);
         if let Some(controller) = &self.controller {
@@ -141,8 +159,8 @@ impl Prober {
         }
     }
 
-    /// Probes one path for a round. Returns the findings of the node at its end.
-    async fn probe(&self, (_, port, to): &Target, watch: &mut PathWatch, call: &PathProbe) -> Vec<Finding> {
+    /// Probes one path for a round.
+    async fn probe(&self, (_, port, to): &Target, watch: &mut PathWatch, call: &PathProbe) -> Probed {
         let plan = watch.plan();
         let send = |padding_bytes: usize| {
             let mut call = call.clone();
@@ -170,7 +188,11 @@ impl Prober {
         if must_reconnect {
             self.network.resolve_again(to);
         }
-        large.or(small).map(|(reply, _)| reply.findings).unwrap_or_default()
+        let quicker = large.iter().chain(&small).map(|(_, round_trip)| *round_trip).min();
+        Probed {
+            round_trip: quicker.or((dialed != Some(Some(DialOutcome::Refused))).then_some(ROUND)),
+            findings: large.or(small).map(|(reply, _)| reply.findings).unwrap_or_default(),
+        }
     }
 
     async fn send(&self, to: &PeerAddress, call: PathProbe) -> Option<(PathProbeReply, Duration)> {
@@ -183,6 +205,28 @@ impl Prober {
             }
         }
         Some((reply, round_trip))
+    }
+
+    fn slow_metadata_disk(&self) -> Option<String> {
+        let time = self
+            .identity
+            .delays()
+            .awake(self.controller.as_ref()?.quorum().write_time());
+        (time >= SLOW_WRITE).then(|| format!("a write to the metadata log takes {} s", time.as_secs()))
+    }
+
+    /// Sets or withdraws the finding that a resource is scarce.
+    fn name_scarce(&self, resource: &str, subject: &str, reason: Option<String>) {
+        let Some(broker) = self.broker.get() else { return };
+        let finding = reason.map(|reason| Finding {
+            path: resource.to_owned(),
+            reason,
+            ..Finding::default()
+        });
+        broker
+            .shared
+            .findings
+            .set(FindingKind::ResourceScarce, subject, Vec::from_iter(finding));
     }
 
     /// Gives the broker the findings of this node's controller, or else those of the voter that has the most.

@@ -144,6 +144,16 @@ pub fn enter_network_namespace(namespace: &File) -> io::Result<()> {
     }
 }
 
+/// The bytes that the network interfaces have received and sent, without loopback.
+pub fn link_bytes() -> Option<u64> {
+    let text = fs::read_to_string("/proc/self/net/dev").ok()?;
+    let interfaces = text.lines().filter_map(|line| line.split_once(':'));
+    let outer = interfaces.filter(|(name, _)| name.trim() != "lo");
+    // Each direction has eight columns, and the first counts bytes.
+    let counts = outer.flat_map(|(_, columns)| columns.split_whitespace().step_by(8));
+    Some(counts.filter_map(|count| count.parse().ok()).fold(0, u64::wrapping_add))
+}
+
 /// Asks the kernel to wake the main thread within 1 µs of the planned time. The default is up to 50 µs late.
 pub fn sharpen_timers() {
     let _ = fs::write("/proc/self/timerslack_ns", "1000");

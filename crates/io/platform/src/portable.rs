@@ -94,6 +94,11 @@ pub fn enter_network_namespace(_namespace: &File) -> io::Result<()> {
     Err(refusal("a network namespace"))
 }
 
+/// `None`, because there is no `/proc`.
+pub fn link_bytes() -> Option<u64> {
+    None
+}
+
 /// Leaves the precision of timers to the kernel.
 pub fn sharpen_timers() {}
 

@@ -14,6 +14,7 @@
 mod address;
 mod connections;
 mod controller_listeners;
+mod delays;
 mod grpc;
 mod host_addresses;
 mod image_check;
@@ -33,6 +34,7 @@ pub mod proto {
 
 pub use address::{PeerAddress, name_lag};
 pub use connections::{ConnectionLimits, ConnectionSlot, Limits};
+pub use delays::{Delays, Plane};
 pub use grpc::{GrpcNetwork, GrpcServer, NodeLogin, PUSHES_BYTES, Permission};
 pub use image_check::ImageCheck;
 pub use link::{Link, LinkReceiver};

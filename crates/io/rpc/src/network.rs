@@ -140,6 +140,11 @@ pub trait Network: Debug + Send + Sync + 'static {
         Some(self.dial(to, deadline).await)
     }
 
+    /// The bytes that this node's link has carried in both directions, those of clients included. `None` if unknown.
+    fn link_bytes(&self) -> Option<u64> {
+        None
+    }
+
     /// Makes the next replication streams of a fetcher open new connections. Open streams keep theirs. A network
     /// whose streams share no connections has nothing to do.
     fn forget_connections(&self, _to: &PeerAddress, _fetcher: usize) {}

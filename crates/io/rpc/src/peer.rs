@@ -11,6 +11,7 @@ use metadata::proto::Finding;
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, ClusterId};
 
+use crate::delays::Delays;
 use crate::proto::PeerHeader;
 
 /// The protocol version in the header of each call. It is sent for Klamm 0.1, which refuses any other value. Later
@@ -30,6 +31,7 @@ pub struct PeerIdentity {
     release: Arc<Release>,
     cluster_id: Arc<OnceLock<ClusterId>>,
     certificates: Option<Arc<dyn Certificates>>,
+    delays: Delays,
 }
 
 /// Why the call of a peer is refused.
@@ -65,6 +67,7 @@ impl PeerIdentity {
             node_id,
             release: Arc::new(Release::current()),
             certificates: None,
+            delays: Delays::default(),
             cluster_id: Arc::new(cluster_id.map(OnceLock::from).unwrap_or_default()),
         }
     }
@@ -91,6 +94,12 @@ impl PeerIdentity {
     #[must_use]
     pub fn certificate_findings(&self) -> Vec<Finding> {
         self.certificates.as_ref().map(|it| it.findings()).unwrap_or_default()
+    }
+
+    /// How busy this node and its peers are.
+    #[must_use]
+    pub fn delays(&self) -> &Delays {
+        &self.delays
     }
 
     /// This node's release.
@@ -126,6 +135,7 @@ impl PeerIdentity {
             node_id: self.node_id.0,
             broker_epoch: broker_epoch.0,
             release: Some(self.release.to_message()),
+            delay_ms: self.delays.own_ms(),
         }
     }
 

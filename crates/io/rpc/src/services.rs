@@ -108,7 +108,7 @@ pub trait ProbeService: Debug + Send + Sync + 'static {
 
 impl ProbeService for PeerIdentity {
     fn probe(&self, call: PathProbe) -> Result<PathProbeReply, CallRefused> {
-        self.check(call.header.as_ref())?;
+        self.delays().hear(self.check(call.header.as_ref())?);
         Ok(PathProbeReply {
             padding: call.padding,
             ..PathProbeReply::default()

@@ -5,6 +5,7 @@
 //! to the voter set are stored in the metadata log, not in the configuration.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use types::BrokerId;
 
@@ -31,6 +32,12 @@ pub struct QuorumConfig {
     pub bootstrap_servers: Vec<Endpoint>,
     /// `controller.quorum.auto.join.enable`: whether a controller adds itself to the voters.
     pub auto_join: bool,
+    /// `controller.quorum.fetch.timeout.ms`.
+    pub fetch_timeout: Duration,
+    /// `controller.quorum.election.timeout.ms`.
+    pub election_timeout: Duration,
+    /// `controller.quorum.election.backoff.max.ms`.
+    pub election_backoff_max: Duration,
     /// A metadata snapshot is written after this many bytes of new metadata records.
     pub snapshot_after_bytes: u64,
     /// The feature levels of a new cluster, if `kafka-storage format` has stored some. No key sets them.
@@ -70,6 +77,9 @@ impl QuorumConfig {
             voters,
             bootstrap_servers,
             auto_join: reader.boolean("controller.quorum.auto.join.enable"),
+            fetch_timeout: reader.milliseconds("controller.quorum.fetch.timeout.ms"),
+            election_timeout: reader.milliseconds("controller.quorum.election.timeout.ms"),
+            election_backoff_max: reader.milliseconds("controller.quorum.election.backoff.max.ms"),
             snapshot_after_bytes: u64::try_from(bytes).unwrap_or(1).max(1),
             first_features: None,
         }

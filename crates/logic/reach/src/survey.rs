@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use types::{BrokerEpoch, BrokerId};
 
+use crate::lateness::slack;
 use crate::path::{Path, PathFault, PathState, Port, ROUND};
 
 /// A report counts for this time. It is one round old when the next is due, and another voter adds a round.
@@ -16,6 +17,8 @@ const NODES_MAX: usize = 2_048;
 const PATHS_MAX: usize = 64;
 /// A slow node's round trips are at least this many times those between the other nodes.
 const SLOW_FACTOR: u32 = 3;
+/// Load drops some attempts to connect, but not those of this many rounds (PATH-5).
+const CLOSED_UNDER_LOAD: u32 = 10;
 
 /// A voter's settings.
 #[derive(Debug, Clone, Copy)]
@@ -35,6 +38,26 @@ impl Settings {
     }
 }
 
+/// How busy a node is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Load {
+    /// How long its tasks wait for the CPU.
+    pub cpu_delay: Duration,
+    /// Its own traffic fills its link.
+    pub is_link_full: bool,
+}
+
+impl Load {
+    /// The part of a round trip that is no fault (PATH-5). `usual` is the CPU delay of the other brokers.
+    fn excuse(self, usual: Duration) -> Duration {
+        if self.is_link_full {
+            slack(Duration::MAX)
+        } else {
+            slack(self.cpu_delay.min(slack(usual)))
+        }
+    }
+}
+
 /// One node's paths.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
@@ -44,6 +67,8 @@ pub struct Report {
     pub broker_epoch: BrokerEpoch,
     /// The paths whose state it knows.
     pub paths: Vec<Path>,
+    /// How busy it is.
+    pub load: Load,
 }
 
 #[derive(Debug)]
@@ -107,11 +132,29 @@ impl Survey {
         self.0.get(&node).filter(|heard| now < heard.made + FRESH)
     }
 
+    /// The CPU delay that at least two brokers have, or that the only one has. A busy node's report may be late.
+    fn shared_delay(&self, now: Duration) -> Duration {
+        let recent = self
+            .0
+            .values()
+            .filter(|heard| now < heard.made + FRESH + slack(heard.report.load.cpu_delay));
+        let brokers = recent.filter(|heard| heard.report.broker_epoch != BrokerEpoch::NONE);
+        let mut delays = Vec::from_iter(brokers.map(|heard| heard.report.load.cpu_delay));
+        delays.sort_unstable();
+        delays.get(delays.len().saturating_sub(2)).copied().unwrap_or_default()
+    }
+
     /// The paths between the nodes that are alive.
     #[must_use]
     pub fn view(&self, settings: &Settings, now: Duration) -> View {
         let mut view = View::default();
         let is_steady = |heard: &Heard| now >= heard.since + STEADY;
+        let usual = self.shared_delay(now);
+        let excuse = |node: BrokerId| {
+            self.0
+                .get(&node)
+                .map_or(Duration::ZERO, |it| it.report.load.excuse(usual))
+        };
         for start in self.0.keys().filter_map(|node| self.fresh(*node, now)) {
             let from = start.report.from;
             view.steady
@@ -125,26 +168,28 @@ impl Survey {
                     PathState::Open(round_trip) => drop(view.open.insert((to, port, from), round_trip)),
                     PathState::Broken(fault, rounds) => {
                         let has_outlived_onset = end.made + ROUND * rounds > start.made + ROUND / 2;
-                        if has_outlived_onset && is_steady(start) && is_steady(end) {
+                        let is_closed = fault == PathFault::NoConnection && rounds >= CLOSED_UNDER_LOAD;
+                        let is_load = excuse(from) + excuse(to) >= ROUND / 2 && !is_closed;
+                        if has_outlived_onset && !is_load && is_steady(start) && is_steady(end) {
                             view.broken.insert((to, port, from), fault);
                         }
                     }
                 }
             }
         }
-        view.find_slow(settings.slow_round_trip);
+        view.find_slow(|node| settings.slow_round_trip + excuse(node));
         view
     }
 }
 
 impl View {
     /// A node is slow if all its round trips are. So a distant site with several nodes keeps its roles.
-    fn find_slow(&mut self, limit: Duration) {
+    fn find_slow(&mut self, limit: impl Fn(BrokerId) -> Duration) {
         let mut ascending = Vec::from_iter(self.open.iter().map(|((to, _, from), time)| (*time, [*from, *to])));
         ascending.sort_unstable();
         let mut seen = BTreeSet::new();
         for (shortest, node) in ascending.iter().flat_map(|(time, ends)| ends.map(|end| (*time, end))) {
-            if !seen.insert(node) || shortest < limit || !self.steady.contains_key(&node) {
+            if !seen.insert(node) || shortest < limit(node) || !self.steady.contains_key(&node) {
                 continue;
             }
             let mut others = ascending.iter().filter(|(_, ends)| !ends.contains(&node));

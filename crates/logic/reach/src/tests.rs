@@ -36,6 +36,7 @@ fn closed_if(is_closed: bool) -> Outcome {
 struct Cluster {
     now: Duration,
     dead: Vec<i32>,
+    loads: BTreeMap<i32, Load>,
     brokers: BTreeMap<BrokerId, BrokerState>,
     watches: BTreeMap<(BrokerId, BrokerId, Port), PathWatch>,
     survey: Survey,
@@ -82,6 +83,7 @@ impl Cluster {
                     from,
                     broker_epoch: EPOCH,
                     paths: paths.collect(),
+                    load: self.loads.get(&from.0).copied().unwrap_or_default(),
                 };
                 self.survey.hear(report, Duration::ZERO, self.now);
             }
@@ -237,4 +239,43 @@ fn a_path_that_loses_only_jumbo_frames_stays_broken() {
         });
     }
     assert_eq!(watch.state(), Some(PathState::Broken(PathFault::LargePackets, 8)));
+}
+
+const BUSY: Load = Load {
+    cpu_delay: Duration::from_millis(200),
+    is_link_full: false,
+};
+const FULL: Load = Load {
+    cpu_delay: Duration::ZERO,
+    is_link_full: true,
+};
+
+/// Runs three nodes, of which the first has this outcome on all its paths.
+fn marked_under(loads: &[Load], outcome: Outcome) -> (Vec<i32>, Cluster) {
+    let mut cluster = Cluster::of(3);
+    cluster.loads = (1..).zip(loads.iter().copied()).collect();
+    let marked = cluster.run(30, |from, to| if from == 1 || to == 1 { outcome } else { takes(1) });
+    (marked, cluster)
+}
+
+#[test]
+fn a_full_link_and_equally_busy_nodes_move_no_role() {
+    let only_small = Outcome {
+        small_passed: true,
+        ..Outcome::default()
+    };
+    for outcome in [takes(600), only_small, Outcome::default()] {
+        for loads in [&[FULL][..], &[BUSY; 3]] {
+            let (_, cluster) = marked_under(loads, outcome);
+            assert_eq!((cluster.mark_changes, cluster.controllers.len()), (0, 1));
+            assert!(cluster.problems().is_empty());
+        }
+        assert_eq!(marked_under(&[BUSY], outcome).0, [1], "the others have CPU to spare");
+    }
+}
+
+#[test]
+fn load_doesnt_hide_a_closed_port() {
+    assert_eq!(marked_under(&[BUSY; 3], closed_if(true)).0, [1]);
+    assert_eq!(marked_under(&[FULL], closed_if(true)).0, [1]);
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use metadata::proto::{Finding, FindingKind};
-use reach::{Path, PathFault, PathState, Port, Report, Trouble};
+use reach::{Load, Path, PathFault, PathState, Port, Report, Trouble};
 use rpc::proto::{self, PathReport, ProbedPath};
 use types::{BrokerEpoch, BrokerId};
 
@@ -17,6 +17,8 @@ pub fn report_message(report: &Report, age: Duration) -> PathReport {
         broker_epoch: report.broker_epoch.0,
         age_ms: millis(age),
         paths: report.paths.iter().map(path_message).collect(),
+        cpu_delay_ms: millis(report.load.cpu_delay),
+        is_link_full: report.load.is_link_full,
     }
 }
 
@@ -49,6 +51,10 @@ pub(super) fn report_of(message: &PathReport) -> Report {
         from: BrokerId(message.node_id),
         broker_epoch: BrokerEpoch(message.broker_epoch),
         paths: message.paths.iter().map(path_of).collect(),
+        load: Load {
+            cpu_delay: Duration::from_millis(message.cpu_delay_ms.into()),
+            is_link_full: message.is_link_full,
+        },
     }
 }
 

@@ -1,12 +1,14 @@
 //! The configuration of a quorum member.
 //!
-//! The timeouts can be long (heartbeat 250 ms, election 500 to 1000 ms), because they only have to detect hosts that
+//! The timeouts can be long (heartbeat 250 ms, election after 1.5 to 2 s), because they only have to detect hosts that
 //! stop answering. A leader whose port refuses connections is replaced at once (see `election`).
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rpc::Delays;
+use tokio::sync::watch;
 use types::{BrokerId, ClusterId};
 
 use crate::RestoreSource;
@@ -98,11 +100,19 @@ pub struct QuorumConfig {
     pub restore_source: Option<Arc<dyn RestoreSource>>,
     /// Interval between the leader's heartbeats.
     pub heartbeat: Duration,
-    /// Minimum election timeout.
+    /// The timeout of a call that waits for no disk. openraft knows it as its shortest election timeout.
     pub election_min: Duration,
-    /// Maximum election timeout. It is also the leader's lease: for this long after a heartbeat, a follower refuses to
-    /// vote for another node.
+    /// The leader's lease: for this long after a heartbeat, a follower refuses to vote for another node. All voters must
+    /// agree on it, so no key changes it. openraft knows it as its longest election timeout.
     pub election_max: Duration,
+    /// `controller.quorum.fetch.timeout.ms`.
+    pub fetch_timeout: Duration,
+    /// `controller.quorum.election.timeout.ms`.
+    pub election_timeout: Duration,
+    /// `controller.quorum.election.backoff.max.ms`.
+    pub election_backoff_max: Duration,
+    /// How busy this node and the other members are.
+    pub delays: Delays,
     /// A snapshot is taken after this many new log entries.
     pub snapshot_entries: u64,
     /// A snapshot is taken after this many bytes of new log entries.
@@ -117,6 +127,8 @@ pub struct QuorumConfig {
     pub recent_bytes: usize,
     /// The thread that syncs the log.
     pub log_io: LogIo,
+    /// The time of one sync with [`LogIo::Inline`], for tests of slow disks in virtual time.
+    pub sync_time: Option<watch::Receiver<Duration>>,
     /// The runtime of Raft's tasks.
     pub threads: RaftThreads,
     /// The directory of the sled database that caches the metadata image across restarts. sled always uses the real
@@ -151,6 +163,10 @@ impl QuorumConfig {
             heartbeat: Duration::from_millis(250),
             election_min: Duration::from_millis(500),
             election_max: Duration::from_millis(1000),
+            fetch_timeout: Duration::from_millis(2000),
+            election_timeout: Duration::from_millis(1000),
+            election_backoff_max: Duration::from_millis(1000),
+            delays: Delays::default(),
             snapshot_entries: 10_000,
             snapshot_bytes: 64 << 20,
             install_snapshot_timeout: Duration::from_secs(300),
@@ -158,6 +174,7 @@ impl QuorumConfig {
             max_entry_bytes: metadata::record::MAX_ENTRY_BYTES,
             recent_bytes: 16 << 20,
             log_io: LogIo::Thread,
+            sync_time: None,
             threads: RaftThreads::Own,
             seed: None,
         }

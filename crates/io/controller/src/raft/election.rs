@@ -41,7 +41,6 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
     let patience = node.config.patience();
     let mut pause = patience;
     let mut hears_leader = false;
-    let (mut term, mut unanswered) = (0, 0);
     loop {
         tokio::select! {
             biased;
@@ -54,19 +53,12 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
             () = tokio::time::sleep(pause) => {}
         }
         hears_leader = false;
-        // A voter that lost acknowledged entries in a disk restore must not stand for election, because it could win
-        // without them (RAFT-8).
-        node.raft.runtime_config().elect(node.may_stand());
         let Some((leader, member)) = node.leader() else {
             pause = patience;
             continue;
         };
         if leader == node.raft_id() {
-            let current = leadership.borrow().term;
-            if std::mem::replace(&mut term, current) != current {
-                unanswered = 0;
-            }
-            pause = node.beat(&mut unanswered).await;
+            pause = node.beat().await;
             continue;
         }
         let silence = node.wire.peers.silence(leader).unwrap_or_else(|| started.elapsed());
@@ -100,7 +92,8 @@ impl Node {
 
     async fn suspect(&self, leader: u64, member: &Member) {
         let vote = self.metrics().vote;
-        if vote.leader_id.voted_for != leader || !vote.committed {
+        // The metrics show the old leader until the new vote is written.
+        if vote.leader_id.voted_for != leader || !vote.committed || self.log.times().is_writing_vote() {
             return;
         }
         let Some(why) = self.why_dead(leader, member, vote).await else {
@@ -171,7 +164,7 @@ impl Node {
                 to: voter,
                 by_leader: false,
             };
-            let deadline = self.config.election_min.max(Duration::from_millis(100));
+            let deadline = self.config.election_min.max(Duration::from_millis(100)) + self.wire.slack(voter);
             let (address, call) = (self.wire.address_of(member), Call::TransferLeader(request));
             let asked = self.wire.call(&address, voter, call, deadline).await;
             if let Ok(Reply::TransferLeader(response)) = asked

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use types::BrokerId;
 
 use super::codec::{log_id_to, vote_to};
+use super::election_timer::silence_timeout;
 use super::node::Node;
 use super::proto;
 use super::proto::raft_request::Call;
@@ -18,8 +19,6 @@ use super::proto::raft_request::Call;
 /// A leader falls silent after this many heartbeats without a lease. They may arrive too late to count, and still
 /// keep the other voters from an election.
 const UNANSWERED_BEATS: u32 = 10;
-/// It then leaves out this many. They outlast the lease and the longest election timeout.
-const SILENT_BEATS: u32 = 10;
 
 impl Node {
     /// Asks `successor` to stand for election. Returns whether this node's term has ended.
@@ -60,15 +59,30 @@ impl Node {
         has_ended
     }
 
-    /// Sends the leader's heartbeat, unless it is silent on purpose. Returns the pause until the next one.
-    pub(super) async fn beat(&self, unanswered: &mut u32) -> Duration {
-        let has_lease = !self.undisputed_for().is_zero();
-        *unanswered = if has_lease {
-            0
-        } else {
-            (*unanswered + 1) % (UNANSWERED_BEATS + SILENT_BEATS)
+    /// Whether a leader without a lease is silent now. It alternates between heartbeats and a silence that outlasts
+    /// the other voters' timeout.
+    fn leaves_room(&self) -> bool {
+        let metrics = self.metrics();
+        let unanswered = match (metrics.last_quorum_acked, self.log.times().last_vote()) {
+            (Some(at), _) => self
+                .config
+                .delays
+                .awake(at.elapsed())
+                .saturating_sub(self.config.election_max),
+            // The followers of a new leader answer only when they have written their votes.
+            (None, Some(vote)) => vote.ended.elapsed().saturating_sub(vote.expected_of_others() * 2),
+            (None, None) => return false,
         };
-        if *unanswered < UNANSWERED_BEATS && !self.is_handing_over.load(Ordering::Acquire) {
+        let slack = self.quorum_slack(&metrics);
+        let beating = self.config.heartbeat * UNANSWERED_BEATS + slack;
+        let silent = silence_timeout(&self.config, 1.0) + self.config.election_min + slack;
+        unanswered.as_millis() % (beating + silent).as_millis() >= beating.as_millis()
+    }
+
+    /// Sends the leader's heartbeat, unless it is silent on purpose. Returns the pause until the next one.
+    pub(super) async fn beat(&self) -> Duration {
+        let has_lease = !self.undisputed_for().is_zero();
+        if (has_lease || !self.leaves_room()) && !self.is_handing_over.load(Ordering::Acquire) {
             // An error means that Raft has stopped. The module `leadership` reports that.
             let _ = self.raft.trigger().heartbeat().await;
         }

@@ -89,10 +89,9 @@ impl Node {
         let leader = metrics.current_leader.and_then(|leader| membership.get_node(&leader));
         let leads = metrics.state == ServerState::Leader && metrics.current_leader == Some(self.raft_id());
         // A leader without recent responses from a majority can't commit, and may already have been replaced.
-        let answered = membership.voter_ids().count() == 1
-            || metrics
-                .last_quorum_acked
-                .is_some_and(|at| at.elapsed() < self.link_timeout());
+        let patience = self.link_timeout().max(self.config.fetch_timeout) + self.quorum_slack(metrics);
+        let answered =
+            membership.voter_ids().count() == 1 || metrics.last_quorum_acked.is_some_and(|at| at.elapsed() < patience);
         let own_term_applied = metrics
             .last_applied
             .is_some_and(|applied| applied.leader_id.term == term);
@@ -159,7 +158,7 @@ impl Node {
                 continue;
             };
             let silence = self.wire.peers.silence(voter);
-            if silence.is_some_and(|silence| silence < self.link_timeout()) {
+            if silence.is_some_and(|silence| silence < self.link_timeout() + self.wire.slack(voter)) {
                 if silent.remove(&voter) {
                     tracing::info!(voter = %member, "a voter of the metadata quorum answers again");
                 }

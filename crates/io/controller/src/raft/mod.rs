@@ -4,7 +4,7 @@
 //! Only this folder uses openraft and sled. The rest of the controller uses [`MetadataQuorum`]. Each of these
 //! invariants has a test:
 //!
-//! - RAFT-1: a response (to a vote, append, truncation or purge) is sent after the data is on stable storage. After
+//! - RAFT-1: a response (to a vote, append, truncation or snapshot) is sent after the data is on stable storage. After
 //!   a failed sync [`MetadataQuorum::fatal`] reports the error, and the process must exit. The next process writes the
 //!   unsynced data again, because a later sync may succeed without writing it.
 //! - RAFT-2: a voter is a pair of node id and directory id. A node with a wiped disk has a new directory id and counts
@@ -28,12 +28,14 @@
 //!   that the leader is dead.
 //! - RAFT-11: a member that recognises its directory as a copy neither votes nor acknowledges entries until all other
 //!   voters have answered it. So it forms no majority with a voter that lags.
+//! - RAFT-12: slow disks and busy nodes delay an election, but neither prevent nor cause one.
 
 mod answers;
 mod applied;
 mod codec;
 mod config;
 mod election;
+mod election_timer;
 mod errors;
 mod files;
 mod handover;
@@ -62,7 +64,7 @@ pub use errors::{FatalError, MembershipError, QuorumError, ReadError, WriteError
 pub use leadership::Leadership;
 pub use members::recover::Survivor;
 pub use quorum::{MetadataQuorum, WriteOutcome};
-pub use runtime::seed_randomness;
+pub use runtime::{ControlRuntime, seed_randomness};
 pub(crate) use runtime::{run_blocking, run_for_records};
 pub use status::{QuorumStatus, ReplicaStatus};
 pub use transport::{RaftTransport, TransportError};

@@ -37,7 +37,7 @@ use super::proto::append_response::Outcome;
 use super::proto::raft_request::Call;
 use super::proto::raft_response::Reply;
 use super::runtime::run_blocking;
-use super::type_config::{Member, Metrics, MetricsReceiver, Snapshot, TypeConfig, Vote, has_voter};
+use super::type_config::{Member, Metrics, MetricsReceiver, Snapshot, TypeConfig, Vote, has_voter, node_of};
 use super::{FatalError, RaftTransport, TransportError, VoterAddress, proto};
 
 type Request<T> = Result<T, RPCError<TypeConfig>>;
@@ -47,6 +47,8 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// Timeout of each attempt to send one snapshot chunk.
 const CHUNK_DEADLINE: Duration = Duration::from_secs(10);
 const CHUNK_ATTEMPTS: u32 = 5;
+/// A vote waits for the voter's disk, and counts however late it comes. The next election doesn't wait for this call.
+const VOTE_DEADLINE: Duration = Duration::from_secs(120);
 
 /// Sends Raft requests to the other members, and adds this node's identity to each.
 #[derive(Debug)]
@@ -58,6 +60,7 @@ pub(super) struct Wire {
     pub(super) identity: Arc<Identity>,
     pub(super) transport: Arc<dyn RaftTransport>,
     pub(super) peers: Peers,
+    pub(super) delays: rpc::Delays,
     pub(super) moved: MovedVoters,
     /// Timeout of an append, which waits for the follower's disk.
     pub(super) append_deadline: Duration,
@@ -82,6 +85,11 @@ impl std::fmt::Debug for Votes {
 }
 
 impl Wire {
+    /// What is added to a timeout because this node or the member is busy.
+    pub(super) fn slack(&self, raft_id: u64) -> Duration {
+        self.delays.slack(node_of(raft_id))
+    }
+
     /// The address at which this node reaches a member (RAFT-10, FIND-1).
     pub(super) fn address_of(&self, member: &Member) -> VoterAddress {
         self.moved.address(member.raft_id(), self.advertised(member))
@@ -156,7 +164,9 @@ impl Wire {
                 Err(TransportError::Refused(refusal.message))
             }
             Some(reply) => {
-                if from.is_some_and(|from| from.raft_id() == to) {
+                // A leader also answers the pre-votes of a voter that it has removed, which must notice the silence.
+                let is_pre_vote = matches!(request.call, Some(Call::PreVote(_)));
+                if !is_pre_vote && from.is_some_and(|from| from.raft_id() == to) {
                     self.peers.heard_from(to);
                 }
                 Ok((reply, by_voter))
@@ -234,6 +244,7 @@ impl Peer {
     }
 
     async fn call(&self, what: RPCTypes, call: Call, deadline: Duration) -> Request<(Reply, bool)> {
+        let deadline = deadline + self.wire.slack(self.target);
         self.wire
             .call_member(&self.address(), self.target, call, deadline)
             .await
@@ -279,12 +290,12 @@ impl Peer {
             last_log_id: rpc.last_log_id.as_ref().map(log_id_to),
             leadership_transfer: rpc.leadership_transfer_from.is_some(),
         };
-        let call = if pre_vote {
-            Call::PreVote(request)
+        let (call, deadline) = if pre_vote {
+            (Call::PreVote(request), option.hard_ttl())
         } else {
-            Call::Vote(request)
+            (Call::Vote(request), VOTE_DEADLINE)
         };
-        match self.call(RPCTypes::Vote, call, option.hard_ttl()).await? {
+        match self.call(RPCTypes::Vote, call, deadline).await? {
             (_, false) => Err(Self::implausible("the vote doesn't come from the voter")),
             (Reply::Vote(response), true) => {
                 if response.granted && !pre_vote {

@@ -63,7 +63,13 @@ impl Node {
         let leads = self.metrics().state.is_leader();
         self.leader().filter(|(leader, _)| {
             let own = *leader == self.raft_id();
-            own && leads || !own && self.has_live_link(*leader)
+            let patience = self.link_timeout().max(self.config.fetch_timeout) + self.wire.slack(*leader);
+            let is_heard = self
+                .wire
+                .peers
+                .silence(*leader)
+                .is_some_and(|silence| silence < patience);
+            if own { leads } else { is_heard }
         })
     }
 

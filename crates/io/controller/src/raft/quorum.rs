@@ -9,9 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use metadata::proto::MetadataRecord;
-use openraft::ReadPolicy;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::impls::ProgressResponder;
+use openraft::{LinearizerOption, ReadPolicy};
 use storage::FileSystem;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -21,16 +21,10 @@ use types::{BrokerId, ClusterId, DirectoryId, MetadataOffset};
 use super::applied::{AppliedBatch, AppliedImage, encode_records};
 use super::errors::{FatalError, MembershipError, QuorumError, ReadError, WriteError};
 use super::node::Node;
-use super::runtime::run_for_records;
+use super::runtime::{ControlRuntime, run_for_records};
 use super::status::QuorumStatus;
 use super::type_config::{Outcome, Proposal};
-use super::{Leadership, QuorumConfig, RaftThreads, RaftTransport, VoterAddress, start};
-
-/// Number of worker threads of Raft's runtime. With more than one, each message would cause wake-ups between threads.
-/// Blocking work runs on other threads.
-const THREADS: usize = 1;
-/// Number of threads for blocking or long work, such as snapshots.
-const BLOCKING_THREADS: usize = 8;
+use super::{Leadership, QuorumConfig, RaftTransport, VoterAddress, start};
 
 /// How long a controller that lost leadership waits to learn whether its write was committed. If the controller only
 /// stalled briefly, it learns the outcome within milliseconds. An isolated controller may never learn the outcome.
@@ -55,25 +49,12 @@ pub struct MetadataQuorum {
 struct Inner {
     node: Arc<Node>,
     handle: Handle,
-    _runtime: OwnRuntime,
+    _runtime: ControlRuntime,
 }
 
 impl Drop for Inner {
     fn drop(&mut self) {
         self.node.stopping.send_replace(true);
-    }
-}
-
-/// Raft's own runtime, if it has one. It is shut down in the background, because it may be dropped in an async task:
-/// with the last clone of the quorum, or with a start that a stop signal has cancelled.
-#[derive(Debug)]
-struct OwnRuntime(Option<tokio::runtime::Runtime>);
-
-impl Drop for OwnRuntime {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
-        }
     }
 }
 
@@ -99,21 +80,8 @@ impl MetadataQuorum {
         file_system: Arc<dyn FileSystem>,
         transport: Arc<dyn RaftTransport>,
     ) -> Result<Self, QuorumError> {
-        let runtime = match config.threads {
-            RaftThreads::Current => None,
-            RaftThreads::Own => Some(
-                tokio::runtime::Builder::new_multi_thread()
-                    .worker_threads(THREADS)
-                    .max_blocking_threads(BLOCKING_THREADS)
-                    .thread_name("raft")
-                    .enable_all()
-                    .build()?,
-            ),
-        };
-        let handle = runtime
-            .as_ref()
-            .map_or_else(Handle::current, |runtime| runtime.handle().clone());
-        let runtime = OwnRuntime(runtime);
+        let runtime = ControlRuntime::start(config.threads, "raft")?;
+        let handle = runtime.handle().clone();
         let started = handle.spawn(start::start(config, file_system, transport)).await;
         let node = started.unwrap_or_else(|_| Err(QuorumError::Raft("Raft panicked during its start".to_owned())))?;
         Ok(Self {
@@ -224,8 +192,11 @@ impl MetadataQuorum {
             if *node.stopping.borrow() {
                 return Err(ReadError::NotLeader);
             }
-            let deadline = node.link_timeout();
-            match tokio::time::timeout(deadline, node.raft.ensure_linearizable(ReadPolicy::ReadIndex)).await {
+            let slack = node.quorum_slack(&node.metrics());
+            let deadline = node.link_timeout() + slack;
+            let read =
+                LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(node.config.election_max + slack);
+            match tokio::time::timeout(deadline, node.raft.ensure_linearizable(read)).await {
                 Ok(Ok(_)) => Ok(node.applied.images.borrow().offset),
                 Ok(Err(RaftError::Fatal(fatal))) => Err(ReadError::Fatal(fatal.to_string())),
                 Ok(Err(RaftError::APIError(_))) | Err(_) => Err(ReadError::NotLeader),
@@ -299,6 +270,12 @@ impl MetadataQuorum {
     #[must_use]
     pub fn undisputed_for(&self) -> Duration {
         self.inner.node.undisputed_for()
+    }
+
+    /// How long the current or a recent write of the metadata log has taken, with its syncs.
+    #[must_use]
+    pub fn write_time(&self) -> Duration {
+        self.inner.node.log.times().write_time()
     }
 
     /// The committed index according to the leader. This node may not have all entries up to it yet.

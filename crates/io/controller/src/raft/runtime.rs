@@ -10,7 +10,59 @@ use std::time::Duration;
 use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rand::TryRng;
 use openraft_rt_tokio::TokioRuntime;
-use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
+
+use super::RaftThreads;
+
+/// Number of worker threads of Raft's runtime. With more than one, each message would cause wake-ups between threads.
+/// Blocking work runs on other threads.
+const THREADS: usize = 1;
+/// Number of threads for blocking or long work, such as snapshots.
+const BLOCKING_THREADS: usize = 8;
+
+/// The runtime of Raft, sessions and probes. It is shut down in the background, because it may be dropped in an async
+/// task: with the last clone of the quorum, or with a start that a stop signal has cancelled.
+#[derive(Debug)]
+pub struct ControlRuntime {
+    own: Option<Runtime>,
+    handle: Handle,
+}
+
+impl ControlRuntime {
+    /// Starts a runtime whose threads have this name, or takes the current one.
+    ///
+    /// # Errors
+    /// The thread can't be started.
+    pub fn start(threads: RaftThreads, name: &str) -> std::io::Result<Self> {
+        let own = match threads {
+            RaftThreads::Current => None,
+            RaftThreads::Own => Some(
+                Builder::new_multi_thread()
+                    .worker_threads(THREADS)
+                    .max_blocking_threads(BLOCKING_THREADS)
+                    .thread_name(name)
+                    .enable_all()
+                    .build()?,
+            ),
+        };
+        let handle = own.as_ref().map_or_else(Handle::current, |own| own.handle().clone());
+        Ok(Self { own, handle })
+    }
+
+    /// Spawns tasks on the runtime.
+    #[must_use]
+    pub fn handle(&self) -> &Handle {
+        &self.handle
+    }
+}
+
+impl Drop for ControlRuntime {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.own.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
 
 thread_local! {
     static SEED: Cell<Option<u64>> = const { Cell::new(None) };
@@ -27,6 +79,11 @@ pub fn seed_randomness(seed: Option<u64>) {
 pub(super) struct RaftRandom;
 
 impl RaftRandom {
+    /// A number from 0 to 1.
+    pub(super) fn fraction() -> f64 {
+        f64::from((Self::next() >> 32) as u32) / f64::from(u32::MAX)
+    }
+
     fn next() -> u64 {
         match SEED.get() {
             Some(seed) => {

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest, VoteResponse};
 use prost::Message;
 use storage::File;
 use types::ClusterId;
@@ -147,7 +147,10 @@ impl Node {
                 }
                 self.wire.identity.adopt(&cluster_id, recoveries)?;
                 self.wire.note_address(&from);
-                self.wire.peers.heard_from(from.raft_id());
+                // A leader that asks for a pre-vote has restarted. That must not delay the election of its successor.
+                if !matches!(call, Call::PreVote(_)) || self.metrics().current_leader != Some(from.raft_id()) {
+                    self.wire.peers.heard_from(from.raft_id());
+                }
                 self.dispatch_raft(call, &from).await
             }
             Call::Identify(_) => Ok(Reply::Identify(self.identify())),
@@ -197,7 +200,13 @@ impl Node {
                 last_log_id: owed.log_id.as_ref().map(log_id_to),
             }));
         }
-        let answered = if pre_vote {
+        let answered = if pre_vote && self.has_reason_to_wait() {
+            Ok(VoteResponse {
+                vote: mine,
+                vote_granted: false,
+                last_log_id: self.log.last_log_id(),
+            })
+        } else if pre_vote {
             self.raft.pre_vote(request).await
         } else {
             self.raft.vote(request).await

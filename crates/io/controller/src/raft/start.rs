@@ -21,7 +21,7 @@ use super::node::Node;
 use super::peers::Peers;
 use super::state_machine::{Applied, StateMachine};
 use super::type_config::{Member, SnapshotMeta, has_voter};
-use super::{Leadership, LogIo, QuorumConfig, QuorumError, RaftTransport, election, leadership};
+use super::{Leadership, LogIo, QuorumConfig, QuorumError, RaftTransport, election, election_timer, leadership};
 
 /// Maximum number of entries in a request. `MAX_READ_BYTES` of the log store limits their size.
 const MAX_PAYLOAD_ENTRIES: u64 = 300;
@@ -60,9 +60,9 @@ pub(super) async fn start(
         origin.claim()?;
     }
     companion(&node, copied::run(Arc::clone(&node), origin));
-    node.raft.runtime_config().elect(node.may_stand());
     companion(&node, leadership::follow_metrics(Arc::clone(&node)));
     companion(&node, election::watch_leader(Arc::clone(&node)));
+    companion(&node, election_timer::run(Arc::clone(&node)));
     companion(&node, bootstrap::run(Arc::clone(&node)));
     companion(&node, pass_learner_terms(Arc::clone(&node)));
     if node.is_only_voter() && node.may_stand() {
@@ -72,7 +72,7 @@ pub(super) async fn start(
     Ok(node)
 }
 
-/// Opens the stored state and starts Raft, with elections still disabled.
+/// Opens the stored state and starts Raft. It starts no election by itself.
 async fn open(
     config: &QuorumConfig,
     file_system: &Arc<dyn FileSystem>,
@@ -108,6 +108,7 @@ async fn open(
         transport: Arc::clone(transport),
         peers: Peers::default(),
         moved: super::members::moved::MovedVoters::default(),
+        delays: config.delays.clone(),
         append_deadline: config.election_max,
         install_deadline: config.install_snapshot_timeout,
         fatal: fatal.clone(),
@@ -181,8 +182,8 @@ fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
         max_in_snapshot_log_to_keep: u64::MAX,
         replication_lag_threshold: config.snapshot_entries.saturating_mul(2),
         enable_tick: false,
+        // `election_timer` starts the elections.
         enable_elect: false,
-        enable_pre_vote: Some(true),
         // The leader resends lost entries to a member whose disk was restored from an older copy (RAFT-8). The module
         // `answers` limits how often that happens.
         allow_log_reversion: Some(true),

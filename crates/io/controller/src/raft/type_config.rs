@@ -36,6 +36,11 @@ pub(super) fn log_id(term: u64, index: u64) -> LogId {
     LogId::new(term.into(), index)
 }
 
+/// The node of the member with this Raft id (see [`Member::raft_id`]).
+pub(super) fn node_of(raft_id: u64) -> BrokerId {
+    BrokerId(((raft_id >> 32) as u32).cast_signed())
+}
+
 /// Whether the member with this Raft id is a voter in `membership`.
 pub(super) fn has_voter(membership: &Membership, raft_id: u64) -> bool {
     membership.voter_ids().any(|voter| voter == raft_id)

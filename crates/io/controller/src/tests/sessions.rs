@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use metadata::proto::control_request::Request;
 use metadata::proto::{AlterPartitionItem, AlterPartitionRequest, IsrMember};
-use tokio::time::{Instant, sleep, timeout};
-use types::BrokerId;
+use rpc::proto::{PathProbe, PeerHeader};
+use rpc::{PeerIdentity, Plane, ProbeService};
+use tokio::time::{Instant, advance, sleep, timeout};
+use types::{BrokerEpoch, BrokerId};
 
 use super::fixture::{BEAT, Lone};
 
@@ -98,4 +100,39 @@ async fn one_check_returns_all_leaderships_a_thousand_each_second() {
     lone.until(|image| image.partitions_led_by(BrokerId(1)).count() == 2_500)
         .await;
     assert!((Duration::from_secs(2)..Duration::from_secs(3)).contains(&began.elapsed()));
+}
+
+/// Unfences broker 2, which then stays silent. Returns the time from the end of `event` until it is fenced.
+async fn fenced_after(event: impl AsyncFnOnce(&Lone)) -> Duration {
+    let lone = Lone::start().await;
+    tokio::spawn(lone.controller.identity.delays().clone().measure(Plane::Control));
+    let mut session = lone.register(2).await;
+    session.beat(false).await;
+    assert!(!session.reply().await.unwrap().fenced);
+    event(&lone).await;
+    let began = Instant::now();
+    lone.until(|image| !image.is_active(BrokerId(2))).await;
+    began.elapsed()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_of_the_controller_counts_against_no_session() {
+    let waited = fenced_after(async |_| advance(Duration::from_secs(30)).await).await;
+    assert!((1_700..2_100).contains(&waited.as_millis()), "{waited:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_controller_waits_longer_only_for_the_broker_that_is_busy() {
+    for (node_id, delay_ms, seconds) in [(2, 500, 6), (2, u32::MAX, 12), (3, 500, 2)] {
+        let header = PeerHeader {
+            delay_ms,
+            ..PeerIdentity::new(BrokerId(node_id), None).header(BrokerEpoch::NONE)
+        };
+        let probe = PathProbe {
+            header: Some(header),
+            ..PathProbe::default()
+        };
+        let waited = fenced_after(async |lone| drop(lone.controller.probe(probe).unwrap())).await;
+        assert!(waited.abs_diff(Duration::from_secs(seconds)) < BEAT, "{waited:?}");
+    }
 }

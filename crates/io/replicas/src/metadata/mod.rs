@@ -14,6 +14,7 @@ mod peers;
 mod publisher;
 mod session;
 mod session_openings;
+mod session_state;
 mod shared_addresses;
 pub(crate) mod stored_configs;
 
@@ -22,5 +23,6 @@ pub use controller_client::{ControllerClient, ControllerError};
 pub use lease::SessionLease;
 pub use peers::{Asker, Peers};
 pub use publisher::{ImageListener, MetadataPublisher, PublishError};
-pub use session::{BrokerIdentity, BrokerSession, SessionState, whenever_closed};
+pub use session::{BrokerIdentity, BrokerSession};
+pub use session_state::{SessionState, whenever_closed};
 pub use shared_addresses::SharedAddressWatch;

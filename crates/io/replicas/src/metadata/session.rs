@@ -28,6 +28,7 @@ use super::controller_search::ControllerSearch;
 use super::lease::Renewals;
 use super::publisher::MetadataPublisher;
 use super::session_openings::SessionOpenings;
+use super::session_state::SessionState;
 
 /// Timeout for a registration, for which the controller must commit a record to the metadata log.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -59,30 +60,6 @@ pub struct BrokerIdentity {
     pub accepts_metadata_loss: bool,
 }
 
-/// The state of this broker's session with the active controller.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct SessionState {
-    /// The broker epoch, once the broker is registered.
-    pub broker_epoch: Option<BrokerEpoch>,
-    /// A stream to the active controller is open.
-    pub open: bool,
-    /// The controller has unfenced this broker.
-    pub unfenced: bool,
-    /// The controlled shutdown is complete.
-    pub may_stop: bool,
-    /// Leaderships that the controlled shutdown hasn't moved yet.
-    pub remaining_leaderships: u32,
-    /// The error code, if the controller has rejected this process and it must exit. For example, another process uses
-    /// its broker id, or the controllers belong to another cluster.
-    pub rejected: Option<ErrorCode>,
-    /// The controller's message for `rejected`.
-    pub rejection: Option<Arc<str>>,
-    /// The controller's metadata offset in the last heartbeat reply.
-    pub metadata_offset: MetadataOffset,
-    /// When the last heartbeat reply arrived.
-    pub answered: Option<Instant>,
-}
-
 /// The task that registers this broker, sends its heartbeats and receives metadata from the active controller.
 #[derive(Debug)]
 pub struct BrokerSession {
@@ -111,22 +88,6 @@ enum Ended {
     Stranger(String),
     /// The controller has rejected this process, which must exit. Holds the controller's error code and message.
     Rejected(ErrorCode, String),
-}
-
-/// Calls `on_closed` each time the session with the controller closes, because the active controller may have died.
-/// Returns when the session's task ends.
-pub async fn whenever_closed<F: Future<Output = ()>>(
-    mut session: watch::Receiver<SessionState>,
-    mut on_closed: impl FnMut() -> F,
-) {
-    for open in [true, false].into_iter().cycle() {
-        if session.wait_for(|state| state.open == open).await.is_err() {
-            return;
-        }
-        if !open {
-            on_closed().await;
-        }
-    }
 }
 
 impl BrokerSession {
@@ -240,7 +201,8 @@ impl BrokerSession {
     }
 
     async fn session(&mut self, address: &PeerAddress) -> Ended {
-        let link = match self.openings.open(&self.network, address).await {
+        let slack = self.identity.delays().own_slack();
+        let link = match self.openings.open(&self.network, address, slack).await {
             None => return Ended::Opening,
             Some(Ok(link)) => link,
             Some(Err(error)) => {
@@ -264,7 +226,7 @@ impl BrokerSession {
         } else {
             RESUME_TIMEOUT
         };
-        let reply = timeout(patience, rx.recv()).await.ok().flatten();
+        let reply = timeout(patience + slack, rx.recv()).await.ok().flatten();
         let accepted = match reply.and_then(|reply| reply.message) {
             Some(FromController::Accepted(accepted)) => accepted,
             Some(FromController::NotActive(answer)) => {
@@ -384,7 +346,7 @@ impl BrokerSession {
         let (mut renewals, mut confirmations) = (Renewals::default(), Renewals::default());
         let mut beats = interval(every);
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut silent_beats = 0;
+        let (mut silent_beats, mut slack) = (0, Duration::ZERO);
         let mut applied = self.publisher.subscribe();
         let mut offline = self.publisher.replicas().offline_changes();
         self.applier.misfits.borrow_and_update();
@@ -422,6 +384,7 @@ impl BrokerSession {
                             // A controller that is cut off may have named another one since, or none.
                             self.controllers.note_active(address);
                             self.warn_of_refused(&reply.refused_addresses);
+                            slack = Duration::from_millis(reply.slack_ms.into());
                             let sent = unanswered.pop_front();
                             // A controller that may be deposed grants no lease, and confirms nothing (CONFIRM-1).
                             if let Some(sent) = sent.filter(|_| reply.lease_ms > 0) {
@@ -464,7 +427,7 @@ impl BrokerSession {
                 // missing replies aren't the controller's fault, so the count of unanswered heartbeats is reset.
                 silent_beats = 0;
             }
-            if silent_beats > UNANSWERED_BEATS {
+            if every * silent_beats > every * UNANSWERED_BEATS + slack.max(self.identity.delays().own_slack()) {
                 logging::info!(
                     unanswered_heartbeats = silent_beats,
                     effect = "the broker tries the other controllers",

@@ -25,10 +25,15 @@ pub(super) struct SessionOpenings(BTreeMap<PeerAddress, JoinHandle<Opened>>);
 
 impl SessionOpenings {
     /// Starts or continues the attempt to reach a controller. Returns `None` if it has no outcome yet.
-    pub(super) async fn open(&mut self, network: &Arc<dyn Network>, address: &PeerAddress) -> Option<Opened> {
+    pub(super) async fn open(
+        &mut self,
+        network: &Arc<dyn Network>,
+        address: &PeerAddress,
+        slack: Duration,
+    ) -> Option<Opened> {
         let attempt = self.0.entry(address.clone()).or_insert_with(|| {
             let (network, address) = (Arc::clone(network), address.clone());
-            tokio::spawn(async move { network.session(&address, OPEN_TIMEOUT).await })
+            tokio::spawn(async move { network.session(&address, OPEN_TIMEOUT + slack).await })
         });
         let outcome = timeout(TURN, attempt).await.ok()?;
         self.0.remove(address);

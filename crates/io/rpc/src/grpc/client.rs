@@ -310,6 +310,10 @@ impl Network for GrpcNetwork {
             .into_inner())
     }
 
+    fn link_bytes(&self) -> Option<u64> {
+        platform::link_bytes()
+    }
+
     fn resolve_again(&self, to: &PeerAddress) {
         self.channels.lock().retain(|(address, _), _| !address.is_at(to));
     }

@@ -86,6 +86,14 @@ impl SlotFile {
         Ok(())
     }
 
+    /// Writes and syncs only the second slot, which outlives a torn [`write_durably`](Self::write_durably). Damage to
+    /// that slot brings back the value before, so that must be harmless.
+    pub(crate) fn amend(&mut self, value: &[u8]) -> io::Result<()> {
+        self.sequence += 1;
+        self.file.write_all_at(&self.encode(value)?, SLOT_BYTES as u64)?;
+        self.file.sync_data()
+    }
+
     /// Overwrites the older slot without a sync. Use it only for values that may safely revert in a power cut.
     pub(crate) fn write_soon(&mut self, value: &[u8]) -> io::Result<()> {
         self.sequence += 1;

@@ -38,9 +38,7 @@ pub(super) type Done = oneshot::Sender<io::Result<()>>;
 /// An operation on the log's files, in the order of Raft's requests.
 pub(super) enum Operation {
     /// Creates a segment file of the metadata log.
-    Create {
-        segment: u64,
-    },
+    Create { segment: u64 },
     /// Writes encoded log entries (frames). `end` is the index after the log's last entry once they are written.
     Append {
         segment: u64,
@@ -72,17 +70,28 @@ pub(super) enum Operation {
     },
     Vote {
         vote: Vec<u8>,
+        /// The stored vote has the same term and candidate. This one only adds that the candidate has won.
+        is_amendment: bool,
         done: Done,
     },
     /// Stores the committed log id once the entries up to that id are synced. The id itself isn't synced, so the stored
     /// id may revert to an older one in a power cut.
-    Committed {
-        committed: Vec<u8>,
-    },
+    Committed { committed: Vec<u8> },
     /// Syncs everything, including the committed log id.
-    Flush {
-        done: Done,
-    },
+    Flush { done: Done },
+}
+
+/// The number of syncs that a batch of operations takes, without those for removed segments.
+pub(super) fn sync_count(batch: &[Operation]) -> u32 {
+    let of_one = |operation: &Operation| match operation {
+        Operation::Append { .. } | Operation::AppendPart { .. } | Operation::Committed { .. } => 0,
+        Operation::Vote { is_amendment: true, .. } | Operation::Truncate { .. } | Operation::Flush { .. } => 1,
+        Operation::Vote { .. } | Operation::Create { .. } | Operation::Purge { .. } => 2,
+    };
+    let has_append = batch
+        .iter()
+        .any(|operation| matches!(operation, Operation::Append { .. }));
+    batch.iter().map(of_one).sum::<u32>() + u32::from(has_append)
 }
 
 /// The open segments by number, shared with readers.
@@ -251,8 +260,16 @@ impl Disk {
                 }
                 let _ = done.send(result);
             }
-            Operation::Vote { vote, done } => {
-                let write = SlotFile::write_durably;
+            Operation::Vote {
+                vote,
+                is_amendment,
+                done,
+            } => {
+                let write = if is_amendment {
+                    SlotFile::amend
+                } else {
+                    SlotFile::write_durably
+                };
                 #[cfg(feature = "bugs")]
                 let write = if bugs::is_planted(bugs::Bug::VoteWithoutSync) {
                     SlotFile::write_soon
@@ -261,7 +278,11 @@ impl Disk {
                 };
                 let result = self.sync_then(|disk| write(&mut disk.vote, &vote));
                 if found_disk_full(&result) {
-                    return Err(Box::new(Operation::Vote { vote, done }));
+                    return Err(Box::new(Operation::Vote {
+                        vote,
+                        is_amendment,
+                        done,
+                    }));
                 }
                 let _ = done.send(result);
             }

@@ -11,6 +11,7 @@ mod frame;
 mod index;
 mod load;
 mod store;
+mod times;
 mod writer;
 
 pub(super) use store::LogStore;

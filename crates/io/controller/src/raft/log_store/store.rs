@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
+use futures::FutureExt as _;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
@@ -18,6 +19,7 @@ use super::disk::{Disk, Done, Operation, Room, SegmentFiles, Unsynced};
 use super::frame::{SEGMENT_HEADER_BYTES, decode_entry, encode_frame, read_frame};
 use super::index::{LogIndex, Slot};
 use super::load::{Evidence, load};
+use super::times::DiskTimes;
 use super::writer::LogWriter;
 use crate::raft::codec::{log_id_from, log_id_to, vote_from, vote_to};
 use crate::raft::files::reading::{invalid_data, read_bytes};
@@ -43,6 +45,7 @@ struct Shared {
     segments: SegmentFiles,
     durable: Arc<AtomicU64>,
     writer: LogWriter,
+    times: Arc<DiskTimes>,
     promises: Promises,
 }
 
@@ -105,15 +108,21 @@ impl LogStore {
             broken: None,
             room: Room::new(Arc::clone(&file_system), &config.directory),
         };
+        let times = Arc::new(DiskTimes::default());
         Ok(Self(Arc::new(Shared {
             segment_bytes: config.segment_bytes,
             cache_bytes: config.recent_bytes as u64,
             index: Mutex::new(index),
             segments,
             durable,
-            writer: LogWriter::start(config.log_io, disk)?,
+            writer: LogWriter::start(config, disk, Arc::clone(&times))?,
+            times,
             promises: Promises::remembered(committed.promises),
         })))
+    }
+
+    pub(in crate::raft) fn times(&self) -> &DiskTimes {
+        &self.0.times
     }
 
     /// Whether this directory has neither a vote nor an entry.
@@ -374,8 +383,20 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let encoded = vote_to(vote).encode_to_vec();
-        self.submit_and_wait(|done| Operation::Vote { vote: encoded, done })
-            .await?;
+        let is_amendment = self
+            .0
+            .index
+            .lock()
+            .vote
+            .is_some_and(|old| old.leader_id == vote.leader_id);
+        self.0.times.votes.lock().start();
+        self.submit_and_wait(|done| Operation::Vote {
+            vote: encoded,
+            is_amendment,
+            done,
+        })
+        .await?;
+        self.0.times.votes.lock().stop();
         self.0.index.lock().vote = Some(*vote);
         Ok(())
     }
@@ -418,6 +439,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
+        let has_entry = self.log_id_at(log_id.index) == Some(log_id);
         let (remove, end) = {
             let mut index = self.0.index.lock();
             if index.purged >= Some(log_id) {
@@ -426,13 +448,18 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             (index.purge(log_id), index.first)
         };
         let purged = log_id_to(&log_id).encode_to_vec();
-        self.submit_and_wait(|done| Operation::Purge {
+        let purging = self.submit_and_wait(|done| Operation::Purge {
             purged,
             remove,
             end,
             done,
-        })
-        .await
+        });
+        if has_entry {
+            // openraft handles no heartbeat until this returns, so the purge is only queued (RAFT-12). A crash leaves the
+            // log longer, and the writer itself reports an error as fatal.
+            return purging.now_or_never().unwrap_or(Ok(()));
+        }
+        purging.await
     }
 }
 

@@ -371,3 +371,17 @@ async fn after_a_failed_sync_nothing_is_tried_again() {
     assert!(log.save_vote(&Vote::new(5, 6)).await.is_err());
     assert!(fatal.borrow().is_some());
 }
+
+#[tokio::test]
+async fn the_winners_vote_survives_a_power_cut_and_one_damaged_copy() {
+    for (damaged_at, expected) in [(17, Vote::new_committed(5, 6)), (4096 + 17, Vote::new(5, 6))] {
+        let disk = Disk::new();
+        let mut log = disk.open().unwrap();
+        for vote in [Vote::new_committed(1, 2), Vote::new(5, 6), Vote::new_committed(5, 6)] {
+            log.save_vote(&vote).await.unwrap();
+        }
+        disk.files.power_cut(1);
+        disk.damage(&Disk::directory().join("vote"), damaged_at);
+        assert_eq!(disk.open().unwrap().read_vote().await.unwrap(), Some(expected));
+    }
+}

@@ -6,9 +6,12 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, timeout, timeout_at};
 
-use super::disk::{Disk, Operation};
-use crate::raft::LogIo;
+use super::disk::{Disk, Operation, sync_count};
+use super::times::DiskTimes;
+use crate::raft::{LogIo, QuorumConfig};
 
 /// Interval between two attempts to write to a full disk.
 const ROOM_PAUSE: Duration = Duration::from_millis(250);
@@ -24,6 +27,8 @@ pub(super) enum LogWriter {
 pub(super) struct Queue {
     state: Mutex<QueueState>,
     changed: Condvar,
+    /// As `changed`, for the task that stands in for the thread.
+    changed_for_task: Notify,
 }
 
 #[derive(Default)]
@@ -42,17 +47,26 @@ impl std::fmt::Debug for QueueState {
 }
 
 impl LogWriter {
-    pub(super) fn start(mode: LogIo, mut disk: Disk) -> io::Result<Self> {
-        match mode {
-            LogIo::Inline => Ok(Self::Inline(Arc::new(Mutex::new(disk)))),
-            LogIo::Thread => {
+    pub(super) fn start(config: &QuorumConfig, mut disk: Disk, times: Arc<DiskTimes>) -> io::Result<Self> {
+        match (config.log_io, config.sync_time.clone()) {
+            (LogIo::Inline, None) => Ok(Self::Inline(Arc::new(Mutex::new(disk)))),
+            (LogIo::Inline, Some(sync_time)) => {
+                let queue = Arc::new(Queue::default());
+                tokio::spawn(run_slowly(Arc::clone(&queue), disk, times, sync_time));
+                Ok(Self::Thread(queue))
+            }
+            (LogIo::Thread, _) => {
                 let queue = Arc::new(Queue::default());
                 let taken = Arc::clone(&queue);
                 std::thread::Builder::new().name("raft-log".to_owned()).spawn(move || {
                     // All operations that were queued during the previous fsync form the next batch.
                     let mut has_room = true;
                     while let Some(batch) = taken.next_batch(has_room) {
+                        if sync_count(&batch) > 0 {
+                            times.batches.lock().start();
+                        }
                         has_room = disk.run(batch);
+                        times.batches.lock().stop();
                     }
                 })?;
                 Ok(Self::Thread(queue))
@@ -70,7 +84,7 @@ impl LogWriter {
             }
             Self::Thread(queue) => {
                 queue.state.lock().operations.extend(operations);
-                queue.changed.notify_one();
+                queue.wake();
             }
         }
     }
@@ -88,7 +102,37 @@ async fn run_until_there_is_room(disk: Weak<Mutex<Disk>>) {
     }
 }
 
+/// Stands in for the writer thread in virtual time. A change of `sync_time` also applies to the sync under way.
+async fn run_slowly(
+    queue: Arc<Queue>,
+    mut disk: Disk,
+    times: Arc<DiskTimes>,
+    mut sync_time: watch::Receiver<Duration>,
+) {
+    while !queue.state.lock().closed {
+        let batch = Vec::from_iter(queue.state.lock().operations.drain(..));
+        for _ in 0..sync_count(&batch) {
+            times.batches.lock().start();
+            let began = Instant::now();
+            loop {
+                let ends = began + *sync_time.borrow_and_update();
+                if ends <= Instant::now() || !matches!(timeout_at(ends, sync_time.changed()).await, Ok(Ok(()))) {
+                    break;
+                }
+            }
+            times.batches.lock().stop();
+        }
+        let pause = if disk.run(batch) { Duration::MAX } else { ROOM_PAUSE };
+        let _ = timeout(pause, queue.changed_for_task.notified()).await;
+    }
+}
+
 impl Queue {
+    fn wake(&self) {
+        self.changed.notify_one();
+        self.changed_for_task.notify_one();
+    }
+
     /// Waits for queued operations. On a full disk it may return an empty batch, so that the caller retries the write.
     fn next_batch(&self, has_room: bool) -> Option<Vec<Operation>> {
         let mut state = self.state.lock();
@@ -110,7 +154,7 @@ impl Drop for LogWriter {
     fn drop(&mut self) {
         if let Self::Thread(queue) = self {
             queue.state.lock().closed = true;
-            queue.changed.notify_one();
+            queue.wake();
         }
     }
 }

@@ -47,6 +47,8 @@ const ELECTION_OVERDUE: Duration = Duration::from_secs(10);
 /// other process with that id is dead, the rejections end after one such timeout.
 const DUPLICATE_LINK_TIMEOUTS: u32 = 4;
 
+const DISK_REMEDY: &str = "An election takes seven syncs in a row. Check the disk of metadata.log.dir.";
+
 /// What the process at a voter's address answered when it was asked for its identity.
 pub(crate) enum Answer {
     /// The address is this node's own.
@@ -121,7 +123,15 @@ pub(crate) async fn run(node: Arc<Node>) {
 }
 
 impl WaitLog {
-    fn hear(&mut self, node: &Node, wait: Wait) {
+    fn hear(&mut self, node: &Node, mut wait: Wait) {
+        let is_disk_slow = node.log.times().write_time() >= node.config.election_min;
+        if is_disk_slow {
+            wait.reason = format!(
+                "the disk of {} syncs slowly; {}",
+                node.config.directory.display(),
+                wait.reason
+            );
+        }
         let now = Instant::now();
         let since = *self.since.get_or_insert(now);
         if let Some(limit) = wait.fatal_after {
@@ -145,6 +155,7 @@ impl WaitLog {
                 let hint = wait
                     .is_member
                     .then_some(if is_copy { COPY_REMEDY } else { MAJORITY_REMEDY });
+                let hint = is_disk_slow.then_some(DISK_REMEDY).or(hint);
                 tracing::warn!(%node_id, %reason, hint, "still waiting for the metadata quorum");
             } else {
                 tracing::info!(%node_id, %reason, "waiting for the metadata quorum");

@@ -6,6 +6,7 @@ mod listeners;
 mod moved;
 mod recovery;
 mod restored;
+mod slow;
 mod stalled;
 mod strangers;
 mod voters;
@@ -107,6 +108,10 @@ struct Cluster {
     hub: Arc<Hub>,
     voters: Vec<VoterAddress>,
     disks: BTreeMap<i32, MemoryFileSystem>,
+    /// The sync times of the nodes whose disks can be slow.
+    sync_times: BTreeMap<i32, tokio::sync::watch::Sender<Duration>>,
+    /// All nodes are equally busy.
+    delays: rpc::Delays,
     starts: u64,
     change: fn(&mut QuorumConfig),
 }
@@ -141,6 +146,8 @@ impl Cluster {
             hub: Arc::default(),
             voters: (1..=nodes).map(address).collect(),
             disks: BTreeMap::new(),
+            sync_times: BTreeMap::new(),
+            delays: rpc::Delays::default(),
             starts: 0,
             change: |_| {},
         }
@@ -162,6 +169,8 @@ impl Cluster {
         config.threads = RaftThreads::Current;
         config.image_cache = None;
         config.seed = Some(self.starts);
+        config.sync_time = self.sync_times.get(&node).map(|time| time.subscribe());
+        config.delays = self.delays.clone();
         (self.change)(&mut config);
         config
     }

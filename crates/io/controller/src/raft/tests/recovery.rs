@@ -202,6 +202,8 @@ async fn three_nodes_with_threads_of_their_own_survive_the_loss_of_the_leader() 
         hub.listening.lock().insert(port(node), quorum);
     }
     let cluster = Cluster {
+        sync_times: BTreeMap::new(),
+        delays: rpc::Delays::default(),
         hub,
         voters: Vec::new(),
         disks: BTreeMap::new(),

@@ -23,7 +23,8 @@ impl FetcherShared {
     pub(super) async fn open(&self, route: Route, lane: Lane) -> Option<Link<FollowerToLeader, LeaderToFollower>> {
         let Route { leader, fetcher, .. } = route;
         let address = self.address_of(leader)?;
-        let mut link = match self.network.replication(&address, lane, fetcher, OPEN_TIMEOUT).await {
+        let deadline = OPEN_TIMEOUT + self.identity.delays().data_slack(leader);
+        let mut link = match self.network.replication(&address, lane, fetcher, deadline).await {
             Ok(link) => link,
             Err(error) => {
                 logging::debug!(%leader, %error, "a replication stream could not be opened");
@@ -36,7 +37,7 @@ impl FetcherShared {
             largest_pushes_bytes: PUSHES_BYTES as u64,
         });
         send(&link.tx, hello).await.ok()?;
-        let reply = timeout(OPEN_TIMEOUT, link.rx.recv()).await.ok()?;
+        let reply = timeout(deadline, link.rx.recv()).await.ok()?;
         if reply.is_none() {
             // A broker of another cluster closes the stream (NAME-1).
             self.network.forget_connections(&address, fetcher);
@@ -47,11 +48,13 @@ impl FetcherShared {
     /// Creates the watch for a new stream to `leader`.
     pub(super) fn cut_watch(&self, leader: BrokerId) -> CutWatch {
         let (network, address) = (Arc::clone(&self.network), self.address_of(leader));
+        let delays = self.identity.delays().clone();
         CutWatch::new(move || {
+            let deadline = TICK + delays.data_slack(leader);
             let (network, address) = (Arc::clone(&network), address.clone());
             Box::pin(async move {
                 match address {
-                    Some(address) => network.dial(&address, TICK).await,
+                    Some(address) => network.dial(&address, deadline).await,
                     None => DialOutcome::Refused,
                 }
             })

@@ -299,7 +299,7 @@ impl ReplicationService for ReplicationServer {
         let Link { tx, mut rx } = link;
         let Ok(Some(FollowerToLeader {
             message: Some(FromFollower::Hello(hello)),
-        })) = timeout(HELLO_TIMEOUT, rx.recv()).await
+        })) = timeout(HELLO_TIMEOUT + self.identity.delays().own_slack(), rx.recv()).await
         else {
             return;
         };

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use config::ServerConfig;
 use futures::future::join_all;
-use rpc::{DialOutcome, Network, PeerAddress};
+use rpc::{Delays, DialOutcome, Network, PeerAddress};
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep};
 use types::{BrokerId, Offset, TopicIdPartition};
@@ -50,6 +50,7 @@ type Awaited = BTreeMap<BrokerId, Instant>;
 pub struct StallWatch {
     replicas: Arc<ReplicaManager>,
     network: Arc<dyn Network>,
+    delays: Delays,
     inter_broker_listener: String,
     round: Duration,
     stalls: BTreeMap<TopicIdPartition, Stall>,
@@ -62,10 +63,16 @@ pub struct StallWatch {
 impl StallWatch {
     /// Creates the task without starting it.
     #[must_use]
-    pub fn new(replicas: Arc<ReplicaManager>, network: Arc<dyn Network>, config: &ServerConfig) -> Self {
+    pub fn new(
+        replicas: Arc<ReplicaManager>,
+        network: Arc<dyn Network>,
+        delays: Delays,
+        config: &ServerConfig,
+    ) -> Self {
         Self {
             replicas,
             network,
+            delays,
             inter_broker_listener: config.listeners.inter_broker.clone(),
             round: config.sessions.session_timeout / SESSION_ROUNDS,
             stalls: BTreeMap::new(),
@@ -132,8 +139,9 @@ impl StallWatch {
             if !is_old && self.unreachable.is_empty() {
                 continue;
             }
-            let is_long = |since: &Instant| since.elapsed() >= self.round * LONG_AFTER;
             let awaited = partition.judge_stall(|follower, follows| {
+                let is_long =
+                    |since: &Instant| since.elapsed() >= self.round * LONG_AFTER + self.delays.slack(follower);
                 self.unreachable.get(&follower).is_some_and(is_long) || (!follows && is_long(&since))
             });
             for follower in awaited.into_iter().filter(|_| is_old) {
@@ -186,7 +194,9 @@ impl StallWatch {
             let listener = image.broker(follower)?.listener(&self.inter_broker_listener)?;
             PeerAddress::new(&listener.host, listener.port)
         };
-        let outcome = self.network.dial(&address, self.round * DIAL_WITHIN).await;
+        // A full link delays and drops the packets of a new connection, too.
+        let deadline = self.round * DIAL_WITHIN + self.delays.data_slack(follower);
+        let outcome = self.network.dial(&address, deadline).await;
         (outcome != DialOutcome::Accepted).then_some(follower)
     }
 }

@@ -18,7 +18,15 @@ async fn stalled() -> (LoneReplicas, Arc<Partition>) {
     let disk = Arc::new(MemoryFileSystem::new());
     let lone = LoneReplicas::on_disk(&["a"], &["/data"], disk, BlockingPool::Inline).await;
     let network = Arc::new(NoNetwork::default());
-    tokio::spawn(StallWatch::new(Arc::clone(&lone.replicas), network, &lone_config(&["/data"])).run());
+    tokio::spawn(
+        StallWatch::new(
+            Arc::clone(&lone.replicas),
+            network,
+            Delays::default(),
+            &lone_config(&["/data"]),
+        )
+        .run(),
+    );
     lone.shared.lease.renew(Instant::now());
     let partition = lone.replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
     elect(&partition, 7);
@@ -101,7 +109,12 @@ async fn a_refusal_keeps_later_batches_from_overtaking_and_spares_coordinators()
 async fn a_broker_that_regains_its_lease_judges_its_followers_anew() {
     let (lone, _partition) = stalled().await;
     let network = Arc::new(NoNetwork::default());
-    let mut watch = StallWatch::new(Arc::clone(&lone.replicas), network, &lone_config(&["/data"]));
+    let mut watch = StallWatch::new(
+        Arc::clone(&lone.replicas),
+        network,
+        Delays::default(),
+        &lone_config(&["/data"]),
+    );
     watch.try_ports(Awaited::from([(FOLLOWER, Instant::now())])).await;
     assert!(watch.unreachable.contains_key(&FOLLOWER));
     lone.shared.lease.renew(Instant::now() + LONG);

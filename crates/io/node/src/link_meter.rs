@@ -1,0 +1,57 @@
+//! Measures the traffic of this node's link. `reach::LinkWatch` says whether it fills the link.
+
+use std::time::Duration;
+
+use reach::{LinkSample, LinkWatch};
+use rpc::{Delays, Network};
+use tokio::time::Instant;
+
+#[derive(Debug, Clone, Copy)]
+struct Reading {
+    bytes: u64,
+    at: Instant,
+}
+
+/// The state between two rounds of probes.
+#[derive(Debug, Default)]
+pub(crate) struct LinkMeter {
+    last: Option<Reading>,
+    watch: LinkWatch,
+}
+
+impl LinkMeter {
+    /// Ends a round with this shortest round trip, if any node was probed. Returns a sentence for the operator while
+    /// the link is full.
+    pub(crate) fn on_round(
+        &mut self,
+        network: &dyn Network,
+        delays: &Delays,
+        round_trip: Option<Duration>,
+    ) -> Option<String> {
+        let Some(sample) = round_trip.and_then(|round_trip| self.sample(network, round_trip)) else {
+            delays.set_link_queue(None);
+            return None;
+        };
+        // The probe and its reply each wait for the CPU.
+        self.watch.on_round(sample, delays.control_delay() * 2);
+        delays.set_link_queue(self.watch.queue());
+        // Busy processors lengthen round trips, too. That moves no role either, but a faster link wouldn't help.
+        let is_certain = self.watch.stays_full() && delays.load().cpu_delay.is_zero();
+        let queue = self.watch.queue().filter(|_| is_certain)?;
+        Some(format!(
+            "its traffic of {} Mbit/s fills its link, and packets wait {} ms",
+            sample.bytes_a_second / 125_000,
+            queue.as_millis()
+        ))
+    }
+
+    fn sample(&mut self, network: &dyn Network, round_trip: Duration) -> Option<LinkSample> {
+        let (bytes, at) = (network.link_bytes()?, Instant::now());
+        let last = self.last.replace(Reading { bytes, at })?;
+        let rate = (u128::from(bytes.checked_sub(last.bytes)?) * 1_000).checked_div((at - last.at).as_millis())?;
+        Some(LinkSample {
+            round_trip,
+            bytes_a_second: u64::try_from(rate).ok()?,
+        })
+    }
+}
