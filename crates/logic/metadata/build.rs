@@ -24,6 +24,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "mirror_changes.proto",
         "mirror_calls.proto",
         "misfits.proto",
+        "usage.proto",
     ];
     for file in files {
         println!("cargo:rerun-if-changed={}", protos.join(file).display());

@@ -21,7 +21,7 @@ use tokio::sync::watch;
 use types::{BootId, BrokerEpoch, ClusterId};
 
 use crate::apis::{ApiState, AuditLog};
-use crate::clients::{ClientQuotas, ClientTelemetry, Departures};
+use crate::clients::{ClientQuotas, ClientTelemetry, ClientUsage, Departures};
 use crate::context::{BrokerContext, NodeContext, Role};
 use crate::environment::BrokerEnvironment;
 use crate::metrics::BrokerMetrics;
@@ -166,6 +166,7 @@ impl Broker {
             session: session.state(),
             apis: ApiState::new(&config.network, &config.memory),
             quotas: ClientQuotas::new(config.quotas),
+            usage: ClientUsage::default(),
             telemetry,
             departures,
             groups,

@@ -22,7 +22,7 @@ use types::{MetadataOffset, NewUuid};
 use wire::RequestHeader;
 
 use crate::apis::{ApiState, AuditLog};
-use crate::clients::{ClientConnection, ClientQuotas, ClientTelemetry, Departures};
+use crate::clients::{ClientConnection, ClientQuotas, ClientTelemetry, ClientUsage, Departures};
 use crate::metrics::BrokerMetrics;
 
 /// What a handler may use if both brokers and controllers serve its API. A node with both roles has one for each.
@@ -119,6 +119,8 @@ pub struct BrokerContext {
     pub(crate) faults: FaultSink,
     /// The clients' quotas.
     pub quotas: ClientQuotas,
+    /// What the clients have used lately.
+    pub usage: ClientUsage,
     /// The metrics that clients push (KIP-714).
     pub telemetry: Arc<ClientTelemetry>,
     /// The brokers that clients must leave.

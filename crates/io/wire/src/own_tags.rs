@@ -90,6 +90,10 @@ pub const EVENTS_TAG: i32 = 10_320;
 /// In a topic of an OffsetCommit or AlterShareGroupOffsets request: the id that the topic must have.
 pub const EXPECTED_TOPIC_TAG: i32 = 10_420;
 
+/// In a DescribeCluster request, this tag has a `UsageCall` of `proto/usage.proto`. In the response, its value is the
+/// `UsageReply`.
+pub const USAGE_TAG: i32 = 10_440;
+
 /// An administration call that travels in a tagged field. Its handler is in the broker's `apis/own_calls`.
 pub trait OwnCall {
     /// The request of Kafka that carries the call.
@@ -139,6 +143,7 @@ own_calls! {
     POINT_TAG in AlterReplicaLogDirsRequest: MakePointRequest => MakePointResponse,
     EVENTS_TAG in DescribeClusterRequest: EventsCall => EventsReply,
     MISFITS_TAG in DescribeClusterRequest: MisfitsCall => MisfitsReply,
+    USAGE_TAG in DescribeClusterRequest: UsageCall => UsageReply,
 }
 
 #[cfg(test)]

@@ -28,6 +28,7 @@ mod safe_to_stop;
 pub mod schemas;
 pub mod undelete_plan;
 pub mod undo;
+pub mod usage;
 
 pub use advertised::{AdvertisedAddress, SharedAddress, addresses_to_try, shared_addresses};
 pub use aside_log::{AsideLog, LEADER_LACKED, MOVE_UNCHECKED, TOPIC_REPLACED};

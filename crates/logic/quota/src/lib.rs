@@ -5,6 +5,7 @@
 //! - [`Rate`] measures over windows like Kafka's sampled rates, so that throttle times are the same.
 //! - [`TokenBucket`] allows a burst, and then throttles until the excess tokens are refilled (KIP-599).
 //! - [`ClientMap`] stores a rate or bucket for each client, and drops idle ones.
+//! - [`UsageTable`] keeps the recent usage of the heaviest clients, with or without a quota.
 //!
 //! The caller supplies the current time.
 
@@ -12,8 +13,10 @@ mod applicable;
 mod client_map;
 mod rate;
 mod token_bucket;
+mod usage_table;
 
 pub use applicable::{Applicable, applicable};
 pub use client_map::ClientMap;
 pub use rate::{Rate, Windows};
 pub use token_bucket::TokenBucket;
+pub use usage_table::{UsageRates, UsageTable};

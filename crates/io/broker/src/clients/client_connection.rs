@@ -1,8 +1,8 @@
 //! What the broker knows about one connection of a client.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use access::{Principal, Requester};
@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use replicas::Reservation;
 use tokio::time::Instant;
 
+use super::client_usage::UsageMeter;
 use super::{KnownDepartures, QuotaClient};
 use crate::apis::FetchTarget;
 
@@ -36,6 +37,8 @@ pub struct ClientConnection {
     pub software: OnceLock<ClientSoftware>,
     /// The end of the client's throttle time. Until then, the broker reads nothing from the connection (KIP-219).
     pub muted_until: Mutex<Option<Instant>>,
+    /// What the connection has used lately.
+    pub(super) meter: Arc<Mutex<UsageMeter>>,
     /// Locked by a Produce request while it waits for a check or for the transaction coordinator before appending. The
     /// connection reads no further request meanwhile, so appends stay in order (CONN-7).
     pub(crate) pending_append: tokio::sync::Mutex<()>,
@@ -74,6 +77,7 @@ impl ClientConnection {
             opened: Instant::now(),
             software: OnceLock::new(),
             muted_until: Mutex::default(),
+            meter: Arc::default(),
             pending_append: tokio::sync::Mutex::default(),
             response_room: Mutex::default(),
             left_out: Mutex::default(),
@@ -114,6 +118,8 @@ impl ClientConnection {
         if !wait.is_zero() {
             let until = Instant::now() + wait;
             let mut muted = self.muted_until.lock();
+            let added = muted.map_or(wait, |before| until.saturating_duration_since(before).min(wait));
+            self.meter.lock().uncounted_throttle += added;
             *muted = (*muted).max(Some(until));
         }
     }

@@ -1,13 +1,17 @@
-//! Per-client state: connections, quotas, the metrics that clients push (KIP-714), and the brokers that clients must leave.
+//! Per-client state: connections, quotas, usage, the metrics that clients push (KIP-714), and the brokers that clients must leave.
 
 mod client_connection;
 mod client_quotas;
 mod client_telemetry;
+mod client_usage;
 mod departures;
+mod scarce_resources;
 mod throttled_readers;
 
 pub use client_connection::{ClientConnection, ClientSoftware};
 pub(crate) use client_quotas::{Charge, ClientQuotas, QuotaClient, QuotaKind};
 pub use client_telemetry::ClientTelemetry;
+pub use client_usage::ClientUsage;
 pub(crate) use departures::{Departures, KnownDepartures, Notice};
+pub(crate) use scarce_resources::scarce_resources;
 pub(crate) use throttled_readers::ThrottledReaders;

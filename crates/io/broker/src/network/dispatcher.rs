@@ -31,6 +31,7 @@ impl Dispatcher for BrokerDispatcher {
     fn dispatch(&self, request: ApiRequest) -> Handling {
         let broker = &self.0;
         let quota_client = request.client.quota_client(request.header.client_id.as_deref());
+        broker.usage.on_request(&request.client, quota_client.client_id);
         if !broker.quotas.limits_time(&broker.shared.image.load(), quota_client) {
             return dispatch(broker, request);
         }
@@ -45,6 +46,7 @@ impl Dispatcher for BrokerDispatcher {
 
     fn on_connection_end(&self, client: &ClientConnection) {
         self.0.share_partitions.on_connection_end(client.id);
+        self.0.usage.on_connection_end(client);
     }
 }
 

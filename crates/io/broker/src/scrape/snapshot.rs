@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::proto::ScarceResource;
 use metadata::{MetadataImage, PartitionRegistration};
 use mirroring::{MirrorSnapshot, mirror_snapshots};
 use queues::ShareCounts;
@@ -22,6 +23,7 @@ use super::group_lag::group_lags;
 use super::share_lag::records_in_flight;
 use super::{GroupLag, SharePartitionValue};
 use crate::apis::{MisfitCount, api_name};
+use crate::clients::scarce_resources;
 use crate::context::BrokerContext;
 use crate::metrics::{ApiLabels, BrokerMetrics, TimeCounts};
 
@@ -79,6 +81,8 @@ pub struct BrokerSnapshot {
     pub shares: ShareCounts,
     /// The records that have failed the schema check here.
     pub misfits: Vec<MisfitCount>,
+    /// The resources for which clients wait.
+    pub scarce: Vec<ScarceResource>,
     /// This broker's part in each mirror.
     pub mirrors: Vec<MirrorSnapshot>,
     /// This broker's part in the schema registry.
@@ -149,6 +153,7 @@ impl BrokerScraper {
             share_records_in_flight: records_in_flight(broker, &image),
             shares: broker.share_partitions.counts(),
             misfits: broker.apis.misfits.counts(&image),
+            scarce: scarce_resources(broker),
             mirrors: mirror_snapshots(&broker.mirrors, &image),
             registry: broker.registry.counts(),
             bucket: broker.tier.as_deref().map(bucket_snapshot),

@@ -13,12 +13,14 @@ use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use wire::{
     ACTIVITY_TAG, BALANCE_TAG, EVENTS_TAG, KEPT_TAG, MIRROR_TAG, MISFITS_TAG, SCHEMA_REGISTRY_TAG,
-    UNREACHABLE_BROKER_TAG,
+    UNREACHABLE_BROKER_TAG, USAGE_TAG,
 };
 
 use crate::apis::access::{OPERATIONS_NOT_REQUESTED, RequestAccess};
 use crate::apis::exchange::{Handled, decode, respond, text};
-use crate::apis::own_calls::{activity_call, balance_call, events_call, kept_call, mirror_call, misfits_call};
+use crate::apis::own_calls::{
+    activity_call, balance_call, events_call, kept_call, mirror_call, misfits_call, usage_call,
+};
 use crate::context::{ApiRequest, BrokerContext};
 
 /// The endpoint type for brokers (KIP-919).
@@ -56,6 +58,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     if let Some(call) = body.unknown_tagged_fields.get(&KEPT_TAG) {
         let response = kept_call::handle(&broker, &request.client, &access, call.clone()).await;
         return respond(&header, &response);
+    }
+    if let Some(call) = body.unknown_tagged_fields.get(&USAGE_TAG) {
+        return respond(&header, &usage_call::handle(&broker, &access, call.clone()));
     }
     if body.endpoint_type != BROKERS {
         return respond(&header, &wrong_endpoint(body.endpoint_type, header.api_version));

@@ -18,6 +18,7 @@ use wire::{FAILED_LOGINS_TAG, FINDINGS_TAG, mark_cordoned};
 use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::apis::security::describe_user_scram_credentials::missing_own_users;
+use crate::clients::scarce_resources;
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -35,7 +36,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         findings.extend(broker.shared.refused_topic_findings());
         findings.extend(missing_own_users(&broker.config.security, &broker.shared.image.load()));
         let bucket = broker.tier.as_deref().map(bucket_progress);
-        let encoded = Findings { findings, bucket }.encode_to_vec();
+        let report = Findings {
+            findings,
+            bucket,
+            scarce: scarce_resources(&broker),
+        };
+        let encoded = report.encode_to_vec();
         response.unknown_tagged_fields.insert(FINDINGS_TAG, encoded.into());
         let failed = broker.security.failed_logins.lines(Instant::now());
         if !failed.is_empty() {

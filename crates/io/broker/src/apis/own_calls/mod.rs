@@ -10,3 +10,4 @@ pub(super) mod misfits_call;
 pub(super) mod saved_offsets;
 pub(super) mod set_aside_logs;
 pub(super) mod skip_damage;
+pub(super) mod usage_call;

@@ -106,7 +106,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     }
     *request.client.response_room.lock() = Some(room);
     *request.client.left_out.lock() = left_out;
-    count_by_topic(&broker, &image, &answers);
+    count_by_topic(&broker, &request.client, &image, &answers);
     let notice = departure_notice::in_fetch(&broker, &request.client, &mut answers);
     let mut new_id = || session_id(&broker);
     let session_id = broker
@@ -128,11 +128,13 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 }
 
 /// Updates the topics' counters, with one lookup for all adjacent partitions of a topic.
-fn count_by_topic(broker: &BrokerContext, image: &MetadataImage, answers: &Answers) {
+fn count_by_topic(broker: &BrokerContext, client: &ClientConnection, image: &MetadataImage, answers: &Answers) {
     for of_topic in answers.chunk_by(|(left, _), (right, _)| left.id == right.id && left.name == right.name) {
         if let Ok(topic) = fetch_response::find_topic(image, &of_topic[0].0)
             && let Some(traffic) = broker.shared.metrics.topics.get(topic.id)
         {
+            let bytes = of_topic.iter().map(|(_, answer)| answer.records_bytes()).sum();
+            broker.usage.on_fetch(client, topic.id, bytes);
             traffic.on_fetch(
                 of_topic
                     .iter()

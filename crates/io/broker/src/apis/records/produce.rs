@@ -218,6 +218,9 @@ impl BatchAppender<'_> {
     fn topic(&mut self, data: TopicProduceData) -> Topic {
         let image = self.broker.shared.image.load();
         let found = self.find(&image, &data);
+        let batches = data.partition_data.iter().filter_map(|part| part.records.as_ref());
+        let (id, bytes) = (found.as_ref().ok().map(|topic| topic.id), batches.map(Bytes::len).sum());
+        self.broker.usage.on_produce(self.gate.client, id, bytes);
         let partitions = data.partition_data.into_iter().map(|part| {
             let index = PartitionIndex(part.index);
             let id = found.as_ref().ok().map(|topic| TopicIdPartition {

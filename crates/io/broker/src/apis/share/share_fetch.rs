@@ -121,6 +121,10 @@ async fn fetch_within_quota(
     let bytes: usize = fetched.iter().map(PartitionRecords::size_bytes).sum();
     charge(bytes);
     broker.metrics.fetched_bytes.inc_by(bytes as u64);
+    for of_topic in fetched.chunk_by(|left, right| left.id.topic_id == right.id.topic_id) {
+        let bytes = of_topic.iter().map(PartitionRecords::size_bytes).sum();
+        broker.usage.on_fetch(&request.client, of_topic[0].id.topic_id, bytes);
+    }
     for answer in &fetched {
         if let Some(traffic) = shared.metrics.topics.get(answer.id.topic_id) {
             traffic.on_fetch(std::iter::once((answer.error, answer.size_bytes())));
