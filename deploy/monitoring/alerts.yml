@@ -245,6 +245,17 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the drill is a week late with reading a restore point whole"
           action: "Run `klamm cluster describe`. If it names no problem, raise `klamm.bucket.drill.bytes.per.second` well above the producers' rate."
+      # It has no `for`, because a node already waits a few seconds before it reports a resource.
+      - alert: KlammResourceScarce
+        expr: klamm_resource_scarce > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }}: clients wait for {{ $labels.resource }}
+            {{- range $at, $client := printf "klamm_resource_heaviest_client{job=%q,instance=%q,resource=%q}" $labels.job $labels.instance $labels.resource | query | sortByLabel "rank" }}
+            {{- if $at }},{{ else }}; heaviest clients:{{ end }} {{ label "client_id" $client }}{{ end }}
+          action: "Run `klamm top`. Set a quota, or give the node more of this resource."
       - alert: KlammCertificateExpires
         expr: klamm_security_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
         for: 1h

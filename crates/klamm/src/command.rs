@@ -8,7 +8,7 @@ use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
     AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, LogCommand,
-    MirrorCommand, PointCommand, ProduceArgs, ProfileCommand, QuotaCommand, SchemaCommand, TopicCommand,
+    MirrorCommand, PointCommand, ProduceArgs, ProfileCommand, QuotaCommand, SchemaCommand, TopArgs, TopicCommand,
     TransactionCommand, UserCommand,
 };
 use console::ConsoleArguments;
@@ -58,6 +58,8 @@ pub(crate) enum Command {
     /// List, set and delete the quotas of users, clients and IP addresses.
     #[command(subcommand)]
     Quota(QuotaCommand),
+    /// Show which clients and topics load the brokers, live, and the command that sets a quota.
+    Top(Box<TopArgs>),
     /// List and describe transactions, find hanging ones, and abort them.
     #[command(subcommand)]
     Transaction(TransactionCommand),
@@ -130,6 +132,7 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
         Command::Acl(command) => command.run(&runtime()?),
         Command::User(command) => command.run(&runtime()?),
         Command::Quota(command) => command.run(&runtime()?),
+        Command::Top(args) => runtime()?.block_on(args.run()),
         Command::Transaction(command) => command.run(&runtime()?),
         Command::Profile(command) => command.run(),
         Command::Produce(args) => args.run(&runtime()?),

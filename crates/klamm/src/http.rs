@@ -1,6 +1,7 @@
 //! The HTTP endpoints `/metrics`, `/healthz`, `/readyz` and `/safe-to-stop`. They respond from the start of the
 //! process, so `/readyz` can report why a node isn't ready yet.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -44,6 +45,8 @@ pub(crate) struct NodeHealth {
     config: Arc<ServerConfig>,
     broker: OnceLock<Arc<BrokerContext>>,
     controller: OnceLock<Arc<Controller>>,
+    /// A node that is only a controller has no findings, so its metric needs this.
+    is_cpu_scarce: AtomicBool,
     security: Arc<NodeSecurity>,
     /// The state that the metrics keep between scrapes. A scrape holds this lock throughout, so concurrent scrapes run
     /// one at a time and occupy only one core.
@@ -56,6 +59,7 @@ impl NodeHealth {
             config,
             broker: OnceLock::new(),
             controller: OnceLock::new(),
+            is_cpu_scarce: AtomicBool::new(false),
             metrics: Arc::new(Mutex::new(NodeMetrics::new(security.metrics.clone()))),
             security,
         })
@@ -64,6 +68,14 @@ impl NodeHealth {
     /// Sets the broker, once it has opened its logs.
     pub(crate) fn set_broker(&self, broker: Arc<BrokerContext>) {
         let _ = self.broker.set(broker);
+    }
+
+    pub(crate) fn broker(&self) -> Option<&Arc<BrokerContext>> {
+        self.broker.get()
+    }
+
+    pub(crate) fn set_cpu_scarce(&self, is_scarce: bool) {
+        self.is_cpu_scarce.store(is_scarce, Ordering::Relaxed);
     }
 
     /// Sets the controller, once it has started.
@@ -263,7 +275,13 @@ async fn metrics(State(health): State<Arc<NodeHealth>>, uri: Uri, headers: Heade
     let mut metrics = Arc::clone(&health.metrics).lock_owned().await;
     // The metrics can be megabytes of text, so they are encoded on a blocking thread, where they delay no requests.
     let encoded = tokio::task::spawn_blocking(move || {
-        let text = metrics.scrape(&health.config, health.broker.get(), health.controller.get(), options);
+        let text = metrics.scrape(
+            &health.config,
+            health.broker.get(),
+            health.controller.get(),
+            health.is_cpu_scarce.load(Ordering::Relaxed),
+            options,
+        );
         text.map(|text| format.convert(text))
     });
     match encoded.await {

@@ -18,6 +18,7 @@ mod http;
 mod kafka_format;
 mod leading_options;
 mod listening;
+mod load_watch;
 mod logging;
 #[cfg(test)]
 mod manual;

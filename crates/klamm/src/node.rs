@@ -19,7 +19,7 @@ use crate::listening::bind;
 use crate::open_files::FileShares;
 use crate::sockets::Sockets;
 use crate::strimzi::AgentPorts;
-use crate::{node_console, node_registry};
+use crate::{load_watch, node_console, node_registry};
 
 /// Starts the node's roles (broker, controller or both). The HTTP endpoints start first, so that `/readyz` can report
 /// the reason if a role has to wait for other nodes.
@@ -29,6 +29,7 @@ pub(crate) async fn start(mut config: ServerConfig, agent: Option<&AgentPorts>) 
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let security = Arc::new(NodeSecurity::start(&config, &clock).await?);
     let health = NodeHealth::new(Arc::clone(&config), Arc::clone(&security));
+    load_watch::start(Arc::clone(&health))?;
     if let Some(agent) = agent {
         agent.serve(&config, Arc::clone(&health)).await?;
     }

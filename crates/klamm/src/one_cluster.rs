@@ -54,7 +54,7 @@ fn is_change(name: &str, matches: &ArgMatches) -> bool {
     let has = |id: &str| is_given(matches, id);
     match name {
         "list" | "describe" | "check" | "diff" | "events" | "versions" | "find-hanging" | "safe-to-stop"
-        | "safe-to-remove" | "healthcheck" => false,
+        | "safe-to-remove" | "healthcheck" | "top" => false,
         // `bench consume` has no list of topics, and writes its own records.
         "consume" => has("group") || !has("topics"),
         "verify" => !has("check") && !has("list_faults"),

@@ -5,6 +5,9 @@ import { inspectPage } from "../lib/inspection.js";
 import { freePort, until } from "../lib/processes.js";
 import { rowOf, see } from "../lib/stage.js";
 
+/** On a busy machine, the nodes may be short of CPU. */
+const WELL = /All is well|Nothing has failed/;
+
 /** @type {import("../lib/stage.js").Story[]} */
 export default [
   {
@@ -24,7 +27,7 @@ export default [
       await inspectPage(stage, page);
 
       nodes.startNode(1);
-      await see(page.locator("main"), "broker 1 returned", "All is well.");
+      await see(page.locator("main"), "broker 1 returned", WELL);
     },
   },
   {
@@ -79,9 +82,9 @@ export default [
       const settings = (/** @type {number} */ id) => [`klamm.console.listener=127.0.0.1:${ports[id - 1]}`];
       const nodes = stage.own(await Nodes.start({ settings }));
       const link = `http://127.0.0.1:${ports[0]}/`;
-      await until("the node's console", async () => (await (await fetch(link)).text()).includes("All is well."));
+      await until("the node's console", async () => WELL.test(await (await fetch(link)).text()));
       const page = await stage.open(link);
-      await see(page.locator("main"), "All is well.");
+      await see(page.locator("main"), WELL);
 
       await nodes.kill(1);
       const banner = page.getByText("Disconnected from the console.");

@@ -4,6 +4,7 @@
 //! can't work without Linux calls [`require_linux`] first.
 
 mod closed_pipe;
+mod cpu_waits;
 mod hangup;
 #[cfg(target_os = "linux")]
 mod linux;
@@ -15,6 +16,7 @@ pub mod portable;
 mod tests;
 
 pub use closed_pipe::is_reader_gone;
+pub use cpu_waits::{CpuLimits, Throttling, run_queue_time};
 pub use hangup::is_hangup_ignored;
 #[cfg(target_os = "linux")]
 pub use linux::*;

@@ -89,7 +89,8 @@ fn entry(origin: Origin, row: &Row) -> MetricEntry {
         series = format!("{series}{{{}}}", source.labels().join(","));
     }
     let reporter = match source {
-        Source::Process(_) => "node",
+        Source::Process(_) | Source::ScarceResources => "node",
+        Source::HeaviestClients => "broker",
         Source::Broker(_) | Source::ReplicaCount(_) | Source::Volume(_) | Source::Topic(_) | Source::Mirror(_) => {
             "broker"
         }

@@ -44,6 +44,7 @@ impl NodeMetrics {
         config: &ServerConfig,
         broker: Option<&Arc<BrokerContext>>,
         controller: Option<&Arc<Controller>>,
+        is_cpu_scarce: bool,
         options: ScrapeOptions,
     ) -> Result<String, fmt::Error> {
         let mut registry = Registry::default();
@@ -77,6 +78,7 @@ impl NodeMetrics {
         registry.register_collector(Box::new(Scrape {
             options,
             image_differs,
+            is_cpu_scarce,
             clock_ahead_ms: differences.find_map(|(node, ms)| (node == config.node_id).then_some(ms)),
             is_time_in_doubt: clock.is_none_or(|clock| !clock.time().is_certain()),
             broker: snapshot,

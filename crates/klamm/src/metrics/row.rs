@@ -6,6 +6,7 @@
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use admin::printable::printable;
 use broker::{
     BrokerSnapshot, BucketSnapshot, BucketTopic, MirrorSnapshot, MirrorTopicSnapshot, PartitionLag, ReplicaGauges,
     ReplicaSnapshot, SharePartitionValue, TopicTraffic, VolumeSnapshot,
@@ -85,6 +86,8 @@ pub(super) enum Source {
     MirrorTopic(fn(&MirrorTopicSnapshot) -> Option<f64>),
     MirrorStates,
     SchemaMisfits,
+    ScarceResources,
+    HeaviestClients,
     Bucket(fn(&BucketSnapshot) -> Option<f64>),
     BucketByTopic(fn(&BucketTopic) -> u64),
     BrokerCount,
@@ -163,6 +166,8 @@ impl Source {
             Self::MirrorTopic(_) => &["mirror", "topic"],
             Self::MirrorStates => &["mirror", "topic", "state"],
             Self::SchemaMisfits => &["topic", "reason", "action"],
+            Self::ScarceResources => &["resource"],
+            Self::HeaviestClients => &["resource", "rank", "client_id"],
             Self::BrokerAddresses => &["id", "address"],
             Self::Connections => &["listener"],
             Self::RequestCounts => &["request"],
@@ -279,6 +284,8 @@ impl Source {
                 let labels = [Text(count.topic.as_str()), Text(count.reason), Text(count.action)];
                 out.put(&labels, count.records as f64)
             }),
+            Self::ScarceResources => scarce_resources(scrape, out),
+            Self::HeaviestClients => heaviest_clients(scrape, out),
             Self::Bucket(value) => out.put(&[], bucket.and_then(value)),
             Self::BucketByTopic(value) => bucket
                 .iter()
@@ -349,6 +356,30 @@ fn acknowledgements(broker: &BrokerSnapshot, out: &mut SeriesWriter<'_>) -> fmt:
     types
         .into_iter()
         .try_for_each(|(name, count)| out.put(&[Label::Text(name)], count as f64))
+}
+
+fn scarce_resources(scrape: &Scrape, out: &mut SeriesWriter<'_>) -> fmt::Result {
+    out.put(&[Label::Text("cpu")], f64::from(scrape.is_cpu_scarce))?;
+    let Some(broker) = &scrape.broker else { return Ok(()) };
+    for resource in ["memory", "disk", "network", "logins"] {
+        let is_scarce = broker.scarce.iter().any(|scarce| scarce.resource == resource);
+        out.put(&[Label::Text(resource)], f64::from(is_scarce))?;
+    }
+    Ok(())
+}
+
+/// Names no users, because a scrape needs no login.
+fn heaviest_clients(scrape: &Scrape, out: &mut SeriesWriter<'_>) -> fmt::Result {
+    for scarce in scrape.broker.iter().flat_map(|broker| &broker.scarce) {
+        for (rank, client) in (1..).zip(&scarce.heaviest) {
+            let id = printable(client.client_id());
+            out.put(
+                &[Label::Text(&scarce.resource), Label::Number(rank), Label::Text(&id)],
+                1.0,
+            )?;
+        }
+    }
+    Ok(())
 }
 
 /// Kafka's `request` label for an API. Every Fetch is labeled `FetchConsumer`, because Klamm's followers replicate with

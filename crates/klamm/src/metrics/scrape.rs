@@ -58,6 +58,7 @@ pub(super) struct Scrape {
     /// How far this node's clock is ahead of the others, if it differs.
     pub(super) clock_ahead_ms: Option<i64>,
     pub(super) is_time_in_doubt: bool,
+    pub(super) is_cpu_scarce: bool,
     pub(super) broker: Option<BrokerSnapshot>,
     /// Kafka's `BrokerState`.
     pub(super) broker_state: Option<u8>,

@@ -34,6 +34,18 @@ const OWN: &[Row] = &[
         SchemaMisfits,
     ),
     Row(
+        "klamm_resource_scarce",
+        Gauge,
+        "1 while clients wait for this resource of the node: cpu, memory, disk, network or logins",
+        ScarceResources,
+    ),
+    Row(
+        "klamm_resource_heaviest_client",
+        Gauge,
+        "1 for each of the three clients that use most of a resource, while it is scarce",
+        HeaviestClients,
+    ),
+    Row(
         "process_cpu_seconds",
         Counter,
         "CPU time of the process",

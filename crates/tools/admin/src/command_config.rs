@@ -23,6 +23,8 @@ pub(crate) struct CommandConfig {
     pub(crate) security: Box<ClientSecurity>,
     pub(crate) bootstrap: Option<String>,
     pub(crate) properties: Properties,
+    /// The value of `--command-config`.
+    pub(crate) file: Option<Box<str>>,
 }
 
 /// Reads the properties from `file`, or else from the file in `KLAMM_COMMAND_CONFIG`. Empty if neither is given.
@@ -53,13 +55,18 @@ impl CommandConfig {
                 .get(BOOTSTRAP_SERVERS)
                 .map(|servers| servers.trim().to_owned()),
             properties: properties.clone(),
+            file: None,
         })
     }
 
     /// Reads the file that `--command-config` names in Klamm's own commands. An empty name means PLAINTEXT.
     pub(crate) fn parse(file: &str) -> Result<Self, String> {
+        let named = |config| Self {
+            file: Some(file.into()),
+            ..config
+        };
         if file.is_empty() {
-            return Ok(Self::default());
+            return Ok(named(Self::default()));
         }
         let properties = read(Some(Path::new(file))).map_err(|error| explain(&error))?;
         let config = Self::of(&properties).map_err(|error| explain(&error))?;
@@ -75,6 +82,6 @@ impl CommandConfig {
                 ignored.join(", ")
             ));
         }
-        Ok(config)
+        Ok(named(config))
     }
 }

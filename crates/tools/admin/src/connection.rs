@@ -21,6 +21,7 @@ use super::controllers::{USE_A_BROKER, call_error, find_active};
 use super::error_advice::CONNECT_ADVICE;
 use super::relay::{self, LibrdkafkaClient, OnRefusal};
 use super::schemas::{URL, registry_properties};
+use super::shell;
 
 /// The bootstrap server to use if the user names none.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
@@ -44,6 +45,8 @@ pub struct Connection {
     pub(crate) on_refusal: OnRefusal,
     /// Whether `--profile` or `KLAMM_PROFILE` names a profile.
     pub(crate) has_named_profile: bool,
+    /// The profile that applies, or the empty name if the user has asked for none.
+    pub(crate) profile: Option<Box<str>>,
     /// Whether the command stays with a bootstrap server that is cut off from the active controller.
     pub(crate) is_pinned: bool,
     pub(crate) is_to_controllers: bool,
@@ -58,6 +61,7 @@ impl Connection {
             command_config: None,
             on_refusal: OnRefusal::default(),
             has_named_profile: false,
+            profile: None,
             is_pinned: false,
             is_to_controllers: false,
         }
@@ -181,6 +185,16 @@ impl Connection {
             .or_else(|| self.command_config.as_ref()?.bootstrap.clone())
             .unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned());
         addresses(&servers).join(",")
+    }
+
+    /// The line of a `klamm` command for the same cluster and login. It depends on no variable or chosen profile.
+    pub fn command_line(&self, command: impl IntoIterator<Item = String>) -> String {
+        let mut words = vec!["klamm".to_owned()];
+        words.extend(command.into_iter().chain(["-b".to_owned(), self.bootstrap()]));
+        let file = self.command_config.as_ref().and_then(|config| config.file.as_deref());
+        words.extend(self.profile.iter().flat_map(|name| shell::option("--profile", name)));
+        words.extend(file.iter().flat_map(|file| shell::option("--command-config", file)));
+        shell::line(&words)
     }
 
     /// The time limit for one response.

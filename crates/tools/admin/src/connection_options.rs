@@ -52,7 +52,7 @@ impl ConnectionOptions {
         let given = self.bootstrap_server.as_deref().or(variable);
         let address = given.filter(|text| !text.trim().is_empty()).or(in_file);
         let has_named_profile = self.profile.as_ref().is_some_and(|name| !name.is_empty());
-        let selected = match self.profile {
+        let selected = match self.profile.clone() {
             Some(name) if name.is_empty() => None,
             Some(name) => Some((profiles()?, name)),
             None if address.is_some() => None,
@@ -68,6 +68,7 @@ impl ConnectionOptions {
             command_config: self.command_config.clone(),
             on_refusal: OnRefusal::default(),
             has_named_profile,
+            profile: self.profile.map(Box::from),
             is_pinned: false,
             is_to_controllers: false,
         };
@@ -87,6 +88,7 @@ impl ConnectionOptions {
         config.bootstrap = config
             .bootstrap
             .or_else(|| Some(properties.get(SERVERS)?.trim().to_owned()));
+        connection.profile = Some(name.into());
         connection.command_config = Some(config);
         Ok(connection)
     }
@@ -259,6 +261,24 @@ mod tests {
         assert_eq!((redirected.bootstrap().as_str(), facts(&redirected).1), ("x:1", true));
         let error = resolved(None, None, Some("absent")).unwrap_err().to_string();
         assert!(error.contains("no profile absent"), "{error}");
+    }
+
+    #[test]
+    fn a_printed_command_names_the_profile_and_the_file_in_use() {
+        let line = |connection: Connection| connection.command_line(["top".to_owned()]);
+        assert_eq!(
+            line(resolved(Some(""), None, None).unwrap()),
+            "klamm top -b prod:1 --profile prod"
+        );
+        assert_eq!(line(resolved(Some("x:1"), None, None).unwrap()), "klamm top -b x:1");
+        let file = tempfile::NamedTempFile::with_prefix("my login").unwrap();
+        let path = file.path().to_str().unwrap();
+        let mut connection = resolved(Some("x:1"), None, Some("")).unwrap();
+        connection.command_config = Some(CommandConfig::parse(path).unwrap());
+        assert_eq!(
+            line(connection),
+            format!("klamm top -b x:1 --profile '' --command-config '{path}'")
+        );
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! * `connection`, `brokers`, `broker_choice`, `controllers`, `error_advice`: connect, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`, `node_users`, `quotas`,
-//!   `transactions`, `mirrors`, `balance`: requests by subject.
+//!   `transactions`, `mirrors`, `balance`, `usage`: requests by subject.
 //! * `cluster`: the description of the whole cluster, with its problems and releases.
 //! * `schemas`: the client of a schema registry, and records as JSON.
 //! * `internal_records`, `json_text`: the records of internal topics, as JSON with ordered fields.
@@ -12,6 +12,7 @@
 //! * `clients`: librdkafka's producers and consumers. `share_consumer`: a member of a share group.
 //! * `command_config`, `relay`, `local_security`: TLS and SASL for commands, librdkafka and local clusters.
 //! * `output`, `progress`, `explain`, `printable`: tables, JSON, notes and errors, with control characters escaped.
+//! * `shell`: command lines that the user can paste.
 //! * `duration`, `point_in_time`, `size`, `pair`, `text_files`, `client_properties`: parsers for what users enter.
 //! * `program`, `stop_signal`, `file_limit`: the tool's own process, with its signals and limits.
 //!
@@ -59,9 +60,11 @@ pub mod record_json;
 pub mod relay;
 pub mod schemas;
 pub mod share_consumer;
+pub mod shell;
 pub mod size;
 pub mod stop_signal;
 pub mod text_files;
 pub mod topics;
 pub mod transactions;
+pub mod usage;
 pub mod users;

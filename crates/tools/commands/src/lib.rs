@@ -2,7 +2,7 @@
 //! users, transactions, quotas, mirrors, schemas, profiles, the health check.
 //!
 //! Each file holds one command, with its arguments and its output. The requests are in the `admin` crate and use only
-//! Kafka's protocol, so all but `log`, `point` and `mirror` also work with Apache Kafka. The `klamm` binary defines the list of
+//! Kafka's protocol, so all but `log`, `point`, `top` and `mirror` also work with Apache Kafka. The `klamm` binary defines the list of
 //! top-level commands.
 
 mod acl;
@@ -24,6 +24,7 @@ mod quota;
 mod record_format;
 mod record_time;
 mod schemas;
+mod top;
 mod topic;
 mod transaction;
 mod user;
@@ -43,6 +44,7 @@ pub use profile::ProfileCommand;
 pub use quorum::QuorumCommand;
 pub use quota::QuotaCommand;
 pub use schemas::SchemaCommand;
+pub use top::TopArgs;
 pub use topic::TopicCommand;
 pub use transaction::TransactionCommand;
 pub use user::UserCommand;

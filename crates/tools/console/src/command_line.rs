@@ -1,9 +1,9 @@
 //! A `klamm` command line that the user can paste into a shell. It names the viewer's cluster, and never a password.
 
-use std::fmt::{self, Display, Write as _};
+use std::fmt::{self, Display};
 
 use admin::connection::Connection;
-use admin::printable::printable;
+use admin::shell;
 
 use crate::viewer::Viewer;
 
@@ -63,12 +63,7 @@ impl CommandLine {
 
     /// Adds a long option with its value, as in `option("--partitions", 3)`.
     pub(crate) fn option(mut self, option: &str, value: impl Display) -> Self {
-        let value = value.to_string();
-        if value.starts_with('-') {
-            self.options.push(format!("{option}={value}"));
-        } else {
-            self.options.extend([option.to_owned(), value]);
-        }
+        self.options.extend(shell::option(option, &value.to_string()));
         self
     }
 
@@ -99,44 +94,12 @@ impl Display for CommandLine {
         } else {
             words.extend(names.chain(options));
         }
-        // A shell would cut the argument there, and the command would then mean another name.
-        if words.iter().any(|word| word.contains('\0')) {
-            return f.write_str("# A command line can't hold a name with the character NUL.");
-        }
-        f.write_str(&Vec::from_iter(words.into_iter().map(quoted)).join(" "))
+        f.write_str(&shell::line(&words))
     }
-}
-
-/// The word as a POSIX shell reads it back. Characters that can't be seen become escapes, so the line is one line, and
-/// what the user reads is what runs.
-fn quoted(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:,@+=".contains(letter);
-    // zsh expands a word that begins with `=`.
-    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    let is_visible = |text: &str| printable(text) == text;
-    if is_visible(word) {
-        return format!("'{}'", word.replace('\'', r"'\''"));
-    }
-    let mut escaped = String::from("$'");
-    for letter in word.chars().map(String::from) {
-        if is_visible(&letter) && letter != "'" && letter != "\\" {
-            escaped.push_str(&letter);
-        } else if letter == "\n" {
-            escaped.push_str("\\n");
-        } else {
-            for byte in letter.bytes() {
-                let _ = write!(escaped, "\\{byte:03o}");
-            }
-        }
-    }
-    escaped + "'"
 }
 
 #[cfg(test)]
 mod tests {
-    use std::process::Command;
     use std::time::Duration;
 
     use super::*;
@@ -144,31 +107,6 @@ mod tests {
     fn line() -> CommandLine {
         let connection = Connection::to("node:1".to_owned(), Duration::from_secs(1));
         CommandLine::to(&connection, ["group", "delete"])
-    }
-
-    #[test]
-    fn a_shell_reads_every_word_back() {
-        let words = [
-            "orders",
-            "",
-            "a b",
-            "it's",
-            "$HOME",
-            "`x`",
-            "*",
-            "~",
-            "=a",
-            "a\\b",
-            "a\n1'\\",
-            "ä\t\u{202e}",
-            "#",
-            "!!",
-        ];
-        let script = format!("printf '%s\\0' {}", words.map(quoted).join(" "));
-        assert!(!script.contains(['\n', '\u{202e}']), "{script}");
-        let output = Command::new("bash").args(["-c", &script]).output().unwrap();
-        let read = String::from_utf8(output.stdout).unwrap();
-        assert_eq!(Vec::from_iter(read.split_terminator('\0')), words);
     }
 
     #[test]

@@ -29,6 +29,7 @@ use crate::groups::TopicPartition;
 use crate::partitions::{LogDir, Reassignment, all_log_dirs, all_reassignments, log_dirs_of};
 use crate::quorum::{QuorumDescription, QuorumReplica};
 use crate::topics::{TopicDescription, describe_topics, min_isr_of};
+use crate::usage::Scarcity;
 
 /// The first version of DescribeCluster that can include fenced brokers.
 const VERSION_WITH_FENCED: i16 = 2;
@@ -109,6 +110,8 @@ pub struct NodeDescription {
     pub log_dirs: Vec<LogDirHealth>,
     /// The node's place in the metadata quorum.
     pub quorum: Option<QuorumPlace>,
+    /// The resources for which the broker's clients wait.
+    pub scarce: Vec<Scarcity>,
     /// The problems that the broker has found in its logs.
     #[serde(skip)]
     pub findings: Vec<Finding>,
@@ -362,6 +365,7 @@ impl NodeDescription {
         };
         let report = report_in(&response);
         (self.findings, self.bucket) = (report.findings, report.bucket);
+        self.scarce = report.scarce.into_iter().map(Scarcity::from).collect();
         self.failed_logins = failed_logins_in(&response);
         let log_dirs = log_dirs_of(self.id, response)?;
         self.log_dirs = log_dirs.iter().map(LogDirHealth::of).collect();

@@ -1,5 +1,5 @@
 //! `klamm cluster describe`: shows nodes, partitions and problems, with the next step for each problem. The exit code
-//! is 1 when there is a problem, or a part couldn't be checked.
+//! is 1 when there is a problem, or a part couldn't be checked. Overload alone doesn't change it.
 
 use admin::cluster::{ClusterDescription, NodeDescription, QuorumState};
 use admin::connection::Connection;
@@ -22,7 +22,7 @@ pub struct DescribeArgs {
 impl DescribeArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let description = ClusterDescription::ask(&self.connection).await?;
-        self.output.write(&description, render)?;
+        self.output.write(&description, |it| render(it, &self.connection))?;
         match description.needs_care.len() {
             0 => Ok(description.check.into_result()?),
             1 => bail!("the cluster has 1 problem that needs attention"),
@@ -59,7 +59,7 @@ pub async fn cluster_problems(connection: &Connection) -> Result<Vec<Problem>> {
     problems.chain(unchecked.map(Ok)).collect()
 }
 
-fn render(cluster: &ClusterDescription) -> String {
+fn render(cluster: &ClusterDescription, connection: &Connection) -> String {
     let known = |value: Option<String>| value.unwrap_or_else(|| "unknown".to_owned());
     let partitions = &cluster.partitions;
     // Without an active controller, the partition states may be stale, because dead brokers aren't fenced or removed
@@ -117,6 +117,20 @@ fn render(cluster: &ClusterDescription) -> String {
     for part in cluster.check.unchecked() {
         lines.push(format!("- {}", printable(&part.to_string().replace('\n', "; "))));
     }
+    if cluster.nodes.iter().any(|node| !node.scarce.is_empty()) {
+        lines.push("Overloaded:".to_owned());
+    }
+    for NodeDescription { id, scarce, .. } in cluster.nodes.iter().filter(|node| !node.scarce.is_empty()) {
+        for one in scarce {
+            lines.push(format!(
+                "- node {id} {}; heaviest clients: {}",
+                one.statement(),
+                one.clients()
+            ));
+        }
+        let top = connection.command_line(["top", "--node", &id.to_string()].map(str::to_owned));
+        lines.push(format!("  next: `{top}` shows their rates, and how to set a quota"));
+    }
     // The table of nodes must stay last, because scripts read it from the end of the output.
     lines.extend([String::new(), nodes(cluster)]);
     lines.join("\n")
@@ -167,7 +181,38 @@ fn count(names: &[String], command: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use metadata::proto::{ScarceResource, UsageRow};
+
     use super::*;
+
+    fn render(cluster: &ClusterDescription) -> String {
+        super::render(cluster, &Connection::to("node:1".to_owned(), Default::default()))
+    }
+
+    #[test]
+    fn overload_is_one_line_with_node_resource_and_clients_and_needs_no_care() {
+        let client = |id: &str| UsageRow {
+            user: Some("ann".to_owned()),
+            client_id: Some(id.to_owned()),
+            ..UsageRow::default()
+        };
+        let scarce = ScarceResource {
+            resource: "cpu".to_owned(),
+            reason: "busy".to_owned(),
+            heaviest: vec![client("a\nb"), client("c")],
+        };
+        let mut cluster = ClusterDescription::default();
+        cluster.nodes.push(NodeDescription {
+            id: 2,
+            scarce: vec![scarce.into()],
+            ..NodeDescription::default()
+        });
+        cluster.needs_care = admin::cluster::needs_care(&cluster, "");
+        let expected = "Needs care:  nothing\nOverloaded:\n\
+            - node 2 is short of CPU: busy; heaviest clients: a\\nb of user ann, c of user ann\n  \
+            next: `klamm top --node 2 -b node:1`";
+        assert!(render(&cluster).contains(expected), "{}", render(&cluster));
+    }
 
     #[test]
     fn an_unchecked_part_is_not_called_well() {

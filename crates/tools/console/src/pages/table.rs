@@ -1,6 +1,6 @@
 //! The table of pages, by their paths.
 
-use super::{access, events, group, groups, mirrors, nodes, overview, schemas, topic, topics, transactions};
+use super::{access, clients, events, group, groups, mirrors, nodes, overview, schemas, topic, topics, transactions};
 use crate::rights::Rights;
 use crate::ui::Page;
 use crate::visit::Visit;
@@ -18,6 +18,7 @@ pub(crate) async fn page(visit: &Visit) -> Option<Page> {
         "/topic" => Box::pin(topic::page(visit)).await,
         "/groups" => Box::pin(groups::page(visit)).await,
         "/group" => Box::pin(group::page(visit)).await,
+        clients::PATH => Box::pin(clients::page(visit)).await,
         "/schemas" => Box::pin(schemas::page(visit)).await,
         "/schema" => Box::pin(schemas::subject_page(visit)).await,
         "/nodes" => Box::pin(nodes::page(visit)).await,

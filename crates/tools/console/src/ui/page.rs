@@ -11,6 +11,7 @@ pub(crate) enum Section {
     Overview,
     Topics,
     Groups,
+    Clients,
     Schemas,
     Nodes,
     Transactions,
@@ -20,10 +21,11 @@ pub(crate) enum Section {
 
 impl Section {
     /// All sections, in the sidebar's order.
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 9] = [
         Self::Overview,
         Self::Topics,
         Self::Groups,
+        Self::Clients,
         Self::Schemas,
         Self::Nodes,
         Self::Transactions,
@@ -37,6 +39,7 @@ impl Section {
             Self::Overview => ("Overview", "/", Icon::Overview),
             Self::Topics => ("Topics", "/topics", Icon::Topics),
             Self::Groups => ("Groups", "/groups", Icon::Groups),
+            Self::Clients => ("Clients", "/clients", Icon::Clients),
             Self::Schemas => ("Schemas", "/schemas", Icon::Schemas),
             Self::Nodes => ("Nodes", "/nodes", Icon::Nodes),
             Self::Transactions => ("Transactions", "/transactions", Icon::Transactions),

@@ -103,8 +103,11 @@ fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
             );
             continue;
         }
-        // These metrics have series only while a transaction hangs, or while there is a share group.
-        if name == "klamm_partition_late_transaction_start_offset" || name.starts_with("klamm_share_group_") {
+        // These metrics have series only while a transaction hangs, a resource is scarce, or there is a share group.
+        if name == "klamm_partition_late_transaction_start_offset"
+            || name == "klamm_resource_heaviest_client"
+            || name.starts_with("klamm_share_group_")
+        {
             continue;
         }
         assert!(

@@ -22,5 +22,6 @@ mod record_changes;
 mod settings_check;
 mod stopped_consumers;
 mod strimzi;
+mod top;
 mod transaction_tools;
 mod verify;

@@ -3,6 +3,7 @@
 use admin::cluster::{Care, CareKind, ClusterDescription, QuorumState};
 use maud::{Markup, html};
 
+use super::overload::is_overloaded;
 use crate::pages::groups;
 use crate::problem::Problem;
 use crate::sampler::Snapshot;
@@ -67,7 +68,13 @@ fn without_problems(snapshot: &Snapshot) -> (Tone, String, String) {
         }
         None => match (unknown.first(), snapshot.description().check.unchecked().first()) {
             (None, None) => {
-                let (tone, verdict) = groups::verdict(snapshot).unwrap_or((Tone::Good, "All is well.".to_owned()));
+                let (tone, verdict) = match groups::verdict(snapshot) {
+                    Some(of_groups) => of_groups,
+                    None if is_overloaded(snapshot) => {
+                        (Tone::Warning, "Nothing has failed, but clients wait.".to_owned())
+                    }
+                    None => (Tone::Good, "All is well.".to_owned()),
+                };
                 return (tone, verdict, detail);
             }
             (Some((part, _)), _) => (

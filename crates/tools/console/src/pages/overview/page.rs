@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::{events, figures, health, picture};
+use super::{events, figures, health, overload, picture};
 use crate::pages::groups;
 use crate::pages::topic::traffic;
 use crate::problem::Answer;
@@ -41,6 +41,7 @@ fn body(visit: &Visit, page: &mut Page, latest: &Answer<&Snapshot>, chart: Marku
     };
     html! {
         (page.live("headline", headline))
+        (page.live("overload", part(&overload::card)))
         (page.live("troubled-groups", part(&groups::needing_care)))
         (page.live("figures", part(&figures::figures)))
         div.overview {

@@ -1,0 +1,143 @@
+//! A row of `klamm top`, and the choices of its names and its order.
+
+use clap::ValueEnum;
+use metadata::proto::{Usage, UsageRow, UsageView};
+use serde::{Serialize, Serializer};
+
+use crate::printable::printable;
+
+/// What a row stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum By {
+    /// A user with a client id and an address
+    Client,
+    /// A user
+    User,
+    /// A client id
+    ClientId,
+    /// An IP address
+    Address,
+    /// A topic
+    Topic,
+    /// A user with a client id and a topic
+    ClientTopic,
+}
+
+impl By {
+    /// The headings for [`Names::cells`].
+    pub fn headings(self) -> &'static [&'static str] {
+        match self {
+            Self::Client => &["Client id", "User", "Address"],
+            Self::User => &["User"],
+            Self::ClientId => &["Client id"],
+            Self::Address => &["Address"],
+            Self::Topic => &["Topic"],
+            Self::ClientTopic => &["Client id", "User", "Topic"],
+        }
+    }
+
+    pub(super) fn view(self) -> UsageView {
+        match self {
+            Self::Client => UsageView::Client,
+            Self::User => UsageView::User,
+            Self::ClientId => UsageView::ClientId,
+            Self::Address => UsageView::Address,
+            Self::Topic => UsageView::Topic,
+            Self::ClientTopic => UsageView::ClientTopic,
+        }
+    }
+}
+
+/// The figure by which rows are sorted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Order {
+    /// Bytes in both directions, and 4 KiB for each request
+    Load,
+    /// Produced bytes
+    In,
+    /// Fetched bytes
+    Out,
+    /// Requests
+    Requests,
+    /// New connections
+    Connects,
+    /// Throttle time
+    Throttle,
+}
+
+impl Order {
+    /// This figure of a row.
+    pub fn of(self, usage: &Usage) -> f64 {
+        match self {
+            Self::Load => usage.load(),
+            Self::In => usage.bytes_in,
+            Self::Out => usage.bytes_out,
+            Self::Requests => usage.requests,
+            Self::Connects => usage.connections,
+            Self::Throttle => usage.throttle_ms,
+        }
+    }
+}
+
+/// The names of a row. Those that its view lacks are `None`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Names {
+    /// The `client.id`, which may be empty.
+    pub client_id: Option<String>,
+    /// The principal's name, without `User:`.
+    pub user: Option<String>,
+    /// The IP address.
+    pub address: Option<String>,
+    /// The topic's name.
+    pub topic: Option<String>,
+}
+
+impl Names {
+    /// The names in printable form. An empty client id is a dash.
+    pub fn cells(&self) -> Vec<String> {
+        let names = [&self.client_id, &self.user, &self.address, &self.topic]
+            .into_iter()
+            .flatten();
+        names
+            .map(|name| printable(if name.is_empty() { "-" } else { name }).into_owned())
+            .collect()
+    }
+}
+
+/// Who has used how much.
+#[derive(Debug, Clone, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Row {
+    /// Who.
+    #[serde(flatten)]
+    pub names: Names,
+    /// How much.
+    #[serde(serialize_with = "rounded")]
+    pub per_second: Usage,
+}
+
+impl From<UsageRow> for Row {
+    fn from(row: UsageRow) -> Self {
+        Self {
+            names: Names {
+                client_id: row.client_id,
+                user: row.user,
+                address: row.address,
+                topic: row.topic,
+            },
+            per_second: row.usage.unwrap_or_default(),
+        }
+    }
+}
+
+pub(super) fn rounded<S: Serializer>(usage: &Usage, serializer: S) -> Result<S::Ok, S::Error> {
+    let figures = [
+        ("bytesIn", usage.bytes_in),
+        ("bytesOut", usage.bytes_out),
+        ("requests", usage.requests),
+        ("connections", usage.connections),
+        ("throttleMs", usage.throttle_ms),
+    ];
+    serializer.collect_map(figures.map(|(name, rate)| (name, (rate * 10.0).round() / 10.0)))
+}
