@@ -18,6 +18,7 @@ use metadata::MetadataImage;
 use parking_lot::Mutex;
 use sasl::SaslError;
 use sasl::scram::{ITERATIONS, ScramCredential, ScramMechanism, token_password};
+use tls::peer_time::own_work;
 
 use crate::failure::Failure;
 
@@ -105,7 +106,7 @@ impl ScramCredentials {
                 }
                 proven.remove(key);
             }
-            let (turn, password) = (Arc::clone(&self.hashing).lock_owned().await, password.clone());
+            let (turn, password) = (own_work(Arc::clone(&self.hashing).lock_owned()).await, password.clone());
             let fits = tokio::task::spawn_blocking(move || {
                 let _turn = turn;
                 let quick = ScramCredential::from_password(mechanism, &password, &random_salt(), 1);
@@ -113,7 +114,7 @@ impl ScramCredentials {
                     .has_password(mechanism, &password)
                     .then_some(Proven { stored, quick })
             });
-            if let Some(fitting) = fits.await.map_err(io::Error::from)? {
+            if let Some(fitting) = own_work(fits).await.map_err(io::Error::from)? {
                 let mut proven = self.proven.lock();
                 if proven.len() >= PROVEN_MAX {
                     proven.clear();
@@ -148,13 +149,13 @@ impl ScramCredentials {
             _ => None,
         })?;
         let (salt, iterations) = (stored.salt.clone(), stored.iterations);
-        let mut derived = self.derived_own.lock().await;
+        let mut derived = own_work(self.derived_own.lock()).await;
         if derived
             .as_ref()
             .is_none_or(|known| known.salt != salt || known.iterations != iterations)
         {
             let derive = move || ScramCredential::from_password(mechanism, &password, &salt, iterations);
-            *derived = tokio::task::spawn_blocking(derive).await.ok();
+            *derived = own_work(tokio::task::spawn_blocking(derive)).await.ok();
         }
         derived.clone()
     }
@@ -167,7 +168,7 @@ impl ScramCredentials {
         }
         let password = token_password(self.token_key.as_ref().ok_or(Failure::UnknownToken)?, id);
         let deriving = tokio::task::spawn_blocking(move || derive(mechanism, &password));
-        let credential = deriving.await.map_err(io::Error::from)?;
+        let credential = own_work(deriving).await.map_err(io::Error::from)?;
         let mut derived = self.derived_tokens.lock();
         if derived.len() >= DERIVED_TOKENS_MAX {
             derived.clear();

@@ -43,19 +43,23 @@ pub(crate) enum Failure {
     Changed(&'static str),
     #[error("the login took too long")]
     TooSlow,
+    #[error("too many other logins were waiting")]
+    NotBegun,
     #[error(transparent)]
     Panicked(#[from] tls::panics::Panicked),
 }
 
 impl Failure {
     /// Whether the failure is only that the peer closed the connection, which isn't logged. Health checks do that, and
-    /// so do clients with several bootstrap servers.
+    /// so do clients with several bootstrap servers. A login that has never begun isn't logged either.
     pub(crate) fn is_quiet(&self) -> bool {
         match self {
             Self::Tls(error) => !error.is_refusal(),
             other => matches!(
                 other,
-                Self::Frame(FrameError::Cut { received_bytes: 0 } | FrameError::Io(_)) | Self::Write(_)
+                Self::Frame(FrameError::Cut { received_bytes: 0 } | FrameError::Io(_))
+                    | Self::Write(_)
+                    | Self::NotBegun
             ),
         }
     }

@@ -47,6 +47,14 @@ const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 /// second.
 const WARNING_INTERVAL_SECONDS: u64 = 10;
 
+/// Whether a connection begins with a request that has a node's client id. This proves nothing.
+pub(crate) fn has_client_id_of_node(first_bytes: &[u8]) -> bool {
+    // The size, the API, its version and the correlation id come first.
+    const CLIENT_ID_AT: usize = 12;
+    matches!(first_bytes.get(CLIENT_ID_AT..), Some([0, length, rest @ ..])
+        if rest.get(..usize::from(*length)) == Some(CLIENT_ID.as_bytes()))
+}
+
 /// The connecting node's side of the greeting, in which two nodes prove that they know the cluster secret.
 #[derive(Debug)]
 pub(crate) struct Greeter {

@@ -33,7 +33,7 @@ impl SecuredListener {
     pub async fn log_in_http(&self, header: &str, peer: IpAddr, images: &Images) -> Option<Principal> {
         let mut attempt = Attempt::default();
         let login = async { contain(self.check_header(header, peer, images, &mut attempt)).await? };
-        let outcome = self.pending.run(peer, login).await.map(|name| Principal { name });
+        let outcome = self.pending_http.run(peer, login).await.map(|name| Principal { name });
         if outcome.is_ok() {
             return outcome.ok();
         }

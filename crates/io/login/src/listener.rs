@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use access::Principal;
 use bytes::Bytes;
+use futures::FutureExt as _;
 use sasl::Mechanism;
 use tls::Stream;
 use tls::panics::contain;
+use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use types::{Clock, ErrorCode};
@@ -18,11 +20,19 @@ use wire::FrameReader;
 use crate::credentials::{Images, ScramCredentials};
 use crate::exchange::{ApiVersions, Exchange};
 use crate::failure::{Failure, shortened};
+use crate::greeting::has_client_id_of_node;
 use crate::mechanisms::{Offer, refusal_text};
 use crate::metrics::LoginMetrics;
 use crate::pending::{DEADLINE, PendingLogins};
 use crate::reload::AcceptedWith;
 use crate::session::Session;
+
+/// The size limit of a SASL frame from a peer that says it is a node. It keeps the nodes' places small.
+const NODE_FRAME_BYTES_MAX: usize = 64 << 10;
+/// Enough for a node's ClientHello.
+const FIRST_BYTES: usize = 2_048;
+/// After this wait, a login begins only if its client is still there.
+const LONG_WAIT: Duration = Duration::from_secs(1);
 
 /// A listener with TLS, SASL or both.
 #[derive(Debug)]
@@ -37,6 +47,10 @@ pub struct SecuredListener {
     pub(crate) login_max_bytes: usize,
     pub(crate) failure_delay: Duration,
     pub(crate) pending: PendingLogins,
+    /// Peers that say they are nodes don't wait behind clients. The claim gives them no rights.
+    pub(crate) pending_nodes: PendingLogins,
+    /// Each HTTP request logs in, also on an open connection, so these don't wait behind new clients either.
+    pub(crate) pending_http: PendingLogins,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: LoginMetrics,
 }
@@ -107,18 +121,39 @@ impl SecuredListener {
         api_versions: ApiVersions<'_>,
     ) -> Option<Authenticated> {
         let _ = tcp.set_nodelay(true);
-        // A connection counts as a pending login only after it has sent its first byte. `peek` waits for that byte.
-        // `readable` wouldn't, because tokio treats a newly accepted socket as readable until the first read.
-        timeout(DEADLINE, tcp.peek(&mut [0])).await.ok()?.ok()?;
-        let mut attempt = Attempt::default();
-        let login = async { contain(self.log_in(tcp, images, api_versions, &mut attempt)).await? };
-        let outcome = self.pending.run(peer.ip(), login).await;
+        // A connection counts as a pending login only after it has sent its first byte.
+        let (pending, frame_bytes_max) = if timeout(DEADLINE, self.seems_from_node(&tcp)).await.ok()?? {
+            (&self.pending_nodes, self.login_max_bytes.min(NODE_FRAME_BYTES_MAX))
+        } else {
+            (&self.pending, self.login_max_bytes)
+        };
+        let (mut attempt, arrived) = (Attempt::default(), Instant::now());
+        let login = async {
+            if arrived.elapsed() >= LONG_WAIT && has_closed(&tcp) {
+                return Err(Failure::NotBegun);
+            }
+            contain(self.log_in(tcp, frame_bytes_max, images, api_versions, &mut attempt)).await?
+        };
+        let outcome = pending.run(peer.ip(), login).await;
         self.report(peer, &attempt, outcome)
+    }
+
+    /// Waits for the peer's first bytes, and returns whether they look like a node's.
+    async fn seems_from_node(&self, tcp: &TcpStream) -> Option<bool> {
+        // `readable` wouldn't wait, because tokio treats a newly accepted socket as readable until the first read.
+        let mut first = vec![0; FIRST_BYTES];
+        let count = tcp.peek(&mut first).await.ok()?;
+        first.truncate(count);
+        Some(match self.tls {
+            Some(_) => tls::seems_from_node(&first),
+            None => has_client_id_of_node(&first),
+        })
     }
 
     async fn log_in(
         self: &Arc<Self>,
         tcp: TcpStream,
+        frame_bytes_max: usize,
         images: &Images,
         api_versions: ApiVersions<'_>,
         attempt: &mut Attempt,
@@ -140,7 +175,7 @@ impl SecuredListener {
             }
         };
         if !self.offers.is_empty() {
-            let mut reader = FrameReader::new(self.login_max_bytes);
+            let mut reader = FrameReader::new(frame_bytes_max);
             let mut exchange = Exchange::new(&mut peer.stream, &mut reader);
             let handshake = exchange.after_api_versions(api_versions).await?;
             let session = self
@@ -255,4 +290,8 @@ impl SecuredListener {
         };
         outcome.map_err(log).ok()
     }
+}
+
+fn has_closed(tcp: &TcpStream) -> bool {
+    matches!(tcp.ready(Interest::READABLE).now_or_never(), Some(Ok(ready)) if ready.is_read_closed())
 }

@@ -12,6 +12,7 @@ type Labels<const N: usize> = [(&'static str, String); N];
 pub struct LoginMetrics {
     logins: Family<Labels<3>, Counter>,
     ended_sessions: Family<Labels<1>, Counter>,
+    waiting: Family<Labels<1>, Gauge>,
     certificate_expiry: Family<Labels<1>, Gauge>,
 }
 
@@ -23,6 +24,11 @@ impl LoginMetrics {
             "logins",
             "Logins with the result success, reauthentication or failure",
             self.logins.clone(),
+        );
+        registry.register(
+            "waiting_logins",
+            "Logins that wait for the node to begin them",
+            self.waiting.clone(),
         );
         registry.register(
             "ended_sessions",
@@ -49,6 +55,12 @@ impl LoginMetrics {
         self.ended_sessions
             .get_or_create(&[("listener", listener.to_owned())])
             .inc();
+    }
+
+    /// The gauge of a listener's logins that haven't begun.
+    #[must_use]
+    pub fn waiting(&self, listener: &str) -> Gauge {
+        self.waiting.get_or_create_owned(&[("listener", listener.to_owned())])
     }
 
     /// Sets the expiry of a listener's certificate.

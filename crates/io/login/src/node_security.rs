@@ -114,6 +114,12 @@ impl NodeSecurity {
         self.listeners.get(name)
     }
 
+    /// The logins on all listeners that wait for this node to begin them.
+    #[must_use]
+    pub fn waiting_logins(&self) -> i64 {
+        self.listeners.values().map(|it| it.pending.waiting.get()).sum()
+    }
+
     /// The authorizer that this node's file configures.
     #[must_use]
     pub fn authorizer(&self) -> Option<&StandardAuthorizer> {
@@ -147,7 +153,9 @@ impl NodeSecurity {
             scram: scram_credentials(config, name, settings),
             login_max_bytes: settings.login_max_bytes,
             failure_delay: settings.failure_delay,
-            pending: PendingLogins::new(),
+            pending: PendingLogins::new(self.metrics.waiting(name)),
+            pending_nodes: PendingLogins::new(self.metrics.waiting(name)),
+            pending_http: PendingLogins::new(self.metrics.waiting(name)),
             clock: Arc::clone(clock),
             metrics: self.metrics.clone(),
         };

@@ -427,3 +427,24 @@ async fn the_cluster_secret_comes_in_two_rolls() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_node_logs_in_while_clients_from_its_address_wait() {
+    use futures::FutureExt as _;
+
+    let node = Node::blank("").await.in_cluster();
+    let clients = &node.security.listener("C").unwrap().pending;
+    let mut wave = Vec::new();
+    while node.security.waiting_logins() == 0 {
+        let computing = tls::peer_time::own_work(std::future::pending());
+        let mut login = Box::pin(tokio::task::unconstrained(
+            clients.run::<()>([127, 0, 0, 1].into(), computing),
+        ));
+        assert!(login.as_mut().now_or_never().is_none());
+        wave.push(login);
+    }
+    assert!(node.call("alice", "").await.is_ok());
+    assert_eq!(node.security.waiting_logins(), 1);
+    drop(wave);
+    assert_eq!(node.security.waiting_logins(), 0);
+}

@@ -9,6 +9,16 @@ use crate::HandshakeError;
 /// The ALPN name with which a node announces itself. Kafka's clients send none.
 pub(crate) const NODE_ALPN: &[u8] = b"klamm-node";
 
+/// Whether the first bytes of a connection have a node's list of ALPN names. This is cheap, and proves nothing.
+#[must_use]
+pub fn seems_from_node(first_bytes: &[u8]) -> bool {
+    // The lengths of the list and of its only name. They tell it from a host name.
+    const LENGTHS: &[u8] = &[0, 11, 10];
+    first_bytes
+        .windows(LENGTHS.len() + NODE_ALPN.len())
+        .any(|bytes| bytes.strip_prefix(LENGTHS) == Some(NODE_ALPN))
+}
+
 /// The ClientHello at the start of a connection.
 pub(crate) struct Hello {
     /// All bytes received from the client so far. They contain the whole ClientHello.

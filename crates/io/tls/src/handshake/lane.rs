@@ -8,6 +8,7 @@ use std::thread;
 use tokio::sync::{Notify, OnceCell, mpsc, oneshot};
 use tokio::task::unconstrained;
 
+use crate::peer_time::own_work;
 use crate::{HandshakeError, panics};
 
 /// The capacity of a handshake thread's job queue. When the queue is full, further handshakes wait in their own tasks,
@@ -52,8 +53,8 @@ impl Lane {
                 let _ = reply.send(work());
             }
         });
-        jobs.send(job).await.map_err(HandshakeError::interrupted)?;
-        result.await.map_err(HandshakeError::interrupted)
+        own_work(jobs.send(job)).await.map_err(HandshakeError::interrupted)?;
+        own_work(result).await.map_err(HandshakeError::interrupted)
     }
 
     /// Runs `future` to its end. Each poll is a job of this lane. Between two polls the future waits in the caller's

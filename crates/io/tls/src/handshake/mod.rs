@@ -6,6 +6,7 @@ mod sides;
 mod socket;
 mod verifiers;
 
+pub use hello::seems_from_node;
 pub(crate) use hello::{Hello, NODE_ALPN};
 pub(crate) use lane::Lane;
 pub(crate) use sides::{accept, connect};

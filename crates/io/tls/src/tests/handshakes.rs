@@ -285,3 +285,18 @@ async fn protocols_and_suites_have_javas_names() {
     fails(accepted, "ssl.enabled.protocols");
     fails(connected, "ssl.enabled.protocols");
 }
+
+#[tokio::test]
+async fn the_first_bytes_tell_a_node_from_a_client_with_a_similar_host_name() {
+    let config = peer("server-only");
+    for (client, is_node) in [(Client::for_node(&config), true), (Client::new(&config), false)] {
+        let (client, (near, far)) = (client.unwrap(), sockets().await);
+        let first_bytes = async move {
+            let mut first = vec![0; 2_048];
+            near.peek(&mut first).await.unwrap();
+            first
+        };
+        let (first, _) = tokio::join!(first_bytes, client.connect("klamm-node", far));
+        assert_eq!(crate::seems_from_node(&first), is_node);
+    }
+}
