@@ -1,6 +1,8 @@
 //! Enforces `controller_mutation_rate` (KIP-599). As in Kafka, only the active controller measures the rate, so a
 //! fail-over resets all token buckets.
 
+use std::hash::{BuildHasher as _, RandomState};
+
 use metadata::MetadataImage;
 use metadata::control::{MutationMeter, QuotaUsedUp};
 use metadata::proto::MutationClient;
@@ -14,13 +16,19 @@ const KEY: &str = "controller_mutation_rate";
 pub(crate) struct MutationQuotas {
     windows: Windows,
     /// Keyed by the user and client id that the quota applies to.
-    buckets: ClientMap<(Option<String>, Option<String>), TokenBucket>,
+    /// By the hash of user and client id, because clients may choose long ids.
+    buckets: ClientMap<u64, TokenBucket>,
+    hasher: RandomState,
 }
 
 impl MutationQuotas {
     pub(crate) fn new(windows: Windows) -> Self {
         let buckets = ClientMap::default();
-        Self { windows, buckets }
+        Self {
+            windows,
+            buckets,
+            hasher: RandomState::new(),
+        }
     }
 }
 
@@ -47,7 +55,9 @@ impl MutationMeter for MutationQuotas {
         let Some(Applicable { limit, shared_by }) = applicable_to(image, client) else {
             return Ok(0);
         };
-        let bucket = self.buckets.entry(shared_by, |bucket| bucket.is_idle(now));
+        let bucket = self
+            .buckets
+            .entry(self.hasher.hash_one(shared_by), |bucket| bucket.is_idle(now));
         if client.strict {
             let wait_ms = bucket.debt_ms(self.windows, now, limit);
             if wait_ms > 0 {
@@ -62,7 +72,7 @@ impl MutationMeter for MutationQuotas {
 
     fn take_back(&mut self, image: &MetadataImage, client: &MutationClient, partitions: usize) {
         if let Some(Applicable { shared_by, .. }) = applicable_to(image, client)
-            && let Some(bucket) = self.buckets.get_mut(&shared_by)
+            && let Some(bucket) = self.buckets.get_mut(&self.hasher.hash_one(shared_by))
         {
             bucket.give_back(tokens(partitions));
         }

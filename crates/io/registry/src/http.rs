@@ -18,14 +18,15 @@ use http_server::{CertifiedUser, HttpListener, Peer, read_body};
 use logging::RepeatedWarnings;
 use login::{Images, SecuredListener};
 use rpc::proto::RegistryRequest;
-use subjects::BODY_BYTES_MAX;
+use subjects::{ANSWER_BYTES_MAX, BODY_BYTES_MAX};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::permissions::restricted;
 use crate::{Answer, Registry};
 
-/// The large bodies of all requests and responses in progress.
+/// The large bodies of all requests and responses in progress. A small node gives them a sixteenth of its memory,
+/// but enough for the largest answer.
 const BUDGET_BYTES: usize = 256 << 20;
 /// A body up to this size needs no budget, so large ones can't keep ordinary requests out.
 const SMALL_BYTES: usize = 64 << 10;
@@ -53,11 +54,13 @@ impl AsRef<[u8]> for Budgeted {
 
 /// Serves the registry until the runtime ends. `secured` is the listener whose users it has, unless that is PLAINTEXT.
 pub fn serve(registry: Arc<Registry>, listener: HttpListener, secured: Option<Arc<SecuredListener>>, images: Images) {
+    let share = usize::try_from(registry.config.memory.limit_bytes() / 16).unwrap_or(usize::MAX);
+    let budget_bytes = share.clamp(ANSWER_BYTES_MAX + BODY_BYTES_MAX, BUDGET_BYTES);
     let entrance = Entrance {
         registry,
         users: secured.filter(|it| it.has_sasl()),
         images,
-        budget: Arc::new(Semaphore::new(BUDGET_BYTES)),
+        budget: Arc::new(Semaphore::new(budget_bytes)),
         denials: RepeatedWarnings::default(),
     };
     tokio::spawn(listener.serve(Router::new().fallback(handle).with_state(Arc::new(entrance))));

@@ -82,11 +82,13 @@ impl Registry {
         read_only: Option<ReadOnly>,
     ) -> Result<Decided, ErrorCode> {
         let (is_quick, request, image) = (parts(request).is_quick(), request.clone(), self.image());
+        let memory_bytes = usize::try_from(self.config.memory.limit_bytes() / 8).unwrap_or(usize::MAX);
         let work = move || {
             decide(
                 &snapshot,
                 &request,
                 read_only,
+                memory_bytes,
                 &permissions(image.acls(), request.user.as_ref()),
             )
         };
@@ -117,6 +119,7 @@ fn decide(
     snapshot: &Snapshot,
     request: &RegistryRequest,
     read_only: Option<ReadOnly>,
+    memory_bytes: usize,
     permits: &dyn Fn(Permission<'_>) -> bool,
 ) -> Decided {
     let (began, is_cached, described) = (Instant::now(), is_lookup_by_id(request), RefCell::new(Vec::new()));
@@ -134,6 +137,7 @@ fn decide(
         allows: &allows,
         read_only,
         is_overdue: &|| began.elapsed() > DECISION_TIME,
+        memory_bytes,
     };
     let decision = subjects::decide(&snapshot.state, parts(request), context);
     let reply = SchemaReply {

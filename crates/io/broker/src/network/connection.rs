@@ -360,8 +360,9 @@ pub(super) fn remember_software(client: &ClientConnection, header: &RequestHeade
         && let Ok(request) = decode_body::<ApiVersionsRequest>(header.api_version, body.clone())
     {
         let software = ClientSoftware {
-            name: request.client_software_name.to_string(),
-            version: request.client_software_version.to_string(),
+            // The texts stay as long as the connection, and a request may have megabytes of them.
+            name: format!("{:.256}", request.client_software_name.as_str()),
+            version: format!("{:.256}", request.client_software_version.as_str()),
         };
         // Keeps the first software name and version. Those of later ApiVersions requests are ignored.
         let _ = client.software.set(software);

@@ -50,6 +50,8 @@ pub struct Context<'a> {
     pub read_only: Option<ReadOnly>,
     /// Whether the request has used up its time. It is asked before each stored schema is parsed and compared.
     pub is_overdue: &'a dyn Fn() -> bool,
+    /// The memory that the leader can spare for all schemas and settings.
+    pub memory_bytes: usize,
 }
 
 impl fmt::Debug for Context<'_> {

@@ -169,10 +169,11 @@ fn records(call: &Call<'_>, method: &str, changes: Vec<Change>) -> Result<Vec<Re
             advice: "use fewer of them",
         });
     }
-    if !is_delete && call.state.kept_bytes + added > STORED_BYTES_MAX {
+    let limit = STORED_BYTES_MAX.min(call.context.memory_bytes);
+    if !is_delete && call.state.kept_bytes + added > limit {
         return Err(Refusal::TooLarge {
             what: "The registry",
-            limit: STORED_BYTES_MAX,
+            limit,
             advice: "delete unused subjects permanently",
         });
     }

@@ -54,3 +54,12 @@ fn cycles_and_long_chains_of_stored_references_end() {
         "the limit is 1000",
     );
 }
+
+#[test]
+fn a_leader_without_memory_refuses_only_new_schemas() {
+    let mut registry = Registry::new();
+    let first = registry.register("a", &primitive("int"));
+    registry.context.memory_bytes = 1;
+    assert_refused(registry.register("b", &primitive("long")), 413, "The registry");
+    assert_eq!(registry.register("a", &primitive("int")), first);
+}

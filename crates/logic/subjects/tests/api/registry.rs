@@ -15,6 +15,7 @@ impl Registry {
             allows: &|_: Permission<'_>| true,
             read_only: None,
             is_overdue: &|| false,
+            memory_bytes: usize::MAX,
         };
         Self {
             state: State::default(),

@@ -52,6 +52,7 @@ fn send(mut state: State, requests: &[u8]) -> bool {
         allows: &|_| true,
         read_only: None,
         is_overdue: &|| false,
+        memory_bytes: usize::MAX,
     };
     let mut have_succeeded = true;
     for line in requests.split(|byte| *byte == b'\n') {
