@@ -21,7 +21,7 @@ use tokio::sync::watch;
 use types::{BootId, BrokerEpoch, ClusterId};
 
 use crate::apis::{ApiState, AuditLog};
-use crate::clients::{ClientQuotas, ClientTelemetry, ClientUsage, Departures};
+use crate::clients::{ClientQuotas, ClientTelemetry, ClientUsage, Departures, watch_newcomers};
 use crate::context::{BrokerContext, NodeContext, Role};
 use crate::environment::BrokerEnvironment;
 use crate::metrics::BrokerMetrics;
@@ -117,6 +117,8 @@ impl Broker {
             Arc::clone(&controllers),
             queues.proposals,
         ));
+
+        tokio::spawn(watch_newcomers(Arc::clone(&shared), Arc::clone(&environment.security)));
 
         let (shutdown, shutdown_rx) = watch::channel(false);
         let session = BrokerSession::new(

@@ -11,6 +11,7 @@ use storage::{DeletionTask, TailBudget};
 use tokio::sync::{Notify, mpsc};
 use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 
+use crate::client_memory::ClientMemory;
 use crate::clock::SteadyClock;
 use crate::findings::Findings;
 use crate::healing::DamageReports;
@@ -173,6 +174,7 @@ impl BrokerShared {
             damage: DamageReports::default(),
             events: EventReports::default(),
         });
+        shared.client_memory().set_node_limit(config.memory.limit_bytes());
         let queues = Queues {
             proposals: proposals_rx,
             disk: DiskQueues {
@@ -181,6 +183,12 @@ impl BrokerShared {
             },
         };
         (shared, queues)
+    }
+
+    /// The memory for the state of clients.
+    #[must_use]
+    pub fn client_memory(&self) -> &Arc<ClientMemory> {
+        &self.metrics.client_memory
     }
 
     /// Warns that the process has run out of file descriptors or memory. Clients only get a retriable error, so this

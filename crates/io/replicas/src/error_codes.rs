@@ -35,7 +35,8 @@ impl KafkaError for AdmissionRefusal {
     fn code(&self) -> ErrorCode {
         match self {
             Self::Epoch(mismatch) => mismatch.code(),
-            Self::NotEnoughReplicas { .. } => ErrorCode::NotEnoughReplicas,
+            // Clients retry this error after a pause, and know that the batch was not written.
+            Self::NotEnoughReplicas { .. } | Self::NoMemory(_) => ErrorCode::NotEnoughReplicas,
             // An earlier batch of the producer may be missing. NOT_LEADER_OR_FOLLOWER is the only error that makes
             // every client resend its batches in order.
             Self::MayOvertake(_) => ErrorCode::NotLeaderOrFollower,

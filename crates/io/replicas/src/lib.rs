@@ -4,6 +4,7 @@
 
 mod blocking;
 mod broker_shared;
+mod client_memory;
 mod clock;
 mod error_codes;
 mod fault;
@@ -25,6 +26,7 @@ mod write_gate;
 
 pub use blocking::BlockingPool;
 pub use broker_shared::{BrokerShared, DiskQueues, Queues};
+pub use client_memory::{ClientMemory, CountedState, StateKind};
 pub use clock::SystemClock;
 pub use error_codes::KafkaError;
 pub use fault::{Fault, FaultSink};

@@ -45,6 +45,7 @@ pub(crate) fn catalog() -> Vec<MetricEntry> {
     let logins = LoginMetrics::default();
     logins.count_login("A", "PLAIN", "success");
     logins.count_ended_session("A");
+    logins.waiting("A").set(0);
     logins.set_certificate_expiry("A", 0);
     entries.extend(registered("secured node", |registry| logins.register(registry)));
     for (origin, rows) in TABLE {
@@ -63,7 +64,7 @@ fn registered(reporter: &'static str, register: impl FnOnce(&mut Registry)) -> V
         let mut lines = family.lines();
         let (name, help) = lines.next().unwrap().split_once(' ').unwrap();
         let (_, kind) = lines.next().unwrap().rsplit_once(' ').unwrap();
-        let labels = ["api", "listener", "mechanism", "result"]
+        let labels = ["api", "kind", "listener", "mechanism", "result"]
             .into_iter()
             .filter(|label| family.contains(&format!("{label}=\"")));
         let labels = labels.collect::<Vec<_>>().join(",");

@@ -10,6 +10,26 @@ use crate::{CoordinatorRecord, CoordinatorResponse, Effects, RecordError, Reply,
 /// The effects that a shard's methods return: records to append and replies to send.
 pub type ShardEffects<Shard> = Effects<<Shard as CoordinatorShard>::Response, <Shard as CoordinatorShard>::Undo>;
 
+/// Estimated memory in a shard, in bytes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ShardMemory {
+    /// What stays when the clients have left: groups, offsets and transactional ids.
+    pub entries: usize,
+    /// The members of groups.
+    pub members: usize,
+}
+
+/// The state that a request would add to a shard.
+#[derive(Debug)]
+pub struct Growth<Response> {
+    /// The added memory.
+    pub memory: ShardMemory,
+    /// Whether the request's group exists.
+    pub is_known: bool,
+    /// The response if there is no room. Clients retry after it.
+    pub refusal: Response,
+}
+
 /// A shard: a coordinator's state machine for one partition of `__consumer_offsets` or `__transaction_state`. It holds
 /// the partition's state and handles the requests for it.
 ///
@@ -114,6 +134,14 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// Called when the broker loses the partition's leadership. Answers all waiting requests before the shard is
     /// dropped.
     fn on_unload(&mut self) -> Vec<Reply<Self::Response>>;
+
+    /// Estimates the shard's memory. This visits all of its state.
+    fn memory(&self) -> ShardMemory;
+
+    /// What the request would add. `None` if it only uses existing state, and must be served even without free memory.
+    fn growth(&self, _request: &Self::Request) -> Option<Growth<Self::Response>> {
+        None
+    }
 
     /// How many groups (or other entries of this coordinator) the shard holds, for metrics and logs.
     fn entry_count(&self) -> usize;

@@ -72,7 +72,7 @@ pub mod share_state;
 pub mod transaction;
 mod wall_shift;
 
-pub use coordinator_shard::{CoordinatorShard, ShardEffects};
+pub use coordinator_shard::{CoordinatorShard, Growth, ShardEffects, ShardMemory};
 pub use effects::{CoordinatorRecord, CoordinatorResponse, Effects, Reply, ReplyToken, Wait, refused_replies};
 pub use encoding::RecordError;
 pub use group::*;

@@ -81,6 +81,9 @@ pub enum AdmissionRefusal {
          appended first"
     )]
     MayOvertake(ProducerId),
+    /// The producer is unknown, and must wait for memory (PID-4).
+    #[error("the broker lacks the memory for the state of producer {0}. Retry later, or reuse producers")]
+    NoMemory(ProducerId),
     /// The producer's epoch or sequence is wrong.
     #[error(transparent)]
     Sequence(#[from] SequenceError),
@@ -90,7 +93,7 @@ pub enum AdmissionRefusal {
 /// order (ADM-4). The window allows for a connection that stalls between two batches that were sent together. It
 /// doesn't cover a batch sent to an unresponsive leader, which clients retry after 30 s or more. A window that long
 /// could delay later batches for 30 s.
-const UNSETTLED_MS: i64 = 5_000;
+pub(crate) const UNSETTLED_MS: i64 = 5_000;
 
 /// Checks the request's leader epoch (ADM-1) and the size of the ISR (ADM-2).
 fn check_leader(leader: &LeaderState, attempt: &ProduceAttempt<'_>) -> Result<(), AdmissionRefusal> {

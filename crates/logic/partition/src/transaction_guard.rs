@@ -15,7 +15,9 @@ use std::collections::BTreeMap;
 use records::{BatchHeader, NO_SEQUENCE};
 use types::{ProducerIdAndEpoch, TimestampMs, TransactionMarker, TransactionVersion};
 
-use crate::producer_state::{MAX_PRODUCERS, ProducerStates, SequenceError, check_producer_epoch};
+use crate::producer_state::{ProducerStates, SequenceError, check_producer_epoch};
+
+const GUARDS_MAX: usize = 100_000;
 
 /// A token that the leader creates before it asks the coordinator to verify a transaction. While the token is valid, no
 /// marker has ended that transaction in this partition.
@@ -41,6 +43,12 @@ pub struct TransactionGuards {
 }
 
 impl TransactionGuards {
+    /// The number of guards.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.waiting.len()
+    }
+
     /// Starts a transaction's verification with the coordinator, and returns the guard for it. Returns `None` if the
     /// transaction is already open in this partition or the batch is a retry. Neither case needs a verification.
     ///
@@ -62,7 +70,7 @@ impl TransactionGuards {
                 return Ok(None);
             }
         }
-        if self.waiting.len() >= MAX_PRODUCERS {
+        if self.waiting.len() >= GUARDS_MAX {
             // Drop all pending verifications at the limit. Without a limit, producers that the coordinator refuses
             // could fill the broker's memory. Valid producers will retry.
             self.clear();

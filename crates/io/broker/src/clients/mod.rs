@@ -5,6 +5,7 @@ mod client_quotas;
 mod client_telemetry;
 mod client_usage;
 mod departures;
+mod newcomer_watch;
 mod scarce_resources;
 mod throttled_readers;
 
@@ -13,5 +14,6 @@ pub(crate) use client_quotas::{Charge, ClientQuotas, QuotaClient, QuotaKind};
 pub use client_telemetry::ClientTelemetry;
 pub use client_usage::ClientUsage;
 pub(crate) use departures::{Departures, KnownDepartures, Notice};
+pub(crate) use newcomer_watch::watch_newcomers;
 pub(crate) use scarce_resources::scarce_resources;
 pub(crate) use throttled_readers::ThrottledReaders;

@@ -141,6 +141,7 @@ impl BrokerMetrics {
             "Logs that are kept although they belong to no replica",
             self.replicas.set_aside_logs.clone(),
         );
+        self.replicas.client_memory.register(registry);
         registry.register(
             "klamm_log_damaged_ranges",
             "Ranges of damaged records that aren't repaired yet",

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use coordinator::CoordinatorShard;
 use metadata::MetadataImage;
+use replicas::StateKind;
 use types::{LeaderEpoch, PartitionIndex};
 
 use super::image_view::ImageView;
@@ -19,6 +20,9 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
 
     /// The topic that holds the coordinator's records.
     const TOPIC: &'static str;
+
+    /// The kind of client state as which the shards' entries count.
+    const STATE: StateKind = StateKind::Groups;
 
     /// Creates an empty shard, into which the log is then replayed. `leader_epoch` becomes its coordinator epoch.
     fn new_shard(&self, leader_epoch: LeaderEpoch) -> Self::Shard;

@@ -212,6 +212,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
             Arc::new(log),
             images,
             clock,
+            Arc::clone(self.replicas.shared().client_memory()),
         );
         tokio::spawn(task.in_round(Arc::clone(round)).behind(self.gate.clone()).run());
         Some(handle)

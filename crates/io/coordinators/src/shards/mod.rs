@@ -26,6 +26,7 @@ mod image_view;
 mod load_round;
 mod loader;
 mod partition_log;
+mod shard_budget;
 mod shard_clock;
 mod shard_gate;
 mod shard_handle;

@@ -102,9 +102,9 @@ impl ShardLog for PartitionLog {
 fn code_of(error: &AppendError) -> ErrorCode {
     match error {
         AppendError::NotLeader
-        | AppendError::Refused(AdmissionRefusal::Epoch(_) | AdmissionRefusal::MayOvertake(_)) => {
-            ErrorCode::NotLeaderOrFollower
-        }
+        | AppendError::Refused(
+            AdmissionRefusal::Epoch(_) | AdmissionRefusal::MayOvertake(_) | AdmissionRefusal::NoMemory(_),
+        ) => ErrorCode::NotLeaderOrFollower,
         AppendError::Refused(AdmissionRefusal::NotEnoughReplicas { .. }) => ErrorCode::NotEnoughReplicas,
         AppendError::Refused(AdmissionRefusal::Sequence(error)) => error.code(),
         AppendError::Invalid(_) | AppendError::Mirrored | AppendError::MirrorStopping | AppendError::NoDuplicate => {

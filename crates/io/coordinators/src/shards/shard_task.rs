@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use coordinator::{CoordinatorRecord, CoordinatorResponse, CoordinatorShard, ReplyToken, ShardEffects, Wait};
 use records::{Batch, BatchBuilder, NO_SEQUENCE, NewRecord};
+use replicas::ClientMemory;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TransactionMarker};
@@ -19,6 +20,7 @@ use super::held_replies::HeldReplies;
 use super::image_view::{ImageSource, ImageView};
 use super::load_round::LoadRound;
 use super::loader::{LoadError, load, replay};
+use super::shard_budget::ShardBudget;
 use super::shard_clock::ShardClock;
 use super::shard_gate::ShardGate;
 use super::shard_handle::{Operation, Phase, ShardHandle, ShardState, Write};
@@ -68,6 +70,7 @@ pub(super) struct ShardTask<Kind: CoordinatorKind> {
     /// shard is loaded.
     round: Option<Arc<LoadRound>>,
     gate: ShardGate,
+    budget: ShardBudget,
 }
 
 impl<Kind: CoordinatorKind> ShardTask<Kind> {
@@ -79,6 +82,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         log: Arc<dyn ShardLog>,
         images: Arc<dyn ImageSource>,
         clock: ShardClock,
+        memory: Arc<ClientMemory>,
     ) -> (Self, ShardHandle<Kind>) {
         let (operations, queued) = mpsc::channel(QUEUED_OPERATIONS);
         let state = Arc::new(ShardState::default());
@@ -100,6 +104,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             metrics: ShardMetrics::new(kind.metrics()),
             round: None,
             gate: ShardGate::default(),
+            budget: ShardBudget::new(memory, Kind::STATE),
             kind,
         };
         (task, ShardHandle { operations, state })
@@ -161,6 +166,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         let missing = self.shard.missing_topics(Kind::cluster(&self.image));
         self.state.deleted_topics.lock().extend(missing);
         self.remove_deleted_topics();
+        self.budget.estimate(&self.shard);
         self.metrics.on_loaded(records, took);
         let entries = self.shard.entry_count();
         self.metrics.set_entries(entries);
@@ -193,6 +199,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             timer,
             self.held.next_deadline(),
             self.removal_at,
+            self.budget.due_at,
             self.clock.recheck_at(),
         ]
         .into_iter()
@@ -247,6 +254,11 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         self.next_token += 1;
         if !Kind::is_scrape(&operation.request) {
             self.catch_up();
+            if let Err(refusal) = self.budget.admit(&self.shard, &operation.request) {
+                let _ = operation.response.send(refusal);
+                return;
+            }
+            self.budget.on_change();
         }
         self.waiting.insert(token, operation.response);
         let cluster = Kind::cluster(&self.image);
@@ -285,6 +297,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         if topics.is_empty() {
             return;
         }
+        self.budget.on_change();
         let mut records = self.shard.copies_for_undelete(&topics, Kind::cluster(&self.image));
         records.extend(self.shard.on_topics_deleted(&topics));
         if let Err(error) = self.append(&records, None) {
@@ -303,10 +316,14 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         let now = self.clock.now();
         if self.shard.next_deadline().is_some_and(|at| at <= now) {
             self.catch_up();
+            self.budget.on_change();
             let effects = self.shard.tick(now, Kind::cluster(&self.image));
             self.execute(effects);
         }
         let now = Instant::now();
+        if self.budget.due_at.is_some_and(|at| at <= now) {
+            self.budget.estimate(&self.shard);
+        }
         while let Some(late) = self.held.take_expired(now) {
             self.send(late.token, late.response.with_error(ErrorCode::CoordinatorNotAvailable));
         }

@@ -44,6 +44,7 @@ impl TransactionCluster for ImageView {
 
 impl CoordinatorKind for TransactionKind {
     type Shard = TransactionShard;
+    const STATE: replicas::StateKind = replicas::StateKind::Transactions;
     const TOPIC: &'static str = TRANSACTIONS_TOPIC;
 
     fn new_shard(&self, leader_epoch: LeaderEpoch) -> TransactionShard {

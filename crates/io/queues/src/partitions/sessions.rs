@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use replicas::CountedState;
 use tokio::sync::Notify;
 use types::{ErrorCode, TopicIdPartition};
 
@@ -17,6 +18,9 @@ pub const OPENING_EPOCH: i32 = 0;
 pub const CLOSING_EPOCH: i32 = -1;
 /// All sessions together remember at most this many partitions, which take about 40 MB. Clients may name any partition.
 const PARTITIONS_MAX: usize = 1_000_000;
+/// About the memory of a session, and of each of its partitions.
+const SESSION_BYTES: usize = 1_024;
+const PARTITION_BYTES: usize = 40;
 
 /// What a request says about its session.
 #[derive(Debug)]
@@ -79,9 +83,22 @@ pub(super) struct Sessions {
     by_connection: BTreeMap<u64, Vec<Arc<Session>>>,
     count: usize,
     partitions: usize,
+    counted: CountedState,
 }
 
 impl Sessions {
+    pub(super) fn new(counted: CountedState) -> Self {
+        Self {
+            counted,
+            ..Self::default()
+        }
+    }
+
+    fn count_memory(&mut self) {
+        self.counted
+            .set(self.count * SESSION_BYTES + self.partitions * PARTITION_BYTES);
+    }
+
     pub(super) fn count(&self) -> usize {
         self.count
     }
@@ -129,11 +146,13 @@ impl Sessions {
             self.partitions += partitions.len();
             added.retain(|id| partitions.contains(id));
         }
-        Ok(SessionTurn {
+        let turn = SessionTurn {
             session: Arc::clone(&entry.session),
             partitions: Arc::clone(&entry.partitions),
             added,
-        })
+        };
+        self.count_memory();
+        Ok(turn)
     }
 
     /// Removes the sessions that this connection has opened, and returns them (SHARE-SESSION-1).
@@ -181,6 +200,7 @@ impl Sessions {
         }
         self.count -= 1;
         self.partitions -= partitions.len();
+        self.count_memory();
         session.is_over.store(true, Ordering::Release);
         session.wake.notify_one();
         Some(session)

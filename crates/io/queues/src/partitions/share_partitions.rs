@@ -14,7 +14,7 @@ use logging::RepeatedWarnings;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::{Mutex, RwLock};
 use partition::ReadRole;
-use replicas::{ImageListener, LogReader, Partition, ReplicaManager};
+use replicas::{ImageListener, LogReader, Partition, ReplicaManager, StateKind};
 use share::{AckBatch, SharePartition, Totals, WindowDescription};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
@@ -30,6 +30,8 @@ use crate::share_state::ShareStateClient;
 
 /// Each thread that unpacks may need zstd's largest window and a batch's records, 128 MiB each.
 const UNPACKERS: usize = 4;
+/// The memory that a loaded share-partition counts as: its task, and a usual number of ranges in flight.
+const SHARE_PARTITION_BYTES: usize = 12 << 10;
 /// A stop waits at most this long for acknowledgements. Service managers kill a process after 30 s or more.
 const DRAIN_MAX: Duration = Duration::from_secs(10);
 
@@ -105,7 +107,9 @@ impl SharePartitions {
         Arc::new(Self {
             services: Arc::new(services),
             loaded: Arc::default(),
-            sessions: Mutex::default(),
+            sessions: Mutex::new(Sessions::new(
+                replicas.shared().client_memory().count(StateKind::Queues, 0),
+            )),
         })
     }
 
@@ -113,7 +117,16 @@ impl SharePartitions {
     /// call [`Self::end_session`].
     pub fn begin(&self, request: &SessionRequest<'_>) -> Result<SessionTurn, ErrorCode> {
         let most = self.services.config.share.max_sessions as usize;
-        self.sessions.lock().begin(request, most)
+        let (memory, mut sessions) = (self.services.replicas.shared().client_memory(), self.sessions.lock());
+        // A new group would load its own share-partitions. The groups that this broker serves go on.
+        if request.epoch == super::sessions::OPENING_EPOCH
+            && !sessions.has_group(request.group)
+            && !memory.has_room(StateKind::Queues, false)
+        {
+            memory.count_refusal(StateKind::Queues);
+            return Err(ErrorCode::ShareSessionLimitReached);
+        }
+        sessions.begin(request, most)
     }
 
     /// Releases all that the member of a closed session still holds on this broker.
@@ -241,9 +254,12 @@ impl SharePartitions {
         let led = Arc::new(LedPartition::new(key, leader_epoch, Arc::clone(&self.services)));
         of_group.insert(id, Arc::clone(&led));
         let (loaded, served) = (Arc::clone(&self.loaded), Arc::clone(&led));
+        let memory = self.services.replicas.shared().client_memory();
+        let counted = memory.count(StateKind::Queues, SHARE_PARTITION_BYTES);
         tokio::spawn(async move {
             task::run(&served).await;
             loaded.remove(&served);
+            drop(counted);
         });
         Ok(led)
     }

@@ -17,6 +17,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 use types::TopicName;
 
 use super::ReplicaManager;
+use super::idle_producers::remove_idle_producers;
 use super::requested_syncs::flush_on_demand;
 use super::retention::check_retention;
 use super::sync_turns::SyncTurns;
@@ -98,6 +99,11 @@ pub(crate) fn start(
                 }
             },
         );
+        tokio::spawn(remove_idle_producers(
+            Arc::clone(replicas),
+            at,
+            log.producer_retry_window,
+        ));
         tokio::spawn(check_retention(Arc::clone(replicas), at, log.retention_check_interval));
         tokio::spawn(checkpoint_log_starts(Arc::clone(replicas), at));
     }

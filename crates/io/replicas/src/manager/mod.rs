@@ -9,6 +9,7 @@ mod creation;
 mod directories;
 mod directory_watch;
 mod disk_progress;
+mod idle_producers;
 mod kept_logs;
 mod lost_logs;
 mod lost_records;

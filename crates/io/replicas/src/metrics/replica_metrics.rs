@@ -1,17 +1,21 @@
 //! The counters and gauges of the replicas, their logs and the applied metadata.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 
 use super::TrafficByTopic;
+use crate::ClientMemory;
 
 /// The metrics of a broker's replicas. They measure the same quantities as Kafka's metrics.
 #[derive(Debug, Default)]
 pub struct ReplicaMetrics {
     /// The counters of each topic.
     pub topics: TrafficByTopic,
+    /// The memory for the state of clients.
+    pub client_memory: Arc<ClientMemory>,
     /// Bytes of record batches replicated from leaders.
     pub replicated_bytes: Counter,
     /// ISR shrinks that this broker proposed and the controller committed.

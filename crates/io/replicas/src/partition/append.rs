@@ -13,7 +13,7 @@ use records::{Batch, BatchError, BatchHeader, stamp, stamp_log_append_time};
 use storage::LogError;
 use thiserror::Error;
 use tokio::sync::oneshot;
-use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TransactionMarker};
+use types::{ErrorCode, LeaderEpoch, Offset, ProducerIdAndEpoch, TimestampMs, TransactionMarker};
 
 use super::leader_side::FollowSlot;
 use super::partition::{Partition, Role, State};
@@ -155,6 +155,11 @@ impl Partition {
         if is_produced && acks == Acks::All && self.is_stranded() {
             state.refused_at = Some(steady);
             return Err(AppendError::NotLeader);
+        }
+        // A transaction's first batch was admitted before its verification.
+        if is_produced && !header.is_transactional() {
+            let producer = ProducerIdAndEpoch::new(header.producer_id.0, header.producer_epoch.0);
+            self.admit_producer(&mut state, producer, header.base_sequence, steady)?;
         }
         let decision = state.decide_append(kind, batch, acks, leader_epoch, AppendTimes { now, steady });
         if let Err(AppendError::Refused(AdmissionRefusal::NotEnoughReplicas { .. })) = &decision {

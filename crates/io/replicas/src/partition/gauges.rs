@@ -168,6 +168,7 @@ impl<'a> StateGuard<'a> {
 
     fn publish(&mut self) {
         if std::mem::take(&mut self.changed) {
+            self.partition.count_producers(&mut self.state);
             self.partition.gauges.store(&self.state);
             self.partition.note_activity(&mut self.state);
         }

@@ -26,6 +26,9 @@ mod mirrored;
 #[expect(clippy::module_inception, reason = "the folder's main type")]
 mod partition;
 mod partition_settings;
+mod producer_memory;
+#[cfg(test)]
+mod producer_memory_tests;
 mod progress;
 mod push_stream;
 mod read;

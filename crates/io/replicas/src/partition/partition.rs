@@ -26,6 +26,7 @@ use super::deletion::RetentionPoints;
 use super::gauges::{ReplicaGauges, SharedGauges, StateGuard};
 use super::leader_side::FollowSlot;
 use super::partition_settings::PartitionSettings;
+use super::producer_memory::ProducerMemory;
 use super::progress::FollowProgress;
 use super::stall::StallMark;
 use super::tiered::TierState;
@@ -124,6 +125,7 @@ pub(super) struct State {
     pub(super) redirects: Redirects,
     /// On the leader: transactions whose first batch waits for the transaction coordinator's verification (KIP-890).
     pub(super) guards: TransactionGuards,
+    pub(super) producer_memory: ProducerMemory,
     pub(super) slots: Vec<FollowSlot>,
     /// On a follower: acknowledgements that wait to be sent.
     pub(super) acks: Option<Arc<AckQueue>>,
@@ -243,6 +245,7 @@ impl Partition {
             end_at_round: log.log_end_offset(),
             is_busy: false,
             offsets: LogOffsets::of(&log, high_watermark),
+            producer_memory: ProducerMemory::of(log.producers(), shared.client_memory()),
             log,
             health: Arc::clone(&health),
             settings: Arc::clone(&settings),

@@ -27,6 +27,7 @@ impl Partition {
         let Role::Leader(_) = state.role else {
             return Err(AppendError::NotLeader);
         };
+        self.admit_producer(state, producer, base_sequence, self.shared.steady.now())?;
         let guard = state
             .guards
             .begin(state.log.producers(), producer, base_sequence, version, now);

@@ -35,6 +35,10 @@ const SNAPSHOTS_KEPT: usize = 3;
 /// `kill -9`.
 const SNAPSHOT_INTERVAL_BYTES: u64 = 16 << 20;
 
+/// A replay adds at most this many producers to those of its snapshot, and sheds the oldest ones beyond that (PID-4). The
+/// batches of one snapshot interval have fewer.
+const REPLAYED_PRODUCERS_MAX: usize = 250_000;
+
 /// The producer states of one log, and the bookkeeping for their snapshots.
 #[derive(Debug, Default)]
 pub(crate) struct LogProducers {
@@ -278,7 +282,10 @@ impl Log {
     }
 
     /// Writes a snapshot of the producer states at the log end offset.
-    pub(super) fn write_producer_snapshot(&mut self) -> Result<(), LogError> {
+    ///
+    /// # Errors
+    /// `Storage` if the file can't be written.
+    pub fn write_producer_snapshot(&mut self) -> Result<(), LogError> {
         self.producers.write(&self.files, self.log_end_offset)
     }
 
@@ -299,15 +306,22 @@ impl Log {
             .load(&self.files, (self.segments.first_base_offset(), at_most), now)?;
         let mut from = loaded.unwrap_or(Offset::ZERO).max(self.segments.first_base_offset());
         let mut may_abort = false;
+        let most = self.producers.states.len() + REPLAYED_PRODUCERS_MAX;
         while from < self.log_end_offset {
-            from = self.replay_segment(from, &mut may_abort, now)?;
+            from = self.replay_segment(from, most, &mut may_abort, now)?;
         }
         Ok(may_abort)
     }
 
     /// Applies one segment's batches to the producer states, starting at offset `from`. Returns the next segment's base
     /// offset. Sets `may_abort` at a marker, and at a damaged batch that may hide one.
-    fn replay_segment(&mut self, from: Offset, may_abort: &mut bool, now: TimestampMs) -> Result<Offset, LogError> {
+    fn replay_segment(
+        &mut self,
+        from: Offset,
+        most_producers: usize,
+        may_abort: &mut bool,
+        now: TimestampMs,
+    ) -> Result<Offset, LogError> {
         let request = ReadRequest {
             from,
             max_bytes: 0,
@@ -347,6 +361,7 @@ impl Log {
             if self.producers.on_batch(header, &bytes, now).is_some() {
                 self.on_high_watermark(self.producers.high_watermark);
             }
+            self.producers.states.shed(most_producers);
         }
         Ok(next)
     }

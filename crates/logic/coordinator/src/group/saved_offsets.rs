@@ -52,6 +52,16 @@ impl SavedOffsets {
         Ok(())
     }
 
+    /// About the memory of the copies, and of the notes on commits without a member.
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.bytes
+            + self
+                .standalone
+                .keys()
+                .map(|key| COPY_BYTES / 2 + key.len())
+                .sum::<usize>()
+    }
+
     pub(super) fn get(&self, group_id: &str, id: TopicIdPartition, slot: i8) -> Option<&SavedOffset> {
         self.groups.get(group_id)?.get(&(id, slot)).map(|copy| &**copy)
     }

@@ -13,7 +13,8 @@ use super::record::{RecordKey, ShareSnapshotValue, ShareUpdateValue};
 use super::state::{NO_START_OFFSET, SharePartitionKey, ShareState};
 use crate::effects::append_error_for_clients;
 use crate::{
-    CoordinatorRecord, CoordinatorShard, Effects, RecordError, Reply, ReplyToken, ShardEffects, Wait, refused_replies,
+    CoordinatorRecord, CoordinatorShard, Effects, RecordError, Reply, ReplyToken, ShardEffects, ShardMemory, Wait,
+    refused_replies,
 };
 
 /// A tick adds no further record to a batch of this size.
@@ -280,6 +281,18 @@ impl CoordinatorShard for ShareStateShard {
             wait: Wait::Now,
         };
         self.queued.drain(..).map(refuse).collect()
+    }
+
+    fn memory(&self) -> ShardMemory {
+        /// About the memory of a state without its group id and its batches.
+        const STATE_BYTES: usize = 512;
+        let all = self.entries.iter();
+        let bytes =
+            all.map(|(key, entry)| STATE_BYTES + key.group_id.len() + size_of_val(&entry.stored.state.batches[..]));
+        ShardMemory {
+            entries: bytes.sum(),
+            members: 0,
+        }
     }
 
     fn entry_count(&self) -> usize {

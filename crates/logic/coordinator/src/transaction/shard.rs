@@ -13,8 +13,8 @@ use super::{
 };
 use crate::effects::append_error_for_clients;
 use crate::{
-    CoordinatorRecord, CoordinatorShard, Effects, RecordError, Reply, ReplyToken, ShardEffects, WallShift,
-    refused_replies,
+    CoordinatorRecord, CoordinatorShard, Effects, Growth, RecordError, Reply, ReplyToken, ShardEffects, ShardMemory,
+    WallShift, refused_replies,
 };
 
 /// The longest time that a request waits for markers to be written (TXCO-4). It is far below clients' request timeout.
@@ -24,6 +24,9 @@ const WAIT_MS: i64 = 2_000;
 const WAITING_MAX: usize = 1_024;
 /// How long the transaction coordinator's timers pause after an append to its log has failed.
 const APPEND_RETRY_MS: i64 = 50;
+/// About the memory of a transactional id without its text, and of each partition in its transaction.
+const ID_BYTES: usize = 512;
+const PARTITION_BYTES: usize = 128;
 
 /// The settings of a transaction shard.
 #[derive(Debug, Clone, Copy)]
@@ -386,6 +389,31 @@ impl CoordinatorShard for TransactionShard {
             effects.reply(waiting.token, TransactionResponse::Refused(ErrorCode::NotCoordinator));
         }
         effects.replies
+    }
+
+    fn memory(&self) -> ShardMemory {
+        let all = self.entries.iter();
+        let bytes = all.map(|(id, entry)| ID_BYTES + id.len() + entry.metadata.partitions.len() * PARTITION_BYTES);
+        ShardMemory {
+            entries: bytes.sum(),
+            members: 0,
+        }
+    }
+
+    fn growth(&self, request: &TransactionRequest) -> Option<Growth<TransactionResponse>> {
+        let TransactionRequest::Producer(request) = request else {
+            return None;
+        };
+        let id = &request.transactional_id;
+        let is_new = matches!(request.operation, ProducerOperation::Init(_)) && !self.entries.contains_key(id);
+        is_new.then(|| Growth {
+            memory: ShardMemory {
+                entries: ID_BYTES + id.len(),
+                members: 0,
+            },
+            is_known: false,
+            refusal: TransactionResponse::Refused(ErrorCode::CoordinatorLoadInProgress),
+        })
     }
 
     fn entry_count(&self) -> usize {

@@ -376,3 +376,21 @@ fn transactions_and_ids_expire_by_the_agreed_time() {
         assert_next_record_after(&mut driver, ms);
     }
 }
+
+#[test]
+fn only_a_new_transactional_id_needs_memory() {
+    let init = TransactionRequest::Producer(ProducerRequest {
+        transactional_id: "id".into(),
+        operation: ProducerOperation::Init(InitProducerId {
+            timeout_ms: 5_000,
+            expected: None,
+        }),
+        unused_producer_id: None,
+        confirm_leadership: false,
+    });
+    let mut driver = Driver::load(Vec::new());
+    let growth = driver.shard.growth(&init).unwrap();
+    driver.init(None);
+    assert_eq!(driver.shard.memory(), growth.memory);
+    assert!(driver.shard.growth(&init).is_none());
+}

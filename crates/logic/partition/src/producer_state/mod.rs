@@ -4,8 +4,10 @@
 //!   the producer's last five.
 //! - PID-2: a producer's batches are appended in the order of their sequences.
 //! - PID-3: once a producer id has written with a newer epoch, its older epochs can't write.
-//! - PID-4: the number of producers is bounded. The producer that has been idle for longest is removed first. A
-//!   producer with an open transaction is never removed, because the last stable offset depends on that transaction.
+//! - PID-4: a lack of memory never lets a retry be appended twice. A leader removes only producers that have been idle
+//!   for the retry window (`retry_window`), and makes new ones wait (`newcomers`). A replica that can't refuse batches may
+//!   shed younger states. It then refuses these producers until their window has passed. A producer with an open
+//!   transaction is never removed, because the last stable offset depends on that transaction.
 //! - PID-5: an unknown producer must start at sequence 0, unless its state may have been removed. Removal is ruled out
 //!   if two conditions hold. The producer id was allocated after this replica opened its log, and it is higher than
 //!   every id that the replica has removed. A marker alone doesn't make a producer's sequence known.
@@ -21,6 +23,8 @@
 
 mod check;
 mod entry;
+mod newcomers;
+mod retry_window;
 mod snapshot;
 mod states;
 #[cfg(test)]
@@ -29,5 +33,7 @@ mod tests;
 pub(crate) use check::check_producer_epoch;
 pub use check::{Admission, SequenceError};
 pub use entry::{BATCHES_RETAINED, BatchMetadata, ProducerEntry};
+pub use newcomers::{Arrival, Newcomers};
+pub use retry_window::RetryWindow;
 pub use snapshot::{SnapshotError, decode_snapshot, encode_snapshot};
-pub use states::{CompletedTransaction, MAX_PRODUCERS, ProducerStates};
+pub use states::{CompletedTransaction, ProducerStates};

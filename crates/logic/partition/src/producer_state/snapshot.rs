@@ -11,6 +11,9 @@
 //! earlier batches as out of order. Klamm writes an entry for each retained batch of a producer, oldest first. Kafka
 //! can still read such a file. It keeps only each producer's last entry, which is the one that Kafka would have
 //! written.
+//!
+//! While states are shed (PID-4), the first entry has no batch, and its id is -2 minus the highest shed id. No producer
+//! has such an id, and earlier releases skip the entry.
 
 use records::NO_SEQUENCE;
 use thiserror::Error;
@@ -51,10 +54,10 @@ pub fn encode_snapshot(states: &ProducerStates) -> Vec<u8> {
     out.extend(VERSION.to_be_bytes());
     out.extend([0; 4]);
     out.extend([0; 4]);
-    // The count stays far below `i32::MAX`. Each producer has at most five entries, and only producers with open
-    // transactions are kept beyond `MAX_PRODUCERS`.
+    // The count stays far below `i32::MAX`. Each producer has at most five entries, and the node's memory
+    // bounds the producers.
     let mut count = 0_i32;
-    for entry in states.entries() {
+    for entry in states.shed_entry().iter().chain(states.entries()) {
         let mut rows = 0;
         let mut batches = entry.batches().peekable();
         while let Some(batch) = batches.next() {

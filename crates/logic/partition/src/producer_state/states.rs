@@ -8,12 +8,6 @@ use types::{Offset, ProducerId, TimestampMs};
 
 use super::{BatchMetadata, ProducerEntry};
 
-/// The default limit on producers per partition. The state of that many producers takes about 20 MB. Without a limit,
-/// clients that create a producer for every message would fill the broker's memory. Above the limit, the producer that
-/// has been idle for longest is removed. That producer can still write, but a retry of one of its last batches would be
-/// appended twice.
-pub const MAX_PRODUCERS: usize = 100_000;
-
 /// A transaction that a marker has ended, for the transaction index and the last stable offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CompletedTransaction {
@@ -35,6 +29,14 @@ struct Known {
     seen: TimestampMs,
 }
 
+/// What remains of the states that were removed although their producers may still retry (PID-4).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Shed {
+    highest_id: ProducerId,
+    /// The last write of any of them.
+    seen: TimestampMs,
+}
+
 /// The producers of one partition. The maps are ordered, so that equal logs result in equal snapshots.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerStates {
@@ -46,7 +48,7 @@ pub struct ProducerStates {
     open: BTreeMap<Offset, ProducerId>,
     /// A producer with a lower id may have written to this partition, even if no state exists for it (PID-5).
     forgotten_below: ProducerId,
-    max_producers: usize,
+    shed: Option<Shed>,
 }
 
 impl Default for ProducerStates {
@@ -56,22 +58,15 @@ impl Default for ProducerStates {
 }
 
 impl ProducerStates {
-    /// Creates an empty state that holds at most [`MAX_PRODUCERS`] producers.
+    /// Creates an empty state.
     #[must_use]
     pub fn new() -> Self {
-        Self::with_max_producers(MAX_PRODUCERS)
-    }
-
-    /// Creates an empty state that holds at most `max_producers` producers. Producers with open transactions are never
-    /// removed, so they can push the count above this limit.
-    #[must_use]
-    pub fn with_max_producers(max_producers: usize) -> Self {
         Self {
             producers: BTreeMap::new(),
             idle: BTreeSet::new(),
             open: BTreeMap::new(),
             forgotten_below: ProducerId(0),
-            max_producers,
+            shed: None,
         }
     }
 
@@ -183,7 +178,10 @@ impl ProducerStates {
     /// batches to them gives the present states.
     #[must_use]
     pub fn before(&self, offset: Offset) -> Self {
-        let mut earlier = Self::with_max_producers(self.max_producers);
+        let mut earlier = Self {
+            shed: self.shed,
+            ..Self::new()
+        };
         for (id, Known { entry, seen }) in &self.producers {
             if entry.batches().next().is_some_and(|first| first.last_offset >= offset) {
                 // Its sequence at `offset` is unknown. An entry without batches would demand sequence 0.
@@ -227,6 +225,8 @@ impl ProducerStates {
         for loaded in entries {
             if loaded.producer_id.0 >= 0 {
                 self.change(loaded.producer_id, now, |entry| *entry = loaded);
+            } else if loaded.producer_id.0 < -1 {
+                self.note_shed(ProducerId(-2 - loaded.producer_id.0), now);
             }
         }
     }
@@ -234,6 +234,7 @@ impl ProducerStates {
     /// Removes producers that have written nothing for `expiration_ms` (`producer.id.expiration.ms`), except those with
     /// an open transaction. Returns how many were removed.
     pub fn expire(&mut self, now: TimestampMs, expiration_ms: i64) -> usize {
+        self.shed.take_if(|shed| now.since(shed.seen) >= expiration_ms);
         let mut expired = 0;
         while let Some(&(seen, producer_id)) = self.idle.first() {
             if now.since(seen) < expiration_ms {
@@ -243,6 +244,41 @@ impl ProducerStates {
             expired += 1;
         }
         expired
+    }
+
+    /// Removes the producers that have been idle for longest, whatever their age, until `kept` are left besides those
+    /// with an open transaction. Until their states would have expired, [`Self::may_have_shed`] holds for them.
+    pub fn shed(&mut self, kept: usize) {
+        while self.idle.len() > kept
+            && let Some(&(seen, producer_id)) = self.idle.first()
+        {
+            self.forget(seen, producer_id);
+            self.note_shed(producer_id, seen);
+        }
+    }
+
+    /// Whether a batch of this unknown producer may be a retry that this replica can't recognise.
+    #[must_use]
+    pub fn may_have_shed(&self, producer_id: ProducerId) -> bool {
+        self.shed.is_some_and(|shed| producer_id <= shed.highest_id)
+    }
+
+    /// Whether [`Self::may_have_shed`] holds for any producer.
+    #[must_use]
+    pub fn has_shed(&self) -> bool {
+        self.shed.is_some()
+    }
+
+    /// The entry that stands for the shed states in a snapshot.
+    pub(super) fn shed_entry(&self) -> Option<ProducerEntry> {
+        let id = (-2_i64).saturating_sub(self.shed?.highest_id.0);
+        Some(ProducerEntry::new(ProducerId(id)))
+    }
+
+    fn note_shed(&mut self, highest_id: ProducerId, seen: TimestampMs) {
+        let shed = self.shed.get_or_insert(Shed { highest_id, seen });
+        shed.highest_id = shed.highest_id.max(highest_id);
+        shed.seen = shed.seen.max(seen);
     }
 
     /// Applies `change` to one producer's state, and updates the indexes of idle producers and open transactions.
@@ -264,18 +300,6 @@ impl ProducerStates {
             None => {
                 self.idle.insert((now, producer_id));
             }
-        }
-        self.evict(producer_id);
-    }
-
-    fn evict(&mut self, newest: ProducerId) {
-        while self.producers.len() > self.max_producers {
-            // Never remove the producer that has just written. It can appear to be the longest idle if the clock
-            // was set back.
-            let Some(&(seen, producer_id)) = self.idle.iter().find(|(_, id)| *id != newest) else {
-                return;
-            };
-            self.forget(seen, producer_id);
         }
     }
 

@@ -287,17 +287,31 @@ fn idle_producers_expire_unless_a_transaction_is_open() {
 }
 
 #[test]
-fn above_the_limit_the_producer_that_was_idle_for_longest_is_removed() {
-    let mut states = ProducerStates::with_max_producers(2);
+fn shedding_spares_transactions_and_is_remembered_until_the_states_would_have_expired() {
+    let mut states = ProducerStates::new();
     states.on_append(&transactional(batch(1, 0, 0, 1, 0)), TimestampMs(0));
-    states.on_append(&batch(2, 0, 0, 1, 1), TimestampMs(10));
-    states.on_append(&batch(3, 0, 0, 1, 2), TimestampMs(5));
-    let left: Vec<_> = states.entries().map(|entry| entry.producer_id.0).collect();
-    assert_eq!(
-        left,
-        [1, 3],
-        "the one with a transaction and the one that has just written stay"
-    );
+    states.on_append(&batch(3, 0, 0, 1, 1), TimestampMs(5));
+    states.on_append(&batch(2, 0, 0, 1, 2), TimestampMs(10));
+    states.shed(1);
+    let mut restarted = ProducerStates::new();
+    restarted.load(decode_snapshot(&encode_snapshot(&states)).unwrap(), TimestampMs(5));
+    for mut states in [states, restarted] {
+        states.expire(TimestampMs(104), 100);
+        let left: Vec<_> = states.entries().map(|entry| entry.producer_id.0).collect();
+        assert_eq!(left, [1, 2]);
+        assert_eq!([3, 4].map(|id| states.may_have_shed(ProducerId(id))), [true, false]);
+        states.expire(TimestampMs(105), 100);
+        assert!(!states.has_shed());
+    }
+}
+
+#[test]
+fn a_retry_is_recognised_after_many_other_producers() {
+    let (mut states, first) = (ProducerStates::new(), batch(0, 0, 0, 1, 0));
+    for producer_id in (0..=100_000).map(ProducerId) {
+        states.on_append(&BatchHeader { producer_id, ..first }, NOW);
+    }
+    assert!(matches!(states.check(&first), Ok(Admission::Duplicate { .. })));
 }
 
 /// The body of a snapshot file, written by hand from Kafka's schema. It has one producer with a batch and an open
@@ -522,7 +536,7 @@ proptest! {
     fn no_stream_of_batches_makes_the_state_panic_or_grow_beyond_its_bound(
         headers in proptest::collection::vec((0_i64..20, any::<i16>(), any::<i32>(), any::<bool>()), 0..60)
     ) {
-        let mut states = ProducerStates::with_max_producers(3);
+        let mut states = ProducerStates::new();
         for (at, (pid, epoch, sequence, in_transaction)) in headers.into_iter().enumerate() {
             let mut header = batch(pid, epoch, sequence, 2, 2 * at as i64);
             if in_transaction && pid < 2 {
@@ -530,6 +544,7 @@ proptest! {
             }
             let _ = states.check(&header);
             states.on_append(&header, TimestampMs(at as i64));
+            states.shed(3);
             prop_assert!(states.len() <= 3 + 2);
         }
     }

@@ -411,3 +411,36 @@ async fn a_coordinator_without_a_lease_returns_stable_offsets_only_if_its_log_st
     shard.log.commit_all();
     assert_eq!(error_of(followed.await.unwrap()), ErrorCode::None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn without_memory_stored_groups_load_and_go_on_and_a_new_one_waits_for_a_deletion() {
+    let log: Arc<FakeLog> = Arc::default();
+    let first = Shard::start(&log);
+    first.active().await;
+    let answered = first.commit(7).await;
+    log.commit_all();
+    answered.await.unwrap();
+    log.depose();
+    first.task.await.unwrap();
+    assert_eq!(first.memory.used_bytes(replicas::StateKind::Groups), 0);
+
+    log.elect();
+    let shard = Shard::start(&log);
+    shard.memory.set_node_limit(8 << 10);
+    shard.active().await;
+    let write = async |request| {
+        let answered = shard.write(request).await;
+        log.commit_all();
+        answered.await.unwrap()
+    };
+    let mut other = commit(1);
+    if let GroupRequest::OffsetCommit(request) = &mut other {
+        request.group_id = "other".to_owned();
+    }
+    let refused = shard.send(other.clone()).await.await.unwrap();
+    assert_eq!(error_of(refused), ErrorCode::CoordinatorLoadInProgress);
+    assert_eq!(error_of(write(commit(8)).await), ErrorCode::None);
+    write(GroupRequest::DeleteGroups(vec!["g".to_owned()])).await;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(error_of(write(other).await), ErrorCode::None);
+}

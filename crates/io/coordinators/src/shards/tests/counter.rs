@@ -166,6 +166,10 @@ impl CoordinatorShard for CounterShard {
         self.release(ErrorCode::NotCoordinator, |_| true).replies
     }
 
+    fn memory(&self) -> coordinator::ShardMemory {
+        coordinator::ShardMemory::default()
+    }
+
     fn entry_count(&self) -> usize {
         1
     }

@@ -41,6 +41,7 @@ pub(in crate::shards) struct LedShard<Kind: CoordinatorKind> {
     pub(in crate::shards) handle: ShardHandle<Kind>,
     pub(in crate::shards) task: JoinHandle<()>,
     pub(super) gate: ShardGate,
+    pub(in crate::shards) memory: Arc<replicas::ClientMemory>,
 }
 
 impl<Kind: CoordinatorKind> LedShard<Kind> {
@@ -51,6 +52,7 @@ impl<Kind: CoordinatorKind> LedShard<Kind> {
         leader_epoch: i32,
         topics: &'static [&'static str],
     ) -> Self {
+        let memory = Arc::default();
         let (task, handle) = ShardTask::new(
             Arc::new(kind),
             PartitionIndex(0),
@@ -58,6 +60,7 @@ impl<Kind: CoordinatorKind> LedShard<Kind> {
             Arc::clone(log) as Arc<dyn ShardLog>,
             Arc::new(Topics(topics)),
             ShardClock::new(Arc::new(RuntimeClock(tokio::time::Instant::now()))),
+            Arc::clone(&memory),
         );
         let gate = ShardGate::default();
         Self {
@@ -65,6 +68,7 @@ impl<Kind: CoordinatorKind> LedShard<Kind> {
             handle,
             task: tokio::spawn(task.behind(gate.clone()).run()),
             gate,
+            memory,
         }
     }
 

@@ -10,7 +10,7 @@ use crate::group::classic::ClassicGroup;
 use crate::group::record::SavedKey;
 use crate::{
     ClusterView, CoordinatorRecord, CoordinatorShard, GroupEffects, GroupRequest, GroupResponse, GroupState,
-    GroupUndo as Undo, Reply, ReplyToken, WallShift,
+    GroupUndo as Undo, Growth, Reply, ReplyToken, ShardMemory, WallShift,
 };
 
 /// The minimum delay before the next check for expired offsets, after an append to the log has failed.
@@ -215,6 +215,14 @@ impl CoordinatorShard for GroupShard {
         let mut records = self.tombstones_of(topics);
         records.extend(self.forget_share_topics(topics));
         records
+    }
+
+    fn memory(&self) -> ShardMemory {
+        self.estimate_memory()
+    }
+
+    fn growth(&self, request: &GroupRequest) -> Option<Growth<GroupResponse>> {
+        self.growth_by(request)
     }
 
     fn entry_count(&self) -> usize {

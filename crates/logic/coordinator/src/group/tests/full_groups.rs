@@ -76,3 +76,18 @@ fn a_static_member_comes_back_to_a_full_group_with_the_classic_protocol() {
         assert_eq!(group.describe().members.len(), 3);
     }
 }
+
+#[test]
+fn only_new_members_need_memory() {
+    let consumers = full().shell.shard;
+    let growth = |request| consumers.growth(&GroupRequest::ConsumerGroupHeartbeat(Box::new(request)));
+    assert!(growth(static_joining("m0", "i0")).is_none());
+    assert!(growth(static_joining("restarted", "i0")).is_none());
+    let new = growth(joining("new", &["t"])).unwrap();
+    assert!(new.is_known && new.memory.entries == 0);
+    assert!((1..consumers.memory().members / 3).contains(&new.memory.members));
+
+    let classic = Shell::stable(GroupConfig::default(), &["a"]).shard;
+    let grows = |request| classic.growth(&GroupRequest::JoinGroup(Box::new(request))).is_some();
+    assert_eq!([join("a", "b"), join("", "b")].map(grows), [false, true]);
+}
