@@ -166,8 +166,12 @@ impl Connection {
             let is_appending = self.client.pending_append.try_lock().is_err();
             self.unappended.take_if(|_| !is_appending);
             let may_read = open && !is_appending && held.is_none() && muted.is_none() && self.has_room(&in_flight);
+            // The connection never queues for this lock. It would get it from a handler that is about to lock again.
+            let pending_append = &self.client.pending_append;
+            let has_appended = move || is_appending && pending_append.try_lock().is_ok();
             let request = tokio::select! {
-                done = in_flight.next(), if !in_flight.is_empty() => {
+                done = in_flight.next(has_appended), if !in_flight.is_empty() => {
+                    let Some(done) = done else { continue };
                     if misdirected::is_stuck(done.started.api) && !self.client.address.to_canonical().is_loopback() {
                         closing.get_or_insert(End::Misdirected);
                     }
@@ -175,7 +179,13 @@ impl Connection {
                         || in_flight.holds_memory()
                         || self.unappended.is_some()
                         || held.as_ref().is_some_and(|held| held.room.is_some());
-                    if let Err(end) = self.answer(&mut sink, done, holds_requests).await {
+                    // A later request may stand in the line for the CPU, and must not hold it up.
+                    let answered = tokio::select! {
+                        biased;
+                        answered = self.answer(&mut sink, done, holds_requests) => answered,
+                        never = in_flight.advance() => match never {},
+                    };
+                    if let Err(end) = answered {
                         return end;
                     }
                     last_active = Instant::now();
@@ -207,7 +217,6 @@ impl Connection {
                     last_active = Instant::now();
                     continue;
                 }
-                () = async { drop(self.client.pending_append.lock().await) }, if is_appending => continue,
                 _ = stop.next(), if open => {
                     closing = Some(End::Quiet("this node is stopping"));
                     continue;
@@ -278,10 +287,16 @@ impl Connection {
         };
         let mut work = self.dispatcher.dispatch(request);
         if is_fetch {
-            work = Box::pin(Arc::clone(&self.settings.turns).run(work));
+            work = self.settings.turns.pace(work, || true);
         }
         let started = Started { api, started, bytes };
         in_flight.start(started, work, room).await;
+        if is_produce && self.client.pending_append.try_lock().is_err() {
+            // Hundreds of requests may wait for the same disk, and would then all append at once.
+            let client = Arc::clone(&self.client);
+            let is_appending = move || client.pending_append.try_lock().is_err();
+            in_flight.wrap_newest(|work| self.settings.turns.pace(work, is_appending));
+        }
         if let Some(turn) = turn {
             self.settings.turns.spend(turn.elapsed());
         }
@@ -296,7 +311,7 @@ impl Connection {
         remember_software(&self.client, header, body);
     }
 
-    /// Writes a response. Later requests stand still meanwhile, and `holds_requests` says whether they have memory.
+    /// Writes a response. `holds_requests` says whether later requests keep memory meanwhile.
     async fn answer<W: AsyncWrite + Unpin>(&self, sink: &mut W, done: Done, holds_requests: bool) -> Result<(), End> {
         let Started { api, started, .. } = done.started;
         self.metrics

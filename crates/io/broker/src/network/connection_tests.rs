@@ -11,6 +11,8 @@ use super::*;
 use crate::apis::Handling;
 use crate::apis::fixture::exhaust;
 
+const DELAYED: i32 = 100;
+
 /// A fake dispatcher's state. The test decides when each request is answered. The order in which the handlers were
 /// polled is recorded.
 #[derive(Debug, Default)]
@@ -35,6 +37,7 @@ impl Dispatcher for Scripted {
         if let Some(wait) = script.mute.lock().take() {
             request.client.mute(wait);
         }
+        let client = Arc::clone(&request.client);
         async move {
             // A negative id stands for a partition of another broker.
             if id < 0 {
@@ -42,6 +45,13 @@ impl Dispatcher for Scripted {
                 return Self::frame(id);
             }
             script.polled.lock().push(id);
+            // This request waits twice before its append, as for the disk and then for its check.
+            if id == DELAYED {
+                for _ in 0..2 {
+                    let _pending = client.pending_append.try_lock();
+                    tokio::time::sleep(Duration::from_secs(2)).await;
+                }
+            }
             let (answer, answered) = oneshot::channel();
             script.waiting.lock().push((id, answer));
             answered.await.unwrap()
@@ -420,4 +430,18 @@ async fn a_misdirected_clients_input_is_discarded_until_it_closes_or_the_time_is
         session.task.await.unwrap();
         assert_eq!(began.elapsed() < LINGER, closes);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_delayed_append_keeps_its_memory_and_is_never_overtaken() {
+    let memory = little_memory();
+    let mut session = Session::within(&memory);
+    assert!(session.takes(&request(ApiKey::Produce, DELAYED, 60_000)).await);
+    session.send(ApiKey::Produce, 1).await;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(session.script.polled(), [DELAYED]);
+    assert!(memory.produce_requests.used_bytes() > 0);
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    assert_eq!(session.script.polled(), [DELAYED, 1]);
+    assert_eq!(memory.produce_requests.used_bytes(), 0);
 }

@@ -68,8 +68,8 @@ impl InFlight {
         self.queue.push_back((started, progress));
     }
 
-    /// Waits for the next response in order. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Done {
+    /// Waits for the next response in order. Returns `None` if the handlers make `is_over` true first. Cancel-safe.
+    pub(super) async fn next(&mut self, is_over: impl Fn() -> bool) -> Option<Done> {
         poll_fn(|context| {
             for (_, progress) in &mut self.queue {
                 progress.advance(context);
@@ -78,12 +78,21 @@ impl InFlight {
                 .queue
                 .pop_front_if(|(_, progress)| matches!(progress, Progress::Finished(_)));
             let Some((started, Progress::Finished(handled))) = first else {
-                return Poll::Pending;
+                return if is_over() { Poll::Ready(None) } else { Poll::Pending };
             };
             self.bytes -= started.bytes;
-            Poll::Ready(Done { started, handled })
+            Poll::Ready(Some(Done { started, handled }))
         })
         .await
+    }
+
+    /// Replaces the newest request's handler, unless it has finished.
+    pub(super) fn wrap_newest(&mut self, wrap: impl FnOnce(Handling) -> Handling) {
+        if let Some((_, Progress::Running { work, .. })) = self.queue.back_mut() {
+            let placeholder: Handling = Box::pin(std::future::pending::<Handled>());
+            let inner = std::mem::replace(work, placeholder);
+            *work = wrap(inner);
+        }
     }
 
     /// Keeps the handlers running, and leaves their responses in the queue.

@@ -63,8 +63,16 @@ impl Turns {
         self.spent_nanos.fetch_add(time.as_nanos() as u64, Relaxed);
     }
 
-    /// Runs a handler, with a turn for each step. The caller waits for the first one and counts it (CONN-1).
-    pub(super) async fn run(self: Arc<Self>, mut work: Handling) -> Handled {
+    /// Gives a handler a turn for each step but its first, for as long as it `needs_turn`.
+    pub(super) fn pace(
+        self: &Arc<Self>,
+        work: Handling,
+        needs_turn: impl Fn() -> bool + Send + Sync + 'static,
+    ) -> Handling {
+        Box::pin(Arc::clone(self).run(work, needs_turn))
+    }
+
+    async fn run(self: Arc<Self>, mut work: Handling, needs_turn: impl Fn() -> bool) -> Handled {
         let mut began: Option<Instant> = None;
         loop {
             let mut has_stepped = false;
@@ -80,6 +88,9 @@ impl Turns {
             });
             if let Some(handled) = step.await {
                 return handled;
+            }
+            if !needs_turn() {
+                return work.await;
             }
             self.wait().await;
             began = Some(Instant::now());

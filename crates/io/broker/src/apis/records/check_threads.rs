@@ -113,8 +113,8 @@ async fn turn<T: Send + 'static>(
     };
     match Arc::clone(threads).try_acquire_owned() {
         Ok(permit) => drop(run(reply, permit)),
-        // A task of its own waits for the thread. A connection doesn't poll its requests while it writes, so a client
-        // that doesn't read its responses would otherwise keep the thread's permit unused.
+        // A task of its own waits for the thread. A request that waits for its turn on the CPU isn't polled, and
+        // would otherwise keep the thread's permit unused.
         Err(_) => {
             let free = Arc::clone(threads).acquire_owned();
             tokio::spawn(async move {
