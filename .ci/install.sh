@@ -62,6 +62,12 @@ install_java() {
 
 install_python() { python3 -c 'import ensurepip, pip' 2>/dev/null || install no-pip python3 python3-pip python3-venv; }
 
+# For tests/overload: pinned versions of librdkafka, ruff and mypy.
+install_python_tools() {
+  install_python
+  bash tests/overload/run.sh prepare
+}
+
 install_clients() {
   install kcat kcat
   install curl curl

@@ -17,6 +17,7 @@ download() {
   install_site_tools
   install_faults
   install_clients
+  install_python_tools
   bash tests/compat/run.sh --prepare --quick
   bash tests/compat/diff/run.sh --prepare
   bash tests/compat/schemas/run.sh prepare quick
@@ -38,6 +39,8 @@ section_build() {
   check shellcheck shellcheck --external-sources .ci/run .ci/*.sh tests/upgrade/*.sh tests/console/run.sh tests/mirror/*.sh tests/bucket/*.sh tests/ports/*.sh \
     tests/compat/java/controllers.sh deploy/*.sh deploy/docker/root/opt/kafka/*.sh
   check actionlint actionlint
+  install_python_tools
+  check 'ruff, mypy and shellcheck of tests/overload' bash tests/overload/run.sh lint
 }
 
 # The site, all links to and in the manual, its summary, and the length of the guide's pages.

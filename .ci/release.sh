@@ -4,7 +4,7 @@
 # must take less than 30 minutes on two cores.
 
 # shellcheck disable=SC2034 # run reads it.
-sections=(build logic keeping processes damage queues ordered mirror bucket stores trust balance scale hosts growth differ clients schemas console image packages kubernetes upgrade ports)
+sections=(build logic keeping processes damage queues ordered mirror bucket stores trust balance scale hosts growth overload differ clients schemas console image packages kubernetes upgrade ports)
 
 use_shipped_binary() {
   install_compiler
@@ -157,6 +157,16 @@ section_growth() {
   step '100,000 metadata changes and a million connections' cargo xtask test cluster scaling::long_run:: -- --ignored --show-output
 }
 
+# Nodes in cgroups get more load than their disks, memory, CPU and links can take.
+section_overload() {
+  install_faults
+  install_java
+  install openssl openssl
+  install_python_tools
+  use_shipped_binary
+  step scenarios bash tests/overload/run.sh
+}
+
 # The same requests go to a running Apache Kafka and to Klamm.
 section_differ() {
   install_clients
@@ -204,6 +214,7 @@ section_image() {
   use_shipped_binary
   use_compose_v2
   step compose bash tests/compat/compose.sh
+  step 'compose under overload' bash tests/overload/run.sh compose
   step "the image's contract" bash tests/compat/image/contract.sh
   from_conda node-22 'nodejs>=22.22'
   step Testcontainers bash tests/compat/image/testcontainers.sh

@@ -1,0 +1,1 @@
+"""The clients that overload a cluster."""

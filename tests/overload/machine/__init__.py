@@ -1,0 +1,1 @@
+"""The scarce resources of a node: cgroups, disks and links."""

@@ -1,0 +1,147 @@
+"""Goals 1 and 2: disks that are slow, or stall."""
+
+import math
+from time import monotonic
+
+from cluster import Cluster
+from lab import MB, Lab
+from loads.backfill import Backfill, Replay, filled_topic
+from loads.crowd import HEAVY_CLIENTS
+from nodes import Nodes
+from witnesses.bystanders import Bystanders
+from witnesses.diagnosis import Diagnosis, judge_recovery
+from witnesses.roles import Roles
+
+# A disk counts as stalled after 10 s. The first sync may begin a few seconds after the stall.
+FAILOVER_SECONDS = 20
+
+
+def slow_disks(lab: Lab) -> None:
+    """Producers offer four times the 4 MB/s of the disks, for ten minutes."""
+    _outrun_disks(lab, 4 * MB, memory_bytes=256 * MB, seconds=30 if lab.short else 600)
+
+
+def full_size(lab: Lab) -> None:
+    """A backfill of 10 GB on disks of 50 MB/s. It needs 32 GB in TMPDIR."""
+    _outrun_disks(lab, 50 * MB, memory_bytes=2048 * MB, seconds=1200, total_bytes=(1536 if lab.short else 10_240) * MB)
+
+
+def _outrun_disks(lab: Lab, rate: int, memory_bytes: int, seconds: int, total_bytes: float = math.inf) -> None:
+    nodes = Nodes(lab, memory_bytes=memory_bytes)
+    disks = nodes.add_disks().values()
+    nodes.start()
+    nodes.create_topic("backfill", 6)
+    bystanders, roles = Bystanders(nodes), Roles(nodes)
+    for disk in disks:
+        disk.limit(rate)
+
+    backfill = Backfill(nodes, "backfill", total_bytes, 4 * rate, queue_bytes=rate)
+    diagnosis = Diagnosis(nodes, "disk", nodes.brokers, HEAVY_CLIENTS)
+    # The page cache absorbs the beginning, which would flatter the goodput.
+    nodes.run_for(8)
+    began, acknowledged, written = monotonic(), backfill.acknowledged_bytes(), sum(disk.bytes_written() for disk in disks)
+    nodes.run_until(backfill.has_ended, seconds)
+    possible = rate * (monotonic() - began)
+    written = sum(disk.bytes_written() for disk in disks) - written
+    lab.at_least(f"goal 1, goodput of {rate // MB} MB/s", 100 * (backfill.acknowledged_bytes() - acknowledged) / possible, 80, "%")
+    lab.at_most("the limit has held: the disks wrote", 100 * written / len(disks) / possible, 110, "%")
+    diagnosis.judge()
+
+    backfill.stop()
+    judge_recovery(nodes)
+    roles.judge()
+    bystanders.judge()
+    for disk in disks:
+        disk.release()
+    Replay(backfill).judge()
+
+
+def all_disks_stall(lab: Lab) -> None:
+    """All disks stall for 60 s, under producers that fill the page cache."""
+    nodes = Nodes(lab, memory_bytes=256 * MB)
+    disks = nodes.add_disks().values()
+    nodes.start()
+    nodes.create_topic("backfill", 3)
+    bystanders, roles = Bystanders(nodes), Roles(nodes)
+    backfill = Backfill(nodes, "backfill", rate=2 * MB)
+    lab.wait_for("the first records", backfill.acknowledged_bytes)
+
+    for disk in disks:
+        disk.stall()
+    diagnosis = Diagnosis(nodes, "disk", nodes.brokers, HEAVY_CLIENTS)
+    nodes.run_for(30 if lab.short else 60)
+    lab.at_most("nodes that fail their liveness probe", sum(node.page("/healthz") is None for node in nodes.all), 0)
+    diagnosis.judge()
+
+    released = monotonic()
+    for disk in disks:
+        disk.release()
+    lab.at_most("goal 2, all partitions take writes after", nodes.run_until(lambda: bystanders.have_written_since(released), 30), 5, "s")
+    backfill.stop()
+    judge_recovery(nodes)
+    roles.judge()
+    bystanders.judge()
+    Replay(backfill).judge()
+
+
+def one_disk_stalls(lab: Lab) -> None:
+    """The disk of the active controller stalls. Its leaderships move, and it returns without a restart."""
+    nodes = Nodes(lab)
+    disks = nodes.add_disks()
+    nodes.start()
+    bystanders = Bystanders(nodes)
+    victim = nodes.active_controller()
+    others = Cluster(lab, {id: address for id, address in nodes.brokers.items() if id != victim.id})
+
+    def leaders() -> set[int]:
+        return {partition.leader for topic in nodes.topics for partition in others.partitions(topic).values()}
+
+    def others_lead() -> bool:
+        found = leaders()
+        return bool(found) and found <= others.brokers.keys()
+
+    def judge_writes(what: str) -> None:
+        moment = monotonic()
+        lab.at_most(what, nodes.run_until(lambda: bystanders.have_written_since(moment), 30), 5, "s")
+
+    assert victim.id in leaders()
+    disks[victim.id].stall()
+    diagnosis = Diagnosis(nodes, "disk", [victim.id])
+    lab.at_most("the other nodes lead all partitions after", nodes.run_until(others_lead, 40), FAILOVER_SECONDS, "s")
+    judge_writes("then all partitions take writes after")
+    nodes.run_for(5 if lab.short else 40)
+    lab.at_most("nodes that fail their liveness probe", sum(node.page("/healthz") is None for node in nodes.all), 0)
+    diagnosis.judge()
+
+    disks[victim.id].release()
+    judge_recovery(nodes)
+    nodes.change("cluster", "elect", "--all")
+    lab.at_most("the node leads again after", nodes.run_until(lambda: victim.id in leaders(), 30), 10, "s")
+    judge_writes("then all partitions take writes after")
+    bystanders.judge(without=victim.id)
+
+
+def slow_reads(lab: Lab) -> None:
+    """Consumers replay records that aren't in the page cache, from disks of 1 MB/s."""
+    rate, seconds = MB, 20 if lab.short else 45
+    nodes = Nodes(lab)
+    disks = nodes.add_disks().values()
+    nodes.start()
+    history = filled_topic(nodes, "history", 12, len(disks) * rate * seconds)
+    bystanders, roles = Bystanders(nodes), Roles(nodes)
+    for disk in disks:
+        disk.evict("history")
+        disk.limit(rate)
+
+    before = sum(disk.bytes_read() for disk in disks)
+    replay = Replay(history, 6 if lab.short else 30)
+    diagnosis = Diagnosis(nodes, "disk", nodes.brokers, HEAVY_CLIENTS)
+    lasted = nodes.run_until(lambda: replay.progress() >= 1, 3 * seconds) or math.inf
+    lab.at_least(f"goodput of {rate // MB} MB/s", 100 * seconds / lasted, 70, "%")
+    from_disks = sum(disk.bytes_read() for disk in disks) - before
+    lab.at_least("the cache was cold: the disks delivered", 100 * from_disks / history.acknowledged_bytes(), 70, "%")
+    diagnosis.judge()
+    replay.judge()
+    judge_recovery(nodes)
+    roles.judge()
+    bystanders.judge()

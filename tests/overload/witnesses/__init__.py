@@ -1,0 +1,1 @@
+"""The light clients that show what a load does to everybody else."""
