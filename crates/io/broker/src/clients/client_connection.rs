@@ -10,6 +10,7 @@ use metadata::proto::Origin;
 use parking_lot::Mutex;
 use replicas::Reservation;
 use tokio::time::Instant;
+use types::TopicIdPartition;
 
 use super::client_usage::UsageMeter;
 use super::{KnownDepartures, QuotaClient};
@@ -42,6 +43,8 @@ pub struct ClientConnection {
     /// Locked by a Produce request while it waits for a check or for the transaction coordinator before appending. The
     /// connection reads no further request meanwhile, so appends stay in order (CONN-7).
     pub(crate) pending_append: tokio::sync::Mutex<()>,
+    /// The partition that the connection's task is appending to right now.
+    pub(crate) appending: Arc<Mutex<Option<TopicIdPartition>>>,
     /// The memory of the records in the next response. A fetch is always the oldest request of its connection (CONN-5).
     pub(crate) response_room: Mutex<Option<Reservation>>,
     /// The partition that the next Fetch reads first (FETCH-API-4).
@@ -79,6 +82,7 @@ impl ClientConnection {
             muted_until: Mutex::default(),
             meter: Arc::default(),
             pending_append: tokio::sync::Mutex::default(),
+            appending: Arc::default(),
             response_room: Mutex::default(),
             left_out: Mutex::default(),
             is_sent_away: AtomicBool::new(false),

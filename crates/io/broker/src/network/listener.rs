@@ -36,6 +36,7 @@ use tokio::time::{sleep, timeout};
 use super::connection::{Connection, ConnectionSettings, remember_software, stopped};
 use super::connection_limits::{CreationRates, connection_limits};
 use super::dispatcher::{BrokerDispatcher, Dispatcher};
+use super::hung_appends::HungAppends;
 use super::turns::Turns;
 use crate::apis::dispatch;
 use crate::clients::ClientConnection;
@@ -76,6 +77,7 @@ pub(crate) struct KafkaServer {
     /// True once clients are served (LISTEN-1).
     serving: watch::Receiver<bool>,
     next_id: AtomicU64,
+    hung_appends: Arc<HungAppends>,
 }
 
 impl KafkaServer {
@@ -98,6 +100,7 @@ impl KafkaServer {
             metrics: Arc::clone(&broker.metrics),
             serving,
             next_id: AtomicU64::new(0),
+            hung_appends: HungAppends::start(&broker.replicas),
         })
     }
 
@@ -254,6 +257,7 @@ impl KafkaServer {
         client.may_use_tokens = peer.may_use_tokens();
         client.principal = peer.principal;
         let (source, sink) = tokio::io::split(peer.stream);
+        let sink = self.hung_appends.watch(&client, sink);
         self.converse(source, sink, client, peer.session, shutdown).await;
         Some(())
     }

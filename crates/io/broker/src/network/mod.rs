@@ -7,6 +7,7 @@ mod connection;
 mod connection_limits;
 mod controller_clients;
 mod dispatcher;
+mod hung_appends;
 mod in_flight;
 mod incoming;
 mod listener;

@@ -129,7 +129,8 @@ impl Partition {
     }
 
     /// Whether the metadata names this broker as the leader. It takes no lock.
-    pub(super) fn is_named_leader(&self) -> bool {
+    #[must_use]
+    pub fn is_named_leader(&self) -> bool {
         let image = self.shared.image.load();
         image
             .partition(self.id)

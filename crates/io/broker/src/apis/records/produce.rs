@@ -445,13 +445,16 @@ impl BatchAppender<'_> {
         let partition = &target.partition;
         let (size_bytes, record_count) = (batch.bytes.len(), batch.header.record_count.unsigned_abs());
         let acks = self.acks.unwrap_or(Acks::All);
+        *self.gate.client.appending.lock() = Some(partition.id());
         let appended = making_way(size_bytes, || {
             if batch.header.is_transactional() {
                 partition.append_in_transaction(batch, acks, None, guard)
             } else {
                 partition.append(batch, acks, None)
             }
-        })?;
+        });
+        *self.gate.client.appending.lock() = None;
+        let appended = appended?;
         let metrics = &self.broker.metrics;
         metrics.produced_bytes.inc_by(target.sent_bytes as u64);
         metrics.produced_records.inc_by(u64::from(record_count));
