@@ -59,6 +59,14 @@ impl BlockingPool {
         }
     }
 
+    /// The number of jobs that run on threads now.
+    pub(crate) fn running(&self) -> usize {
+        match self {
+            Self::Threads(jobs) => POOL_JOBS - jobs.available_permits(),
+            Self::Inline | Self::Gated(_) => 0,
+        }
+    }
+
     /// Runs `work`. Returns `None` if it panicked or the runtime is shutting down.
     pub async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         match self {
@@ -68,8 +76,13 @@ impl BlockingPool {
                 Some(work())
             }
             Self::Threads(jobs) => {
-                let _permit = jobs.acquire().await.ok()?;
-                tokio::task::spawn_blocking(work).await.ok()
+                // The thread keeps the permit, because it stays blocked if the caller gives up.
+                let permit = Arc::clone(jobs).acquire_owned().await.ok()?;
+                let job = move || {
+                    let _permit = permit;
+                    work()
+                };
+                tokio::task::spawn_blocking(job).await.ok()
             }
         }
     }
@@ -80,5 +93,19 @@ impl BlockingPool {
 pub(crate) async fn yield_after(bytes: usize) {
     if bytes >= TURN_BYTES {
         tokio::task::yield_now().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_blocked_job_counts_although_its_caller_has_given_up() {
+        let (pool, (_end, ended)) = (BlockingPool::threads(), std::sync::mpsc::channel::<()>());
+        assert!(pool.run(move || ended.recv()).now_or_never().is_none());
+        assert_eq!(pool.running(), 1);
     }
 }

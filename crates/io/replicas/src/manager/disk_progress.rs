@@ -41,12 +41,14 @@ async fn watch(replicas: Arc<ReplicaManager>) {
     loop {
         sleep(ROUND).await;
         let (mut findings, mut stalled, mut unwritten_bytes) = (Vec::new(), 0, 0);
-        for ((health, gate), progress) in logs.healths().zip(&shared.gates).zip(&mut disks) {
+        for (at, progress) in disks.iter_mut().enumerate() {
+            let (health, gate) = (logs.health(at), &shared.gates[at]);
             if health.is_offline() {
                 continue;
             }
             let was_stalled = health.is_stalled();
             progress.on_round(health, gate.take_has_queued());
+            progress.queued_reads.push(replicas.reads_of(at).running() > 1);
             gate.check_backlog(health);
             if health.is_stalled() != was_stalled {
                 on_stall_changed(health);
@@ -88,6 +90,7 @@ struct Progress {
     stepped_bytes: u64,
     queued: RecentRounds,
     long_calls: RecentRounds,
+    queued_reads: RecentRounds,
 }
 
 /// One bit for each recent round.
@@ -132,6 +135,8 @@ impl Progress {
             format!("records arrive faster than {path} writes them, and {megabytes} MB wait")
         } else if self.long_calls.0 > 0 {
             format!("a write or sync in {path} took over {} s", LONG_CALL.as_secs())
+        } else if self.queued_reads.0.count_ones() > RECENT_ROUNDS - SCARCE_ROUNDS {
+            format!("readers of old records wait for {path}")
         } else {
             return None;
         };
