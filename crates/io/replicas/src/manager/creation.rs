@@ -43,6 +43,8 @@ impl ReplicaManager {
     ) {
         if !self.postponed.is_running() {
             self.remove_replaced(image, ids).await;
+        }
+        if !self.postponed.is_running() {
             self.restore_rescued(image, ids).await;
         }
         let mut ids: Vec<TopicIdPartition> = ids.iter().copied().collect();

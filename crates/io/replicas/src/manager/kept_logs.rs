@@ -193,6 +193,10 @@ impl ReplicaManager {
         at: usize,
         work: impl FnOnce(&Self) -> Result<T, LogManagerError> + Send + 'static,
     ) -> Option<T> {
+        if self.logs.health(at).is_stalled() {
+            // A later round repeats the work. Waiting here would stop it in the other directories, too.
+            return None;
+        }
         let replicas = Arc::clone(self);
         let job = self.pool_of(at).run(move || {
             // After a kill, the log would count as lost while a checkpoint lists it (UNCLEAN-3). A full disk must not

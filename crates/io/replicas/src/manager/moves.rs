@@ -287,6 +287,11 @@ impl ReplicaManager {
                 self.throttle(moving, copied).await;
                 continue;
             }
+            if !self.logs.health(from).without_progress().is_zero() {
+                // The copy may have come from the page cache. The switch would hold up the metadata until the disk answers.
+                sleep(Duration::from_millis(250)).await;
+                continue;
+            }
             // While this lock is held, no replica is created, removed or given another role. The switch to the future
             // replica needs that.
             let _one = self.applying.lock().await;

@@ -51,9 +51,12 @@ impl ReplicaManager {
         late: impl FnOnce(&Self, T) + Send + 'static,
     ) -> Option<T> {
         let (mut work, began, health) = (Box::pin(work), Instant::now(), self.logs.health(directory));
-        // A removal waits for the log's running sync, which can take as long as the whole backlog.
-        let is_behind = || began.elapsed() >= STALLED_AFTER && health.backlog().bytes() > health.backlog().step_bytes();
-        while health.is_offline() || !(health.is_stalled() || is_behind()) {
+        // A removal waits for the log's running sync, which can take as long as the whole backlog. A rescue can wait for
+        // work in another directory.
+        let has_cause = || {
+            health.backlog().bytes() > health.backlog().step_bytes() || self.logs.without_progress() >= STALLED_AFTER
+        };
+        while health.is_offline() || !(health.is_stalled() || (began.elapsed() >= STALLED_AFTER && has_cause())) {
             if let Ok(done) = timeout(CHECK, &mut work).await {
                 return Some(done);
             }

@@ -9,7 +9,7 @@ use metadata::levels::Level;
 use metadata::{ImageDelta, LogFate, MOVE_UNCHECKED, MetadataImage, StoredLog, TOPIC_REPLACED, fate_of, was_copied};
 use partition::MovedLog;
 use storage::{DirectoryRemoval, KeptNote, SetAsideNote};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 use types::{LeaderEpoch, Offset, TopicIdPartition, TopicName, TopicPartition};
 
 use super::ReplicaManager;
@@ -17,6 +17,8 @@ use super::set_aside::note_of;
 use crate::logs::FoundLog;
 use crate::partition::Partition;
 
+/// How often the removal of a replica checks whether a stalled disk has released its lock.
+const STUCK_PAUSE: Duration = Duration::from_millis(500);
 const TOPIC_KEPT: &str = "its topic was deleted, and is kept for `klamm topic undelete`";
 
 struct Retiring {
@@ -35,15 +37,19 @@ type ByDirectory = BTreeMap<usize, Vec<Retiring>>;
 
 impl ReplicaManager {
     /// Removes these replicas, which have moved to other brokers. Waits until their directories are renamed (POSTPONE-1).
-    pub(super) async fn remove(self: &Arc<Self>, image: &MetadataImage, leaving: Vec<(TopicIdPartition, TopicName)>) {
-        let applied = self.applied.lock().clone();
-        let retiring = self.end_replicas(leaving, |partition| {
+    pub(super) async fn remove(
+        self: &Arc<Self>,
+        image: &Arc<MetadataImage>,
+        leaving: Vec<(TopicIdPartition, TopicName)>,
+    ) {
+        let (applied, image, local) = (self.applied.lock().clone(), Arc::clone(image), self.shared.local);
+        let note = move |partition: &Partition| {
             let (id, status) = (partition.id(), partition.status());
             let change = applied
                 .as_ref()
                 .and_then(|it| it.partition(id))
                 .zip(image.partition(id));
-            let is_copied = change.is_some_and(|(before, after)| was_copied(self.shared.local, before, after));
+            let is_copied = change.is_some_and(|(before, after)| was_copied(local, before, after));
             let moved = MovedLog {
                 committed: status.high_watermark,
                 epoch: partition.copy_offer(status.high_watermark).epoch_before_end,
@@ -55,15 +61,17 @@ impl ReplicaManager {
                 moved: Some(moved),
                 ..note_of(partition, MOVE_UNCHECKED)
             })
-        });
-        self.retire_or_postpone(retiring).await;
+        };
+        let retiring = self.end_replicas(leaving).await;
+        self.retire_or_postpone(retiring, note).await;
     }
 
     /// Removes the replicas of the topics that `image` no longer has.
-    pub(super) async fn remove_topics(self: &Arc<Self>, image: &MetadataImage, delta: &ImageDelta) {
+    pub(super) async fn remove_topics(self: &Arc<Self>, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         let of_them = |id: &TopicIdPartition| Some((*id, delta.topics_deleted.get(&id.topic_id)?.clone()));
         let leaving = self.hosted.read().keys().filter_map(of_them).collect();
-        let mut retiring = self.end_replicas(leaving, |partition| {
+        let (image, set_aside, local) = (Arc::clone(image), delta.topics_set_aside.clone(), self.shared.local);
+        let note = move |partition: &Partition| {
             let end = partition.status().log_end_offset;
             let log = StoredLog {
                 id: partition.id(),
@@ -71,43 +79,42 @@ impl ReplicaManager {
                 last_epoch: None,
                 is_empty: end == Offset::ZERO,
             };
-            match fate_of(image, self.shared.local, log) {
+            match fate_of(&image, local, log) {
                 fate @ LogFate::Kept { .. } => Some(SetAsideNote {
                     kept: kept_note(fate, Some(end)),
                     ..note_of(partition, TOPIC_KEPT)
                 }),
-                LogFate::SetAside(_) if delta.topics_set_aside.contains(&log.id.topic_id) => {
+                LogFate::SetAside(_) if set_aside.contains(&log.id.topic_id) => {
                     Some(note_of(partition, TOPIC_REPLACED))
                 }
                 _ => None,
             }
-        });
+        };
+        let mut retiring = self.end_replicas(leaving).await;
         for log in retiring.values_mut().flatten() {
             if delta.topics_forgotten.contains(&log.id.topic_id) {
                 log.delay = Duration::ZERO;
             }
         }
-        self.retire_or_postpone(retiring).await;
+        self.retire_or_postpone(retiring, note).await;
     }
 
-    /// Takes replicas out of service. `note` says which of their logs are set aside.
-    fn end_replicas(
-        &self,
-        leaving: Vec<(TopicIdPartition, TopicName)>,
-        note: impl Fn(&Partition) -> Option<SetAsideNote>,
-    ) -> ByDirectory {
+    /// Takes replicas out of service, except those whose lock a stalled disk holds. All leave the map of replicas.
+    async fn end_replicas(&self, leaving: Vec<(TopicIdPartition, TopicName)>) -> ByDirectory {
         let mut retiring = ByDirectory::new();
         for (id, topic) in leaving {
             self.fetchers.unfollow(id);
             let Some(partition) = self.hosted.write().remove(&id) else {
                 continue;
             };
-            partition.retire();
+            if partition.is_responsive().await {
+                partition.retire();
+            }
             retiring.entry(partition.directory()).or_default().push(Retiring {
                 id,
                 name: name_of(id, topic),
                 delay: partition.settings().log.file_delete_delay,
-                note: note(&partition),
+                note: None,
                 ending: Some(partition),
             });
         }
@@ -137,7 +144,8 @@ impl ReplicaManager {
                 LogFate::Served
             }
         };
-        self.remove_stored(fate, |_| Duration::ZERO).await;
+        self.retire_or_postpone(self.take_stored(fate, |_| Duration::ZERO), no_note)
+            .await;
     }
 
     /// Removes the logs on disk that belong to no replica of this broker. Does nothing until the metadata image holds
@@ -157,7 +165,7 @@ impl ReplicaManager {
         // An unopened log has no replica that a later deletion or reassignment would remove. So each image is checked.
         let fate = |log: StoredLog<'_>| fate_of(image, self.shared.local, log);
         let delay = |topic: &TopicName| self.settings(image, topic).log.file_delete_delay;
-        self.remove_stored(fate, delay).await;
+        self.retire_or_postpone(self.take_stored(fate, delay), no_note).await;
         self.found.lock().shrink_to_fit();
     }
 
@@ -166,15 +174,16 @@ impl ReplicaManager {
     pub(crate) async fn set_all_aside(self: &Arc<Self>) -> bool {
         let _one = self.applying.lock().await;
         let fate = |_: StoredLog<'_>| LogFate::SetAside("the controllers lost metadata that the broker had seen");
-        self.remove_stored(fate, |_| Duration::ZERO).await
+        self.retire_directories(self.take_stored(fate, |_| Duration::ZERO))
+            .await
     }
 
-    /// Deletes or sets aside logs that no replica uses. Returns whether all logs that had to be set aside were.
-    async fn remove_stored(
-        self: &Arc<Self>,
+    /// Takes the logs that no replica uses, and that are to be deleted or set aside.
+    fn take_stored(
+        &self,
         fate: impl Fn(StoredLog<'_>) -> LogFate,
         delay: impl Fn(&TopicName) -> Duration,
-    ) -> bool {
+    ) -> ByDirectory {
         let mut retiring = ByDirectory::new();
         self.add_found(&mut retiring, &fate, delay);
         self.add_unopened(&mut retiring, &fate);
@@ -189,7 +198,7 @@ impl ReplicaManager {
         for (topic, partitions) in deleted {
             logging::info!(%topic, ?partitions, "deleting logs of deleted topics or moved replicas");
         }
-        self.retire_directories(retiring).await
+        retiring
     }
 
     fn add_found(
@@ -277,11 +286,29 @@ impl ReplicaManager {
         registration.is_some_and(|registration| registration.replicas.contains(&self.shared.local))
     }
 
-    async fn retire_or_postpone(self: &Arc<Self>, retiring: ByDirectory) {
-        for (directory, logs) in retiring {
-            let replicas = Arc::clone(self);
-            let retire = async move { replicas.retire_directories([(directory, logs)].into()).await };
-            self.or_postpone(directory, retire, |_, _| {}).await;
+    /// Renames the logs' directories, now or after a stall (POSTPONE-1). `note` says which replicas' logs are set aside.
+    async fn retire_or_postpone(
+        self: &Arc<Self>,
+        retiring: ByDirectory,
+        note: impl Fn(&Partition) -> Option<SetAsideNote> + Clone + Send + 'static,
+    ) {
+        for (directory, mut logs) in retiring {
+            let (replicas, note) = (Arc::clone(self), note.clone());
+            let retire = async move {
+                for log in &mut logs {
+                    let Some(partition) = &log.ending else { continue };
+                    while !partition.is_responsive().await {
+                        if partition.health().is_offline() {
+                            return;
+                        }
+                        sleep(STUCK_PAUSE).await;
+                    }
+                    partition.retire();
+                    log.note = note(partition);
+                }
+                replicas.retire_directories([(directory, logs)].into()).await;
+            };
+            self.or_postpone(directory, retire, |_, ()| {}).await;
         }
     }
 
@@ -389,6 +416,10 @@ impl ReplicaManager {
             }
         });
     }
+}
+
+fn no_note(_: &Partition) -> Option<SetAsideNote> {
+    None
 }
 
 fn reason_of(fate: LogFate) -> Option<&'static str> {

@@ -103,22 +103,27 @@ impl ReplicaManager {
             }
         }
         for (at, claimed) in by_directory {
-            let ids: Vec<TopicIdPartition> = claimed.iter().map(|(id, ..)| *id).collect();
-            // A second undelete may still work on these logs.
-            let _one = self.rescuing.lock().await;
-            let replicas = Arc::clone(self);
-            let restored = self.pool_of(at).run(move || replicas.restore(at, &claimed));
-            match self.unless_offline(at, restored).await {
-                Some(Ok(())) => logging::info!(log_count = ids.len(), "took back logs that were set aside"),
-                Some(Err(error)) => {
-                    let effect = "the replicas are offline until the broker restarts";
-                    logging::warn!(%error, effect, "failed to take back logs that were set aside");
-                    self.mark_offline(ids);
-                }
-                None => self.mark_offline(ids),
-            }
-            self.report_set_aside();
+            self.or_postpone(at, Arc::clone(self).restore_in(at, claimed), |_, ()| {})
+                .await;
         }
+    }
+
+    async fn restore_in(self: Arc<Self>, at: usize, claimed: Vec<Claimed>) {
+        let ids: Vec<TopicIdPartition> = claimed.iter().map(|(id, ..)| *id).collect();
+        // A second undelete may still work on these logs.
+        let _one = self.rescuing.lock().await;
+        let replicas = Arc::clone(&self);
+        let restored = self.pool_of(at).run(move || replicas.restore(at, &claimed));
+        match self.unless_offline(at, restored).await {
+            Some(Ok(())) => logging::info!(log_count = ids.len(), "took back logs that were set aside"),
+            Some(Err(error)) => {
+                let effect = "the replicas are offline until the broker restarts";
+                logging::warn!(%error, effect, "failed to take back logs that were set aside");
+                self.mark_offline(ids);
+            }
+            None => self.mark_offline(ids),
+        }
+        self.report_set_aside();
     }
 
     fn restore(&self, at: usize, claimed: &[Claimed]) -> Result<(), LogManagerError> {

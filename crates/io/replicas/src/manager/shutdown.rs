@@ -7,11 +7,13 @@
 //! - CLOSE-2: the checkpoints omit a log that the broker has given up, for example after a failed move. Startup recovers
 //!   such a log despite the marker.
 
-use std::convert::Infallible;
 use std::sync::Arc;
+
+use futures::future::join_all;
 
 use super::ReplicaManager;
 use crate::logs::{LogManagerError, RecoveryThreads, on_threads};
+use crate::partition::handed_over;
 
 impl ReplicaManager {
     /// Stops replication, closes every log, and writes the clean-shutdown markers. No metadata is applied afterwards.
@@ -21,31 +23,24 @@ impl ReplicaManager {
     pub async fn close(self: &Arc<Self>, threads: RecoveryThreads) {
         // The lock stays held until the process ends (CLOSE-1).
         std::mem::forget(self.applying.lock().await);
-        let replicas = Arc::clone(self);
-        self.pool().run(move || replicas.close_directories(threads)).await;
+        self.fetchers.stop();
+        handed_over(|| self.stop_moves());
+        join_all((0..self.logs.directory_count()).map(|directory| self.close_or_leave(directory, threads.logs())))
+            .await;
     }
 
-    fn close_directories(&self, threads: RecoveryThreads) {
-        self.fetchers.stop();
-        self.stop_moves();
-        let directories: Vec<usize> = (0..self.logs.directory_count()).collect();
-        let Ok(_) = on_threads(threads.directories(directories.len()), &directories, |directory| {
-            if let Err(error) = self.close_directory(*directory, threads.logs()) {
-                logging::warn!(path = %self.logs.path(*directory).display(), %error, "failed to close the log directory cleanly");
-            }
-            Ok::<_, Infallible>(())
-        });
+    async fn close_or_leave(self: &Arc<Self>, directory: usize, threads: usize) {
+        let (replicas, pool) = (Arc::clone(self), self.pool().another());
+        let closing = pool.run(move || replicas.close_directory(directory, threads));
+        let error = match self.unless_stalled(directory, closing).await {
+            Some(Ok(())) => return,
+            Some(Err(error)) => error.to_string(),
+            None => "its disk has stalled or failed".to_owned(),
+        };
+        logging::warn!(path = %self.logs.path(directory).display(), %error, "failed to close the log directory cleanly");
     }
 
     fn close_directory(&self, directory: usize, threads: usize) -> Result<(), LogManagerError> {
-        if self.logs.health(directory).is_stalled() {
-            let (path, effect) = (
-                self.logs.path(directory).display(),
-                "the next startup recovers the logs",
-            );
-            logging::warn!(%path, effect, "the broker stops without closing a stalled log directory");
-            return Ok(());
-        }
         on_threads(threads, &self.partitions_in(directory), |partition| partition.close())?;
         self.write_checkpoints(directory)?;
         let seen = *self.seen.borrow();

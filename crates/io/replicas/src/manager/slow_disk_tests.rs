@@ -103,3 +103,30 @@ async fn metadata_is_applied_during_a_stall_and_the_logs_follow_afterwards() {
     assert!(replicas.full_to_report().0.is_empty() && replicas.offline_to_report().is_empty());
     assert!(replicas.caught_up().await.contains(&old.id()));
 }
+
+#[tokio::test(start_paused = true)]
+#[allow(clippy::await_holding_lock, reason = "the lock stands for a roll that hangs")]
+async fn a_topic_is_deleted_while_a_stalled_call_holds_the_lock_of_its_replica() {
+    let broker = Broker::start().await;
+    let replicas = &broker.lone.replicas;
+    let partition = replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
+    let call = replicas.logs().health(0).begin();
+    broker.disk_answers.send_replace(false);
+    sleep(STALLED_AFTER + SECOND).await;
+    let locks = crate::partition::hold_locks(&partition);
+    broker.apply(&[]).await;
+    drop((locks, call));
+    broker.disk_answers.send_replace(true);
+    sleep(3 * SECOND).await;
+    assert!(partition.is_removed() && !broker.disk.exists(Path::new("/data/a-0")).unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_at_the_beginning_of_a_stall_ends() {
+    let broker = Broker::start().await;
+    let replicas = &broker.lone.replicas;
+    let _call = replicas.logs().health(0).begin();
+    broker.disk_answers.send_replace(false);
+    let closed = timeout(2 * STALLED_AFTER, replicas.close(crate::RecoveryThreads::Caller));
+    closed.await.expect("the stop waits for the disk");
+}

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use metadata::proto::{KeptLog, KeptTopic};
-use storage::SetAsideLog;
+use storage::{STALLED_AFTER, SetAsideLog};
 
 use super::{ReplicaManager, RescueError};
 use crate::logs::{LogManager, LogManagerError};
@@ -51,7 +51,7 @@ impl ReplicaManager {
         wanted: Option<&BTreeSet<i32>>,
         work: impl Fn(&LogManager, usize, SetAsideLog) -> Result<T, LogManagerError> + Copy + Send + 'static,
     ) -> Result<Vec<T>, RescueError> {
-        if self.postponed.is_running() {
+        if self.postponed.is_running() || self.logs.without_progress() >= STALLED_AFTER {
             return Err(RescueError::Stalled);
         }
         let (mut all, mut seen, mut results) = (self.kept_logs(), BTreeSet::new(), Vec::new());

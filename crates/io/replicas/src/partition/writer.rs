@@ -117,10 +117,10 @@ impl Partition {
         self.health.load().is_stalled() && self.try_lock_for(WAIT_IN_PLACE).is_none()
     }
 
-    /// Waits until the partition's lock is free. Returns false if the directory stalls first.
+    /// Waits until the partition's lock is free. Returns false if the directory stalls or fails first.
     pub(crate) async fn is_responsive(&self) -> bool {
         while self.try_lock_for(WAIT_IN_PLACE).is_none() {
-            if self.health.load().is_stalled() {
+            if self.health.load().is_stalled() || self.is_lost() {
                 return false;
             }
             sleep(PATIENCE).await;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use replicas::Partition;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use types::{PartitionIndex, TopicIdPartition};
 use wire::messages::produce_request::TopicProduceData;
 
@@ -19,6 +19,7 @@ use crate::context::BrokerContext;
 
 /// A request may wait this long, even if its own timeout is shorter. That timeout is meant for replication, and may be 0.
 const PATIENCE_MIN: Duration = Duration::from_secs(30);
+const STALL_CHECK: Duration = Duration::from_secs(1);
 
 /// A request's batches for one log directory.
 #[derive(Default)]
@@ -30,7 +31,8 @@ struct Demand {
 /// Waits for the disks.
 ///
 /// # Errors
-/// The client has given up by now. Its connection is never read again, so that no later batch takes this one's place.
+/// The client has given up by now, or its request is in the way. The connection is never read again, so that no later batch
+/// takes this one's place.
 pub(super) async fn wait_for_disks(
     broker: &BrokerContext,
     client: &ClientConnection,
@@ -38,8 +40,15 @@ pub(super) async fn wait_for_disks(
     patience: Duration,
 ) -> Result<(), ApiFault> {
     let pending = client.pending_append.try_lock();
+    let demands = demands(broker, topics);
+    let directories = Vec::from_iter(demands.keys().copied());
+    let must_leave = async {
+        while !holds_up_other_disks(broker, &directories) {
+            sleep(STALL_CHECK).await;
+        }
+    };
     let ready = async {
-        for Demand { mut bytes, partitions } in demands(broker, topics).into_values() {
+        for Demand { mut bytes, partitions } in demands.into_values() {
             for partition in partitions {
                 if partition.leader_disk_ready(bytes).await {
                     bytes = 0;
@@ -47,11 +56,24 @@ pub(super) async fn wait_for_disks(
             }
         }
     };
-    if timeout(patience.max(PATIENCE_MIN), ready).await.is_err() {
+    let is_ready = tokio::select! {
+        biased;
+        () = ready => true,
+        _ = timeout(patience.max(PATIENCE_MIN), must_leave) => false,
+    };
+    if !is_ready {
         std::mem::forget(pending);
         return Err(ApiFault::DiskBusy);
     }
     Ok(())
+}
+
+/// Whether a request for a stalled directory holds memory that requests for a working one may be waiting for.
+fn holds_up_other_disks(broker: &BrokerContext, directories: &[usize]) -> bool {
+    let logs = broker.replicas.logs();
+    directories.iter().any(|at| logs.health(*at).is_stalled())
+        && logs.healths().any(|health| !health.is_stalled())
+        && broker.shared.budgets.produce_requests.waiting() > 0
 }
 
 fn demands(broker: &BrokerContext, topics: &[TopicProduceData]) -> BTreeMap<usize, Demand> {
