@@ -148,6 +148,7 @@ section_scale() {
 section_hosts() {
   install_compiler
   check '2,000 seeds with a lasting fault of the network' cargo xtask sim --release --reach --seeds 2000
+  check '1,000 seeds with slow disks, links and processors' cargo xtask sim --release --overload --seeds 1000
   check '2,000 seeds with a wrong clock' cargo xtask sim --release --clocks --seeds 2000
 }
 

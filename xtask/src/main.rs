@@ -100,6 +100,9 @@ enum Command {
         /// Run lasting faults of the network: firewalls, long round trips, lost large packets
         #[arg(long)]
         reach: bool,
+        /// Run a backfill on disks, links or processors that are too slow for it
+        #[arg(long)]
+        overload: bool,
         /// Run restores and moves beside a second mishap, and judge each yes of a check
         #[arg(long)]
         trust: bool,
@@ -210,6 +213,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             bucket,
             balance,
             reach,
+            overload,
             trust,
             schemas,
             release,
@@ -230,6 +234,7 @@ fn run(command: Command) -> anyhow::Result<()> {
                 ("--bucket", bucket),
                 ("--balance", balance),
                 ("--reach", reach),
+                ("--overload", overload),
                 ("--trust", trust),
                 ("--schemas", schemas),
             ],

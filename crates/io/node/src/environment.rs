@@ -2,6 +2,7 @@
 //! the host name directly from the operating system.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use broker::{BlockingPool, Dialer};
 use bucket::Bucket;
@@ -63,6 +64,8 @@ pub enum NodeThreads {
     Simulated {
         /// Whether the simulated disk responds. While this is false, disk work waits, as on a stalled disk.
         disk_answers: watch::Receiver<bool>,
+        /// The time that a sync of the metadata log takes. With `None` it takes none.
+        sync_time: Option<watch::Receiver<Duration>>,
         /// Number of log entries after which the quorum takes a snapshot.
         snapshot_entries: u64,
     },
@@ -123,7 +126,12 @@ impl NodeThreads {
                 quorum.log_io = LogIo::Thread;
                 quorum.threads = RaftThreads::Own;
             }
-            Self::Simulated { snapshot_entries, .. } => {
+            Self::Simulated {
+                snapshot_entries,
+                sync_time,
+                ..
+            } => {
+                quorum.sync_time.clone_from(sync_time);
                 quorum.log_io = LogIo::Inline;
                 quorum.threads = RaftThreads::Current;
                 quorum.snapshot_entries = *snapshot_entries;

@@ -50,11 +50,11 @@ struct Waiting {
 }
 
 impl Waiting {
-    /// Whether this request may need a disk read, and so may be late while the disk stalls.
-    fn may_read_disk(&self) -> bool {
+    /// Whether this request may wait for the disk, and so may be late while the disk stalls.
+    fn may_wait_for_disk(&self) -> bool {
         matches!(
             ApiKey::try_from(self.api_key),
-            Ok(ApiKey::Fetch | ApiKey::ListOffsets | ApiKey::ShareFetch | ApiKey::DescribeLogDirs)
+            Ok(ApiKey::Produce | ApiKey::Fetch | ApiKey::ListOffsets | ApiKey::ShareFetch | ApiKey::DescribeLogDirs)
         )
     }
 }
@@ -208,7 +208,7 @@ impl Entrance {
             for waiting in requests
                 .values_mut()
                 .flatten()
-                .filter(|waiting| waiting.may_read_disk())
+                .filter(|waiting| waiting.may_wait_for_disk())
             {
                 waiting.since_ms = now;
             }

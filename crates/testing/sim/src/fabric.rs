@@ -17,6 +17,7 @@ use tokio::runtime::Handle;
 use crate::clock::SimClock;
 use crate::entrance::Entrance;
 use crate::names::Names;
+use crate::overload::Links;
 use crate::reach::Paths;
 use crate::stream::Breakable;
 use crate::trace::Trace;
@@ -149,6 +150,7 @@ pub(crate) struct Fabric {
     state: Mutex<State>,
     farewells: Mutex<Farewells>,
     pub(crate) paths: Mutex<Paths>,
+    pub(crate) links: Mutex<Links>,
     pub(crate) trace: Trace,
     pub(crate) names: Names,
 }
@@ -190,6 +192,7 @@ impl Fabric {
         Arc::new(Self {
             state: Mutex::new(state),
             paths: Mutex::default(),
+            links: Mutex::default(),
             farewells: Mutex::default(),
             names: Names::default(),
             trace,
@@ -293,7 +296,8 @@ impl Fabric {
 
     /// How long a message within a connection takes.
     pub(crate) fn delay(&self, from: NodeId, to: NodeId) -> u64 {
-        self.state.lock().delay(from, to) + self.paths.lock().delay_ms(from, to)
+        let mut state = self.state.lock();
+        state.delay(from, to) + self.paths.lock().delay_ms(from, to) + self.links.lock().queue_ms(from, state.now_ms)
     }
 
     /// Decides whether a request or response is lost, or how long it takes.
@@ -306,7 +310,8 @@ impl Fabric {
         if one_in > 0 && state.dice.random_ratio(1, one_in) {
             return Passage::Lost;
         }
-        Passage::Arrives(state.delay(from, to) + self.paths.lock().delay_ms(from, to))
+        drop(state);
+        Passage::Arrives(self.delay(from, to))
     }
 
     /// Registers a connection that faults can break.

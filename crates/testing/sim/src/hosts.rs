@@ -1,5 +1,7 @@
 //! The simulated hosts, and the start and end of their processes.
 
+use std::time::Duration;
+
 use bugs::Bug;
 use metadata::levels::Release;
 use rand::{Rng, RngCore};
@@ -46,6 +48,8 @@ pub(crate) struct Host {
     pub(crate) wiped: bool,
     /// Whether the host's disk is responding. It is false during a simulated disk stall.
     pub(crate) gate: watch::Sender<bool>,
+    /// The time that a sync of the metadata log takes. Only the workload with overload uses it.
+    pub(crate) sync_time: watch::Sender<Duration>,
     /// Whether a disk fault was active at any time since the process started. If so, the process may exit on its own.
     pub(crate) ailing: bool,
     /// When the disk's fault ends.
@@ -131,7 +135,7 @@ impl World {
             node,
             voters: match self.scenario.workload {
                 Workload::Balance => balance::VOTERS,
-                Workload::Reach => reach::VOTERS,
+                Workload::Reach | Workload::Overload => reach::VOTERS,
                 Workload::Trust => 1,
                 _ => self.scenario.nodes,
             },
@@ -150,6 +154,7 @@ impl World {
                 Workload::Bucket => self.tiering.settings(),
                 Workload::Balance => self.balancing.settings(node),
                 Workload::Reach => reach::SETTINGS.to_owned(),
+                Workload::Overload => crate::overload::SETTINGS.to_owned(),
                 Workload::Trust => self.trusting.settings(),
                 Workload::Schemas => crate::schemas::SETTINGS.to_owned(),
             },
@@ -160,6 +165,7 @@ impl World {
             },
             release: host.release.clone(),
             has_broker: host.has_broker,
+            sync_time: (self.scenario.workload == Workload::Overload).then(|| host.sync_time.subscribe()),
         };
         host.ailing = host.heals_at.is_some() || has_damaged_identity;
         let (gate, skew) = (host.gate.subscribe(), skew + host.clock_error_ms);

@@ -41,6 +41,7 @@ mod mirror;
 mod names;
 mod network;
 mod node;
+mod overload;
 mod panics;
 mod queues;
 mod reach;

@@ -18,7 +18,8 @@ const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
 const USAGE: &str = "usage: sim [--ordinary] [--keeping] [--transactions] [--queues] [--ordered] [--streams] \
-    [--mirror] [--clocks] [--bucket] [--balance] [--reach] [--trust] [--schemas] [--seeds N] [--first F] [--jobs J]";
+    [--mirror] [--clocks] [--bucket] [--balance] [--reach] [--overload] [--trust] [--schemas] \
+    [--seeds N] [--first F] [--jobs J]";
 
 /// The clients and faults of a run.
 #[derive(Clone, Copy)]
@@ -30,7 +31,7 @@ struct Workload {
 }
 
 /// Without a flag, the first two run.
-const WORKLOADS: [Workload; 13] = [
+const WORKLOADS: [Workload; 14] = [
     Workload {
         flag: "--ordinary",
         scenario: Scenario::from_seed,
@@ -85,6 +86,11 @@ const WORKLOADS: [Workload; 13] = [
         flag: "--reach",
         scenario: Scenario::with_reach,
         test: "one_reach_seed",
+    },
+    Workload {
+        flag: "--overload",
+        scenario: Scenario::with_overload,
+        test: "one_overload_seed",
     },
     Workload {
         flag: "--trust",

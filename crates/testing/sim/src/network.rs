@@ -252,6 +252,10 @@ fn served<T>(to: &PeerAddress, answer: Option<Result<T, CallRefused>>) -> Result
 
 #[async_trait]
 impl Network for SimNetwork {
+    fn link_bytes(&self) -> Option<u64> {
+        Some(self.fabric.links.lock().sent_bytes(self.node, self.clock.now_ms()))
+    }
+
     fn resolve_again(&self, to: &PeerAddress) {
         self.fabric.names.close(self.node, to);
     }

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ::node::{Entropy, NodeEnvironment, NodeThreads, PortError, Ports};
 use broker::{BrokerContext, ClientStreams};
@@ -44,6 +45,8 @@ pub(crate) struct Boot {
     pub(crate) bucket: Option<Arc<dyn Bucket>>,
     pub(crate) release: Release,
     pub(crate) has_broker: bool,
+    /// The time that a sync of the metadata log takes.
+    pub(crate) sync_time: Option<watch::Receiver<Duration>>,
 }
 
 /// The parts of a running node that the simulation inspects. Each part is set as soon as its role has started.
@@ -109,6 +112,7 @@ impl Node {
             host_name: boot.location.host_name(boot.node),
             threads: NodeThreads::Simulated {
                 disk_answers: gate.clone(),
+                sync_time: boot.sync_time.clone(),
                 snapshot_entries: SNAPSHOT_ENTRIES,
             },
         };

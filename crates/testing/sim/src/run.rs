@@ -133,6 +133,7 @@ pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
         Workload::Bucket => tiering::chaos,
         Workload::Balance => balance::chaos,
         Workload::Reach => reach::chaos,
+        Workload::Overload => crate::overload::chaos,
         Workload::Trust => crate::trust::chaos,
         Workload::Schemas => crate::schemas::chaos,
     };
@@ -199,7 +200,7 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
         Workload::Mirror | Workload::Trust => mirror::live,
         Workload::Bucket => tiering::live,
         Workload::Balance => balance::live,
-        Workload::Reach => reach::live,
+        Workload::Reach | Workload::Overload => reach::live,
         Workload::Schemas => crate::schemas::live,
     };
     let outcome = course(&mut world, middle);

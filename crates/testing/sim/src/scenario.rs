@@ -29,6 +29,8 @@ pub enum Workload {
     Balance,
     /// Firewalls, long round trips and lost large packets, which last.
     Reach,
+    /// Disks, links or processors that are too slow for a backfill.
+    Overload,
     /// Restores and moves beside a second mishap. Each yes of a check is compared with the clients' history.
     Trust,
     /// Registrations, hard deletes and look-ups in the schema registry.

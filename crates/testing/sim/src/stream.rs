@@ -63,8 +63,12 @@ impl<T> Pipe<T> {
         }
     }
 
-    fn push(&self, fabric: &Fabric, now_ms: u64, message: T) {
+    fn push(&self, fabric: &Fabric, now_ms: u64, message: T)
+    where
+        T: Message,
+    {
         let delay = fabric.delay(self.from, self.to);
+        let delay = delay.max(fabric.links.lock().send(self.from, now_ms, || message.encoded_len()));
         let mut wire = self.wire.lock();
         let at = (now_ms + delay).max(wire.last_at);
         wire.last_at = at;
@@ -173,7 +177,7 @@ where
 }
 
 /// Sends and receives the messages of one end of a connection, until the connection breaks or either side closes it.
-async fn pump<Out, In: Message>(
+async fn pump<Out: Message, In: Message>(
     fabric: &Fabric,
     clock: &SimClock,
     out: &Pipe<Out>,
@@ -195,7 +199,7 @@ async fn pump<Out, In: Message>(
     }
 }
 
-async fn send_all<T>(fabric: &Fabric, clock: &SimClock, out: &Pipe<T>, rx: &mut LinkReceiver<T>) {
+async fn send_all<T: Message>(fabric: &Fabric, clock: &SimClock, out: &Pipe<T>, rx: &mut LinkReceiver<T>) {
     loop {
         while out.is_full() && !out.is_broken() {
             out.drained.notified().await;

@@ -111,6 +111,7 @@ impl World {
                     },
                     has_broker: true,
                     gate: watch::Sender::new(true),
+                    sync_time: watch::Sender::default(),
                     ailing: false,
                     heals_at: None,
                     crash: None,
@@ -269,7 +270,7 @@ impl World {
             let checked = self.invariants.check(&views, &running, &self.history, &ailing);
             checked.and_then(|()| self.watch_schemas())
         } else {
-            if self.scenario.workload == Workload::Reach {
+            if matches!(self.scenario.workload, Workload::Reach | Workload::Overload) {
                 // These runs are long, and little happens in them.
                 self.next_look += 4 * LOOK_EVERY_MS;
             }

@@ -137,11 +137,11 @@ pub(crate) fn chaos(world: &mut World) -> Outcome {
     Ok(())
 }
 
-fn image(world: &World) -> Arc<MetadataImage> {
+pub(crate) fn image(world: &World) -> Arc<MetadataImage> {
     newest_image(&world.views()).unwrap_or_default()
 }
 
-fn create(world: &mut World, name: &'static str, partitions: i32) {
+pub(crate) fn create(world: &mut World, name: &'static str, partitions: i32) {
     let (clients, seed) = (world.clients.clone(), world.seed());
     world.spawn(async move {
         clients.create_topic(seed, name, partitions, &[], None).await;

@@ -9,5 +9,5 @@ mod paths;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use course::{SETTINGS, VOTERS, chaos, live};
+pub(crate) use course::{SETTINGS, VOTERS, chaos, create, image, live};
 pub(crate) use paths::Paths;
