@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use reach::{LinkSample, LinkWatch};
+use reach::{LinkSample, LinkWatch, ROUND};
 use rpc::{Delays, Network};
 use tokio::time::Instant;
+
+/// A full link may lose all probes for this many rounds.
+const SILENT_ROUNDS_MAX: u32 = 3;
 
 #[derive(Debug, Clone, Copy)]
 struct Reading {
@@ -17,6 +20,8 @@ struct Reading {
 pub(crate) struct LinkMeter {
     last: Option<Reading>,
     watch: LinkWatch,
+    /// The number of rounds in a row in which no node has answered.
+    silent_rounds: u32,
 }
 
 impl LinkMeter {
@@ -28,6 +33,11 @@ impl LinkMeter {
         delays: &Delays,
         round_trip: Option<Duration>,
     ) -> Option<String> {
+        // Dead peers are silent, too. So silence may prolong a full link, but never begins one.
+        let is_silent = round_trip >= Some(ROUND);
+        self.silent_rounds = if is_silent { self.silent_rounds + 1 } else { 0 };
+        let is_explained = self.watch.queue().is_some() && self.silent_rounds <= SILENT_ROUNDS_MAX;
+        let round_trip = round_trip.filter(|_| !is_silent || is_explained);
         let Some(sample) = round_trip.and_then(|round_trip| self.sample(network, round_trip)) else {
             delays.set_link_queue(None);
             return None;

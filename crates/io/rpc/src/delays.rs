@@ -4,6 +4,8 @@
 //! - SLACK-2: a timeout grows by a *slack*, which follows from this node's delay and the one that the peer last
 //!   reported. So an idle controller waits for a busy broker. Between nodes that aren't busy the slack is zero.
 //! - SLACK-3: no lease gets slack. A longer timeout only postpones what a lease protects against, so it is always safe.
+//! - SLACK-4: a node reports a long wait for the CPU only as far as a peer shares it. A single starved node must lose its
+//!   roles (promise REACH). If all are starved, their reports raise each other within a few messages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,6 +24,8 @@ const REPORT_LASTS: Duration = Duration::from_secs(15);
 const PEERS_MAX: usize = 2_048;
 /// A full queue drops packets, and TCP doubles its pause after each loss. So the queue counts this many times.
 const QUEUE_WEIGHT: u32 = 3;
+/// The wait for the CPU that a node may report although its peers are idle (SLACK-4).
+const LONE_DELAY_MAX: Duration = Duration::from_millis(150);
 
 /// One of a node's two runtimes.
 #[derive(Debug, Clone, Copy)]
@@ -59,6 +63,12 @@ impl State {
 
     fn own(&self) -> Duration {
         self.control.delay(self.now()) + self.link_queue.unwrap_or_default() * QUEUE_WEIGHT
+    }
+
+    fn reported(&self) -> Duration {
+        let peers = self.peers.values().filter(|it| it.at.elapsed() < REPORT_LASTS);
+        let shared = peers.map(|it| it.delay * 2).fold(LONE_DELAY_MAX, Duration::max);
+        self.control.delay(self.now()).min(shared) + self.link_queue.unwrap_or_default() * QUEUE_WEIGHT
     }
 
     fn with(&self, peer: BrokerId) -> Duration {
@@ -104,7 +114,7 @@ impl Delays {
 
     /// The delay that this node reports.
     pub(crate) fn own_ms(&self) -> u32 {
-        u32::try_from(self.0.lock().own().as_millis()).unwrap_or(u32::MAX)
+        u32::try_from(self.0.lock().reported().as_millis()).unwrap_or(u32::MAX)
     }
 
     /// How busy this node is, on either plane.
@@ -157,5 +167,26 @@ impl Delays {
     pub fn deadline(&self, peer: BrokerId, since: Instant, timeout: Duration) -> Instant {
         let elapsed = since.elapsed();
         since + timeout + self.slack(peer) + (elapsed - self.awake(elapsed))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_starved_node_reports_its_delay_only_as_far_as_a_peer_shares_it() {
+        let delays = Delays::default();
+        for seconds in [0, 3, 6] {
+            delays.0.lock().control.on_tick(Duration::from_secs(seconds));
+        }
+        let beside = |delay_ms| {
+            delays.hear(&PeerHeader {
+                delay_ms,
+                ..PeerHeader::default()
+            });
+            delays.own_ms()
+        };
+        assert_eq!([0, 400, 5_000].map(beside), [150, 800, 2_710]);
     }
 }

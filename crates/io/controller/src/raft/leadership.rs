@@ -147,7 +147,9 @@ impl Node {
     /// Logs one line when a voter stops answering, and one when it answers again. Also logs the loss of the majority,
     /// because then an operator must act.
     fn log_silent_voters(&self, metrics: &Metrics, silent: &mut BTreeSet<u64>) {
-        if !metrics.state.is_leader() {
+        // The followers of a new leader answer only when they have written their votes.
+        let vote = self.log.times().last_vote();
+        if !metrics.state.is_leader() || vote.is_some_and(|it| it.ended.elapsed() < it.expected_of_others() * 2) {
             silent.clear();
             return;
         }
