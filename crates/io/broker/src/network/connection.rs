@@ -7,7 +7,7 @@
 //!   for a client that doesn't read its responses.
 //! - CONN-4: while a request waits for the node's memory budget, the connection still writes responses. Otherwise it
 //!   could deadlock, because the budget is freed only when earlier requests finish. Produce frees it with its last append,
-//!   because the wait for followers needs no batch in memory.
+//!   because the wait for followers needs no batch in memory. The requests of [`WAITING_FOR_OTHERS`] free it at once.
 //! - CONN-5: no response shows an older state than the one before it. So a request is handled after all earlier ones were
 //!   answered, as in Kafka. Only those of [`STARTED_EARLY`] don't wait.
 //! - CONN-6: after a client exceeded its quota, nothing is read from its connection until the throttle time is over.
@@ -54,6 +54,8 @@ const STARTED_EARLY: [ApiKey; 4] = [
     ApiKey::ShareAcknowledge,
     ApiKey::Heartbeat,
 ];
+/// The requests that wait for those of other clients, which may need the same memory to arrive.
+const WAITING_FOR_OTHERS: [ApiKey; 4] = [ApiKey::JoinGroup, ApiKey::SyncGroup, ApiKey::Fetch, ApiKey::ShareFetch];
 /// The time that a client gets to read its last responses and close its side.
 const LINGER: Duration = Duration::from_secs(1);
 
@@ -274,6 +276,8 @@ impl Connection {
         }
         if is_produce {
             self.unappended = room.take();
+        } else if WAITING_FOR_OTHERS.iter().any(|api| is(*api, &frame)) {
+            room = None;
         }
         let bytes = frame.len();
         let header = decode_header(&mut frame).map_err(|error| End::Fault(error.into()))?;

@@ -296,6 +296,15 @@ async fn only_large_produce_requests_wait_behind_produce_requests() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_member_that_waits_for_its_group_leaves_the_memory_to_the_other_members() {
+    let memory = little_memory();
+    let mut member = Session::within(&memory);
+    assert!(member.takes(&request(ApiKey::JoinGroup, 1, 200_000)).await);
+    assert_eq!(member.script.polled(), [1]);
+    assert_eq!(memory.other_requests.used_bytes(), 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn requests_that_fill_the_pool_halfway_through_all_arrive() {
     for bytes in [2_000_000, 5_000_000] {
         let (memory, large) = (little_memory(), request(ApiKey::Produce, 1, bytes));
