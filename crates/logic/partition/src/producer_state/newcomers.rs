@@ -1,8 +1,8 @@
 //! Makes unknown producers wait while the leader has no memory for their state (PID-4), and keeps their order.
 //!
 //! Memory may become free between two batches that are in flight together. The second one must not overtake the first,
-//! but there is no memory to remember each refused producer. So the leader remembers only the lowest refused id. From that
-//! id on, an unknown producer must begin with sequence 0 until the refusals have ended for some seconds. Older producers,
+//! but there is no memory to remember each refused producer. So the leader remembers only the lowest id that it has
+//! refused in the last seconds. From that id on, an unknown producer must begin with sequence 0. Older producers,
 //! whose state was removed while they were idle, go on.
 //!
 //! That time may also end between two batches. It matters only for the few producers that may continue at any sequence
@@ -32,13 +32,15 @@ pub struct Arrival {
 #[derive(Debug, Clone, Copy)]
 struct Refusals {
     lowest_id: ProducerId,
+    first_at: TimestampMs,
     last_at: TimestampMs,
 }
 
 /// The unknown producers that a leader has refused lately.
 #[derive(Debug, Default)]
 pub struct Newcomers {
-    refusals: Option<Refusals>,
+    /// The last two periods with refusals. One endless period would keep its lowest id for ever.
+    refusals: Vec<Refusals>,
     continuing: BTreeMap<ProducerIdAndEpoch, Arrival>,
 }
 
@@ -54,21 +56,37 @@ impl Newcomers {
         has_room: impl FnOnce() -> bool,
     ) -> Result<(), AdmissionRefusal> {
         let id = batch.producer.id;
-        if id.0 < 0 || batch.sequence < 0 || states.entry(id).is_some() {
+        if id.0 < 0 || batch.sequence < 0 {
             return Ok(());
         }
+        if let Some(entry) = states.entry(id) {
+            // A follower may have shed the state and begun it again. A retry from before that would be out of order,
+            // and the producer would send it again under a new epoch.
+            let may_be_retry = states.may_have_shed(id)
+                && entry.producer_epoch == batch.producer.epoch
+                && batch.sequence != entry.last_sequence().wrapping_add(1) & i32::MAX
+                && entry.last_batch().is_some()
+                && entry.batches().all(|known| batch.sequence < known.first_sequence());
+            return if may_be_retry {
+                Err(AdmissionRefusal::NoMemory(id))
+            } else {
+                Ok(())
+            };
+        }
         let is_recent = |then: TimestampMs| batch.at.since(then) < UNSETTLED_MS;
-        self.refusals.take_if(|refusals| !is_recent(refusals.last_at));
+        self.refusals.retain(|refusals| is_recent(refusals.last_at));
         self.continuing.retain(|_, first| is_recent(first.at));
         let first = self.continuing.get(&batch.producer);
         let is_behind = first.is_some_and(|first| first.sequence < batch.sequence);
         let refusal = if states.may_have_shed(id) || !has_room() {
-            self.refusals = Some(Refusals {
-                lowest_id: self.refusals.map_or(id, |refusals| refusals.lowest_id.min(id)),
+            let period = self.refusals.pop_if(|period| is_recent(period.first_at));
+            self.refusals.push(Refusals {
+                lowest_id: period.map_or(id, |period| period.lowest_id.min(id)),
+                first_at: period.map_or(batch.at, |period| period.first_at),
                 last_at: batch.at,
             });
             AdmissionRefusal::NoMemory(id)
-        } else if is_behind || (batch.sequence > 0 && self.refusals.is_some_and(|refusals| refusals.lowest_id <= id)) {
+        } else if is_behind || (batch.sequence > 0 && self.refusals.iter().any(|refusals| refusals.lowest_id <= id)) {
             AdmissionRefusal::MayOvertake(id)
         } else {
             return Ok(());
@@ -103,5 +121,11 @@ mod tests {
         assert_eq!(send(8, 40, UNSETTLED_MS - 1, true), Err(MayOvertake(ProducerId(8))));
         assert_eq!(send(8, 41, UNSETTLED_MS, true), Err(MayOvertake(ProducerId(8))));
         assert_eq!(send(8, 40, UNSETTLED_MS + 1, true), Ok(()));
+
+        for second in 20..40 {
+            assert!(send(second, 0, second * 1000, false).is_err());
+        }
+        assert_eq!(send(20, 9, 40_000, true), Ok(()), "it returns while newer ones wait");
+        assert_eq!(send(39, 1, 40_000, true), Err(MayOvertake(ProducerId(39))));
     }
 }

@@ -12,8 +12,8 @@
 //! can still read such a file. It keeps only each producer's last entry, which is the one that Kafka would have
 //! written.
 //!
-//! While states are shed (PID-4), the first entry has no batch, and its id is -2 minus the highest shed id. No producer
-//! has such an id, and earlier releases skip the entry.
+//! While states are shed (PID-4), the first entries have no batch, and their ids are -2 minus the lowest and the highest
+//! shed id. No producer has such an id, and earlier releases skip these entries.
 
 use records::NO_SEQUENCE;
 use thiserror::Error;
@@ -57,7 +57,7 @@ pub fn encode_snapshot(states: &ProducerStates) -> Vec<u8> {
     // The count stays far below `i32::MAX`. Each producer has at most five entries, and the node's memory
     // bounds the producers.
     let mut count = 0_i32;
-    for entry in states.shed_entry().iter().chain(states.entries()) {
+    for entry in states.shed_entries().iter().chain(states.entries()) {
         let mut rows = 0;
         let mut batches = entry.batches().peekable();
         while let Some(batch) = batches.next() {

@@ -32,6 +32,7 @@ struct Known {
 /// What remains of the states that were removed although their producers may still retry (PID-4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Shed {
+    lowest_id: ProducerId,
     highest_id: ProducerId,
     /// The last write of any of them.
     seen: TimestampMs,
@@ -260,7 +261,8 @@ impl ProducerStates {
     /// Whether a batch of this unknown producer may be a retry that this replica can't recognise.
     #[must_use]
     pub fn may_have_shed(&self, producer_id: ProducerId) -> bool {
-        self.shed.is_some_and(|shed| producer_id <= shed.highest_id)
+        self.shed
+            .is_some_and(|shed| (shed.lowest_id..=shed.highest_id).contains(&producer_id))
     }
 
     /// Whether [`Self::may_have_shed`] holds for any producer.
@@ -269,15 +271,25 @@ impl ProducerStates {
         self.shed.is_some()
     }
 
-    /// The entry that stands for the shed states in a snapshot.
-    pub(super) fn shed_entry(&self) -> Option<ProducerEntry> {
-        let id = (-2_i64).saturating_sub(self.shed?.highest_id.0);
-        Some(ProducerEntry::new(ProducerId(id)))
+    /// The entries that stand for the shed states in a snapshot.
+    pub(super) fn shed_entries(&self) -> Vec<ProducerEntry> {
+        let ends: BTreeSet<_> = self
+            .shed
+            .iter()
+            .flat_map(|shed| [shed.lowest_id, shed.highest_id])
+            .collect();
+        let entry = |id: ProducerId| ProducerEntry::new(ProducerId((-2_i64).saturating_sub(id.0)));
+        ends.into_iter().map(entry).collect()
     }
 
-    fn note_shed(&mut self, highest_id: ProducerId, seen: TimestampMs) {
-        let shed = self.shed.get_or_insert(Shed { highest_id, seen });
-        shed.highest_id = shed.highest_id.max(highest_id);
+    fn note_shed(&mut self, id: ProducerId, seen: TimestampMs) {
+        let shed = self.shed.get_or_insert(Shed {
+            lowest_id: id,
+            highest_id: id,
+            seen,
+        });
+        shed.lowest_id = shed.lowest_id.min(id);
+        shed.highest_id = shed.highest_id.max(id);
         shed.seen = shed.seen.max(seen);
     }
 

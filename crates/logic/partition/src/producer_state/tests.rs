@@ -299,7 +299,10 @@ fn shedding_spares_transactions_and_is_remembered_until_the_states_would_have_ex
         states.expire(TimestampMs(104), 100);
         let left: Vec<_> = states.entries().map(|entry| entry.producer_id.0).collect();
         assert_eq!(left, [1, 2]);
-        assert_eq!([3, 4].map(|id| states.may_have_shed(ProducerId(id))), [true, false]);
+        assert_eq!(
+            [0, 3, 4].map(|id| states.may_have_shed(ProducerId(id))),
+            [false, true, false]
+        );
         states.expire(TimestampMs(105), 100);
         assert!(!states.has_shed());
     }
@@ -559,4 +562,22 @@ fn an_id_of_another_cluster_may_continue_and_loosens_no_check_of_new_ids() {
     assert_eq!(states.expire(NOW, 0), 2);
     let may_continue = [lower, higher, own.0].map(|id| states.check(&batch(id, 0, 5, 1, 2)).is_ok());
     assert_eq!(may_continue, [true, true, false]);
+}
+
+#[test]
+fn a_retry_from_before_the_shedding_waits_although_the_producer_is_known_again() {
+    let mut states = ProducerStates::new();
+    states.on_append(&batch(3, 0, 0, 1, 0), NOW);
+    states.shed(0);
+    states.on_append(&batch(3, 0, 1, 1, 1), NOW);
+    let is_admitted = |sequence| {
+        let producer = types::ProducerIdAndEpoch::new(3, 0);
+        let arrival = super::Arrival {
+            producer,
+            sequence,
+            at: NOW,
+        };
+        super::Newcomers::default().admit(&states, arrival, || true).is_ok()
+    };
+    assert_eq!([0, 1, 2].map(is_admitted), [false, true, true]);
 }
