@@ -57,8 +57,13 @@ impl LinkMeter {
 
     fn sample(&mut self, network: &dyn Network, round_trip: Duration) -> Option<LinkSample> {
         let (bytes, at) = (network.link_bytes()?, Instant::now());
-        let last = self.last.replace(Reading { bytes, at })?;
-        let rate = (u128::from(bytes.checked_sub(last.bytes)?) * 1_000).checked_div((at - last.at).as_millis())?;
+        let rate = match self.last.replace(Reading { bytes, at }) {
+            Some(last) => {
+                (u128::from(bytes.checked_sub(last.bytes)?) * 1_000).checked_div((at - last.at).as_millis())?
+            }
+            // The node had no traffic before its start. This may be its only calm round, if the load begins at once.
+            None => 0,
+        };
         Some(LinkSample {
             round_trip,
             bytes_a_second: u64::try_from(rate).ok()?,
