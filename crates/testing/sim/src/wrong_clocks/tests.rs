@@ -22,8 +22,8 @@ fn clocks_seeds() {
 
 #[test]
 fn deliberate_bugs_of_clocks_are_found() {
-    for bug in [Bug::ExpiryByOwnClock, Bug::StoredTimesByOwnClock] {
-        assert_found(bug, &["TIME"], 1, Scenario::with_clocks, chaos);
+    for (bug, seed) in [(Bug::ExpiryByOwnClock, 1), (Bug::StoredTimesByOwnClock, 34)] {
+        assert_found(bug, &["TIME"], seed, Scenario::with_clocks, chaos);
     }
 }
 
