@@ -6,7 +6,8 @@ case ${1:-} in
   0.1) commit=718497d59676d5d846cbe3243d74c1769da7428b ;;
   0.2) commit=b9f9fc61f1b192e34cf73ec3b4cd907fb3bede0f ;;
   0.3) commit=8d80b88c0fac68d5f7d9dce79c262e049e379e42 ;;
-  *) echo "usage: $0 0.1 | 0.2 | 0.3" >&2 && exit 2 ;;
+  0.4) commit=a788d5ab0cf35197f7e98c0dc8c6a814232f8cbd ;;
+  *) echo "usage: $0 0.1 | 0.2 | 0.3 | 0.4" >&2 && exit 2 ;;
 esac
 
 cd "$(dirname "$0")/../.."

@@ -75,6 +75,7 @@ impl ImageDelta {
             | Record::HistoryMark(_)
             | Record::DeletedTopic(_)
             | Record::RescuedTopic(_)
+            | Record::TopicLineage(_)
             | Record::Mirror(_)
             | Record::RemoveMirror(_)
             | Record::MirrorTopic(_)

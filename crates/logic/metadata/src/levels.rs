@@ -34,6 +34,7 @@ const LEVELS: &[(&str, &str)] = &[
         "0.4",
         "failover from silent and slow paths between hosts, pins for reassigned partitions, mirrored share groups, restore points at a stop, the schema registry, undo, and the list of events",
     ),
+    ("0.5", "links from undeleted and rescued topics to their predecessors"),
 ];
 
 /// A version number for the formats that nodes write: metadata records, calls between nodes and files on disk.
@@ -61,6 +62,8 @@ impl Level {
     pub const BALANCE: Self = Self(3);
     /// From this level on, the metadata holds what a cluster on separate hosts needs (promises REACH and TIME).
     pub const HOSTS: Self = Self(4);
+    /// From this level on, the metadata holds what a recovery needs, such as the predecessors of a topic.
+    pub const RECOVERY: Self = Self(5);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

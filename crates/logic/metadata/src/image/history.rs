@@ -5,10 +5,11 @@
 //! - HISTORY-2: from level 3 on, each active controller writes a random mark before its first record. So a mark and an
 //!   offset identify all records before that offset. If a quorum loses committed records, its next mark replaces them.
 
-use imbl::{OrdSet, Vector};
+use imbl::{OrdMap, OrdSet, Vector};
 use types::TopicId;
 
 use super::MetadataImage;
+use super::lineage::lineage_record;
 use crate::proto::{DeletedTopic, HistoryMark, MetadataPosition, MetadataRecord, RescuedTopic};
 use crate::record::uuid_bytes;
 
@@ -25,9 +26,16 @@ pub(super) struct History {
     marks: Vector<HistoryMark>,
     /// The existing and kept topics that a rescue has created.
     pub(super) rescued: OrdSet<TopicId>,
+    /// The predecessors of existing and kept topics.
+    pub(super) lineages: OrdMap<TopicId, Vec<TopicId>>,
 }
 
 impl History {
+    pub(super) fn forget_origin(&mut self, id: TopicId) {
+        self.rescued.remove(&id);
+        self.lineages.remove(&id);
+    }
+
     pub(super) fn add_deleted(&mut self, id: TopicId) {
         if self.deleted_ids.insert(id).is_none() {
             self.deleted.push_back(id);
@@ -57,6 +65,7 @@ impl History {
         });
         deleted
             .chain(rescued)
+            .chain(self.lineages.iter().map(|(id, earlier)| lineage_record(*id, earlier)))
             .chain(self.marks.iter().map(|mark| MetadataRecord::from(*mark)))
     }
 }

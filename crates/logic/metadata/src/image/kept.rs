@@ -84,9 +84,9 @@ impl MetadataImage {
         let id = kept.id();
         if self.topics.contains_key(&id) {
             // The offsets from before a rescue must still be recognised as this topic's.
-            let rescued = self.history.rescued.clone();
+            let history = self.history.clone();
             self.remove_topic(id)?;
-            self.history.rescued = rescued;
+            self.history = history;
         }
         self.kept.insert(id, Arc::new(kept));
         Ok(())
@@ -97,7 +97,7 @@ impl MetadataImage {
         if let Some(kept) = self.kept.remove(&id) {
             // The id is listed only now, because a day's deletions could have pushed it out of the list.
             self.history.add_deleted(id);
-            self.history.rescued.remove(&id);
+            self.history.forget_origin(id);
             if record.is_purge && !kept.is_undeleted {
                 self.history.add_deleted(kept.successor());
             }

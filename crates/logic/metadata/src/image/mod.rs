@@ -14,6 +14,7 @@ mod effective;
 mod group_settings;
 mod history;
 mod kept;
+mod lineage;
 mod metadata_image;
 mod mirrors;
 mod partition;

@@ -54,6 +54,7 @@ impl MetadataImage {
                 self.history.rescued.insert(TopicId(uuid_from(&record.topic_id)?));
                 Ok(())
             }
+            Record::TopicLineage(record) => self.apply_lineage(record),
             Record::HistoryMark(record) => {
                 self.history.add_mark(*record);
                 Ok(())
@@ -271,7 +272,7 @@ impl MetadataImage {
             .remove(&topic_id)
             .ok_or(ReplayError::UnknownTopic(topic_id))?;
         self.names.remove(&topic.name);
-        self.history.rescued.remove(&topic_id);
+        self.history.forget_origin(topic_id);
         self.mirrors.forget_topic(topic_id);
         self.balancer.forget_topic(topic_id);
         if let Some(collision) = collision_name(&topic.name)

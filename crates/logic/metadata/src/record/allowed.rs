@@ -34,6 +34,7 @@ fn since(record: &Record) -> Level {
         Record::MoveNote(note) if note.replica_bytes != 0 => Level::HOSTS,
         Record::PinPartition(_) | Record::UnpinPartitions(_) | Record::ClusterEvent(_) => Level::HOSTS,
         Record::KeptTopic(_) | Record::ForgetTopic(_) => Level::HOSTS,
+        Record::TopicLineage(_) => Level::RECOVERY,
         Record::BalancerState(_) | Record::MoveNote(_) | Record::ForgetMoves(_) => Level::BALANCE,
         Record::AccessControlEntry(_)
         | Record::RemoveAccessControlEntry(_)

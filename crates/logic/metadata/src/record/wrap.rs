@@ -51,4 +51,5 @@ record_of!(
     ClusterEvent,
     KeptTopic,
     ForgetTopic,
+    TopicLineage,
 );

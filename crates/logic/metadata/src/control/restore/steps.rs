@@ -156,6 +156,7 @@ fn step_of(record: &Record) -> Option<Step> {
         Record::DeletedTopic(_)
         | Record::KeptTopic(_)
         | Record::RescuedTopic(_)
+        | Record::TopicLineage(_)
         | Record::Mirror(_)
         | Record::MirrorTopic(_)
         | Record::MirrorAcl(_) => Some(Step::Topics),

@@ -52,6 +52,7 @@ pub(in crate::control) fn undelete_topic(
         }
         .into(),
     );
+    records.extend(image.succession(kept.successor(), &[kept.id()]));
     let unclaimed = RescuedPartition::default();
     for (at, before) in kept.partitions.iter().enumerate() {
         let partition = successor_of(image, before, request.partitions.get(at).unwrap_or(&unclaimed));

@@ -208,12 +208,7 @@ fn upgrade(builder: ClusterBuilder, archive: &str) -> Cluster {
     }
 
     let finished = run(&cluster, "cluster upgrade finish --yes");
-    let expected = if archive.starts_with("0.4/") {
-        "The cluster is at level 4. No upgrade is under way."
-    } else {
-        "The upgrade is finished. The cluster is at level 4."
-    };
-    assert_eq!(finished, [expected]);
+    assert_eq!(finished, ["The upgrade is finished. The cluster is at level 5."]);
     cluster.terminate(1).unwrap();
     start(&mut cluster, &answers);
     repeat_last_batch(&cluster);
