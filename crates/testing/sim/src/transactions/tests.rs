@@ -88,7 +88,7 @@ fn deliberate_bugs_of_logs_and_offsets_are_found() {
         (Bug::MarkerBeforeItsData, &["COMPACT"]),
     ] {
         let middle = if bug == Bug::SnapshotAboveHighWatermark {
-            restart_all
+            |world: &mut World| (0..4).try_for_each(|_| restart_all(world))
         } else {
             chaos
         };
@@ -100,8 +100,11 @@ fn deliberate_bugs_of_logs_and_offsets_are_found() {
                 ..Scenario::with_transactions(*seed)
             };
             let broken = |bug| run_with(Scenario { bug, ..clean }, 1, middle).violation;
-            assert_eq!(broken(None), None, "seed {seed} without {bug:?}");
-            broken(Some(bug)).is_some_and(|violation| promises.contains(&violation.id))
+            let is_found = broken(Some(bug)).is_some_and(|violation| promises.contains(&violation.id));
+            if is_found {
+                assert_eq!(broken(None), None, "seed {seed} without {bug:?}");
+            }
+            is_found
         };
         // Three seeds must find the bug, because a single seed could be luck.
         let seeds: Vec<u64> = (1..=40).filter(finds).take(3).collect();
