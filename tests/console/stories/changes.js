@@ -69,6 +69,7 @@ export default [
       await see(dialog, `A topic ${topic} exists`);
       await dialog.getByLabel("Set a newer topic aside").check();
       await see(dialog, `klamm topic undelete ${topic}`, "--replace", "The newer topic is set aside");
+      await see(dialog, "records: up to 1 in 1 partition(s)", "retention: removes 0");
       await inspectPage(stage, page);
       await dialog.getByRole("button", { name: "Undelete", exact: true }).click();
       await see(page.getByRole("status"), `Undeleted topic ${topic}`);

@@ -58,7 +58,7 @@ impl Aborts {
             if !self.of(partition.id()).contains(&aborted) {
                 self.done.lock().entry(partition.id()).or_default().push(aborted);
             }
-            partition.append_lost_marker(&open, false)?;
+            partition.append_lost_marker(&open, false, None)?;
             logging::warn!(topic = %partition.topic(), partition = %partition.id().partition, producer_id, first_offset,
                 "aborted a mirrored transaction that was open at the stop");
         }

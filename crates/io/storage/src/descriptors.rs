@@ -188,6 +188,10 @@ impl FileSystem for Limited {
         self.inner.device(path)
     }
 
+    fn file_room(&self, path: &Path) -> io::Result<crate::FileRoom> {
+        self.inner.file_room(path)
+    }
+
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         self.inner.total_bytes(path)
     }

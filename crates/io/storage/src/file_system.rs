@@ -249,4 +249,23 @@ pub trait FileSystem: Debug + Send + Sync {
     /// # Errors
     /// The disk's error.
     fn total_bytes(&self, path: &Path) -> io::Result<u64>;
+
+    /// What limits the number of files on the volume of `path`.
+    ///
+    /// # Errors
+    /// The disk's error.
+    fn file_room(&self, _path: &Path) -> io::Result<FileRoom> {
+        Ok(FileRoom::default())
+    }
+}
+
+/// What files cost on a volume, beyond their bytes. The counts are 0 if it has no fixed number of inodes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct FileRoom {
+    /// The unit in which a file gets space.
+    pub block_bytes: u64,
+    /// The number of all inodes.
+    pub inodes: u64,
+    /// The number of those that this process can still use.
+    pub free_inodes: u64,
 }

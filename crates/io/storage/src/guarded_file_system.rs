@@ -277,6 +277,10 @@ impl FileSystem for GuardedFileSystem {
         self.health.read("stat", Some(path), || self.inner.device(path))
     }
 
+    fn file_room(&self, path: &Path) -> io::Result<crate::FileRoom> {
+        self.health.read("stat", Some(path), || self.inner.file_room(path))
+    }
+
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         self.health.read("stat", Some(path), || self.inner.total_bytes(path))
     }

@@ -38,7 +38,7 @@ pub use directory::{
     LogDirectory, MetaProperties, PartitionDirectory, RetiredPartition, SeenMetadata, SetAsideLog, SetAsideNote,
 };
 pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall, STALLED_AFTER};
-pub use file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
+pub use file_system::{File, FileLock, FileRoom, FileStat, FileSystem, OpenMode};
 pub use log::{
     AgeCheck, BegunAppend, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, DeletionTask, EpochEntry,
     FileRead, FlushTask, Flushed, FlushesEnd, IndexCheck, Log, LogContent, LogCopy, OpenInput, PendingAppend,

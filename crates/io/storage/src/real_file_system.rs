@@ -254,6 +254,15 @@ impl FileSystem for RealFileSystem {
         Ok(fs::metadata(path)?.dev())
     }
 
+    fn file_room(&self, path: &Path) -> io::Result<crate::FileRoom> {
+        let volume = rustix::fs::statvfs(path)?;
+        Ok(crate::FileRoom {
+            block_bytes: volume.f_frsize,
+            inodes: volume.f_files,
+            free_inodes: volume.f_favail,
+        })
+    }
+
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         let volume = rustix::fs::statvfs(path)?;
         Ok(volume.f_blocks.saturating_mul(volume.f_frsize))

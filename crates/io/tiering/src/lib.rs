@@ -12,6 +12,7 @@
 
 mod gaps;
 mod home;
+mod kept;
 mod local_retention;
 mod lost_manifest;
 mod manifests;

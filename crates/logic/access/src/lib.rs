@@ -11,6 +11,7 @@ mod codes;
 mod entries;
 mod filter;
 mod host;
+mod new_readers;
 mod operation;
 mod principal;
 mod resource;

@@ -122,6 +122,17 @@ pub trait CoordinatorShard: Debug + Send + 'static {
         Vec::new()
     }
 
+    /// The number of changes that open transactions have pending in a kept topic. Its removal waits for their markers,
+    /// because an undelete needs their result.
+    fn pending_changes(&self, _topic: &Self::Topic, _cluster: &Self::Cluster) -> usize {
+        0
+    }
+
+    /// The records that give the copies of undeleted topics to their successors. They may be split into any batches.
+    fn hand_over_copies(&mut self, _now: TimestampMs, _cluster: &Self::Cluster) -> Vec<CoordinatorRecord> {
+        Vec::new()
+    }
+
     /// Whether the record only writes or removes a copy for an undo. Such records come first in a list, and needn't be in
     /// the batch of the others.
     fn is_copy(_record: &CoordinatorRecord) -> bool {

@@ -78,6 +78,11 @@ impl AsideLog {
         AsideCause::parse(&self.reason) == AsideCause::MoveUnchecked
     }
 
+    /// Whether the log's topic was deleted on purpose. Its directory keeps that name, whatever happens to the metadata.
+    pub fn is_of_deleted_topic(&self) -> bool {
+        self.path.ends_with("-kept-stray")
+    }
+
     /// The topic id as `--id` takes it.
     pub fn id_text(&self) -> &str {
         self.topic_id.as_deref().unwrap_or("unknown")

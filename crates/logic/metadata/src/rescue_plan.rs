@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::aside_log::{AsideCause, AsideLog};
 use crate::control::topics::coordinator_topics::is_coordinator_topic;
 use crate::proto::{LogSummary, RescuedPartition};
+use crate::undelete_plan::{Span, Unfinished};
 
 /// The topic with the groups' offsets. Its coordinator deletes the offsets of topics that don't exist.
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -33,8 +34,10 @@ pub struct Candidate {
 pub struct Plan<'a> {
     /// The replicas of each partition.
     pub partitions: Vec<RescuedPartition>,
-    /// The log end offset of each partition.
-    pub ends: Vec<i64>,
+    /// The offsets of each partition.
+    pub spans: Vec<Span>,
+    /// The transactions that are open in the leaders' logs.
+    pub transactions: Vec<Unfinished>,
     /// The logs that become replicas.
     pub taken: Vec<&'a Candidate>,
     /// All other logs.
@@ -108,17 +111,25 @@ pub fn topic_losing_offsets<'a>(name: &str, waiting: impl IntoIterator<Item = &'
     topics.find(|topic| name == OFFSETS_TOPIC && !is_coordinator_topic(topic))
 }
 
+/// The logs of `topic` that a rescue means. Those of a deleted topic count only if their id is given, or if there are no others.
+pub fn logs_meant<'a>(logs: &'a [AsideLog], topic: &str, id: Option<&str>) -> Vec<&'a AsideLog> {
+    let is_named = |log: &&AsideLog| log.topic == topic && id.is_none_or(|id| id == log.id_text());
+    let mut meant = Vec::from_iter(logs.iter().filter(is_named));
+    if id.is_none() && !meant.iter().all(|log| log.is_of_deleted_topic()) {
+        meant.retain(|log| !log.is_of_deleted_topic());
+    }
+    meant
+}
+
 /// Whether a partition has records under several topic ids. These may be different topics with one name.
 pub fn is_ambiguous(candidates: &[Candidate]) -> bool {
     let mut ids = BTreeMap::new();
-    let mut with_records = candidates
-        .iter()
-        .filter(|candidate| candidate.end() > 0 && !candidate.was_served());
+    let mut with_records = candidates.iter().filter(|candidate| candidate.end() > 0);
     with_records.any(|Candidate { log, .. }| *ids.entry(log.partition).or_insert(log.id_text()) != log.id_text())
 }
 
-/// Plans the rescue of one topic (RESCUE-3).
-pub fn plan(candidates: &[Candidate]) -> Plan<'_> {
+/// Plans the rescue of one topic (RESCUE-3). Where the topic `chosen_id` has records, no other topic's log competes.
+pub fn plan<'a>(candidates: &'a [Candidate], chosen_id: Option<&str>) -> Plan<'a> {
     let mut by_partition: BTreeMap<i32, Vec<&Candidate>> = BTreeMap::new();
     for candidate in candidates {
         by_partition.entry(candidate.log.partition).or_default().push(candidate);
@@ -128,7 +139,20 @@ pub fn plan(candidates: &[Candidate]) -> Plan<'_> {
     let mut plan = Plan::default();
     for index in 0..=by_partition.keys().next_back().copied().unwrap_or(-1) {
         let copies = by_partition.get(&index).map_or(&[][..], Vec::as_slice);
-        let taken = choose(copies, index);
+        let chosen = Vec::from_iter(
+            copies
+                .iter()
+                .copied()
+                .filter(|copy| Some(copy.log.id_text()) == chosen_id),
+        );
+        let taken = choose(
+            if chosen.iter().any(|copy| copy.end() > 0) {
+                &chosen
+            } else {
+                copies
+            },
+            index,
+        );
         let holders: Vec<i32> = taken.iter().map(|copy| copy.log.broker).collect();
         let mut others = brokers_of(copies);
         if copies.is_empty() {
@@ -141,7 +165,16 @@ pub fn plan(candidates: &[Candidate]) -> Plan<'_> {
             others: others.into_iter().collect(),
             last_epoch: copies.iter().filter_map(|copy| copy.last_epoch()).max().unwrap_or(0),
         });
-        plan.ends.push(taken.first().map_or(0, |leader| leader.end()));
+        let leader = taken.first().map(|leader| &leader.summary);
+        plan.spans.push(leader.map_or(Span::EMPTY, |log| Span {
+            start_offset: log.log_start_offset,
+            end_offset: log.log_end_offset,
+            retained_from: log.retained_from,
+        }));
+        plan.transactions.extend(Unfinished::all_in(
+            index,
+            leader.map_or(&[][..], |log| &log.open_transactions),
+        ));
         plan.taken.extend(taken);
     }
     let place = |copy: &Candidate| (copy.log.broker, copy.log.path.clone());
@@ -210,21 +243,22 @@ mod tests {
             copy(0, 2, &[(0, 0), (3, 50)], 60),
             copy(0, 3, &[(0, 0)], 70),
         ];
-        let plan = plan(&copies);
+        let plan = plan(&copies, None);
         assert!(plan.left.iter().map(|left| left.log.broker).eq([3]));
         let expected = RescuedPartition {
             holders: vec![2, 1],
             others: vec![3],
             last_epoch: 3,
         };
-        assert_eq!((plan.partitions, plan.ends), (vec![expected], vec![60]));
+        assert_eq!((plan.partitions, plan.spans[0].end_offset), (vec![expected], 60));
     }
 
     #[test]
     fn a_partition_without_a_log_starts_empty() {
         let copies = [copy(1, 7, &[(0, 0)], 5)];
-        let plan = plan(&copies);
-        assert_eq!((plan.missing, plan.ends), (vec![0], vec![0, 5]));
+        let plan = plan(&copies, None);
+        assert_eq!(plan.missing, [0]);
+        assert!(plan.spans.iter().map(|span| span.end_offset).eq([0, 5]));
         assert_eq!(plan.partitions[0].others, [7]);
     }
 
@@ -234,14 +268,14 @@ mod tests {
         copies[0].log.reason = TOPIC_REPLACED.to_owned();
         copies[1].summary.log_start_offset = 50;
         assert_eq!(
-            plan(&copies).partitions[0].holders,
+            plan(&copies, None).partitions[0].holders,
             [2],
             "retention has moved the start of a whole log"
         );
         copies[1].log.reason = format!("{LEADER_LACKED} (broker 1, offsets 50 to 59)");
         for reason in [TOPIC_REPLACED, "the metadata is lost"] {
             copies[0].log.reason = reason.to_owned();
-            assert_eq!(plan(&copies).partitions[0].holders, [1]);
+            assert_eq!(plan(&copies, None).partitions[0].holders, [1]);
         }
     }
 
@@ -251,7 +285,16 @@ mod tests {
         assert!(!is_ambiguous(&copies));
         copies[1].log.topic_id = Some("other".to_owned());
         assert!(is_ambiguous(&copies));
-        assert_eq!(plan(&copies).partitions[0].holders, [2]);
+        assert_eq!(plan(&copies, None).partitions[0].holders, [2]);
+    }
+
+    #[test]
+    fn a_replaced_topic_wins_neither_against_the_chosen_id_nor_unasked() {
+        let mut copies = [copy(0, 1, &[(0, 0)], 10), copy(0, 2, &[(0, 0)], 20)];
+        copies[0].log.topic_id = Some("chosen".to_owned());
+        copies[1].log.reason = TOPIC_REPLACED.to_owned();
+        assert!(is_ambiguous(&copies));
+        assert_eq!(plan(&copies, Some("chosen")).partitions[0].holders, [1]);
     }
 
     #[test]

@@ -8,19 +8,34 @@
 
 use std::collections::BTreeMap;
 
+use serde::Serialize;
 use thiserror::Error;
 
-use crate::proto::{KeptLog, KeptLogState, KeptTopic, Partition, RescuedPartition};
+use crate::proto::{
+    KeptLog, KeptLogState, KeptTopic, OpenTransaction, Outlook, Partition, RescuedPartition, TierMark, TieredLog,
+    TransactionFate,
+};
 
 /// Why a partition may not come back as it was. Each needs the operator's word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Error)]
 pub enum Doubt {
-    /// A replica's broker hasn't answered.
+    /// A replica's broker hasn't answered. It was in sync, or no in-sync log is whole.
     #[error("broker {0} is down, and may have the most complete log")]
     BrokerDown(i32),
     /// No broker that has answered has a log.
     #[error("no log is left")]
     NoLog,
+    /// The same in a cluster with restore points.
+    #[error(
+        "no log is left on the brokers, but the bucket's restore points may have the records: see \"One topic from the bucket\" in the manual"
+    )]
+    OnlyInBackup,
+    /// An object with tiered records is missing or cut short.
+    #[error("the bucket has lost records from offset {0} on, so consumers would stop there")]
+    LostPiece(i64),
+    /// The bucket hasn't answered.
+    #[error("the records in the bucket couldn't be checked")]
+    BucketUnchecked,
     /// Only replicas outside the last ISR and ELR have a log.
     #[error("no log of an in-sync replica is left, so the last records may be missing")]
     NotInSync,
@@ -39,16 +54,55 @@ pub enum Doubt {
     /// The topic was deleted during a restore.
     #[error("the restore from the bucket hadn't loaded the records")]
     NotRestored,
-    /// A marker for a deleted partition counts as written, so the coordinator may have forgotten the outcome.
-    #[error(
-        "the transaction of producer {producer_id} from offset {first_offset} is open, and may end otherwise than its producer was told"
-    )]
-    OpenTransaction {
-        /// The transaction's producer.
-        producer_id: i64,
-        /// The offset of its first record.
-        first_offset: i64,
-    },
+}
+
+/// The offsets with which a partition returns.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Span {
+    /// The log start offset.
+    pub start_offset: i64,
+    /// The log end offset.
+    pub end_offset: i64,
+    /// The log start offset after the next retention check. `None` if the broker is too old to tell.
+    pub retained_from: Option<i64>,
+}
+
+impl Span {
+    /// A partition without records.
+    pub const EMPTY: Self = Self {
+        start_offset: 0,
+        end_offset: 0,
+        retained_from: Some(0),
+    };
+
+    /// The number of offsets from `from` on that retention would remove at once.
+    #[must_use]
+    pub fn expiring(&self, from: i64) -> i64 {
+        self.retained_from
+            .map_or(0, |first| (first - from.max(self.start_offset)).max(0))
+    }
+}
+
+/// A transaction that has no marker in the log with which a partition returns.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Unfinished {
+    /// The partition.
+    pub partition: i32,
+    /// The transaction, and how it will end.
+    pub transaction: OpenTransaction,
+}
+
+impl Unfinished {
+    pub(crate) fn all_in(partition: i32, open: &[OpenTransaction]) -> impl Iterator<Item = Self> {
+        open.iter().map(move |&transaction| Self { partition, transaction })
+    }
+
+    /// Whether it may end otherwise than its producer is told.
+    #[must_use]
+    pub fn is_in_doubt(&self) -> bool {
+        self.transaction.fate() == TransactionFate::Unknown
+    }
 }
 
 /// The steps of one undelete, and what speaks against it.
@@ -60,8 +114,10 @@ pub struct UndeletePlan {
     pub claims: BTreeMap<i32, Vec<i32>>,
     /// For the controller's request.
     pub partitions: Vec<RescuedPartition>,
-    /// The log end offset of each partition.
-    pub ends: Vec<i64>,
+    /// The offsets of each partition.
+    pub spans: Vec<Span>,
+    /// The transactions that were open at the deletion.
+    pub transactions: Vec<Unfinished>,
 }
 
 /// Plans an undelete. `answers` has the logs of each broker that has answered.
@@ -74,11 +130,16 @@ pub fn plan_undelete(topic: &KeptTopic, answers: &BTreeMap<i32, Vec<KeptLog>>) -
     let mut plan = UndeletePlan::default();
     for partition in &topic.partitions {
         let (index, mut copies) = (partition.index, Vec::new());
+        let is_whole = |broker: &i32| {
+            logs.get(&(index, *broker))
+                .is_some_and(|log| log.state() == KeptLogState::Whole)
+        };
+        let is_proven = partition.isr.iter().any(is_whole);
         for &broker in &partition.replicas {
             if let Some(log) = logs.get(&(index, broker)) {
                 copies.push((broker, *log));
                 plan.claims.entry(broker).or_default().push(index);
-            } else if !answers.contains_key(&broker) {
+            } else if !answers.contains_key(&broker) && (!is_proven || partition.isr.contains(&broker)) {
                 plan.doubts.push((index, Doubt::BrokerDown(broker)));
             }
         }
@@ -92,6 +153,35 @@ pub fn plan_undelete(topic: &KeptTopic, answers: &BTreeMap<i32, Vec<KeptLog>>) -
 }
 
 impl UndeletePlan {
+    /// Adds what the bucket has of the topic.
+    pub fn add_bucket(&mut self, outlook: &Outlook) {
+        for (_, doubt) in &mut self.doubts {
+            if outlook.has_backup && *doubt == Doubt::NoLog {
+                *doubt = Doubt::OnlyInBackup;
+            }
+        }
+        for tiered in &outlook.tiered {
+            let Some(span) = usize::try_from(tiered.partition)
+                .ok()
+                .and_then(|at| self.spans.get_mut(at))
+            else {
+                continue;
+            };
+            // The leader uploads a lost piece again if it has the records.
+            let lacks = |offset: &i64| *offset < span.start_offset || span.end_offset < tiered.end_offset;
+            let lost = tiered.lost_offset.filter(lacks).map(Doubt::LostPiece);
+            let doubt = lost.or(tiered.is_unchecked.then_some(Doubt::BucketUnchecked));
+            self.doubts.extend(doubt.map(|doubt| (tiered.partition, doubt)));
+            // Retention reaches the local records only after the last piece.
+            let local = span.retained_from.filter(|_| tiered.retained_from >= tiered.end_offset);
+            *span = Span {
+                start_offset: tiered.start_offset,
+                end_offset: span.end_offset.max(tiered.end_offset),
+                retained_from: local.max(Some(tiered.retained_from)),
+            };
+        }
+    }
+
     fn add(&mut self, partition: &Partition, mut copies: Vec<(i32, &KeptLog)>) {
         let doubt = |&(broker, log): &(i32, &KeptLog)| match log.state() {
             KeptLogState::Whole if partition.isr.contains(&broker) || partition.elr.contains(&broker) => None,
@@ -114,18 +204,37 @@ impl UndeletePlan {
             .iter()
             .rev()
             .max_by_key(|(_, log)| (log.last_epoch, log.log_end_offset));
-        let open = leader.iter().flat_map(|(_, log)| &log.open_transactions);
-        let open = open.map(|open| Doubt::OpenTransaction {
-            producer_id: open.producer_id,
-            first_offset: open.first_offset,
-        });
-        let doubts = open.chain(leader.map_or(Some(Doubt::NoLog), doubt));
-        self.doubts.extend(doubts.map(|doubt| (partition.index, doubt)));
-        self.ends.push(leader.map_or(0, |(_, log)| log.log_end_offset));
+        self.doubts.extend(
+            leader
+                .map_or(Some(Doubt::NoLog), doubt)
+                .map(|doubt| (partition.index, doubt)),
+        );
+        let open = leader.map_or(&[][..], |(_, log)| &log.open_transactions);
+        self.transactions.extend(Unfinished::all_in(partition.index, open));
+        self.spans.push(leader.map_or(Span::EMPTY, |(_, log)| Span {
+            start_offset: log.log_start_offset,
+            end_offset: log.log_end_offset,
+            retained_from: log.retained_from,
+        }));
         self.partitions.push(RescuedPartition {
             holders: copies.iter().map(|(broker, _)| *broker).collect(),
             others: Vec::new(),
             last_epoch,
         });
+    }
+}
+
+impl TierMark {
+    /// What the mark alone says of the tiered records.
+    #[must_use]
+    pub fn unchecked_log(&self) -> TieredLog {
+        TieredLog {
+            partition: self.index,
+            start_offset: self.start_offset,
+            end_offset: self.tiered_end,
+            retained_from: self.start_offset,
+            lost_offset: None,
+            is_unchecked: true,
+        }
     }
 }

@@ -72,7 +72,8 @@ impl MetadataImage {
     }
 }
 
-/// The kept topics that a disk must discard (UNDO-3). `topics` has their bytes on this disk, the oldest deletion first.
+/// The kept topics that a disk must discard (UNDO-3). `topics` has their bytes on this disk, in the order in which they go.
+/// The same rule applies to inodes.
 ///
 /// Above 80 % of the disk, they may take a tenth of the free space. A topic that wouldn't even fit alone goes first, so
 /// that it doesn't push the small ones out.

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use partition::producer_state::ProducerEntry;
 use partition::{Acks, AdmissionRefusal};
 use records::Batch;
 use replicas::{AppendError, Appended, BlockingPool, KafkaError, Partition, ReadWaiter};
@@ -67,6 +68,13 @@ impl ShardLog for PartitionLog {
 
     fn append_marker(&self, marker: &TransactionMarker) -> Result<Offset, ErrorCode> {
         self.offset_of(self.partition.append_marker(marker, Some(self.leader_epoch)))
+    }
+
+    fn append_lost_marker(&self, open: &ProducerEntry, committed: bool) -> Result<Offset, ErrorCode> {
+        self.offset_of(
+            self.partition
+                .append_lost_marker(open, committed, Some(self.leader_epoch)),
+        )
     }
 
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<ReadChunk, String>> {

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use partition::producer_state::ProducerEntry;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{Notify, mpsc, oneshot};
 use types::{ErrorCode, TransactionMarker};
@@ -59,7 +60,7 @@ impl<Kind: CoordinatorKind> ShardState<Kind> {
 }
 
 /// What the coordinator appends to its partition for a request: records, transactional records or a marker.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) enum Write {
     /// The records that the shard returns.
     Records,
@@ -67,6 +68,8 @@ pub(super) enum Write {
     RecordsIn(InTransaction),
     /// A transaction marker. The shard returns no records.
     Marker(TransactionMarker),
+    /// A marker that no transaction coordinator will send. It is refused if the producer's state is no longer `open`.
+    LostMarker { open: Box<ProducerEntry>, committed: bool },
 }
 
 /// One request and the channel for its response.

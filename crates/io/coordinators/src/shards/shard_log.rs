@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use partition::VerificationGuard;
+use partition::producer_state::ProducerEntry;
 use records::Batch;
 use types::{ErrorCode, Offset, ProducerIdAndEpoch, TransactionMarker};
 
@@ -53,6 +54,12 @@ pub(crate) trait ShardLog: Debug + Send + Sync + 'static {
     /// # Errors
     /// As [`ShardLog::append`].
     fn append_marker(&self, marker: &TransactionMarker) -> Result<Offset, ErrorCode>;
+
+    /// Ends the transaction `open`, unless its producer's state has changed (LOST-1). Returns the marker's offset.
+    ///
+    /// # Errors
+    /// As [`ShardLog::append`].
+    fn append_lost_marker(&self, open: &ProducerEntry, committed: bool) -> Result<Offset, ErrorCode>;
 
     /// Reads committed batches, starting at offset `from`. The chunk is empty if there are none.
     ///

@@ -4,6 +4,8 @@
 //! `CoordinatorRuntime` starts the task when this broker becomes the partition's leader. The task ends when the broker
 //! loses the leadership, or when the task's handle is dropped.
 
+mod deleted_topics;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +15,7 @@ use records::{Batch, BatchBuilder, NO_SEQUENCE, NewRecord};
 use replicas::ClientMemory;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
-use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TransactionMarker};
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerId};
 
 use super::coordinator_kind::{CoordinatorKind, Response};
 use super::held_replies::HeldReplies;
@@ -42,8 +44,6 @@ const SHORT_LOAD: Duration = Duration::from_millis(500);
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 /// A shard that can't be loaded logs this at most once in this time.
 const RELOAD_LOG_SECONDS: u64 = 60;
-/// Pause between two attempts to remove the records about deleted topics.
-const REMOVAL_PAUSE: Duration = Duration::from_secs(1);
 
 /// The task that loads one coordinator partition (shard) and then handles its requests.
 #[derive(Debug)]
@@ -65,6 +65,7 @@ pub(super) struct ShardTask<Kind: CoordinatorKind> {
     high_watermark: Offset,
     /// When to retry removing the records about deleted topics, if the log refused the last attempt.
     removal_at: Option<Instant>,
+    postponed: Vec<deleted_topics::Postponed<Kind>>,
     metrics: ShardMetrics,
     /// Load totals for one log line, shared with the shards that started loading at the same time. Dropped when this
     /// shard is loaded.
@@ -101,6 +102,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             held: HeldReplies::default(),
             high_watermark: Offset(-1),
             removal_at: None,
+            postponed: Vec::new(),
             metrics: ShardMetrics::new(kind.metrics()),
             round: None,
             gate: ShardGate::default(),
@@ -266,49 +268,6 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         self.execute_as(operation.write, effects);
     }
 
-    /// Takes the newest image. Returns whether that has added to the deleted topics.
-    fn update_image(&mut self) -> bool {
-        let image = self.images.image();
-        if Arc::ptr_eq(&image, &self.image.image) {
-            return false;
-        }
-        let deleted = Kind::deleted_between(&self.image.image, &image);
-        self.image.update(image);
-        self.state.deleted_topics.lock().extend_from_slice(&deleted);
-        !deleted.is_empty()
-    }
-
-    /// Prepares the shard for a decision on the newest image.
-    fn catch_up(&mut self) {
-        if self.update_image() || self.removal_at.is_some() {
-            self.remove_deleted_topics();
-        }
-    }
-
-    /// Removes the shard's records about deleted topics. If the append is refused, the removal is retried before any
-    /// other record is written. A retry after other writes could remove the records of a new topic with the same name.
-    fn remove_deleted_topics(&mut self) {
-        self.removal_at = None;
-        let mut topics = std::mem::take(&mut *self.state.deleted_topics.lock());
-        // The image must be at least as new as each deletion, because it tells whether the topic is kept.
-        while self.update_image() {
-            topics.append(&mut self.state.deleted_topics.lock());
-        }
-        if topics.is_empty() {
-            return;
-        }
-        self.budget.on_change();
-        let mut records = self.shard.copies_for_undelete(&topics, Kind::cluster(&self.image));
-        records.extend(self.shard.on_topics_deleted(&topics));
-        if let Err(error) = self.append(&records, None) {
-            let partition = self.partition.0;
-            logging::debug!(topic = Kind::TOPIC, partition, %error,
-                "failed to remove the coordinator's records of deleted topics, retrying");
-            self.state.deleted_topics.lock().extend(topics);
-            self.removal_at = Some(Instant::now() + REMOVAL_PAUSE);
-        }
-    }
-
     fn on_time(&mut self) {
         if self.removal_at.is_some_and(|at| at <= Instant::now()) {
             self.remove_deleted_topics();
@@ -352,7 +311,14 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         let appended = match write {
             Write::Records => self.append(&effects.records, None),
             Write::RecordsIn(transaction) => self.append(&effects.records, Some(transaction)),
-            Write::Marker(marker) => self.append_marker(&marker),
+            Write::Marker(marker) => self
+                .log
+                .append_marker(&marker)
+                .map(|at| self.on_marker(marker.producer.id, marker.committed, at)),
+            Write::LostMarker { open, committed } => self
+                .log
+                .append_lost_marker(&open, committed)
+                .map(|at| self.on_marker(open.producer_id, committed, at)),
         };
         let effects = match appended {
             Ok(()) => effects,
@@ -373,10 +339,9 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         }
     }
 
-    fn append_marker(&mut self, marker: &TransactionMarker) -> Result<(), ErrorCode> {
-        let offset = self.log.append_marker(marker)?;
-        self.shard.replay_marker(marker.producer.id, marker.committed, offset);
-        Ok(())
+    fn on_marker(&mut self, producer: ProducerId, committed: bool, offset: Offset) {
+        self.shard.replay_marker(producer, committed, offset);
+        self.resume_removals();
     }
 
     /// Appends the records as one batch and replays them. Only a list of tombstones may be split into several batches.

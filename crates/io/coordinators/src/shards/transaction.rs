@@ -4,14 +4,14 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use coordinator::transaction::{
-    ListTransactions, ProducerOperation, ProducerRequest, TransactionCluster, TransactionConfig, TransactionRequest,
-    TransactionResponse, TransactionResult, TransactionShard,
+    ListTransactions, OpenInLog, ProducerOperation, ProducerRequest, TransactionCluster, TransactionConfig,
+    TransactionRequest, TransactionResponse, TransactionResult, TransactionShard,
 };
 use metadata::features::{KafkaFeature, TRANSACTION_VERSION};
 use metadata::levels::Level;
 use metadata::{ImageDelta, MetadataImage};
 use replicas::{BrokerShared, ReplicaManager, TRANSACTIONS_TOPIC};
-use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, ProducerIdAndEpoch, TopicPartition};
+use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId};
 
 use super::coordinator_kind::CoordinatorKind;
 use super::coordinator_runtime::CoordinatorRuntime;
@@ -147,15 +147,14 @@ impl TransactionCoordinator {
             .and_then(unless_refused)
     }
 
-    /// Asks one coordinator partition (`shard`) for the outcome of a transaction that is open in `partition`. Returns
+    /// Asks one coordinator partition (`shard`) for the outcome of a transaction that is open in a log. Returns
     /// `None` if that coordinator partition doesn't have the producer id.
     pub(crate) async fn find_result(
         &self,
         shard: PartitionIndex,
-        producer: ProducerIdAndEpoch,
-        partition: TopicPartition,
+        open: OpenInLog,
     ) -> Result<Option<TransactionResult>, ErrorCode> {
-        let request = TransactionRequest::FindResult(producer, partition);
+        let request = TransactionRequest::FindResult(open);
         match self.runtime.ask(shard, request).await.and_then(unless_refused)? {
             TransactionResponse::Found(result) => Ok(result),
             _ => Err(ErrorCode::UnknownServerError),

@@ -1,41 +1,42 @@
-//! Ends transactions whose marker was lost in an unclean election. They would block `read_committed` consumers forever.
+//! Ends transactions whose marker was lost in an unclean election or with their coordinator's state, or has missed a log
+//! that was out of service. They would block `read_committed` consumers forever.
 //!
 //! - LOST-1: the partition's leader reads the producer's state, and then asks the coordinators whether the transaction
 //!   has ended. It appends a marker only if the producer's state hasn't changed meanwhile. A coordinator completes a
 //!   transaction only after all its markers are written (TXCO-2). So a completed transaction that is still open in the
 //!   partition has lost its marker.
-//! - LOST-2: the marker is an abort, unless the coordinator knows that this transaction is committed.
+//! - LOST-2: the marker has the transaction's outcome. If that is lost, it is an abort, and an event says so.
 //! - LOST-3: every leader checks the transactions that it has inherited, until they have ended. It can't know whether an
 //!   earlier leader was elected uncleanly, and left before its check.
+//! - LOST-4: a marker of a later transaction never ends one from before an undelete or a rescue. Its sender has stored
+//!   the outcomes of all earlier ones (TXCO-7), so the leader applies that outcome first.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt};
+use coordinator::transaction::OpenInLog;
+use metadata::proto::{ClusterEvent, EventKind};
 use metadata::{ImageDelta, LeaderRecovery, MetadataImage};
 use parking_lot::Mutex;
 use partition::producer_state::ProducerEntry;
 use replicas::{KafkaError, OFFSETS_TOPIC, Partition, TRANSACTIONS_TOPIC};
-use rpc::proto::transaction_call::Call;
-use rpc::proto::{FindResult, FoundResult};
+use rpc::proto::NamedPartition;
 use tokio::time::{Instant, timeout_at};
 use types::{
-    BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, ProducerIdAndEpoch, TopicIdPartition, TopicPartition,
-    TransactionVersion,
+    BrokerId, ErrorCode, Offset, PartitionIndex, ProducerIdAndEpoch, TopicIdPartition, TopicPartition,
+    TransactionMarker, TransactionVersion,
 };
 
 use super::TransactionCalls;
+use super::calls::topic_id_of;
+use super::outcomes::{KnownShards, Outcome};
 
 /// The pause before the first check, and after a failed one. Most transactions end within it, and need no check. That
 /// matters because a check writes a record to each partition of `__transaction_state` that it asks.
 const PAUSE: Duration = Duration::from_secs(5);
 /// While a transaction is ongoing, the pause doubles up to this limit.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-
-/// The partition of `__transaction_state` in which each producer was last found.
-type KnownShards = BTreeMap<ProducerId, i32>;
 
 /// The partitions that this broker may have begun to lead, and whether their election was unclean.
 #[derive(Debug, Default)]
@@ -63,14 +64,17 @@ struct Check {
     /// A loss is likely, so the check runs first, and at each metadata update until the coordinators have answered.
     /// They know a result only until the producer's next transaction.
     is_urgent: bool,
+    /// The transactions that began below this offset count as inherited, too.
+    below: Offset,
 }
 
 impl Check {
-    fn after(pause: Duration) -> Self {
+    fn after(pause: Duration, below: Offset) -> Self {
         Self {
             due: Instant::now() + pause,
             pause,
             is_urgent: false,
+            below,
         }
     }
 }
@@ -85,13 +89,10 @@ impl TransactionCalls {
     async fn replace_lost_markers(self: Arc<Self>) {
         let mut images = self.leaders.image_changes();
         let (mut checks, mut shards) = (BTreeMap::<TopicIdPartition, Check>::new(), KnownShards::new());
+        let mut seen = self.replicas.shared().image.load_full();
         loop {
-            let led = std::mem::take(&mut *self.led.0.lock());
-            for (id, is_unclean) in led {
-                if let Some(is_revived) = self.inherits_revived(id) {
-                    checks.entry(id).or_insert_with(|| Check::after(PAUSE)).is_urgent |= is_unclean || is_revived;
-                }
-            }
+            let before = std::mem::replace(&mut seen, self.replicas.shared().image.load_full());
+            self.add_checks(&mut checks, &before, &seen);
             let now = Instant::now();
             let mut due: Vec<_> = checks
                 .iter_mut()
@@ -101,9 +102,9 @@ impl TransactionCalls {
             let mut ended = Vec::new();
             for (id, check) in due {
                 let was_urgent = check.is_urgent;
-                match self.check_partition(*id, was_urgent, &mut shards).await {
+                match self.check_partition(*id, check, &mut shards).await {
                     Ok(true) => ended.push(*id),
-                    Ok(false) => *check = Check::after(PAUSE_MAX.min(check.pause * 2)),
+                    Ok(false) => *check = Check::after(PAUSE_MAX.min(check.pause * 2), check.below),
                     Err(error) => {
                         logging::debug!(partition = %id, %error,
                             "failed to check the open transactions for lost markers, retrying");
@@ -128,26 +129,51 @@ impl TransactionCalls {
         }
     }
 
-    /// Whether an inherited transaction is from before a restore or an undelete. `None` if there is nothing to check.
-    fn inherits_revived(&self, id: TopicIdPartition) -> Option<bool> {
-        // The offsets topic is skipped. Only the group coordinator may append to it, because the coordinator's
-        // in-memory state must match the log.
-        let partition = self
-            .replicas
-            .partition(id)
-            .filter(|it| it.topic().as_str() != OFFSETS_TOPIC)?;
-        let image = self.replicas.shared().image.load();
-        let first = image.partition(id)?.undelete_epoch.0;
-        let undeleted = (first > 0)
-            .then(|| partition.end_of_epoch(LeaderEpoch(first - 1)))
-            .flatten();
-        let is_revived = |open: &ProducerEntry| {
-            open.current_txn_first_offset < undeleted.as_ref().map(|end| end.end_offset)
-                || image
-                    .restore()
-                    .is_some_and(|it| open.producer_id.0 < it.first_producer_id)
-        };
-        partition.inherited_transactions().iter().map(is_revived).max()
+    fn add_checks(
+        &self,
+        checks: &mut BTreeMap<TopicIdPartition, Check>,
+        before: &MetadataImage,
+        image: &MetadataImage,
+    ) {
+        let mut led = std::mem::take(&mut *self.led.0.lock());
+        if !image.has_same_outcomes(before) {
+            for id in checks.keys() {
+                led.entry(*id).or_default();
+            }
+        }
+        let first_producer_id = image.restore().map_or(0, |it| it.first_producer_id);
+        for (id, is_unclean) in led {
+            let Some(partition) = self.replicas.partition(id) else {
+                continue;
+            };
+            let is_revived = |open: &ProducerEntry| {
+                open.producer_id.0 < first_producer_id || partition.revived_transaction(open.producer_id).is_some()
+            };
+            if let Some(is_revived) = partition
+                .inherited_transactions(Offset::ZERO)
+                .iter()
+                .map(is_revived)
+                .max()
+            {
+                checks
+                    .entry(id)
+                    .or_insert_with(|| Check::after(PAUSE, Offset::ZERO))
+                    .is_urgent |= is_unclean || is_revived;
+            }
+        }
+        // New coordinators may not know the transactions that are open now, also where the leader hasn't changed.
+        let [old, new] = [before, image].map(|image| image.topic(TRANSACTIONS_TOPIC).map(|topic| topic.id));
+        if new.is_some() && new != old {
+            for partition in self.replicas.partitions_that(|it| it.gauges().is_leader) {
+                let end = partition.status().log_end_offset;
+                if !partition.inherited_transactions(end).is_empty() {
+                    checks
+                        .entry(partition.id())
+                        .or_insert_with(|| Check::after(PAUSE, end))
+                        .below = end;
+                }
+            }
+        }
     }
 
     /// Returns whether all inherited transactions have ended. An ongoing one may still miss its marker, because a
@@ -155,21 +181,21 @@ impl TransactionCalls {
     async fn check_partition(
         &self,
         id: TopicIdPartition,
-        is_urgent: bool,
+        check: &Check,
         shards: &mut KnownShards,
     ) -> Result<bool, ErrorCode> {
         let Some(partition) = self.replicas.partition(id) else {
             return Ok(true);
         };
         let mut result: Result<bool, ErrorCode> = Ok(true);
-        let mut inherited = partition.inherited_transactions();
+        let mut inherited = partition.inherited_transactions(check.below);
         inherited.sort_by_key(|open| open.current_txn_first_offset);
         for open in inherited {
             partition.may_replace_markers()?;
             let checked = self.check_transaction(&partition, &open, shards).await;
             result = result.and_then(|all| checked.map(|ended| all && ended));
             // Only the oldest open transaction blocks consumers, and there may be thousands.
-            if !is_urgent && result != Ok(true) {
+            if !check.is_urgent && result != Ok(true) {
                 break;
             }
         }
@@ -183,72 +209,91 @@ impl TransactionCalls {
         open: &ProducerEntry,
         shards: &mut KnownShards,
     ) -> Result<bool, ErrorCode> {
-        let name = TopicPartition {
-            topic: partition.topic().clone(),
-            partition: partition.id().partition,
+        let committed = match self.outcome_of(&self.describe_open(partition, open), shards).await? {
+            Outcome::Ongoing { .. } => return Ok(false),
+            Outcome::Stored { committed } => Some(committed),
+            Outcome::JustCommitted => Some(true),
+            Outcome::Lost => None,
         };
-        let producer = ProducerIdAndEpoch {
-            id: open.producer_id,
-            epoch: open.producer_epoch,
-        };
-        let FoundResult { ended, committed } = self.ask_coordinators(producer, &name, shards).await?;
-        if ended {
-            partition
-                .append_lost_marker(open, committed)
-                .map_err(|error| error.code())?;
-            logging::warn!(topic = %name.topic, partition = %name.partition, producer_id = producer.id.0,
-                first_offset = open.current_txn_first_offset.map(|offset| offset.0),
-                marker = if committed { "COMMIT" } else { "ABORT" },
-                "rewrote a transaction marker that no coordinator will send");
-        }
-        Ok(ended)
+        self.write_lost_marker(partition, open, committed).await.map(|()| true)
     }
 
-    /// Asks every transaction coordinator about a producer id, because the partition's log doesn't contain the
-    /// producer's transactional id. A coordinator that knew the producer before is asked first.
-    async fn ask_coordinators(
+    /// Ends the producer's transaction from before an undelete or a rescue, unless `marker` may be its own (LOST-4).
+    pub(super) async fn end_revived_before(
         &self,
-        producer: ProducerIdAndEpoch,
-        name: &TopicPartition,
-        shards: &mut KnownShards,
-    ) -> Result<FoundResult, ErrorCode> {
-        let image = self.replicas.shared().image.load_full();
-        let topic = image.topic(TRANSACTIONS_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
-        let ask = |shard: i32| async move {
-            let coordinator = self
-                .leaders
-                .leadership(TRANSACTIONS_TOPIC, PartitionIndex(shard))
-                .ok_or(ErrorCode::NotCoordinator)?;
-            let find = FindResult {
-                partition: Some(self.to_message(name)),
-                shard,
-            };
-            self.call(coordinator, producer, TransactionVersion::V1, Call::FindResult(find))
-                .await
+        marker: &TransactionMarker,
+        to: &NamedPartition,
+        is_tracked: bool,
+    ) -> Result<(), ErrorCode> {
+        let returned = topic_id_of(to).filter(|id| !self.replicas.shared().image.load().predecessors(*id).is_empty());
+        let Some(partition) = returned.and_then(|topic_id| {
+            self.replicas.partition(TopicIdPartition {
+                topic_id,
+                partition: PartitionIndex(to.index),
+            })
+        }) else {
+            return Ok(());
         };
-        if let Some(shard) = shards.get(&producer.id).copied()
-            && usize::try_from(shard).is_ok_and(|shard| shard < topic.partitions.len())
-            && let Some(found) = ask(shard).await?.found
-        {
-            return Ok(found);
+        let Some(open) = partition.revived_transaction(marker.producer.id) else {
+            return Ok(());
+        };
+        let stored = self.stored_outcome(&self.describe_open(&partition, &open)).await?;
+        let is_of_later = match marker.version {
+            TransactionVersion::V1 => is_tracked && marker.producer.epoch >= open.producer_epoch,
+            TransactionVersion::V2 => marker.producer.epoch.0 > open.producer_epoch.0.saturating_add(1),
+        };
+        if stored.is_some() || is_of_later {
+            partition.may_replace_markers()?;
+            self.write_lost_marker(&partition, &open, stored).await?;
         }
-        let calls = (0..)
-            .take(topic.partitions.len())
-            .map(|shard| ask(shard).map(move |reply| (shard, reply)));
-        let (mut replies, mut answered) = (calls.collect::<FuturesUnordered<_>>(), Ok(()));
-        while let Some((shard, reply)) = replies.next().await {
-            if let Some(found) = reply.as_ref().ok().and_then(|reply| reply.found) {
-                shards.insert(producer.id, shard);
-                return Ok(found);
-            }
-            answered = answered.and(reply.map(drop));
+        Ok(())
+    }
+
+    fn describe_open(&self, partition: &Partition, open: &ProducerEntry) -> OpenInLog {
+        let (id, image) = (partition.id(), self.replicas.shared().image.load());
+        let revived = partition.revived_transaction(open.producer_id);
+        OpenInLog {
+            producer: ProducerIdAndEpoch::new(open.producer_id.0, open.producer_epoch.0),
+            partition: TopicPartition {
+                topic: partition.topic().clone(),
+                partition: id.partition,
+            },
+            former_topics: revived
+                .map(|_| image.predecessors(id.topic_id).to_vec())
+                .unwrap_or_default(),
         }
-        // No coordinator knows the producer id. Abort the transaction, but only if the coordinators of all
-        // `__transaction_state` partitions have answered.
-        answered?;
-        Ok(FoundResult {
-            ended: true,
-            committed: false,
-        })
+    }
+
+    /// Without a known outcome, it aborts the transaction and tells the operator (LOST-2).
+    async fn write_lost_marker(
+        &self,
+        partition: &Partition,
+        open: &ProducerEntry,
+        outcome: Option<bool>,
+    ) -> Result<(), ErrorCode> {
+        let (topic, index, committed) = (partition.topic(), partition.id().partition, outcome == Some(true));
+        if topic.as_str() == OFFSETS_TOPIC {
+            // The group coordinator's state must match its log.
+            self.groups.write_lost_marker(index, open, committed).await?;
+        } else {
+            partition
+                .append_lost_marker(open, committed, None)
+                .map_err(|error| error.code())?;
+        }
+        let (producer_id, first_offset) = (open.producer_id.0, open.current_txn_first_offset.unwrap_or_default().0);
+        logging::warn!(%topic, partition = %index, producer_id, first_offset,
+            marker = if committed { "COMMIT" } else { "ABORT" }, is_outcome_known = outcome.is_some(),
+            "rewrote a transaction marker that no coordinator will send");
+        if outcome.is_none() {
+            let text = format!(
+                "aborted the transaction of producer {producer_id} from offset {first_offset} in {topic}-{index}: its outcome is lost"
+            );
+            self.replicas.shared().report_event(
+                ClusterEvent::new(EventKind::Repair, text)
+                    .of_topic(topic.as_str())
+                    .warning(),
+            );
+        }
+        Ok(())
     }
 }

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use coordinator::transaction::{AddPartitions, ProducerOperation, TransactionResponse, TransactionResult};
+use coordinator::transaction::{AddPartitions, OpenInLog, ProducerOperation, TransactionResponse, TransactionResult};
 use metadata::levels::Level;
+use metadata::record::uuid_from;
 use replicas::{KafkaError, OFFSETS_TOPIC};
 use rpc::proto::transaction_call::Call;
 use rpc::proto::{FoundResult, NamedPartition, TransactionCall, TransactionReply};
@@ -37,8 +38,8 @@ impl TransactionCalls {
         let mut reply = TransactionReply::default();
         match call.call.ok_or(ErrorCode::UnsupportedVersion)? {
             Call::Enlist(enlist) => {
-                // The topic ids must match this broker's metadata, because `__transaction_state` stores only topic
-                // names. With stale metadata, this broker would send the marker to a deleted topic of the same name.
+                // The topic ids must match this broker's metadata, because a marker is sent to a topic's
+                // name. With stale metadata, this broker would send the marker to a deleted topic of the same name.
                 let is_known = |named: &NamedPartition| topic_id_of(named) == self.topic_id(&named.topic);
                 if !enlist.partitions.iter().all(is_known) {
                     return Err(ErrorCode::CoordinatorNotAvailable);
@@ -46,6 +47,7 @@ impl TransactionCalls {
                 let request = AddPartitions {
                     producer,
                     partitions: enlist.partitions.iter().map(from_message).collect(),
+                    topic_ids: enlist.partitions.iter().filter_map(topic_id_of).collect(),
                     version,
                 };
                 let missing = self
@@ -62,16 +64,21 @@ impl TransactionCalls {
                     version,
                 };
                 let leader_epoch = Some(LeaderEpoch(write.leader_epoch));
+                self.end_revived_before(&marker, &named, write.is_tracked).await?;
                 self.write_marker_by_id(topic_id_of(&named), PartitionIndex(named.index), marker, leader_epoch)
                     .await?;
             }
             Call::FindResult(find) => {
-                let partition = from_message(&find.partition.ok_or(ErrorCode::InvalidRequest)?);
-                let found = self
-                    .coordinator
-                    .find_result(PartitionIndex(find.shard), producer, partition);
+                let former = find.former_topics.iter().filter_map(|id| uuid_from(id).ok());
+                let open = OpenInLog {
+                    producer,
+                    partition: from_message(&find.partition.ok_or(ErrorCode::InvalidRequest)?),
+                    former_topics: former.map(TopicId).collect(),
+                };
+                let found = self.coordinator.find_result(PartitionIndex(find.shard), open);
                 reply.found = found.await?.map(|result| FoundResult {
-                    ended: result != TransactionResult::Undecided,
+                    ended: matches!(result, TransactionResult::Committed | TransactionResult::Ended),
+                    is_tracked: result == TransactionResult::Tracked,
                     committed: result == TransactionResult::Committed,
                 });
             }
@@ -80,7 +87,10 @@ impl TransactionCalls {
     }
 
     /// Asks this broker's transaction coordinator to add partitions to a transaction, or only to verify them.
-    pub async fn add_here(&self, transactional_id: &str, request: AddPartitions, verify_only: bool) -> CallResult {
+    pub async fn add_here(&self, transactional_id: &str, mut request: AddPartitions, verify_only: bool) -> CallResult {
+        if self.replicas.shared().image.load().level() < Level::RECOVERY {
+            request.topic_ids.clear();
+        }
         let operation = if verify_only {
             ProducerOperation::Verify(request)
         } else {

@@ -1,7 +1,7 @@
 //! The work on the logs of kept topics. Each step blocks on the disk.
 
 use metadata::proto::{KeptLog, KeptLogState, OpenTransaction};
-use storage::{DirectoryRemoval, SetAsideLog};
+use storage::{DirectoryRemoval, FileRoom, Log, Retention, SetAsideLog};
 use types::TimestampMs;
 
 use super::{LogManager, LogManagerError};
@@ -25,6 +25,7 @@ impl LogManager {
         &self,
         at: usize,
         log: &SetAsideLog,
+        retention: Retention,
         now: TimestampMs,
     ) -> Result<KeptLog, LogManagerError> {
         let opened = self.open_set_aside(at, log, now)?;
@@ -35,20 +36,21 @@ impl LogManager {
             Some(_) if opened.was_incomplete() || opened.needs_healing() => KeptLogState::Damaged,
             Some(_) => KeptLogState::Whole,
         };
-        let open = opened.producers().entries().filter_map(|entry| {
-            Some(OpenTransaction {
-                producer_id: entry.producer_id.0,
-                first_offset: entry.current_txn_first_offset?.0,
-            })
-        });
         Ok(KeptLog {
             partition: log.note.partition.partition.0,
             log_start_offset: opened.log_start_offset().0,
             log_end_offset: opened.log_end_offset().0,
             last_epoch: opened.latest_epoch().map_or(-1, |epoch| epoch.0),
             state: state.into(),
-            open_transactions: open.collect(),
+            open_transactions: open_transactions(&opened),
+            retained_from: retained_from(&opened, retention, now),
         })
+    }
+
+    /// `None` if the directory's volume doesn't tell.
+    pub(crate) fn file_room(&self, at: usize) -> Option<FileRoom> {
+        let directory = self.open_directory(at).ok()?;
+        directory.shared_file_system().file_room(directory.path()).ok()
     }
 
     /// Renames logs for their removal, so that a kill leaves none with only some of its files.
@@ -68,4 +70,25 @@ impl LogManager {
         directory.sync_names()?;
         Ok(removals)
     }
+}
+
+/// The transactions without a marker. Their fate is left to the caller.
+pub(super) fn open_transactions(log: &Log) -> Vec<OpenTransaction> {
+    let open = log.producers().entries().filter_map(|entry| {
+        Some(OpenTransaction {
+            producer_id: entry.producer_id.0,
+            producer_epoch: entry.producer_epoch.0.into(),
+            first_offset: entry.current_txn_first_offset?.0,
+            ..OpenTransaction::default()
+        })
+    });
+    open.collect()
+}
+
+/// The log start offset that `retention` would leave now. `None` if a segment's age can't be read.
+pub(super) fn retained_from(log: &Log, retention: Retention, now: TimestampMs) -> Option<i64> {
+    if let Some(ages) = log.ages_for(retention, now) {
+        ages.run().ok()?;
+    }
+    Some(log.expired_end(retention, now, log.log_end_offset()).0)
 }

@@ -6,9 +6,11 @@
 use std::path::Path;
 
 use metadata::proto::{EpochStart, LogSummary};
-use storage::{Log, LogConfig, OpenInput, SetAsideLog};
+use metadata::record::uuid_bytes;
+use storage::{Log, LogConfig, OpenInput, Retention, SetAsideLog};
 use types::{TimestampMs, TopicId, TopicIdPartition, TopicPartition, Uuid};
 
+use super::kept::{open_transactions, retained_from};
 use super::unopened::UnopenedLog;
 use super::{LogManager, LogManagerError};
 
@@ -72,6 +74,7 @@ impl LogManager {
         &self,
         at: usize,
         log: &SetAsideLog,
+        retention: Retention,
         now: TimestampMs,
     ) -> Result<LogSummary, LogManagerError> {
         let opened = self.open_set_aside(at, log, now)?;
@@ -86,6 +89,9 @@ impl LogManager {
             epochs: epochs.collect(),
             has_damaged_bytes: self.open_directory(at)?.has_damaged_bytes(&log.path)?,
             highest_producer_id: producers.filter(|id| !id.is_random()).max().map(|id| id.0),
+            retained_from: retained_from(&opened, retention, now),
+            open_transactions: open_transactions(&opened),
+            topic_id: log.note.topic_id.map(|id| uuid_bytes(id.0)).unwrap_or_default(),
         })
     }
 

@@ -1,18 +1,16 @@
 //! The task that looks after the logs of kept topics. It discards them when the controller has forgotten their topic,
 //! or when their disk needs the space (UNDO-3 of `metadata`). It syncs the others, so that a deletion needn't wait.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::balance::Volume;
-use metadata::undo::without_room;
 use metadata::{LogFate, MetadataImage, fate_of_kept};
 use storage::{DirectoryRemoval, SetAsideLog};
 use tokio::time::{Instant, sleep_until};
-use types::TopicId;
 
 use super::ReplicaManager;
+use super::kept_room::Footprint;
 use crate::logs::LogManagerError;
 
 /// The interval of the checks. The syncs get what is left of it.
@@ -21,8 +19,8 @@ const ROUND: Duration = Duration::from_secs(1);
 /// A log with the index of its data directory.
 type Placed = (usize, SetAsideLog);
 
-/// The bytes of the kept logs in each data directory that has some.
-type KeptBytes = BTreeMap<usize, u64>;
+/// The size of the kept logs in each data directory that has some.
+type KeptBytes = BTreeMap<usize, Footprint>;
 
 pub(super) async fn run(replicas: Arc<ReplicaManager>) {
     let (mut next, mut seen) = (Instant::now() + ROUND, replicas.shared.image.load_full());
@@ -47,38 +45,17 @@ impl ReplicaManager {
             .set_aside_that(|at, note| note.kept.is_some() && !self.logs.health(at).is_offline())
     }
 
-    /// The partitions whose logs this broker would discard for lack of space, if these topics were deleted now.
-    pub async fn without_room_to_keep(&self, topics: &[TopicId]) -> BTreeMap<TopicId, Vec<i32>> {
-        let (image, kept) = (self.shared.image.load_full(), self.kept_logs());
-        let mut lacking: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
-        for volume in self.volumes().await {
-            let here = |id: TopicId| {
-                let all = self.partitions_of_topic(id).into_iter();
-                Vec::from_iter(all.filter(|it| volume.directories.contains(&it.directory())))
-            };
-            let mut sizes = sizes_on(&volume, &image, &kept);
-            sizes.extend(
-                topics
-                    .iter()
-                    .map(|id| (*id, here(*id).iter().map(|it| it.gauges().size_bytes).sum::<u64>())),
-            );
-            for id in without_room(volume.disk, &sizes) {
-                lacking
-                    .entry(id)
-                    .or_default()
-                    .extend(here(id).iter().map(|it| it.id().partition.0));
-            }
-        }
-        lacking
-    }
-
     /// Whether the last round has left no work, and its logs still have room.
     async fn may_rest(&self, resting: Option<&KeptBytes>) -> bool {
         let Some(bytes) = resting else { return false };
         bytes.is_empty()
-            || self.volumes().await.iter().all(|volume| {
-                let here = volume.directories.iter().filter_map(|at| Some((*at, *bytes.get(at)?)));
-                without_room(volume.disk, &Vec::from_iter(here)).is_empty()
+            || self.rooms().await.iter().all(|room| {
+                let here = room
+                    .volume
+                    .directories
+                    .iter()
+                    .filter_map(|at| Some((*at, *bytes.get(at)?)));
+                room.lacking_for(&Vec::from_iter(here)).is_empty()
             })
     }
 
@@ -112,7 +89,7 @@ impl ReplicaManager {
         }
         let (mut bytes, are_all_kept) = (KeptBytes::new(), kept.len() == count);
         for (at, log) in &kept {
-            *bytes.entry(*at).or_default() += log.size_bytes;
+            bytes.entry(*at).or_default().add(log);
         }
         kept.retain(|(_, log)| log.note.kept.is_some_and(|kept| !kept.is_synced));
         let resting = (are_all_kept && kept.is_empty()).then_some(bytes);
@@ -131,10 +108,11 @@ impl ReplicaManager {
 
     /// Discards the topics for which a volume has no room, and takes their logs out of `kept`.
     async fn give_way(self: &Arc<Self>, image: &MetadataImage, kept: &mut Vec<Placed>) {
-        for volume in self.volumes().await {
-            let topics = BTreeSet::from_iter(without_room(volume.disk, &sizes_on(&volume, image, kept)));
+        for room in self.rooms().await {
+            let (volume, topics) = (&room.volume, room.lacking_for(&room.topics(image, kept)));
             for topic in topics.iter().filter_map(|id| image.kept_topic(*id)) {
-                logging::info!(topic = %topic.name, free_bytes = volume.disk.free, "discarding the logs of a deleted topic for lack of space");
+                logging::info!(topic = %topic.name, free_bytes = volume.disk.free, free_inodes = room.files.free_inodes,
+                    "discarding the logs of a deleted topic for lack of space");
             }
             let lacks_room = |(at, log): &mut Placed| {
                 volume.directories.contains(at) && log.note.topic_id.is_some_and(|id| topics.contains(&id))
@@ -210,20 +188,6 @@ impl ReplicaManager {
         }
         done.ok()
     }
-}
-
-/// The bytes of each topic's unclaimed logs on a volume, the oldest deletion first.
-fn sizes_on(volume: &Volume, image: &MetadataImage, logs: &[Placed]) -> Vec<(TopicId, u64)> {
-    let mut sizes: BTreeMap<(i64, TopicId), u64> = BTreeMap::new();
-    for (_, log) in logs
-        .iter()
-        .filter(|(at, log)| volume.directories.contains(at) && log.note.is_only_kept())
-    {
-        if let Some(topic) = log.note.topic_id.and_then(|id| image.kept_topic(id)) {
-            *sizes.entry((topic.deleted_ms, topic.id())).or_default() += log.size_bytes;
-        }
-    }
-    sizes.into_iter().map(|((_, id), bytes)| (id, bytes)).collect()
 }
 
 #[cfg(test)]

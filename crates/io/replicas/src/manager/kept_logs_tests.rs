@@ -124,7 +124,7 @@ impl Broker {
     }
 
     async fn inspect(&self) -> KeptLog {
-        self.lone.replicas.inspect_kept(&entry()).await.unwrap().remove(0)
+        self.lone.replicas.inspect_kept(&entry(), &[]).await.unwrap().remove(0)
     }
 
     async fn claim(&self) -> bool {
@@ -279,5 +279,51 @@ async fn the_resting_task_notices_a_deadline_and_a_disk_that_fills() {
         }
         tokio::time::sleep(2 * ROUND).await;
         assert_eq!(broker.lone.replicas.kept_logs(), []);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn scarce_inodes_or_blocks_cost_the_topic_with_the_shortest_life() {
+    use metadata::balance::{Disk, Volume};
+    use storage::FileRoom;
+
+    let broker = Broker::keeping().await;
+    let (mut image, mut logs) = (MetadataImage::new(), Vec::new());
+    for (name, created, deleted_ms) in [("a", 0, 9_000), ("b", 9_000, 9_500)] {
+        let (id, (at, mut log)) = (topic_id_of(name), broker.lone.replicas.kept_logs().remove(0));
+        image
+            .replay(
+                &KeptTopic {
+                    topic_id: uuid_bytes(id.0),
+                    deleted_ms,
+                    ..entry()
+                }
+                .into(),
+            )
+            .unwrap();
+        (log.note.topic_id, log.created, log.inodes) = (Some(id), Some(TimestampMs(created)), 8);
+        log.size_bytes = 0;
+        logs.push((at, log));
+    }
+    for (free_blocks, free_inodes, expected) in [(900, 900, None), (900, 100, Some("b")), (100, 900, Some("b"))] {
+        let room = crate::manager::kept_room::Room {
+            volume: Volume {
+                directories: vec![0],
+                disk: Disk {
+                    total: 1_000 << 12,
+                    free: free_blocks << 12,
+                },
+            },
+            files: FileRoom {
+                block_bytes: 1 << 12,
+                inodes: 1_000,
+                free_inodes,
+            },
+        };
+        assert!(
+            room.lacking_for(&room.topics(&image, &logs))
+                .into_iter()
+                .eq(expected.map(topic_id_of))
+        );
     }
 }

@@ -11,6 +11,7 @@ mod directory_watch;
 mod disk_progress;
 mod idle_producers;
 mod kept_logs;
+mod kept_room;
 mod lost_logs;
 mod lost_records;
 mod maintenance;

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::MetadataImage;
-use metadata::proto::LogSummary;
-use storage::SetAsideLog;
+use metadata::proto::{Config, ConfigEntry, LogSummary};
+use storage::{Retention, SetAsideLog};
 use thiserror::Error;
 use types::{TopicId, TopicIdPartition, TopicPartition};
 
 use super::ReplicaManager;
 use super::removal::name_of;
 use crate::logs::{LogManager, LogManagerError};
+use crate::partition::resolve;
 
 /// Why an operator's call about a set-aside log failed.
 #[derive(Debug, Error)]
@@ -40,13 +41,32 @@ pub enum RescueError {
 type Claimed = (TopicIdPartition, TopicPartition, SetAsideLog);
 
 impl ReplicaManager {
-    /// Describes set-aside logs.
+    /// The retention of a topic that returns with its `kept` configuration and these overrides.
+    #[must_use]
+    pub fn retention_with(&self, kept: &[Config], overrides: &[ConfigEntry]) -> Retention {
+        let entries = kept
+            .iter()
+            .map(|it| (&it.key, &it.value))
+            .chain(overrides.iter().map(|it| (&it.key, &it.value)));
+        let configs = entries
+            .filter_map(|(key, value)| Some((key.clone(), value.clone()?)))
+            .collect();
+        resolve(&configs, &self.configs(&self.shared.image.load()))
+            .log
+            .retention()
+    }
+
+    /// Describes set-aside logs, which would get `configs`.
     ///
     /// # Errors
     /// A path is unknown, or its log can't be opened.
-    pub async fn inspect_set_aside(&self, paths: &[String]) -> Result<Vec<LogSummary>, RescueError> {
-        let now = self.shared.clock.now();
-        self.with_each(paths, move |logs, at, log| logs.inspect(at, &log, now))
+    pub async fn inspect_set_aside(
+        &self,
+        paths: &[String],
+        configs: &[ConfigEntry],
+    ) -> Result<Vec<LogSummary>, RescueError> {
+        let (retention, now) = (self.retention_with(&[], configs), self.shared.clock.now());
+        self.with_each(paths, move |logs, at, log| logs.inspect(at, &log, retention, now))
             .await
     }
 

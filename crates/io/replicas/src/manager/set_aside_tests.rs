@@ -160,7 +160,7 @@ async fn a_claimed_log_with_a_gap_becomes_the_replica_after_a_restart() {
     drop(disk.open(after_gap, OpenMode::CREATE).unwrap());
     disk.rename(Path::new("/one/a-0"), Path::new(&stray)).unwrap();
     let (lone, paths) = (start(&[], &disk).await, [stray]);
-    let summaries = lone.replicas.inspect_set_aside(&paths).await.unwrap();
+    let summaries = lone.replicas.inspect_set_aside(&paths, &[]).await.unwrap();
     assert_eq!(summaries[0].log_end_offset, 10);
     lone.replicas.claim_set_aside(&paths, topic_id_of("a")).await.unwrap();
 

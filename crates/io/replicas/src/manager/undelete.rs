@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use metadata::proto::{KeptLog, KeptTopic};
+use metadata::proto::{ConfigEntry, KeptLog, KeptTopic};
 use storage::{STALLED_AFTER, SetAsideLog};
 
 use super::{ReplicaManager, RescueError};
@@ -18,13 +18,17 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// A log can't be opened, or the topic was undeleted or forgotten meanwhile.
-    pub async fn inspect_kept(self: &Arc<Self>, topic: &KeptTopic) -> Result<Vec<KeptLog>, RescueError> {
-        let now = self.shared.clock.now();
+    pub async fn inspect_kept(
+        self: &Arc<Self>,
+        topic: &KeptTopic,
+        overrides: &[ConfigEntry],
+    ) -> Result<Vec<KeptLog>, RescueError> {
+        let (retention, now) = (self.retention_with(&topic.configs, overrides), self.shared.clock.now());
         self.with_kept(topic, None, move |logs, at, mut log| {
             if log.note.kept.is_some_and(|kept| !kept.is_synced) {
                 logs.sync_kept(at, &mut log, now)?;
             }
-            logs.inspect_kept(at, &log, now)
+            logs.inspect_kept(at, &log, retention, now)
         })
         .await
     }

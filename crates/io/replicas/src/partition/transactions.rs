@@ -4,7 +4,7 @@
 use partition::producer_state::ProducerEntry;
 use partition::{Acks, AdmissionRefusal, VerificationGuard};
 use records::{Batch, BatchBuilder, EndTransactionMarker};
-use types::{ErrorCode, LeaderEpoch, ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
+use types::{ErrorCode, LeaderEpoch, Offset, ProducerId, ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
 
 use super::append::{AppendError, Appended, BatchKind};
 use super::partition::{Partition, Role};
@@ -65,9 +65,9 @@ impl Partition {
         )
     }
 
-    /// The producers whose open transaction began before the current leader epoch. Empty on a follower. Mirrored
-    /// transactions are left out, also after the stop (MIR-8), because their coordinator is in the source.
-    pub fn inherited_transactions(&self) -> Vec<ProducerEntry> {
+    /// The producers whose open transaction began before the current leader epoch, or `below`. Empty on a follower.
+    /// Mirrored transactions are left out, also after the stop (MIR-8), because their coordinator is in the source.
+    pub fn inherited_transactions(&self, below: Offset) -> Vec<ProducerEntry> {
         let state = self.lock();
         let Role::Leader(leader) = &state.role else {
             return Vec::new();
@@ -79,9 +79,19 @@ impl Partition {
         let is_inherited = |entry: &&ProducerEntry| {
             entry
                 .current_txn_first_offset
-                .is_some_and(|first| (mirrored_end..leader.epoch_start()).contains(&first))
+                .is_some_and(|first| (mirrored_end..leader.epoch_start().max(below)).contains(&first))
         };
         state.log.producers().entries().filter(is_inherited).cloned().collect()
+    }
+
+    /// The producer's open transaction, if it has records from before an undelete or a rescue, and isn't mirrored.
+    pub fn revived_transaction(&self, producer: ProducerId) -> Option<ProducerEntry> {
+        let state = self.lock();
+        let entry = state.log.producers().entry(producer)?;
+        let (first, epochs) = (entry.current_txn_first_offset?, state.log.epochs());
+        let older = epochs.partition_point(|it| it.epoch < state.undelete_epoch);
+        let is_revived = older > 0 && epochs.get(older).is_none_or(|own| first < own.start_offset);
+        (is_revived && !state.is_mirrored() && first >= state.stop_offset().unwrap_or_default()).then(|| entry.clone())
     }
 
     /// Checks that lost markers can be replaced now.
@@ -101,7 +111,12 @@ impl Partition {
 
     /// Appends a marker for an open transaction whose marker was lost, unless the producer's current state differs from
     /// `open` (LOST-1). The marker doesn't bump the producer epoch.
-    pub fn append_lost_marker(&self, open: &ProducerEntry, committed: bool) -> Result<Appended, AppendError> {
+    pub fn append_lost_marker(
+        &self,
+        open: &ProducerEntry,
+        committed: bool,
+        leader_epoch: Option<LeaderEpoch>,
+    ) -> Result<Appended, AppendError> {
         let marker = TransactionMarker {
             producer: ProducerIdAndEpoch {
                 id: open.producer_id,
@@ -115,7 +130,7 @@ impl Partition {
             BatchKind::Marker(&marker, Some(open)),
             self.batch_of(&marker)?,
             Acks::All,
-            None,
+            leader_epoch,
         )
     }
 

@@ -167,11 +167,11 @@ async fn a_lost_marker_is_not_replaced_after_another_batch_or_marker() {
     leader.send(0, 0).unwrap();
     let outdated = state();
     leader.send(0, 1).unwrap();
-    leader.partition.append_lost_marker(&outdated, false).unwrap_err();
+    leader.partition.append_lost_marker(&outdated, false, None).unwrap_err();
     let current = state();
-    leader.partition.append_lost_marker(&current, false).unwrap();
+    leader.partition.append_lost_marker(&current, false, None).unwrap();
     assert_eq!(state().current_txn_first_offset, None);
-    leader.partition.append_lost_marker(&current, false).unwrap_err();
+    leader.partition.append_lost_marker(&current, false, None).unwrap_err();
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use partition::MovedLog;
-use types::{LeaderEpoch, Offset, TopicId, TopicName, TopicPartition, Uuid};
+use types::{LeaderEpoch, Offset, TimestampMs, TopicId, TopicName, TopicPartition, Uuid};
 
 use crate::atomic_file::{ignore_not_found, read_text_leniently, write_file_atomically};
 use crate::directory::directory_error::DirectoryContext;
@@ -67,6 +67,10 @@ pub struct SetAsideLog {
     pub path: PathBuf,
     /// The total size of its segments.
     pub size_bytes: u64,
+    /// The number of its files, and one for the directory.
+    pub inodes: u64,
+    /// When this broker got the log, if the file system tells.
+    pub created: Option<TimestampMs>,
     /// The log's name, and why it was set aside.
     pub note: SetAsideNote,
 }
@@ -180,7 +184,8 @@ impl LogDirectory {
     /// # Errors
     /// `Storage` if the directory can't be renamed. It then keeps its name.
     pub fn set_aside(&self, from: &Path, note: SetAsideNote, sync: bool) -> Result<SetAsideLog, DirectoryError> {
-        let size_bytes = self.segment_bytes(from)?;
+        let mut log = self.measure(from.to_owned(), note)?;
+        let note = &log.note;
         let file = from.join(NOTE);
         let written = if sync {
             write_file_atomically(self.file_system(), &file, note.encode().as_bytes())
@@ -200,9 +205,22 @@ impl LogDirectory {
         } else {
             partition_directory::stray_name
         };
-        let path = self.free_name(&note.partition, unique, name_of)?;
-        self.file_system().rename(from, &path).during("rename", from)?;
-        Ok(SetAsideLog { path, size_bytes, note })
+        log.path = self.free_name(&note.partition, unique, name_of)?;
+        self.file_system().rename(from, &log.path).during("rename", from)?;
+        Ok(log)
+    }
+
+    fn measure(&self, path: PathBuf, note: SetAsideNote) -> Result<SetAsideLog, DirectoryError> {
+        let names = self.file_system().read_dir(&path).during("list", &path)?;
+        let label = self.file_system().file_stat(&path.join(PARTITION_METADATA));
+        Ok(SetAsideLog {
+            size_bytes: self.bytes_of_segments(&path, &names)?,
+            // The note counts whether or not it is written yet.
+            inodes: names.iter().filter(|name| *name != NOTE).count() as u64 + 2,
+            created: label.ok().and_then(|label| label.changed),
+            path,
+            note,
+        })
     }
 
     fn write_unsynced(&self, path: &Path, text: &str) -> io::Result<()> {
@@ -239,8 +257,7 @@ impl LogDirectory {
                     }
                 }
             };
-            let size_bytes = self.segment_bytes(&path)?;
-            logs.push(SetAsideLog { path, size_bytes, note });
+            logs.push(self.measure(path, note)?);
         }
         Ok(logs)
     }
@@ -380,9 +397,13 @@ impl LogDirectory {
     /// # Errors
     /// `Storage` if the directory can't be listed.
     pub fn segment_bytes(&self, log: &Path) -> Result<u64, DirectoryError> {
+        self.bytes_of_segments(log, &self.file_system().read_dir(log).during("list", log)?)
+    }
+
+    fn bytes_of_segments(&self, log: &Path, names: &[String]) -> Result<u64, DirectoryError> {
         let (files, mut bytes) = (self.file_system(), 0);
-        for name in files.read_dir(log).during("list", log)? {
-            if parse_segment_file(name.strip_suffix(".swap").unwrap_or(&name), LOG).is_some() {
+        for name in names {
+            if parse_segment_file(name.strip_suffix(".swap").unwrap_or(name), LOG).is_some() {
                 let path = log.join(name);
                 bytes += files.file_len(&path).during("stat", &path)?;
             }

@@ -132,6 +132,10 @@ impl FileSystem for ListedDirectory {
         self.inner.device(path)
     }
 
+    fn file_room(&self, path: &Path) -> io::Result<crate::FileRoom> {
+        self.inner.file_room(path)
+    }
+
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         self.inner.total_bytes(path)
     }

@@ -21,8 +21,8 @@ pub use activity::ReadPace;
 pub use classic::GroupState;
 pub use config::GroupConfig;
 pub use consumer::{
-    AssignorKind, ClusterView, ConsumerGroupState, GroupOverrides, KeptView, MirroredTopic, TopicFilter, TopicView,
-    subscribed_topics,
+    AssignorKind, ClusterView, ConsumerGroupState, GroupOverrides, KeptView, MirroredTopic, Successor, TopicFilter,
+    TopicView, subscribed_topics,
 };
 pub use operations::{GroupEffects, GroupRequest, GroupResponse};
 pub use shard::*;

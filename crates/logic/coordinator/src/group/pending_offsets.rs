@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use types::{PartitionIndex, ProducerId, TopicName};
+use types::{PartitionIndex, ProducerId, TopicId, TopicName};
 
 use super::classic::GroupId;
 use super::record::CommittedOffset;
@@ -147,6 +147,18 @@ impl PendingOffsets {
         partition: PartitionIndex,
     ) -> Option<&CommittedOffset> {
         self.list(group_id, topic, partition)?.last()?.offset.as_ref()
+    }
+
+    /// The number of pending offsets that were committed for this topic.
+    pub(super) fn count_in(&self, topic: TopicId) -> usize {
+        let all = self.groups.values().flat_map(BTreeMap::values).flatten();
+        all.filter(|pending| {
+            pending
+                .offset
+                .as_ref()
+                .is_some_and(|offset| offset.topic_id == Some(topic))
+        })
+        .count()
     }
 
     pub(super) fn has_group(&self, group_id: &str) -> bool {

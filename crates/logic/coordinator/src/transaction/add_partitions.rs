@@ -1,7 +1,7 @@
 //! Adds partitions to a transaction, or verifies that they were added. Adding the first partition begins the
 //! transaction.
 
-use types::{ErrorCode, ProducerIdAndEpoch, TimestampMs, TopicPartition, TransactionVersion};
+use types::{ErrorCode, ProducerIdAndEpoch, TimestampMs, TopicId, TopicPartition, TransactionVersion};
 
 use super::operations::Decision;
 use super::{TransactionMetadata, TransactionResponse, TransactionState};
@@ -13,6 +13,8 @@ pub struct AddPartitions {
     pub producer: ProducerIdAndEpoch,
     /// The partitions. The caller has checked that they exist.
     pub partitions: Vec<TopicPartition>,
+    /// The ids of their topics. Empty below level 5.
+    pub topic_ids: Vec<TopicId>,
     /// The version of the transaction protocol (KIP-890) that the request uses.
     pub version: TransactionVersion,
 }
@@ -21,7 +23,7 @@ impl AddPartitions {
     pub(super) fn add(&self, present: &TransactionMetadata, now: TimestampMs) -> Result<Decision, ErrorCode> {
         present.check_owner(self.producer)?;
         let is_ongoing = present.state == TransactionState::Ongoing;
-        if is_ongoing && self.missing(present).next().is_none() {
+        if is_ongoing && self.missing(present).next().is_none() && !self.has_new_topic(present) {
             return Ok(Decision::Respond(TransactionResponse::Done(self.producer)));
         }
         let mut next = TransactionMetadata {
@@ -31,6 +33,7 @@ impl AddPartitions {
             ..present.clone()
         };
         next.partitions.extend(self.partitions.iter().cloned());
+        next.topic_ids.extend(&self.topic_ids);
         Ok(Decision::Write(next))
     }
 
@@ -39,9 +42,18 @@ impl AddPartitions {
         if present.state.is_prepared() {
             return Err(ErrorCode::ConcurrentTransactions);
         }
-        Ok(Decision::Respond(TransactionResponse::Missing(
-            self.missing(present).cloned().collect(),
-        )))
+        let missing: Vec<TopicPartition> = self.missing(present).cloned().collect();
+        if missing.is_empty() && self.has_new_topic(present) {
+            // A topic was created again, and the producer doesn't add the same name twice.
+            let mut next = present.clone();
+            next.topic_ids.extend(&self.topic_ids);
+            return Ok(Decision::Write(next));
+        }
+        Ok(Decision::Respond(TransactionResponse::Missing(missing)))
+    }
+
+    fn has_new_topic(&self, present: &TransactionMetadata) -> bool {
+        !self.topic_ids.iter().all(|id| present.topic_ids.contains(id))
     }
 
     fn missing(&self, present: &TransactionMetadata) -> impl Iterator<Item = &TopicPartition> {

@@ -63,6 +63,7 @@ impl InitProducerId {
             timeout_ms: self.timeout_ms,
             state: TransactionState::Empty,
             partitions: BTreeSet::new(),
+            topic_ids: BTreeSet::new(),
             updated: TimestampMs(-1),
             started: TimestampMs(-1),
             version: TransactionVersion::V1,

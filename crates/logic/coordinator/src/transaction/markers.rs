@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use types::{Offset, TopicPartition, TransactionMarker};
+use types::{Offset, TopicId, TopicPartition, TransactionMarker};
 
 use super::{TransactionShard, TransactionState};
 
@@ -19,6 +19,8 @@ pub struct MarkerJob {
     pub marker: TransactionMarker,
     /// The partitions that need the marker.
     pub partitions: Vec<TopicPartition>,
+    /// The topics that the transaction may have written to (TXCO-7).
+    pub topic_ids: Vec<TopicId>,
 }
 
 impl TransactionShard {
@@ -50,6 +52,7 @@ impl TransactionShard {
                 prepared_at,
                 marker,
                 partitions,
+                topic_ids: entry.metadata.topic_ids.iter().copied().collect(),
             });
         }
         jobs

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use types::{
-    ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicPartition, TransactionVersion,
+    ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicId, TopicPartition, TransactionVersion,
 };
 
 /// The highest producer epoch that a client gets. The epoch above it, 32767, is reserved for the markers of a producer
@@ -77,6 +77,8 @@ pub struct TransactionMetadata {
     pub state: TransactionState,
     /// The partitions of the transaction.
     pub partitions: BTreeSet<TopicPartition>,
+    /// The topics that have had these names during the transaction (TXCO-7). Empty below level 5.
+    pub topic_ids: BTreeSet<TopicId>,
     /// When this record was written.
     pub updated: TimestampMs,
     /// When the current or last transaction began. -1 in the state Empty.
@@ -142,6 +144,7 @@ impl TransactionMetadata {
                 TransactionState::CompleteAbort
             },
             partitions: BTreeSet::new(),
+            topic_ids: BTreeSet::new(),
             ..*self
         };
         if let Some(id) = next.next_producer_id.take() {

@@ -19,6 +19,8 @@
 //!   transaction.
 //! - TXCO-6: a producer from before a restore can't continue, because the restore may have lost its records. Its
 //!   transaction is completed if it is prepared, and aborted otherwise. Then its transactional id is removed.
+//! - TXCO-7: a transaction knows the ids of its topics. If one is deleted or set aside, the outcome is stored in the
+//!   metadata before any namesake gets the marker, and before the transaction is complete.
 
 mod add_partitions;
 mod describe;
@@ -37,7 +39,7 @@ mod timers;
 pub use add_partitions::AddPartitions;
 pub use describe::{ListTransactions, TransactionListing};
 pub use end_transaction::EndTransaction;
-pub use find_result::TransactionResult;
+pub use find_result::{OpenInLog, TransactionResult};
 pub use init_producer_id::InitProducerId;
 pub use markers::MarkerJob;
 pub use metadata::{TransactionMetadata, TransactionState};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use types::{ErrorCode, ProducerId, ProducerIdAndEpoch, TopicPartition};
 
 use super::{
-    AddPartitions, EndTransaction, InitProducerId, ListTransactions, MarkerJob, TransactionListing,
+    AddPartitions, EndTransaction, InitProducerId, ListTransactions, MarkerJob, OpenInLog, TransactionListing,
     TransactionMetadata, TransactionResult,
 };
 use crate::CoordinatorResponse;
@@ -19,7 +19,7 @@ pub enum TransactionRequest {
     MarkerWritten(Arc<MarkerJob>, TopicPartition),
     /// A partition's leader asks for the outcome of a transaction that is still open in its log after a leader
     /// election.
-    FindResult(ProducerIdAndEpoch, TopicPartition),
+    FindResult(OpenInLog),
     /// DescribeTransactions for one transactional id.
     Describe(String),
     /// ListTransactions for the transactional ids of one shard.

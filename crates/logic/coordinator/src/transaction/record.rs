@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use types::{
-    PartitionIndex, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicName, TopicPartition, TransactionVersion,
+    PartitionIndex, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicId, TopicName, TopicPartition,
+    TransactionVersion, Uuid,
 };
 
 use super::{TransactionMetadata, TransactionState};
@@ -15,6 +16,8 @@ const KEY_VERSION: i16 = 0;
 const PREVIOUS_PRODUCER_ID: u32 = 0;
 const NEXT_PRODUCER_ID: u32 = 1;
 const CLIENT_TRANSACTION_VERSION: u32 = 2;
+/// Klamm's own tag, far above Kafka's: the ids of the transaction's topics, 16 bytes each. Since level 5.
+const TOPIC_IDS: u32 = 10_500;
 
 /// The transactional id in a key. `None` for a key of an unknown version.
 ///
@@ -48,6 +51,12 @@ impl TransactionMetadata {
             id(PREVIOUS_PRODUCER_ID, self.previous_producer_id.or(first)),
             id(NEXT_PRODUCER_ID, next),
             is_v2.then(|| (CLIENT_TRANSACTION_VERSION, Writer::structure().i16(2).finish())),
+            (!self.topic_ids.is_empty()).then(|| {
+                (
+                    TOPIC_IDS,
+                    self.topic_ids.iter().flat_map(|id| id.0.into_bytes()).collect(),
+                )
+            }),
         ];
         let tags: Vec<_> = tags.into_iter().flatten().collect();
         let flexible = feature_level > 0 || !tags.is_empty();
@@ -108,6 +117,7 @@ impl TransactionMetadata {
             partitions: partitions(&mut reader)?,
             updated: TimestampMs(reader.i64()?),
             started: TimestampMs(reader.i64()?),
+            topic_ids: BTreeSet::new(),
             previous_producer_id: None,
             next_producer_id: None,
             version: TransactionVersion::V1,
@@ -118,6 +128,11 @@ impl TransactionMetadata {
             NEXT_PRODUCER_ID => metadata.next_producer_id = id(field),
             CLIENT_TRANSACTION_VERSION => {
                 metadata.version = TransactionVersion::v2_if(field.i16().is_ok_and(|version| version >= 2))
+            }
+            TOPIC_IDS => {
+                while let Ok(id) = field.uuid() {
+                    metadata.topic_ids.insert(TopicId(Uuid::from_bytes(id)));
+                }
             }
             _ => {}
         })?;

@@ -246,7 +246,7 @@ impl CoordinatorShard for TransactionShard {
     type Response = TransactionResponse;
     type Undo = ();
     type Cluster = dyn TransactionCluster;
-    /// The shard ignores deleted topics, because a marker for a deleted partition counts as written.
+    /// The shard ignores deleted topics, because the sender of the markers handles them (TXCO-7).
     type Topic = ();
 
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>, offset: Offset) -> Result<(), RecordError> {
@@ -331,10 +331,9 @@ impl CoordinatorShard for TransactionShard {
                 step.effects
                     .reply(token, TransactionResponse::Done(job.marker.producer));
             }
-            TransactionRequest::FindResult(producer, partition) => {
+            TransactionRequest::FindResult(open) => {
                 step.confirm_leadership();
-                step.effects
-                    .reply_committed(token, self.find_result(producer, &partition));
+                step.effects.reply_committed(token, self.find_result(&open));
             }
             TransactionRequest::Describe(id) => step.effects.reply_committed(token, self.describe(&id)),
             TransactionRequest::List(filters) => step.effects.reply_committed(token, self.list(&filters, step.stored)),

@@ -57,6 +57,7 @@ fn stored(state: TransactionState, epoch: i16) -> TransactionMetadata {
             .then(partition)
             .into_iter()
             .collect(),
+        topic_ids: [].into(),
         updated: TimestampMs(0),
         started: TimestampMs(0),
         version: V2,
@@ -115,6 +116,7 @@ impl Driver {
         self.ask(ProducerOperation::Add(AddPartitions {
             producer,
             partitions: vec![partition()],
+            topic_ids: Vec::new(),
             version: V2,
         }))
     }
@@ -213,11 +215,39 @@ fn an_open_transaction_counts_as_committed_only_if_its_epoch_proves_it() {
             ..stored(state, 5)
         };
         let mut driver = Driver::load(vec![record::record("id", Some(metadata.encode(2)))]);
-        let request = TransactionRequest::FindResult(open, partition());
+        let request = TransactionRequest::FindResult(OpenInLog {
+            producer: open,
+            partition: partition(),
+            former_topics: Vec::new(),
+        });
         let effects = driver.shard.decide(driver.now, ReplyToken(0), request, &Newest);
         assert_eq!(effects.records.len(), 1, "a record proves the leadership");
         assert_eq!(driver.execute(effects), [expected], "{state:?} {version:?} {open:?}");
     }
+}
+
+#[test]
+fn a_transaction_knows_each_topic_that_had_the_name_also_after_a_failover() {
+    use TransactionResult::{Ended, Tracked};
+    let ids = [1, 2, 3].map(|id| types::TopicId(types::Uuid::from_u128(id)));
+    let request = |id| AddPartitions {
+        producer: at(5),
+        partitions: vec![partition()],
+        topic_ids: vec![id],
+        version: V1,
+    };
+    let mut driver = Driver::with(Empty, 5);
+    driver.ask(ProducerOperation::Add(request(ids[0])));
+    driver.ask(ProducerOperation::Verify(request(ids[1])));
+    let shard = Driver::load(driver.log).shard;
+    let found = ids.map(|id| {
+        shard.find_result(&OpenInLog {
+            producer: at(5),
+            partition: partition(),
+            former_topics: vec![id],
+        })
+    });
+    assert_eq!(found, [Tracked, Tracked, Ended].map(|result| Found(Some(result))));
 }
 
 #[test]

@@ -10,6 +10,7 @@ use super::security::{
     alter_scram_credentials, create_acls, create_token, delete_acls, expire_token, remove_expired_tokens, renew_token,
 };
 use super::topics::kept_topics::{expire_kept_topics, preview_deletion, purge_topic};
+use super::topics::store_outcome::store_outcome;
 use super::topics::undelete_topic::undelete_topic;
 use super::{
     ApiError, ControlContext, Decision, allocate_producer_ids, alter_client_quotas, alter_configs, alter_partition,
@@ -82,6 +83,7 @@ requests! {
     ChangeMirror from Client: change_mirror(image, request, context)?,
     Balance from Client: balance(image, request, context.defaults)?,
     PreviewDeletion from Broker: preview_deletion(image, request, context),
+    StoreOutcome from Broker: store_outcome(image, request)?,
     ReportLoad from Broker: report_load(image, request)?,
     ReportEvents from Broker: report_events(image, request),
     AlterPartition from Broker: alter_partition(image, request, context)?,

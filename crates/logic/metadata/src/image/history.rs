@@ -10,6 +10,7 @@ use types::TopicId;
 
 use super::MetadataImage;
 use super::lineage::lineage_record;
+use super::outcomes::Outcomes;
 use crate::proto::{DeletedTopic, HistoryMark, MetadataPosition, MetadataRecord, RescuedTopic};
 use crate::record::uuid_bytes;
 
@@ -24,8 +25,9 @@ pub(super) struct History {
     deleted: Vector<TopicId>,
     deleted_ids: OrdSet<TopicId>,
     marks: Vector<HistoryMark>,
-    /// The existing and kept topics that a rescue has created.
-    pub(super) rescued: OrdSet<TopicId>,
+    /// The existing and kept topics that a rescue has created, each with the other topics that had its name.
+    pub(super) rescued: OrdMap<TopicId, Vec<TopicId>>,
+    pub(super) outcomes: Outcomes,
     /// The predecessors of existing and kept topics.
     pub(super) lineages: OrdMap<TopicId, Vec<TopicId>>,
 }
@@ -59,12 +61,15 @@ impl History {
             let topic_id = uuid_bytes(id.0);
             MetadataRecord::from(DeletedTopic { topic_id })
         });
-        let rescued = self.rescued.iter().map(|id| {
-            let topic_id = uuid_bytes(id.0);
-            MetadataRecord::from(RescuedTopic { topic_id })
+        let rescued = self.rescued.iter().map(|(id, strangers)| {
+            MetadataRecord::from(RescuedTopic {
+                topic_id: uuid_bytes(id.0),
+                strangers: strangers.iter().map(|id| uuid_bytes(id.0)).collect(),
+            })
         });
         deleted
             .chain(rescued)
+            .chain(self.outcomes.to_records())
             .chain(self.lineages.iter().map(|(id, earlier)| lineage_record(*id, earlier)))
             .chain(self.marks.iter().map(|mark| MetadataRecord::from(*mark)))
     }
@@ -78,10 +83,11 @@ impl MetadataImage {
     }
 
     /// Whether `topic` has the logs of the topic `former`, which had the same name. The former ids of a rescued topic
-    /// may be lost or damaged, so every id counts that wasn't deleted.
+    /// may be lost or damaged, so every id counts unless it was deleted, or the rescue has ruled it out.
     #[must_use]
     pub fn is_rescued_from(&self, topic: TopicId, former: TopicId) -> bool {
-        self.history.rescued.contains(&topic) && !self.was_deleted(former)
+        let strangers = self.history.rescued.get(&topic);
+        strangers.is_some_and(|strangers| !strangers.contains(&former)) && !self.was_deleted(former)
     }
 
     /// The end of this image's metadata.

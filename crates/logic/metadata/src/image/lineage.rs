@@ -1,11 +1,12 @@
 //! The identity of a topic across undeletes and rescues. Both give the topic a new id, because brokers rely on a deleted id
 //! never returning. Whatever is stored for the old id follows this link, and never the topic's name.
 
-use types::TopicId;
+use bytes::Bytes;
+use types::{Offset, TopicId, TopicIdPartition};
 
-use super::MetadataImage;
+use super::{MetadataImage, TopicImage};
 use crate::levels::Level;
-use crate::proto::{MetadataRecord, TopicLineage};
+use crate::proto::{MetadataRecord, RescuedTopic, TopicLineage};
 use crate::record::{ReplayError, uuid_bytes, uuid_from};
 
 /// A topic forgets its earliest predecessors above this number. It bounds the record.
@@ -19,6 +20,34 @@ impl MetadataImage {
         self.history.lineages.get(&topic).map_or(&[], Vec::as_slice)
     }
 
+    /// The existing topic that undeletes have made of a kept one, if it knows its predecessors.
+    #[must_use]
+    pub fn successor(&self, kept: TopicId) -> Option<&TopicImage> {
+        let topic = self.lives(kept).find_map(|id| self.topic_by_id(id))?;
+        self.predecessors(topic.id).contains(&kept).then_some(topic)
+    }
+
+    /// The offset from which the successor of a kept partition may have other records.
+    #[must_use]
+    pub fn returned_end(&self, kept: TopicIdPartition) -> Option<Offset> {
+        let at = usize::try_from(kept.partition.0).ok()?;
+        let ends = self
+            .lives(kept.topic_id)
+            .filter_map(|id| self.kept_topic(id)?.returned_ends.get(at));
+        ends.min().copied().map(Offset)
+    }
+
+    fn lives(&self, first: TopicId) -> impl Iterator<Item = TopicId> {
+        std::iter::successors(Some(first), |id| self.undeleted_as(*id))
+    }
+
+    /// Whether the logs of a topic that has left the metadata may be served again, or already are.
+    pub(crate) fn may_return(&self, topic: TopicId) -> bool {
+        !self.was_deleted(topic)
+            || self.kept_topic(topic).is_some()
+            || self.history.lineages.values().any(|earlier| earlier.contains(&topic))
+    }
+
     /// The record that makes `topic` the successor of the `former` topics, if the cluster's level has it.
     pub(crate) fn succession(&self, topic: TopicId, former: &[TopicId]) -> Option<MetadataRecord> {
         let earlier = former.iter().flat_map(|id| self.predecessors(*id));
@@ -28,10 +57,19 @@ impl MetadataImage {
 
     pub(super) fn apply_lineage(&mut self, record: &TopicLineage) -> Result<(), ReplayError> {
         let id = TopicId(uuid_from(&record.topic_id)?);
-        let earlier = record.predecessors.iter().map(|id| uuid_from(id).map(TopicId));
-        self.history.lineages.insert(id, earlier.collect::<Result<_, _>>()?);
+        self.history.lineages.insert(id, topic_ids(&record.predecessors)?);
         Ok(())
     }
+
+    pub(super) fn apply_rescued_topic(&mut self, record: &RescuedTopic) -> Result<(), ReplayError> {
+        let id = TopicId(uuid_from(&record.topic_id)?);
+        self.history.rescued.insert(id, topic_ids(&record.strangers)?);
+        Ok(())
+    }
+}
+
+pub(crate) fn topic_ids(ids: &[Bytes]) -> Result<Vec<TopicId>, ReplayError> {
+    ids.iter().map(|id| uuid_from(id).map(TopicId)).collect()
 }
 
 pub(super) fn lineage_record(topic: TopicId, predecessors: &[TopicId]) -> MetadataRecord {

@@ -50,10 +50,8 @@ impl MetadataImage {
                 self.history.add_deleted(TopicId(uuid_from(&record.topic_id)?));
                 Ok(())
             }
-            Record::RescuedTopic(record) => {
-                self.history.rescued.insert(TopicId(uuid_from(&record.topic_id)?));
-                Ok(())
-            }
+            Record::RescuedTopic(record) => self.apply_rescued_topic(record),
+            Record::StoredOutcome(record) => self.history.outcomes.add(record),
             Record::TopicLineage(record) => self.apply_lineage(record),
             Record::HistoryMark(record) => {
                 self.history.add_mark(*record);

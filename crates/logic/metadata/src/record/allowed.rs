@@ -21,6 +21,8 @@ impl MetadataRecord {
 fn since(record: &Record) -> Level {
     match record {
         Record::ClusterLevel(_) => Level(2),
+        Record::RescuedTopic(topic) if !topic.strangers.is_empty() => Level::RECOVERY,
+        Record::KeptTopic(topic) if !topic.returned_ends.is_empty() => Level::RECOVERY,
         Record::HistoryMark(_) | Record::RescuedTopic(_) | Record::DeletedTopic(_) | Record::SetTopicAside(_) => {
             Level::KEEP_AND_HEAL
         }
@@ -34,7 +36,7 @@ fn since(record: &Record) -> Level {
         Record::MoveNote(note) if note.replica_bytes != 0 => Level::HOSTS,
         Record::PinPartition(_) | Record::UnpinPartitions(_) | Record::ClusterEvent(_) => Level::HOSTS,
         Record::KeptTopic(_) | Record::ForgetTopic(_) => Level::HOSTS,
-        Record::TopicLineage(_) => Level::RECOVERY,
+        Record::TopicLineage(_) | Record::StoredOutcome(_) => Level::RECOVERY,
         Record::BalancerState(_) | Record::MoveNote(_) | Record::ForgetMoves(_) => Level::BALANCE,
         Record::AccessControlEntry(_)
         | Record::RemoveAccessControlEntry(_)

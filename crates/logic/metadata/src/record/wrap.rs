@@ -52,4 +52,5 @@ record_of!(
     KeptTopic,
     ForgetTopic,
     TopicLineage,
+    StoredOutcome,
 );

@@ -134,6 +134,7 @@ impl Instance {
             Step::Add(partition) => ProducerOperation::Add(AddPartitions {
                 producer,
                 partitions: vec![name(partition)],
+                topic_ids: Vec::new(),
                 version,
             }),
             Step::Commit | Step::Abort => ProducerOperation::End(EndTransaction {

@@ -43,6 +43,7 @@ impl PartitionLog {
                 let add = AddPartitions {
                     producer,
                     partitions: vec![batch.to.clone()],
+                    topic_ids: Vec::new(),
                     version,
                 };
                 let operation = match version {

@@ -1,4 +1,4 @@
-//! A group with one offset in each topic that the operator deletes. No later topic may inherit it (UNDO-1), and its
+//! A group with one offset in each topic that the operator deletes. Only its successor inherits it (UNDO-1), and its
 //! saved copy must outlast all faults (UNDO-4). The requests address topics by id, so a late one hits no other topic.
 
 use coordinator::record::SaveCause;
@@ -24,9 +24,9 @@ impl Undoer {
     /// Tries once to commit the offset of the current topic.
     pub(super) async fn set_bookmark(&mut self) -> Option<()> {
         let id = self.current()?;
-        let offset = i64::from(id.0.as_fields().0);
+        let (offset, inherited) = (bookmark_of(id), self.predecessors(id));
         let found = self.fetch_bookmark(id).await?;
-        if found != offset && found != -1 {
+        if found != offset && found != -1 && !inherited.iter().any(|id| bookmark_of(*id) == found) {
             let why = format!("topic {id} has inherited the offset {found}");
             self.router.client.clients.history.odd("UNDO-1", why);
         }
@@ -66,12 +66,26 @@ impl Undoer {
         // The ledger's metadata must be as new as the coordinator's.
         self.router.client.rest(50..60).await;
         let current = self.current();
+        if let Some(id) = current
+            && self
+                .predecessors(id)
+                .first()
+                .is_some_and(|former| bookmarks.contains_key(former))
+            && self.fetch_bookmark(id).await == Some(-1)
+        {
+            self.router
+                .client
+                .clients
+                .history
+                .odd("UNDO-4", format!("the undeleted topic {id} has no offset"));
+        }
         let mut ledger = self.ledger.lock();
         for (id, offset) in bookmarks {
             let target = current.filter(|it| *it == ledger.undo.latest(id));
             let target = target.map(|it| uuid_bytes(it.0)).unwrap_or_default();
-            // The first commit came without a member, so it counts as a reset.
-            let mut expected = vec![(SaveCause::Commit as i32, -1, &target)];
+            // The first commit came without a member, so it counts as a reset. A successor may have had an offset then.
+            let mut expected =
+                Vec::from_iter((!ledger.undo.is_successor(id)).then_some((SaveCause::Commit as i32, -1, &target)));
             if ledger.image.iter().any(|image| image.kept_topic(id).is_some()) {
                 expected.push((SaveCause::TopicDeletion as i32, offset, &target));
                 ledger.undo.count(SAVED);
@@ -83,6 +97,16 @@ impl Undoer {
                 self.router.client.clients.history.odd("UNDO-4", why);
             }
         }
+    }
+
+    fn predecessors(&self, id: TopicId) -> Vec<TopicId> {
+        let ledger = self.ledger.lock();
+        ledger
+            .image
+            .iter()
+            .flat_map(|image| image.predecessors(id))
+            .copied()
+            .collect()
     }
 
     async fn fetch_bookmark(&mut self, id: TopicId) -> Option<i64> {
@@ -108,6 +132,10 @@ impl Undoer {
                 .committed_offset,
         )
     }
+}
+
+fn bookmark_of(id: TopicId) -> i64 {
+    i64::from(id.0.as_fields().0)
 }
 
 /// The name for which the connection sends this id.

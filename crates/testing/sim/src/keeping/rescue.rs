@@ -87,6 +87,7 @@ async fn rescue(mut client: Client, name: String, logs: Logs) -> Result<TopicId,
             let paths = SetAsidePaths {
                 paths: vec![path.clone()],
                 topic_id: request.topic_id.clone(),
+                configs: Vec::new(),
             };
             let summaries = call(&mut client, *node, Call::Inspect(paths.clone())).await?.logs;
             let epochs = summaries.iter().flat_map(|log| &log.epochs).map(|entry| entry.epoch);

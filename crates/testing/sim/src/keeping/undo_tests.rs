@@ -34,10 +34,10 @@ fn undelete(world: &mut World, id: TopicId) -> Result<bool, Violation> {
 
 fn undelete_after_kills(world: &mut World) -> Outcome {
     let id = create(world)?;
-    world.shut_down(3, UNTIL_STARTED_MS)?;
     world.administer(1, SCRATCH, Action::Delete)?;
+    world.shut_down(3, UNTIL_STARTED_MS)?;
     create(world)?;
-    assert!(!undelete(world, id)?, "node 3 is down");
+    assert!(!undelete(world, id)?, "node 3 was in sync, and is down");
     world.inflict(Fault::Kill(vec![(1, 20), (2, 20)]))?;
     world.start_after(3, 20);
     world.wait_for_rest(20_000)?;

@@ -149,17 +149,14 @@ impl Undoer {
         Some(plan)
     }
 
-    /// Accepts no loss but the outcomes of the named transactions. The error is a name for the run's statistics.
+    /// Accepts no loss but the outcomes of the transactions that the plan calls unknown.
+    /// The error is a name for the run's statistics.
     fn accept(&self, topic: &KeptTopic, plan: &UndeletePlan) -> Result<(), &'static str> {
-        let (mut ledger, topic_id, mut open) = (self.ledger.lock(), topic.id(), Vec::new());
-        for (index, doubt) in &plan.doubts {
-            match doubt {
-                Doubt::OpenTransaction { first_offset, .. } => {
-                    open.push((PartitionIndex(*index), Offset(*first_offset)))
-                }
-                Doubt::BrokerDown(_) => return Err("undelete refused for a broker"),
-                _ => return Err("undelete refused for a log"),
-            }
+        let (mut ledger, topic_id) = (self.ledger.lock(), topic.id());
+        match plan.doubts.first() {
+            Some((_, Doubt::BrokerDown(_))) => return Err("undelete refused for a broker"),
+            Some(_) => return Err("undelete refused for a log"),
+            None => {}
         }
         for (before, logs) in topic.partitions.iter().zip(&plan.partitions) {
             let is_keeper =
@@ -168,8 +165,15 @@ impl Undoer {
                 return Err("undelete left out without a good copy");
             }
         }
-        for (partition, first) in open {
-            ledger.give_up_outcomes(TopicIdPartition { topic_id, partition }, first);
+        for open in &plan.transactions {
+            if open.is_in_doubt() {
+                let partition = PartitionIndex(open.partition);
+                ledger.give_up_outcomes(
+                    TopicIdPartition { topic_id, partition },
+                    Offset(open.transaction.first_offset),
+                );
+                ledger.undo.count("unknown outcome in an undelete");
+            }
             ledger.undo.count("open transaction in an undelete");
         }
         ledger.undo.may_stay.insert(topic_id);
@@ -178,7 +182,11 @@ impl Undoer {
     }
 
     async fn call(&mut self, node: NodeId, call: Call) -> Option<KeptReply> {
-        let request = KeptCall { call: Some(call) }.request();
+        let request = KeptCall {
+            call: Some(call),
+            configs: Vec::new(),
+        }
+        .request();
         let response = self.router.client.call(node, 0, &request, ANSWER).await.ok()?;
         KeptCall::reply_in(&response)
             .ok()?

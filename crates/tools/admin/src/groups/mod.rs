@@ -47,6 +47,7 @@ pub use queue_order::{Blocker, QueueOrder};
 pub use queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};
 pub use reset::{Reset, ResetPartition, ResetPlan};
 pub use reset_target::{LogOffsets, NoNewOffset, ResetTarget};
+pub(crate) use restore::offsets_at_deletion;
 pub use restore::{RestoredGroup, restore_offsets};
 pub(crate) use retry::BACKOFF;
 pub use retry::{Retry, ensure_coordinator_ready, retrying};

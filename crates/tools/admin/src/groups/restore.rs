@@ -1,8 +1,10 @@
-//! The last step of an undelete: the groups get the offsets that they had at the topic's deletion.
+//! The last step of an undelete: the groups get the offsets that they had at the topic's deletion. From level 5 on, the
+//! coordinators do that by themselves.
 
 use anyhow::{Error, Result, ensure};
 use bytes::Bytes;
 use coordinator::record::SaveCause;
+use metadata::proto::SavedOffset;
 use serde::Serialize;
 use tokio::time::Instant;
 use types::{ErrorCode, TopicId};
@@ -14,6 +16,7 @@ use super::undo::{Chosen, UndoPlan};
 use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
 use crate::point_in_time::utc_text;
+use crate::topics::PlannedGroup;
 
 /// A group that had offsets in the undeleted topic.
 #[derive(Debug, Clone, Serialize)]
@@ -24,6 +27,30 @@ pub struct RestoredGroup {
     pub partitions: usize,
     /// Why it lacks some, and what to do.
     pub problem: Option<String>,
+}
+
+/// The groups that had offsets in the kept topic `deleted`.
+pub(crate) async fn offsets_at_deletion(brokers: &mut Brokers, deleted: TopicId) -> Result<Vec<PlannedGroup>> {
+    let (deleted, retry) = (Bytes::copy_from_slice(deleted.0.as_bytes()), Retry::new(brokers));
+    let groups = loop {
+        match saved_groups(brokers, deleted.clone()).await {
+            Err(error) if retry.allows(&error) => retry.pause(brokers).await,
+            result => break result?,
+        }
+    };
+    let mut planned = Vec::new();
+    for group in groups.into_keys() {
+        let copies = copies_of(brokers, &group, &deleted).await?;
+        let offsets = copies
+            .iter()
+            .filter(|copy| copy.offset >= 0)
+            .map(|copy| (copy.partition, copy.offset));
+        planned.push(PlannedGroup {
+            group,
+            offsets: offsets.collect(),
+        });
+    }
+    Ok(planned)
 }
 
 /// Commits the saved offsets of the topic `deleted` for its undeleted successor. It replaces no offset, so it may be
@@ -46,7 +73,11 @@ pub async fn restore_offsets(brokers: &mut Brokers, deleted: TopicId) -> Result<
         let mut partitions = 0;
         let outcome = loop {
             match plan(brokers, &group, &listed, &deleted).await {
-                Ok(plan) => break fill_in(brokers, plan, &mut partitions).await,
+                Ok(Step::Commit(plan)) => break fill_in(brokers, *plan, &mut partitions).await,
+                Ok(Step::Returned(count)) => {
+                    partitions = count;
+                    break Ok(());
+                }
                 Err(error) if may_pass(&error) => retry.pause(brokers).await,
                 Err(error) => break Err(error),
             }
@@ -62,10 +93,23 @@ pub async fn restore_offsets(brokers: &mut Brokers, deleted: TopicId) -> Result<
     Ok(restored)
 }
 
-async fn plan(brokers: &mut Brokers, group: &str, listed: &[ListedGroup], deleted: &Bytes) -> Result<UndoPlan> {
+/// What is left to do for one group.
+enum Step {
+    /// Nothing, because the cluster returns the offsets of this many partitions.
+    Returned(usize),
+    Commit(Box<UndoPlan>),
+}
+
+async fn copies_of(brokers: &mut Brokers, group: &str, deleted: &Bytes) -> Result<Vec<SavedOffset>> {
+    let mut copies = saved_offsets(brokers, group).await?.copies;
+    copies.retain(|copy| copy.cause == SaveCause::TopicDeletion as i32 && copy.topic_id == *deleted);
+    Ok(copies)
+}
+
+async fn plan(brokers: &mut Brokers, group: &str, listed: &[ListedGroup], deleted: &Bytes) -> Result<Step> {
     let mut chosen = Chosen::new();
-    for copy in saved_offsets(brokers, group).await?.copies {
-        if copy.cause == SaveCause::TopicDeletion as i32 && copy.topic_id == *deleted && !copy.target_id.is_empty() {
+    for copy in copies_of(brokers, group, deleted).await? {
+        if !copy.target_id.is_empty() {
             chosen.insert((copy.topic.clone(), copy.partition), copy);
         }
     }
@@ -73,7 +117,12 @@ async fn plan(brokers: &mut Brokers, group: &str, listed: &[ListedGroup], delete
         !chosen.is_empty(),
         "the coordinator doesn't know the undeleted topic, or you may not describe it"
     );
-    UndoPlan::new(brokers, group, listed, chosen).await
+    if chosen.values().all(|copy| copy.returns_by_itself) {
+        return Ok(Step::Returned(chosen.values().filter(|copy| copy.offset >= 0).count()));
+    }
+    Ok(Step::Commit(Box::new(
+        UndoPlan::new(brokers, group, listed, chosen).await?,
+    )))
 }
 
 /// Commits in the partitions without an offset. `done` counts those that have the saved offset.

@@ -19,6 +19,8 @@ use crate::point_in_time::utc_text;
 
 /// Why a broker doesn't answer these calls.
 pub const NO_UNDO: &str = "only Klamm 0.4 and later keep deleted topics";
+/// A broker that hangs delays a drain by at most this time. Its logs then count as missing.
+const LAST_LOGS_WITHIN: Duration = Duration::from_secs(5);
 const LISTING: &str = "listing the deleted topics";
 
 /// A deleted topic that the cluster keeps.
@@ -111,6 +113,41 @@ pub async fn kept_logs(brokers: &mut Brokers, may_be_stale: bool) -> Result<Opti
     }))))
 }
 
+/// For each of the `leaving` brokers that has some: a sentence about the deleted topics with records that no other
+/// running broker keeps. No drain moves their logs.
+pub async fn last_kept_logs(brokers: &mut Brokers, leaving: &[i32]) -> BTreeMap<i32, String> {
+    let (call, timeout) = (
+        Call::List(ListKept { may_be_stale: true }),
+        brokers.timeout().min(LAST_LOGS_WITHIN),
+    );
+    let replies = ask_all(brokers, LISTING, call, timeout).await.into_iter();
+    let lists = replies.filter_map(|(broker, reply)| Some((broker, reply.ok()?.deletions)));
+    let (going, staying): (BTreeMap<_, _>, BTreeMap<_, _>) = lists.partition(|(broker, _)| leaving.contains(broker));
+    let mut elsewhere = BTreeSet::new();
+    for listed in staying.values().flatten() {
+        elsewhere.extend(listed.local_partitions.iter().map(|index| (&listed.topic_id, index)));
+    }
+    let is_last = |listed: &&ListedDeletion| {
+        listed.undeleted_id.is_empty()
+            && listed.local_bytes > 0
+            && listed
+                .local_partitions
+                .iter()
+                .any(|index| !elsewhere.contains(&(&listed.topic_id, index)))
+    };
+    let sentences = going.iter().filter_map(|(broker, deletions)| {
+        let last = Vec::from_iter(deletions.iter().filter(is_last));
+        let (name, until) = (&last.last()?.name, utc_text(last.iter().map(|it| it.deadline_ms).max()?));
+        let text = format!(
+            "broker {broker} keeps the last logs of {} deleted topic(s), such as {name}, until {until}. Without it they can't be \
+             undeleted. First undelete or purge them: see `klamm topic list --deleted`",
+            last.len()
+        );
+        Some((*broker, text))
+    });
+    sentences.collect()
+}
+
 /// Sends one call. `None` if the broker doesn't know these calls.
 pub(super) async fn ask(cluster: &mut Cluster, what: &str, call: Call) -> Result<Option<KeptReply>> {
     if cluster.version_of::<DescribeClusterRequest>().is_none() {
@@ -123,18 +160,37 @@ pub(super) async fn ask_any(brokers: &mut Brokers, what: &str, call: Call) -> Re
     reply_in(what, &brokers.call_any(&request(call)).await?)?.context(NO_UNDO)
 }
 
-/// Sends a call to all unfenced brokers at the same time. Metadata also lists those that have just stopped.
+/// Sends a call to all unfenced brokers at the same time.
 pub(super) async fn ask_all(
     brokers: &mut Brokers,
     what: &str,
     call: Call,
     within: Duration,
 ) -> BTreeMap<i32, Result<KeptReply>> {
+    send_to_all(brokers, what, &request(call), within).await
+}
+
+/// The unfenced brokers. Metadata also lists those that have just stopped.
+pub(super) async fn unfenced(brokers: &mut Brokers) -> Vec<i32> {
     let mut ids = brokers.ids();
     if let Ok(cluster) = brokers.call_any(&DescribeClusterRequest::default()).await {
         ids.retain(|id| cluster.brokers.iter().any(|broker| broker.broker_id.0 == *id));
     }
-    let requests = Vec::from_iter(ids.into_iter().map(|broker| (broker, request(call.clone()))));
+    ids
+}
+
+pub(super) async fn send_to_all(
+    brokers: &mut Brokers,
+    what: &str,
+    request: &DescribeClusterRequest,
+    within: Duration,
+) -> BTreeMap<i32, Result<KeptReply>> {
+    let requests = Vec::from_iter(
+        unfenced(brokers)
+            .await
+            .into_iter()
+            .map(|broker| (broker, request.clone())),
+    );
     let responses = brokers.call_each(requests, within).await.into_iter();
     responses
         .map(|(broker, response)| (broker, response.and_then(|it| reply_in(what, &it)?.context(NO_UNDO))))
@@ -142,7 +198,11 @@ pub(super) async fn ask_all(
 }
 
 pub(super) fn request(call: Call) -> DescribeClusterRequest {
-    KeptCall { call: Some(call) }.request()
+    KeptCall {
+        call: Some(call),
+        configs: Vec::new(),
+    }
+    .request()
 }
 
 pub(super) fn reply_in(what: &str, response: &DescribeClusterResponse) -> Result<Option<KeptReply>> {

@@ -12,6 +12,7 @@ mod kept;
 mod leaders;
 mod listing;
 mod record_deletion;
+mod recovery_plan;
 mod undeletion;
 
 pub use changes::{add_partitions, creatable_topic, delete_topics};
@@ -22,10 +23,9 @@ pub use emptying::{Emptied, Emptying};
 pub use extents::{Extent, extents_of};
 pub use history::records_between;
 pub use internal::deletion_warning;
-pub use kept::{DeletedTopic, KeptLogs, NO_UNDO, deleted_topics, kept_logs, parse_topic_id};
+pub use kept::{DeletedTopic, KeptLogs, NO_UNDO, deleted_topics, kept_logs, last_kept_logs, parse_topic_id};
 pub use leaders::wait_for_leaders;
 pub use listing::{ListedTopic, list_topics};
 pub use record_deletion::delete_records;
-pub use undeletion::{
-    Doubts, Inspection, NameTaken, TRANSACTION_RISK, UndeleteOptions, Undeleted, Undeletion, choose_deletion, read_acls,
-};
+pub use recovery_plan::{Accepted, Doubts, PlannedGroup, PlannedPartition, RecoveryPlan};
+pub use undeletion::{NameTaken, UndeleteOptions, Undeleted, Undeletion, choose_deletion, read_acls};

@@ -1,36 +1,34 @@
-//! Undeletes a topic, for the command and for the console: inspect, check, claim, create, and commit the groups' offsets.
+//! Undeletes a topic, for the command and for the console: plan, check, claim, create, and commit the groups' offsets.
 //!
 //! Only [`Undeletion::apply`] changes something. No step deletes a record, and each can be repeated (UNDO-2).
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use access::{AclFilter, Operation, PatternFilter, ResourceType};
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use metadata::proto::kept_call::Call;
-use metadata::proto::{ClaimKept, ConfigEntry, KeptTopic, UndeleteTopicRequest};
+use metadata::proto::{
+    ClaimKept, ConfigEntry, KeptCall, KeptLog, KeptReply, KeptTopic, OutlookRequest, UndeleteTopicRequest,
+};
 use metadata::record::uuid_bytes;
 use metadata::undelete_plan::{Doubt, UndeletePlan, plan_undelete};
 use serde::Serialize;
 use thiserror::Error;
 use types::{ErrorCode, TopicId};
+use wire::OwnCall as _;
 
-use super::kept::{DeletedTopic, NO_UNDO, ask_all, ask_any, id_in, preview, reply_in, request};
-use super::wait_for_leaders;
+use super::kept::{DeletedTopic, NO_UNDO, ask_all, ask_any, id_in, preview, reply_in, request, send_to_all};
+use super::recovery_plan::INSPECTION_WITHIN;
+use super::{Accepted, Doubts, RecoveryPlan, wait_for_leaders};
 use crate::acls::{describe_acls, sentence};
 use crate::brokers::Brokers;
 use crate::error_advice::is_refused_with;
-use crate::groups::{RestoredGroup, restore_offsets};
+use crate::groups::{RestoredGroup, offsets_at_deletion, restore_offsets};
 use crate::output::join_ids;
 use crate::printable::printable;
 
-/// What the operator accepts with [`UndeleteOptions::accept_open_transactions`].
-pub const TRANSACTION_RISK: &str = "A transaction that has ended since the deletion is aborted in this topic, unless its \
-    coordinator still knows of a commit. Consumers with read_committed may then get only a part of a committed transaction.";
 /// The broker syncs each claimed log, and must answer within the timeout.
 const CLAIMS_PER_CALL: usize = 128;
-/// The shortest timeout of an inspection. Just after the deletion, a broker first syncs all logs of the topic.
-const INSPECTION_WITHIN: Duration = Duration::from_secs(60);
 
 /// The operator's choices.
 #[derive(Debug, Clone, Default)]
@@ -41,10 +39,6 @@ pub struct UndeleteOptions {
     pub replace: bool,
     /// These override the kept configuration.
     pub configs: Vec<(String, String)>,
-    /// Go on in spite of [`Doubts::losses`].
-    pub accept_loss: bool,
-    /// Go on in spite of [`Doubts::open_transactions`].
-    pub accept_open_transactions: bool,
 }
 
 /// Another topic has the name.
@@ -54,31 +48,14 @@ pub struct UndeleteOptions {
 )]
 pub struct NameTaken(String);
 
-/// Why a topic may not return as it was. Each line names its partitions.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Doubts {
-    /// Why records may be missing.
-    pub losses: Vec<String>,
-    /// The transactions whose outcome the logs lack.
-    pub open_transactions: Vec<String>,
-}
-
-/// What the brokers have of a deleted topic.
-#[derive(Debug)]
-pub struct Inspection {
-    id: TopicId,
-    successor: TopicId,
-    /// Empty if an earlier run has created the topic.
-    plan: UndeletePlan,
-    /// What needs the operator's word.
-    pub doubts: Doubts,
-}
-
 /// An undelete that the controller would accept.
 #[derive(Debug)]
 pub struct Undeletion {
-    inspection: Inspection,
+    /// What it will do.
+    pub plan: RecoveryPlan,
+    kept: KeptTopic,
+    /// Empty if an earlier run has created the topic.
+    steps: UndeletePlan,
     request: UndeleteTopicRequest,
 }
 
@@ -145,80 +122,50 @@ pub async fn read_acls(brokers: &mut Brokers, name: &str) -> Result<Option<Vec<S
     Ok(Some(acls.iter().map(sentence).collect()))
 }
 
-impl Doubts {
-    fn of(found: &[(i32, Doubt)]) -> Self {
-        let mut by_doubt: BTreeMap<Doubt, Vec<i32>> = BTreeMap::new();
-        for (partition, doubt) in found {
-            by_doubt.entry(*doubt).or_default().push(*partition);
-        }
-        let mut doubts = Self::default();
-        for (doubt, partitions) in by_doubt {
-            let line = format!("partition {}: {doubt}", join_ids(&partitions));
-            if matches!(doubt, Doubt::OpenTransaction { .. }) {
-                doubts.open_transactions.push(line);
-            } else {
-                doubts.losses.push(line);
-            }
-        }
-        doubts
+/// One line for each kind of loss, with its partitions.
+fn losses(found: &[(i32, Doubt)]) -> Vec<String> {
+    let mut by_doubt: BTreeMap<Doubt, Vec<i32>> = BTreeMap::new();
+    for (partition, doubt) in found {
+        by_doubt.entry(*doubt).or_default().push(*partition);
     }
-
-    /// Fails unless the operator has accepted each kind of doubt.
-    pub fn check(&self, options: &UndeleteOptions) -> Result<()> {
-        let mut lines = Vec::new();
-        if !self.losses.is_empty() && !options.accept_loss {
-            lines.extend(self.losses.iter().map(String::as_str));
-            lines.push("Start any broker that is down, or give --accept-loss to take what is left.");
-            lines.push("A broker that stays down for longer than the topic is kept discards its logs.");
-        }
-        if !self.open_transactions.is_empty() && !options.accept_open_transactions {
-            lines.extend(self.open_transactions.iter().map(String::as_str));
-            lines.extend([TRANSACTION_RISK, "Give --accept-open-transactions to go on."]);
-        }
-        ensure!(
-            lines.is_empty(),
-            "nothing was changed, because it may not come back whole:\n  {}",
-            lines.join("\n  ")
-        );
-        Ok(())
-    }
+    by_doubt
+        .iter()
+        .map(|(doubt, partitions)| format!("partition {}: {doubt}", join_ids(partitions)))
+        .collect()
 }
 
-impl Inspection {
-    /// Asks all running brokers for their logs of the deleted topic with this id.
-    pub async fn of(brokers: &mut Brokers, id: TopicId) -> Result<Self> {
-        brokers.refresh(Some(&[])).await?;
-        let (call, timeout) = (
-            Call::Inspect(uuid_bytes(id.0)),
-            brokers.timeout().max(INSPECTION_WITHIN),
-        );
-        let (mut topic, mut logs) = (None, BTreeMap::new());
-        for (broker, reply) in ask_all(brokers, "inspecting the kept logs", call, timeout).await {
-            // A slow broker must not count as down, or accepting another loss would also give up its logs.
-            let reply = reply.with_context(|| format!("broker {broker}"))?;
-            // A broker that knows of another operator's undelete reports no logs.
-            topic = topic.filter(|known: &KeptTopic| known.is_undeleted).or(reply.topic);
-            logs.insert(broker, reply.logs);
-        }
-        let topic = topic.context("no broker is running")?;
-        let plan = if topic.is_undeleted {
-            UndeletePlan::default()
-        } else {
-            plan_undelete(&topic, &logs)
-        };
-        Ok(Self {
-            id,
-            successor: topic.successor(),
-            doubts: Doubts::of(&plan.doubts),
-            plan,
-        })
-    }
+/// What the running brokers have of a deleted topic.
+struct Inspection {
+    kept: KeptTopic,
+    logs: BTreeMap<i32, Vec<KeptLog>>,
+}
 
-    /// Checks the doubts, and lets the controller check the name and the configuration.
-    pub async fn plan(self, brokers: &mut Brokers, options: &UndeleteOptions) -> Result<Undeletion> {
-        self.doubts.check(options)?;
+async fn inspect(brokers: &mut Brokers, request: &UndeleteTopicRequest) -> Result<Inspection> {
+    brokers.refresh(Some(&[])).await?;
+    let call = KeptCall {
+        call: Some(Call::Inspect(request.topic_id.clone())),
+        configs: request.configs.clone(),
+    };
+    let timeout = brokers.timeout().max(INSPECTION_WITHIN);
+    let (mut kept, mut logs) = (None, BTreeMap::new());
+    for (broker, reply) in send_to_all(brokers, "inspecting the kept logs", &call.request(), timeout).await {
+        // A slow broker must not count as down, or accepting another loss would also give up its logs.
+        let reply = reply.with_context(|| format!("broker {broker}"))?;
+        // A broker that knows of another operator's undelete reports no logs.
+        kept = kept.filter(|known: &KeptTopic| known.is_undeleted).or(reply.topic);
+        logs.insert(broker, reply.logs);
+    }
+    Ok(Inspection {
+        kept: kept.context("no broker is running")?,
+        logs,
+    })
+}
+
+impl Undeletion {
+    /// Plans the undelete of the topic with this id. The controller checks the name and the configuration.
+    pub async fn plan(brokers: &mut Brokers, id: TopicId, options: &UndeleteOptions) -> Result<Self> {
         let mut request = UndeleteTopicRequest {
-            topic_id: uuid_bytes(self.id.0),
+            topic_id: uuid_bytes(id.0),
             name: options.name.clone(),
             ..UndeleteTopicRequest::default()
         };
@@ -228,34 +175,84 @@ impl Inspection {
                 value: Some(value),
             });
         }
-        if options.replace && !self.plan.partitions.is_empty() {
+        let Inspection { kept, logs } = inspect(brokers, &request).await?;
+        if options.replace && !kept.is_undeleted {
             let mut reply = ask_any(brokers, "looking up the name", preview(vec![options.name.clone()])).await?;
             request.replaced_id = reply.previews.pop().unwrap_or_default().topic_id;
         }
-        send(brokers, request.clone()).await?;
-        Ok(Undeletion {
-            inspection: self,
+        let checked = send(brokers, request.clone()).await?;
+        let plan = RecoveryPlan {
+            topic: options.name.clone(),
+            source_ids: vec![id.to_string()],
+            replaced_id: id_in(&request.replaced_id).map(|id| id.to_string()),
+            ..RecoveryPlan::default()
+        };
+        let mut undeletion = Self {
+            plan,
+            kept,
+            steps: UndeletePlan::default(),
             request,
-        })
+        };
+        if undeletion.kept.is_undeleted {
+            undeletion.plan.notes.push(
+                "it is back already. This run only commits missing offsets, and changes no configuration".to_owned(),
+            );
+        } else {
+            undeletion.steps = plan_undelete(&undeletion.kept, &logs);
+            undeletion.complete_plan(brokers, checked).await?;
+        }
+        Ok(undeletion)
     }
-}
 
-impl Undeletion {
-    /// The topic that will be set aside.
-    pub fn replaced(&self) -> Option<TopicId> {
-        id_in(&self.request.replaced_id)
+    async fn complete_plan(&mut self, brokers: &mut Brokers, checked: KeptReply) -> Result<()> {
+        let Self {
+            plan,
+            kept,
+            steps,
+            request,
+        } = self;
+        let asked = OutlookRequest {
+            old_name: kept.name.clone(),
+            new_name: request.name.clone(),
+            topic_id: kept.topic_id.clone(),
+        };
+        steps.add_bucket(&plan.add_outlook(brokers, asked, &request.configs).await?);
+        // A controller before release 0.5 names no replicas, and adds none.
+        let mut placed = checked.replicas.into_iter();
+        let replicas = kept
+            .partitions
+            .iter()
+            .map(|before| placed.next().map_or_else(|| before.replicas.clone(), |it| it.ids));
+        plan.add_partitions(&steps.spans, replicas.collect());
+        if checked.lacks_brokers {
+            plan.notes
+                .push("it gets fewer replicas than it had, because the cluster has too few brokers".to_owned());
+        }
+        plan.add_transactions(&steps.transactions, false);
+        plan.doubts.losses = losses(&steps.doubts);
+        match offsets_at_deletion(brokers, kept.id()).await {
+            Ok(groups) => plan.groups = groups,
+            Err(error) => plan
+                .notes
+                .push(printable(&format!("the groups couldn't be listed: {error:#}")).into_owned()),
+        }
+        if !request.configs.iter().any(|config| config.key == "retention.ms") {
+            plan.check_retention();
+        }
+        Ok(())
     }
 
-    /// Brings the topic back, and then its groups' offsets.
-    pub async fn apply(self, brokers: &mut Brokers) -> Result<Undeleted> {
+    /// Brings the topic back, and then its groups' offsets. It fails if the plan has a doubt that isn't `accepted`.
+    pub async fn apply(self, brokers: &mut Brokers, accepted: Accepted) -> Result<Undeleted> {
+        self.plan.doubts.check(accepted)?;
         self.create(brokers)
             .await
             .context("the undelete was interrupted, and can be repeated")?;
         let mut done = Undeleted {
-            replaced_id: self.replaced().map(|id| id.to_string()),
+            replaced_id: self.plan.replaced_id,
             topic: self.request.name,
-            topic_id: self.inspection.successor.to_string(),
-            accepted: self.inspection.doubts,
+            topic_id: self.kept.successor().to_string(),
+            accepted: self.plan.doubts,
             ..Undeleted::default()
         };
         // A broker that is behind would show the leaders of the replaced topic.
@@ -265,7 +262,7 @@ impl Undeletion {
             done.unfinished
                 .push("a partition has no leader yet, or you may not describe the topic".to_owned());
         }
-        match restore_offsets(brokers, self.inspection.id).await {
+        match restore_offsets(brokers, self.kept.id()).await {
             Ok(groups) => done.groups = groups,
             Err(error) => done
                 .unfinished
@@ -281,7 +278,7 @@ impl Undeletion {
     }
 
     async fn create(&self, brokers: &mut Brokers) -> Result<()> {
-        let (plan, timeout) = (&self.inspection.plan, brokers.timeout());
+        let (plan, timeout) = (&self.steps, brokers.timeout());
         let mut rounds: BTreeMap<usize, Vec<_>> = BTreeMap::new();
         for (broker, partitions) in &plan.claims {
             for (round, some) in partitions.chunks(CLAIMS_PER_CALL).enumerate() {
@@ -304,19 +301,21 @@ impl Undeletion {
             brokers,
             UndeleteTopicRequest {
                 partitions: plan.partitions.clone(),
+                end_offsets: plan.spans.iter().map(|span| span.end_offset).collect(),
                 ..self.request.clone()
             },
         )
         .await
+        .map(drop)
     }
 }
 
 /// Without partitions, the controller only checks the request.
-async fn send(brokers: &mut Brokers, request: UndeleteTopicRequest) -> Result<()> {
+async fn send(brokers: &mut Brokers, request: UndeleteTopicRequest) -> Result<KeptReply> {
     let name = request.name.clone();
     match ask_any(brokers, "undeleting the topic", Call::Undelete(request)).await {
         Err(error) if is_refused_with(&error, ErrorCode::TopicAlreadyExists) => Err(NameTaken(name).into()),
-        reply => reply.map(drop),
+        reply => reply,
     }
 }
 
@@ -352,28 +351,5 @@ mod tests {
         assert_eq!(choose(3, "orders", None).unwrap_err().matches("--id").count(), 2);
         assert_eq!(choose(3, "orders", Some(all[2].topic_id)), Ok(&all[2]));
         assert_eq!(choose(3, "copy", None), Ok(&all[2]));
-    }
-
-    #[test]
-    fn a_loss_and_an_open_transaction_each_need_their_own_word() {
-        let open = Doubt::OpenTransaction {
-            producer_id: 7,
-            first_offset: 3,
-        };
-        let doubts = Doubts::of(&[(0, Doubt::NoLog), (1, open), (2, Doubt::NoLog)]);
-        assert_eq!(doubts.losses, ["partition 0,2: no log is left"]);
-        let passes = |(accept_loss, accept_open_transactions)| {
-            doubts
-                .check(&UndeleteOptions {
-                    accept_loss,
-                    accept_open_transactions,
-                    ..UndeleteOptions::default()
-                })
-                .is_ok()
-        };
-        assert_eq!(
-            [(true, false), (false, true), (true, true)].map(passes),
-            [false, false, true]
-        );
     }
 }

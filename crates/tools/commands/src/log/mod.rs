@@ -4,6 +4,7 @@ mod discard;
 mod list;
 mod log_command;
 mod rescue;
+mod rescue_steps;
 mod set_aside;
 mod skip;
 

@@ -1,7 +1,6 @@
 //! `klamm log rescue`: takes set-aside logs back as a topic.
 //!
-//! For each topic, the command inspects the logs, claims the chosen ones for a new topic id, and creates the topic. No
-//! step deletes a record, so the command can be repeated after an interruption.
+//! The command first plans all topics, and changes nothing meanwhile. `rescue_steps` carries the plans out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,17 +9,18 @@ use admin::cluster::AsideLog;
 use admin::connection::Connection;
 use admin::output::{Output, join_ids, note, table};
 use admin::pair::parse_config;
-use admin::topics::wait_for_leaders;
+use admin::topics::{Accepted, RecoveryPlan, wait_for_leaders};
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use metadata::proto::set_aside_call::Call;
-use metadata::proto::{ConfigEntry, RescueTopicRequest, SetAsidePaths, SetTopicAsideRequest};
-use metadata::rescue_plan::{Candidate, KEEPING, in_rescue_order, is_ambiguous, plan, topic_losing_offsets};
-use serde::Serialize;
-use wire::messages::MetadataResponse;
+use metadata::proto::{ConfigEntry, OutlookRequest, RescueTopicRequest};
+use metadata::rescue_plan::{Candidate, KEEPING, in_rescue_order, is_ambiguous, logs_meant, topic_losing_offsets};
+use types::TopicId;
 
+use super::rescue_steps::{Rescue, Rescued, any_of, carry_out, inspect, set_namesakes_aside};
 use super::set_aside::{aside_logs, call, call_about};
 
+const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 /// A higher partition number comes from a damaged directory name. The rescue would create all partitions below it.
 const PARTITIONS_MAX: i32 = 100_000;
 
@@ -30,7 +30,7 @@ pub struct RescueArgs {
     /// The topic whose logs are set aside
     #[arg(required_unless_present = "all", conflicts_with = "all")]
     topic: Option<String>,
-    /// Rescue every topic that has set-aside logs, the internal topics last
+    /// Rescue every topic that has set-aside logs, the internal topics last. Deleted topics are left out
     #[arg(long)]
     all: bool,
     /// The name of the rescued topic, if its own name is taken
@@ -39,7 +39,7 @@ pub struct RescueArgs {
     /// Only the logs with this topic id, as `klamm log list` shows it
     #[arg(long, allow_hyphen_values = true, conflicts_with = "all")]
     id: Option<String>,
-    /// If the name is taken, set that topic aside too. Each partition then gets the longer log. Stop the clients first
+    /// If the name is taken, set that topic aside too. Without --id, each partition gets the longer log. Stop the clients first
     #[arg(long)]
     replace: bool,
     /// A configuration of the rescued topic; may be given more than once [default: unlimited retention, no compaction]
@@ -48,51 +48,73 @@ pub struct RescueArgs {
     /// Go on although brokers are down, which may have more complete logs
     #[arg(long)]
     ignore_missing_brokers: bool,
+    /// Rescue __consumer_offsets although other topics stay aside. Their groups lose their offsets
+    #[arg(long)]
+    accept_lost_offsets: bool,
+    /// Go on although the outcome of an open transaction is lost. It is then usually aborted in this topic
+    #[arg(long)]
+    accept_open_transactions: bool,
+    /// Go on although the ACLs let more users read the new name than the old one
+    #[arg(long)]
+    accept_new_readers: bool,
+    /// Only show the plan. The exit code is 1 if a real run would stop
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     connection: Connection,
     #[command(flatten)]
     output: Output,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Rescued {
-    topic: String,
-    /// The log end offset of each partition.
-    log_end_offsets: Vec<i64>,
-    /// The partitions of which no broker had a log.
-    missing_partitions: Vec<i32>,
-    /// The number of logs with records or damaged bytes that stay aside.
-    logs_left_aside: usize,
-}
-
-/// The rescue of one topic.
-struct Rescue {
-    /// The name of the set-aside logs.
-    source: String,
-    request: RescueTopicRequest,
-    candidates: Vec<Candidate>,
+/// The cluster before the rescue.
+struct Found {
+    logs: Vec<AsideLog>,
+    topics: BTreeMap<String, TopicId>,
 }
 
 impl RescueArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let (mut brokers, metadata) = Brokers::of(&self.connection).await?;
         self.check_all_brokers_run().await?;
-        let logs = aside_logs(&mut brokers).await?;
-        let mut existing = names_in(&metadata);
-        let (mut rescues, mut failures) = (Vec::new(), Vec::new());
-        for source in self.sources(&logs)? {
-            match self.prepare(&mut brokers, source, &logs, &existing).await {
+        let found = Found {
+            logs: aside_logs(&mut brokers).await?,
+            topics: metadata
+                .topics
+                .iter()
+                .filter_map(|topic| Some((topic.name.as_ref()?.to_string(), TopicId(topic.topic_id))))
+                .collect(),
+        };
+        let accepted = Accepted {
+            loss: false,
+            open_transactions: self.accept_open_transactions,
+            new_readers: self.accept_new_readers,
+        };
+        let (mut plans, mut rescues, mut failures) = (Vec::new(), Vec::new(), Vec::new());
+        for source in self.sources(&found.logs)? {
+            let checked = match self.prepare(&mut brokers, source, &found, &rescues).await {
                 Ok(Some(rescue)) => {
-                    existing.insert(rescue.request.name.clone());
-                    rescues.push(rescue);
+                    plans.push(rescue.shown.clone());
+                    rescue.shown.doubts.check(accepted).map(|()| rescues.push(rescue))
                 }
-                Ok(None) => note(&format!("{source} exists, and only empty logs of it were left aside")),
-                Err(error) => failures.push(format!("{source}: {error:#}")),
-            }
+                other => other.map(drop),
+            };
+            failures.extend(checked.err().map(|error| format!("{source}: {error:#}")));
+        }
+        if self.dry_run {
+            self.output.write(&plans, |plans| RecoveryPlan::render(plans))?;
+        } else if !rescues.is_empty() || failures.is_empty() {
+            self.carry_out_all(&mut brokers, rescues, &found).await?;
+        }
+        ensure!(failures.is_empty(), failures.join("\n"));
+        Ok(())
+    }
+
+    async fn carry_out_all(&self, brokers: &mut Brokers, mut rescues: Vec<Rescue>, found: &Found) -> Result<()> {
+        for line in rescues.iter().flat_map(|rescue| rescue.shown.announcements()) {
+            note(&line);
         }
         if self.replace {
-            set_namesakes_aside(&mut brokers, &mut rescues).await?;
+            set_namesakes_aside(brokers, &mut rescues, &found.logs).await?;
         }
         let mut rescued = Vec::new();
         for rescue in rescues {
@@ -100,17 +122,13 @@ impl RescueArgs {
                 "rescuing {} was interrupted: repeat the command, without --replace",
                 rescue.source
             );
-            rescued.push(carry_out(&mut brokers, rescue).await.context(what)?);
+            rescued.push(carry_out(brokers, rescue, &found.logs).await.context(what)?);
         }
-        if !rescued.is_empty() || failures.is_empty() {
-            let names: Vec<&str> = rescued.iter().map(|rescued| rescued.topic.as_str()).collect();
-            if !wait_for_leaders(&mut brokers, &names).await? {
-                note("some partitions have no leader yet: see `klamm cluster describe`");
-            }
-            self.report(&rescued)?;
+        let names: Vec<&str> = rescued.iter().map(|rescued| rescued.topic.as_str()).collect();
+        if !wait_for_leaders(brokers, &names).await? {
+            note("some partitions have no leader yet: see `klamm cluster describe`");
         }
-        ensure!(failures.is_empty(), failures.join("\n"));
-        Ok(())
+        self.report(&rescued)
     }
 
     async fn check_all_brokers_run(&self) -> Result<()> {
@@ -127,15 +145,22 @@ impl RescueArgs {
 
     /// The names to rescue.
     fn sources<'a>(&'a self, logs: &'a [AsideLog]) -> Result<Vec<&'a str>> {
-        let names: BTreeSet<&str> = logs.iter().map(|log| log.topic.as_str()).collect();
         if let Some(topic) = self.topic.as_deref() {
             ensure!(
-                names.contains(topic),
+                logs.iter().any(|log| log.topic == topic),
                 "no log of {topic} is set aside: see `klamm log list`"
             );
             return Ok(vec![topic]);
         }
-        Ok(in_rescue_order(names))
+        let (deleted, others): (Vec<_>, Vec<_>) = logs.iter().partition(|log| log.is_of_deleted_topic());
+        if let Some(first) = deleted.first() {
+            note(&format!(
+                "note: {} log(s) of deleted topics stay aside, such as {}. Rescue or discard them by name: see `klamm log list`",
+                deleted.len(),
+                first.topic
+            ));
+        }
+        Ok(in_rescue_order(others.iter().map(|log| log.topic.as_str()).collect()))
     }
 
     /// Inspects a topic's logs, and lets the controller check the request. Returns `None` if an earlier run has rescued
@@ -144,48 +169,42 @@ impl RescueArgs {
         &self,
         brokers: &mut Brokers,
         source: &str,
-        logs: &[AsideLog],
-        existing: &BTreeSet<String>,
+        found: &Found,
+        planned: &[Rescue],
     ) -> Result<Option<Rescue>> {
         let name = self.new_name.as_deref().unwrap_or(source);
-        let is_chosen = |log: &&AsideLog| log.topic == source && self.id.as_ref().is_none_or(|id| id == log.id_text());
-        let candidates = inspect(brokers, logs.iter().filter(is_chosen)).await?;
+        let keeping = KEEPING.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let configs = Vec::from_iter(keeping.iter().chain(&self.configs).map(|(key, value)| ConfigEntry {
+            key: key.clone(),
+            value: Some(value.clone()),
+        }));
+        let candidates = inspect(brokers, logs_meant(&found.logs, source, self.id.as_deref()), &configs).await?;
         ensure!(!candidates.is_empty(), "no log has this id: see `klamm log list`");
         ensure!(
             candidates.iter().all(|found| found.log.partition < PARTITIONS_MAX),
-            "a log has an impossible partition number: see `klamm log list {source}`"
+            "a log has an impossible partition number: see `klamm log list`"
         );
         let has_records = candidates.iter().any(|found| found.summary.log_end_offset > 0);
-        if existing.contains(source) && !has_records && self.new_name.is_none() {
-            let (empty, damaged): (Vec<_>, Vec<_>) = candidates.iter().partition(|found| found.is_empty());
-            call_about(brokers, empty.iter().map(|empty| &empty.log), Call::Discard).await?;
-            if !damaged.is_empty() {
-                note(&format!(
-                    "the .damaged files of {source} stay aside until `klamm log discard {source}`"
-                ));
-            }
-            return Ok(None);
+        if found.topics.contains_key(source) && !has_records && self.new_name.is_none() {
+            return self.drop_empty(brokers, source, &candidates).await.map(|()| None);
         }
+        let namesake = found.topics.get(name).copied();
         ensure!(
-            self.replace || !existing.contains(name),
+            self.replace || namesake.is_none(),
             "the topic {name} exists: give another name with --as, or give --replace"
         );
         ensure!(
             !is_ambiguous(&candidates),
             "the logs have several topic ids: choose one from `klamm log list` with --id"
         );
-        let is_waiting = |log: &&AsideLog| log.topic != source && !existing.contains(&log.topic);
-        if let Some(topic) = topic_losing_offsets(name, logs.iter().filter(is_waiting)) {
-            bail!("the offsets of {topic} would be deleted: first rescue or discard that topic, or give --all");
+        if let Some(topic) = topic_losing_offsets(name, waiting(found, planned)).filter(|_| !self.accept_lost_offsets) {
+            bail!(
+                "the offsets of {topic} would be deleted: first rescue or discard that topic, or give --accept-lost-offsets"
+            );
         }
-        let keeping = KEEPING.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let configs = keeping.iter().chain(&self.configs).map(|(key, value)| ConfigEntry {
-            key: key.clone(),
-            value: Some(value.clone()),
-        });
         let mut request = RescueTopicRequest {
             name: name.to_owned(),
-            configs: configs.collect(),
+            configs,
             replace: self.replace,
             ..RescueTopicRequest::default()
         };
@@ -193,11 +212,79 @@ impl RescueArgs {
         request.topic_id = call(brokers, broker, Call::RescueTopic(request.clone()), 0)
             .await?
             .topic_id;
-        Ok(Some(Rescue {
+        let mut rescue = Rescue {
             source: source.to_owned(),
+            chosen_id: self.id.clone(),
+            namesake,
             request,
             candidates,
-        }))
+            shown: RecoveryPlan::default(),
+        };
+        rescue.shown = self.describe(brokers, &rescue, found).await?;
+        Ok(Some(rescue))
+    }
+
+    /// Discards the logs without records that an earlier run has left.
+    async fn drop_empty(&self, brokers: &mut Brokers, source: &str, candidates: &[Candidate]) -> Result<()> {
+        let (empty, damaged): (Vec<_>, Vec<_>) = candidates.iter().partition(|found| found.is_empty());
+        if !self.dry_run {
+            call_about(brokers, empty.iter().map(|empty| &empty.log), Call::Discard).await?;
+        }
+        if !damaged.is_empty() {
+            note(&format!(
+                "the .damaged files of {source} stay aside until you discard them: see `klamm log list`"
+            ));
+        }
+        note(&format!("{source} exists, and only empty logs of it were left aside"));
+        Ok(())
+    }
+
+    async fn describe(&self, brokers: &mut Brokers, rescue: &Rescue, found: &Found) -> Result<RecoveryPlan> {
+        let (steps, name) = (rescue.steps(), &rescue.request.name);
+        let ids = BTreeSet::from_iter(steps.taken.iter().map(|taken| taken.log.id_text().to_owned()));
+        let mut plan = RecoveryPlan {
+            topic: name.clone(),
+            source_ids: Vec::from_iter(ids),
+            replaced_id: rescue.namesake.map(|id| id.to_string()),
+            ..RecoveryPlan::default()
+        };
+        plan.add_partitions(
+            &steps.spans,
+            steps
+                .partitions
+                .iter()
+                .map(|it| [&it.holders[..], &it.others].concat())
+                .collect(),
+        );
+        let awaits_coordinators = found.logs.iter().any(|log| log.topic == TRANSACTIONS_TOPIC)
+            && (!found.topics.contains_key(TRANSACTIONS_TOPIC) || (self.all && self.replace));
+        plan.add_transactions(&steps.transactions, awaits_coordinators);
+        let mut remark = |applies: bool, text: &str| plan.notes.extend(applies.then(|| text.to_owned()));
+        remark(
+            steps.taken.iter().any(|taken| taken.log.is_of_deleted_topic()),
+            "these are the logs of a deleted topic",
+        );
+        remark(
+            !steps.missing.is_empty(),
+            &format!("no log of partition {} is set aside", join_ids(&steps.missing)),
+        );
+        remark(
+            rescue.namesake.is_some() && self.id.is_none(),
+            "a partition keeps its present log if that is longer",
+        );
+        remark(
+            *name != rescue.source,
+            "consumer groups have no offsets under the new name",
+        );
+        if *name != rescue.source {
+            let asked = OutlookRequest {
+                old_name: rescue.source.clone(),
+                new_name: name.clone(),
+                ..OutlookRequest::default()
+            };
+            plan.add_outlook(brokers, asked, &[]).await?;
+        }
+        Ok(plan)
     }
 
     fn report(&self, rescued: &[Rescued]) -> Result<()> {
@@ -223,78 +310,14 @@ impl RescueArgs {
     }
 }
 
-fn names_in(metadata: &MetadataResponse) -> BTreeSet<String> {
-    let names = metadata.topics.iter().filter_map(|topic| topic.name.as_ref());
-    names.map(|name| name.to_string()).collect()
-}
-
-fn any_of(brokers: &Brokers) -> Result<i32> {
-    brokers.ids().first().copied().context("no broker is running")
-}
-
-async fn inspect<'a>(brokers: &mut Brokers, logs: impl IntoIterator<Item = &'a AsideLog>) -> Result<Vec<Candidate>> {
-    let replies = call_about(brokers, logs, Call::Inspect).await?;
-    let pairs = replies
-        .into_iter()
-        .flat_map(|(logs, reply)| logs.into_iter().zip(reply.logs));
-    let candidate = |(log, summary): (&AsideLog, _)| Candidate {
-        log: log.clone(),
-        summary,
-    };
-    Ok(pairs.map(candidate).collect())
-}
-
-/// Sets the topics aside that have the names of the rescues, and adds their logs and configurations to the rescues. The
-/// coordinators' topics go first, so that no coordinator sees a topic missing.
-async fn set_namesakes_aside(brokers: &mut Brokers, rescues: &mut [Rescue]) -> Result<()> {
-    let (broker, mut offset) = (any_of(brokers)?, 0);
-    for Rescue { request, .. } in rescues.iter_mut().rev() {
-        let name = request.name.clone();
-        let reply = call(brokers, broker, Call::SetTopicAside(SetTopicAsideRequest { name }), 0).await?;
-        let text = |entry: &ConfigEntry| format!("{}={}", entry.key, entry.value.as_deref().unwrap_or_default());
-        if !reply.configs.is_empty() {
-            let configs: Vec<String> = reply.configs.iter().map(text).collect();
-            note(&format!("{} had the configuration {}", request.name, configs.join(" ")));
-        }
-        // Of two entries with one key, the later one counts.
-        request.configs.splice(..0, reply.configs);
-        offset = offset.max(reply.metadata_offset);
-    }
-    for broker in brokers.ids() {
-        call(brokers, broker, Call::Inspect(SetAsidePaths::default()), offset).await?;
-    }
-    let mut by_topic: BTreeMap<String, Vec<AsideLog>> = BTreeMap::new();
-    for log in aside_logs(brokers).await? {
-        by_topic.entry(log.topic.clone()).or_default().push(log);
-    }
-    for rescue in rescues {
-        let mut logs = by_topic.remove(&rescue.source).unwrap_or_default();
-        logs.retain(|log| rescue.candidates.iter().all(|known| known.log != *log));
-        rescue.candidates.extend(inspect(brokers, &logs).await?);
-    }
-    Ok(())
-}
-
-async fn carry_out(brokers: &mut Brokers, rescue: Rescue) -> Result<Rescued> {
-    let (mut request, candidates) = (rescue.request, rescue.candidates);
-    let plan = plan(&candidates);
-    let claim = |paths| {
-        Call::Claim(SetAsidePaths {
-            topic_id: request.topic_id.clone(),
-            ..paths
-        })
-    };
-    call_about(brokers, plan.taken.iter().map(|taken| &taken.log), claim).await?;
-    request.highest_producer_id = plan.highest_producer_id();
-    request.partitions = plan.partitions;
-    let (topic, broker) = (request.name.clone(), any_of(brokers)?);
-    call(brokers, broker, Call::RescueTopic(request), 0).await?;
-    let (empty, with_records): (Vec<_>, Vec<_>) = plan.left.into_iter().partition(|left| left.is_empty());
-    call_about(brokers, empty.iter().map(|empty| &empty.log), Call::Discard).await?;
-    Ok(Rescued {
-        topic,
-        log_end_offsets: plan.ends,
-        missing_partitions: plan.missing,
-        logs_left_aside: with_records.len(),
+/// The logs whose groups would lose their offsets if `__consumer_offsets` returned now: those that no topic serves, and
+/// that this run doesn't rescue.
+fn waiting<'a>(found: &'a Found, planned: &'a [Rescue]) -> impl Iterator<Item = &'a AsideLog> {
+    found.logs.iter().filter(|log| {
+        let is_unserved = found
+            .topics
+            .get(&log.topic)
+            .is_none_or(|id| log.size_bytes > 0 && id.to_string() != log.id_text());
+        is_unserved && !log.is_of_deleted_topic() && planned.iter().all(|rescue| rescue.source != log.topic)
     })
 }

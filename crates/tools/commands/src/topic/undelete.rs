@@ -7,8 +7,8 @@ use admin::connection::Connection;
 use admin::output::{Output, note, table};
 use admin::pair::parse_config;
 use admin::topics::{
-    DeletedTopic, Inspection, NO_UNDO, UndeleteOptions, Undeleted, choose_deletion, deleted_topics, parse_topic_id,
-    read_acls,
+    Accepted, DeletedTopic, NO_UNDO, RecoveryPlan, UndeleteOptions, Undeleted, Undeletion, choose_deletion,
+    deleted_topics, parse_topic_id, read_acls,
 };
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
@@ -35,9 +35,15 @@ pub struct UndeleteArgs {
     /// Go on although brokers are down, or records may be missing
     #[arg(long)]
     accept_loss: bool,
-    /// Go on although transactions were open at the deletion. One that was committed may be aborted in this topic
+    /// Go on although the outcome of an open transaction is lost. It is then usually aborted in this topic
     #[arg(long)]
     accept_open_transactions: bool,
+    /// Go on although the ACLs let more users read the new name than the old one
+    #[arg(long)]
+    accept_new_readers: bool,
+    /// Only show the plan. The exit code is 1 if a real run would stop
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     connection: Connection,
     #[command(flatten)]
@@ -55,10 +61,11 @@ impl UndeleteArgs {
             .await?
             .context(NO_UNDO)?;
         let mut brokers = Brokers::reach(&self.connection).await?;
-        let (mut results, mut failures) = (Vec::new(), Vec::new());
+        let (mut plans, mut results, mut failures) = (Vec::new(), Vec::new(), Vec::new());
         for name in BTreeSet::from_iter(&self.names) {
-            match self.undelete(&mut brokers, &all, name).await {
-                Ok(done) => {
+            match self.undelete(&mut brokers, &all, name, &mut plans).await {
+                Ok(None) => {}
+                Ok(Some(done)) => {
                     failures.extend(
                         done.unfinished
                             .iter()
@@ -69,7 +76,9 @@ impl UndeleteArgs {
                 Err(error) => failures.push(format!("{name}: {error:#}")),
             }
         }
-        if !results.is_empty() {
+        if self.dry_run {
+            self.output.write(&plans, |plans| RecoveryPlan::render(plans))?;
+        } else if !results.is_empty() {
             self.output.write(&results, |results| {
                 let row = |done: &Undeleted| {
                     let groups = done.groups.iter().filter(|group| group.problem.is_none()).count();
@@ -83,36 +92,43 @@ impl UndeleteArgs {
         Ok(())
     }
 
-    async fn undelete(&self, brokers: &mut Brokers, all: &[DeletedTopic], old_name: &str) -> Result<Undeleted> {
+    /// Adds the topic's plan to `plans`, and carries it out unless this is a dry run.
+    async fn undelete(
+        &self,
+        brokers: &mut Brokers,
+        all: &[DeletedTopic],
+        old_name: &str,
+        plans: &mut Vec<RecoveryPlan>,
+    ) -> Result<Option<Undeleted>> {
         let name = self.new_name.as_deref().unwrap_or(old_name);
         let options = UndeleteOptions {
             name: name.to_owned(),
             replace: self.replace,
             configs: self.configs.clone(),
-            accept_loss: self.accept_loss,
-            accept_open_transactions: self.accept_open_transactions,
+        };
+        let accepted = Accepted {
+            loss: self.accept_loss,
+            open_transactions: self.accept_open_transactions,
+            new_readers: self.accept_new_readers,
         };
         let deleted = choose_deletion(all, old_name, name, self.id)?;
-        if deleted.undeleted_as.is_some() {
-            note(&format!(
-                "{name} is back already. This run only commits missing offsets, and changes no configuration."
-            ));
+        let undeletion = Undeletion::plan(brokers, deleted.topic_id, &options).await?;
+        plans.push(undeletion.plan.clone());
+        undeletion.plan.doubts.check(accepted)?;
+        if self.dry_run {
+            return Ok(None);
         }
-        let inspection = Inspection::of(brokers, deleted.topic_id).await?;
-        let doubts = inspection.doubts.clone();
-        let undeletion = inspection.plan(brokers, &options).await?;
         let readers = read_acls(brokers, name).await?;
-        // These notes are printed first, because a run after a lost reply can no longer find their facts.
-        for doubt in doubts.losses.iter().chain(&doubts.open_transactions) {
-            note(&format!("warning: {name}, {doubt}"));
+        for line in undeletion.plan.announcements() {
+            note(&line);
         }
-        if let Some(id) = undeletion.replaced() {
+        if let Some(id) = &undeletion.plan.replaced_id {
             note(&format!(
                 "Setting the newer topic {name} aside. `klamm log rescue {name} --id {id} --as {name}-new` takes its records back, \
                  and `klamm log discard {name} --id {id}` deletes them."
             ));
         }
-        let done = undeletion.apply(brokers).await?;
+        let done = undeletion.apply(brokers, accepted).await?;
         match readers.as_deref() {
             None => {}
             Some([]) => note(&format!("No ACL allows or denies reading {name}.")),
@@ -121,6 +137,6 @@ impl UndeleteArgs {
                 acls.join("\n  ")
             )),
         }
-        Ok(done)
+        Ok(Some(done))
     }
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use admin::pair::parse_config;
 use admin::topics::{
-    DeletedTopic, Doubts, Inspection, NO_UNDO, NameTaken, TRANSACTION_RISK, UndeleteOptions, choose_deletion,
-    deleted_topics, parse_topic_id, read_acls,
+    Accepted, DeletedTopic, Doubts, NO_UNDO, NameTaken, UndeleteOptions, Undeletion, choose_deletion, deleted_topics,
+    parse_topic_id, read_acls,
 };
 use maud::{Markup, html};
 
@@ -27,13 +27,8 @@ pub(super) async fn undelete_topic(visit: &Visit, form: &Form<'_>) -> Draft {
     let name = Some(form.text("as"))
         .filter(|name| !name.is_empty())
         .unwrap_or(old_name);
-    let (doubts, plan) = match inspect(visit, form, name).await {
-        Ok((deleted, inspection)) => (
-            inspection.doubts.clone(),
-            plan(visit, form, name, &deleted, inspection).await,
-        ),
-        Err(hold) => (Doubts::default(), Err(hold)),
-    };
+    let mut doubts = Doubts::default();
+    let plan = plan(visit, form, name, &mut doubts).await;
     let choice = |key: &str, label: &str| checkbox(key, label, form.is_on(key));
     let fields = html! {
         (Field::new("as", "Name").placeholder(old_name).text(form.text("as")))
@@ -42,11 +37,12 @@ pub(super) async fn undelete_topic(visit: &Visit, form: &Form<'_>) -> Draft {
         (choice("replace", "Set a newer topic aside"))
         @if !doubts.losses.is_empty() { (choice("loss", "Accept that records may be missing")) }
         @if !doubts.open_transactions.is_empty() { (choice("transactions", "Accept the open transactions")) }
+        @if !doubts.new_readers.is_empty() { (choice("readers", "Accept the new readers")) }
     };
     Draft::new(format!("Undelete topic {old_name}"), "Undelete", fields, plan)
 }
 
-async fn inspect(visit: &Visit, form: &Form<'_>, name: &str) -> Result<(DeletedTopic, Inspection), Hold> {
+async fn find(visit: &Visit, form: &Form<'_>, name: &str) -> Result<DeletedTopic, Hold> {
     let id = visit
         .url
         .get("id")
@@ -55,19 +51,12 @@ async fn inspect(visit: &Visit, form: &Form<'_>, name: &str) -> Result<(DeletedT
         .map_err(Hold::Invalid)?;
     let all = deleted_topics(&mut visit.viewer.any_broker().await?).await?;
     let all = all.ok_or_else(|| Problem::failed(NO_UNDO))?;
-    let deleted = choose_deletion(&all, form.subject("topic"), name, id)?.clone();
-    let mut brokers = visit.viewer.brokers().await?;
-    let inspection = Inspection::of(&mut brokers, deleted.topic_id).await;
-    Ok((deleted, inspection.map_err(|error| refused(error, NEEDED))?))
+    Ok(choose_deletion(&all, form.subject("topic"), name, id)?.clone())
 }
 
-async fn plan(
-    visit: &Visit,
-    form: &Form<'_>,
-    name: &str,
-    deleted: &DeletedTopic,
-    inspection: Inspection,
-) -> Result<Plan, Hold> {
+/// Sets `doubts`, also if they hold the plan back.
+async fn plan(visit: &Visit, form: &Form<'_>, name: &str, doubts: &mut Doubts) -> Result<Plan, Hold> {
+    let deleted = find(visit, form, name).await?;
     let lines = Vec::from_iter(form.lines("configs").into_iter().map(str::trim));
     let configs: Result<Vec<_>, _> = lines.iter().copied().map(parse_config).collect();
     let is_renamed = name != deleted.topic;
@@ -75,18 +64,15 @@ async fn plan(
         name: name.to_owned(),
         replace: form.is_on("replace") && !is_renamed,
         configs: configs.map_err(|error| Hold::Invalid(format!("A config is wrong: {error}")))?,
-        accept_loss: form.is_on("loss"),
-        accept_open_transactions: form.is_on("transactions"),
     };
-    let risks = risks(&inspection.doubts);
-    if inspection.doubts.check(&options).is_err() {
-        return Err(Hold::Invalid(format!(
-            "The topic may not come back whole. To go on, accept this:\n{risks}"
-        )));
-    }
+    let accepted = Accepted {
+        loss: form.is_on("loss"),
+        open_transactions: form.is_on("transactions"),
+        new_readers: form.is_on("readers"),
+    };
     let viewer = Arc::clone(&visit.viewer);
     let mut brokers = viewer.brokers().await?;
-    let undeletion = match inspection.plan(&mut brokers, &options).await {
+    let undeletion = match Undeletion::plan(&mut brokers, deleted.topic_id, &options).await {
         Err(error) if error.is::<NameTaken>() => {
             let other_way = if is_renamed { "" } else { ", or set that topic aside" };
             return Err(Hold::Invalid(format!(
@@ -95,13 +81,29 @@ async fn plan(
         }
         result => result.map_err(|error| refused(error, NEEDED))?,
     };
-    let (replaced, acls) = (undeletion.replaced(), read_acls(&mut brokers, name).await?);
+    doubts.clone_from(&undeletion.plan.doubts);
+    let risks = doubts.lines().join("\n");
+    if doubts.check(accepted).is_err() {
+        let advice = if doubts.expiring.is_empty() {
+            "accept this"
+        } else {
+            "set retention.ms under Other configs"
+        };
+        return Err(Hold::Invalid(format!(
+            "Records may be lost or exposed. To go on, {advice}:\n{risks}"
+        )));
+    }
+    let (replaced, acls) = (
+        undeletion.plan.replaced_id.clone(),
+        read_acls(&mut brokers, name).await?,
+    );
     let effect = html! {
         p {
             "Brings back " (format::plural(deleted.partitions, "partition")) " as " strong { (format::name(name)) }
             ", with the records, configs and groups' offsets of " (format::time(deleted.deleted_ms))
             ". First stop its clients, and any topic operator that would delete it again."
         }
+        p.lines { (undeletion.plan.lines().join("\n")) }
         @if replaced.is_some() {
             (warning(format::prose("The newer topic is set aside. `klamm log rescue --as` takes its records back.")))
         }
@@ -114,10 +116,11 @@ async fn plan(
         .options("--as", is_renamed.then_some(name))
         .options("--config", lines)
         .flag_if("--replace", options.replace)
-        .flag_if("--accept-loss", options.accept_loss)
-        .flag_if("--accept-open-transactions", options.accept_open_transactions);
+        .flag_if("--accept-loss", accepted.loss)
+        .flag_if("--accept-open-transactions", accepted.open_transactions)
+        .flag_if("--accept-new-readers", accepted.new_readers);
     let plan = Plan::new(effect, command, async move {
-        let done = undeletion.apply(&mut brokers).await?;
+        let done = undeletion.apply(&mut brokers, accepted).await?;
         if !done.unfinished.is_empty() {
             return Err(Problem::failed(format!(
                 "The topic is back, but {}",
@@ -131,16 +134,6 @@ async fn plan(
     });
     // The user's word holds only for the risks and the newer topic that the dialog has shown.
     Ok(plan.resting_on(Some(format!("{replaced:?} {risks}"))))
-}
-
-/// One line for each doubt.
-fn risks(doubts: &Doubts) -> String {
-    let lines = doubts
-        .losses
-        .iter()
-        .chain(&doubts.open_transactions)
-        .map(String::as_str);
-    Vec::from_iter(lines.chain(doubts.open_transactions.first().map(|_| TRANSACTION_RISK))).join("\n")
 }
 
 fn readers(acls: &[String]) -> Markup {

@@ -12,7 +12,8 @@ use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::kept_call::Call;
 use metadata::proto::{
-    ControlRequest, DeletionPreview, KeptCall, KeptReply, KeptTopic, ListedDeletion, Message, PreviewDeletionRequest,
+    ConfigEntry, ControlRequest, DeletionPreview, KeptCall, KeptReply, KeptTopic, ListedDeletion, Message, Outlook,
+    OutlookRequest, PreviewDeletionRequest, TierMark,
 };
 use metadata::record::{uuid_bytes, uuid_from};
 use types::{BrokerId, ErrorCode, MetadataOffset, TopicId};
@@ -45,9 +46,12 @@ async fn answer(
     access: &RequestAccess<'_>,
     call: Bytes,
 ) -> Result<KeptReply, ApiError> {
-    let call = KeptCall::decode(call).ok().and_then(|call| call.call);
+    let KeptCall { call, configs } = KeptCall::decode(call).unwrap_or_default();
     let call = call.ok_or_else(|| ApiError::new(ErrorCode::InvalidRequest, "the call is malformed"))?;
-    if matches!(call, Call::Inspect(_) | Call::Claim(_) | Call::Undelete(_)) {
+    if matches!(
+        call,
+        Call::Inspect(_) | Call::Outlook(_) | Call::Claim(_) | Call::Undelete(_)
+    ) {
         for operation in [Operation::Alter, Operation::Describe] {
             access
                 .check(operation, Resource::CLUSTER)
@@ -81,10 +85,14 @@ async fn answer(
         Call::Inspect(topic_id) => {
             let topic = kept_topic(broker, &topic_id).await?;
             if !topic.is_undeleted {
-                reply.logs = broker.replicas.inspect_kept(&topic).await.map_err(refusal)?;
+                reply.logs = broker.replicas.inspect_kept(&topic, &configs).await.map_err(refusal)?;
+                let open = reply.logs.iter_mut().flat_map(|log| &mut log.open_transactions);
+                let open = Vec::from_iter(open.map(|open| (topic.id(), open)));
+                broker.transaction_calls.foresee(open).await;
             }
             reply.topic = Some(topic);
         }
+        Call::Outlook(asked) => reply.outlook = Some(outlook(broker, &asked, &configs).await?),
         Call::Claim(asked) => {
             let topic = kept_topic(broker, &asked.topic_id).await?;
             if !topic.is_undeleted {
@@ -97,7 +105,10 @@ async fn answer(
         }
         Call::Undelete(request) => {
             current_image(broker).await?;
-            ask_controller(broker, client, Request::UndeleteTopic(request), DEFAULT_TIMEOUT_MS).await?;
+            let response = ask_controller(broker, client, Request::UndeleteTopic(request), DEFAULT_TIMEOUT_MS).await?;
+            if let Response::UndeleteTopic(undeleted) = response {
+                (reply.replicas, reply.lacks_brokers) = (undeleted.replicas, undeleted.lacks_brokers);
+            }
         }
     }
     Ok(reply)
@@ -140,6 +151,30 @@ async fn kept_topic(broker: &BrokerContext, topic_id: &[u8]) -> Result<KeptTopic
         partition.replicas.retain(|id| image.broker(BrokerId(*id)).is_some());
     }
     Ok(topic)
+}
+
+async fn outlook(
+    broker: &BrokerContext,
+    asked: &OutlookRequest,
+    overrides: &[ConfigEntry],
+) -> Result<Outlook, ApiError> {
+    catch_up(broker, Vec::new()).await?;
+    let (image, mut outlook) = (broker.shared.image.load_full(), Outlook::default());
+    if let Some(authorizer) = broker.authorizer.as_ref().filter(|_| asked.old_name != asked.new_name) {
+        outlook.new_readers = authorizer.new_readers(image.acls(), &asked.old_name, &asked.new_name);
+    }
+    if let Some(topic) = image.kept_topic(id_of(&asked.topic_id)) {
+        let marks = Vec::from_iter(topic.marks.iter().filter(|mark| mark.has_remote()).cloned());
+        outlook.has_backup = broker.tier.as_ref().is_some_and(|tier| tier.config.copy);
+        outlook.tiered = match &broker.tier {
+            Some(tier) => {
+                tier.inspect_kept(marks, broker.replicas.retention_with(&topic.configs, overrides))
+                    .await
+            }
+            None => marks.iter().map(TierMark::unchecked_log).collect(),
+        };
+    }
+    Ok(outlook)
 }
 
 async fn preview(
@@ -229,6 +264,7 @@ mod tests {
     async fn ask(lone: &LoneBroker, call: &Call) -> (i32, usize) {
         let request = KeptCall {
             call: Some(call.clone()),
+            configs: Vec::new(),
         }
         .request();
         let reply = KeptCall::reply_in(&lone.ask(1, &request).await).unwrap().unwrap();
@@ -259,6 +295,7 @@ mod tests {
             (&listing, (0, 1)),
             (&preview, (0, 0)),
             (&inspect, (31, 0)),
+            (&Call::Outlook(OutlookRequest::default()), (31, 0)),
             (&Call::Claim(ClaimKept::default()), (31, 0)),
             (&purge, (0, 0)),
             (&listing, (0, 0)),

@@ -26,7 +26,19 @@ pub(crate) async fn handle(
     wait_for_metadata(broker, MetadataOffset(call.metadata_offset)).await?;
     let (replicas, mut reply) = (&broker.replicas, SetAsideReply::default());
     match call.call.ok_or_else(|| invalid("call"))? {
-        Call::Inspect(logs) => reply.logs = replicas.inspect_set_aside(&logs.paths).await.map_err(refusal)?,
+        Call::Inspect(logs) => {
+            reply.logs = replicas
+                .inspect_set_aside(&logs.paths, &logs.configs)
+                .await
+                .map_err(refusal)?;
+            let mut open = Vec::new();
+            for log in &mut reply.logs {
+                if let Ok(id) = uuid_from(&log.topic_id) {
+                    open.extend(log.open_transactions.iter_mut().map(|open| (TopicId(id), open)));
+                }
+            }
+            broker.transaction_calls.foresee(open).await;
+        }
         Call::Claim(logs) => {
             let topic_id = TopicId(uuid_from(&logs.topic_id).map_err(|_| invalid("topic id"))?);
             replicas.claim_set_aside(&logs.paths, topic_id).await.map_err(refusal)?;

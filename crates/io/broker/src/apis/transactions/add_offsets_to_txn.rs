@@ -28,6 +28,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             topic: TopicName::new(OFFSETS_TOPIC),
             partition,
         }],
+        topic_ids: Vec::from_iter(broker.shared.image.load().topic(OFFSETS_TOPIC).map(|topic| topic.id)),
         version: TransactionVersion::V1,
     };
     let outcome = async {

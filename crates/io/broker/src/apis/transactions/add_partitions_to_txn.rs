@@ -73,6 +73,11 @@ async fn add(
     let request = AddPartitions {
         producer: ProducerIdAndEpoch::new(transaction.producer_id.0, transaction.producer_epoch),
         partitions: transaction.topics.iter().flat_map(partitions).collect(),
+        topic_ids: transaction
+            .topics
+            .iter()
+            .filter_map(|topic| Some(image.topic(&topic.name)?.id))
+            .collect(),
         version: TransactionVersion::v2_if(!from_client),
     };
     // A request without partitions must not reach the coordinator. Permissions are checked per partition, so an empty

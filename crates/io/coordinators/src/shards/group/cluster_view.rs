@@ -1,9 +1,9 @@
 //! The group coordinator's view of the cluster metadata.
 
 use config::group_keys::validate_group_config;
-use coordinator::{ClusterView, GroupOverrides, KeptView, MirroredTopic, TopicView};
+use coordinator::{ClusterView, GroupOverrides, KeptView, MirroredTopic, Successor, TopicView};
 use metadata::ConfigResource;
-use types::{TimestampMs, TopicId, TopicName};
+use types::{TimestampMs, TopicId, TopicIdPartition, TopicName};
 
 use crate::shards::image_view::ImageView;
 
@@ -49,6 +49,18 @@ impl ClusterView for ImageView {
             deleted_at: TimestampMs(kept.deleted_ms),
             deadline: TimestampMs(kept.deadline_ms),
         })
+    }
+
+    fn successor(&self, kept: TopicIdPartition) -> Option<Successor> {
+        self.image.successor(kept.topic_id).map(|topic| Successor {
+            name: topic.name.clone(),
+            id: topic.id,
+            end: self.image.returned_end(kept),
+        })
+    }
+
+    fn predecessors(&self, topic: TopicId) -> &[TopicId] {
+        self.image.predecessors(topic)
     }
 
     fn topic_names(&self) -> Vec<TopicName> {

@@ -12,6 +12,7 @@ use coordinator::{
 use metadata::levels::Level;
 use metadata::{ImageDelta, MetadataImage};
 use partition::VerificationGuard;
+use partition::producer_state::ProducerEntry;
 use records::NO_SEQUENCE;
 use replicas::{ImageListener, KafkaError, OFFSETS_TOPIC, ReplicaManager};
 use tokio::sync::watch;
@@ -62,7 +63,16 @@ impl CoordinatorKind for GroupKind {
 
     /// The listener hears of a deletion too late: a commit for a new topic of that name may replace the offset first.
     fn deleted_between(older: &MetadataImage, newer: &MetadataImage) -> Vec<CommittedTopic> {
-        newer.kept_since(older).into_iter().map(CommittedTopic::Id).collect()
+        if newer.has_same_kept_topics(older) {
+            return Vec::new();
+        }
+        // An undelete counts, too: the successor gets the offsets before any member can ask for them.
+        let changed = newer.kept_topics().filter(|kept| {
+            older
+                .kept_topic(kept.id())
+                .is_none_or(|before| before.is_undeleted != kept.is_undeleted)
+        });
+        changed.map(|kept| CommittedTopic::Id(kept.id())).collect()
     }
 
     fn commit_timeout(&self) -> Duration {
@@ -221,12 +231,24 @@ impl GroupCoordinator {
     /// # Errors
     /// The marker wasn't written or committed. The error code is one that WriteTxnMarkers may return.
     pub async fn write_marker(&self, partition: PartitionIndex, marker: TransactionMarker) -> Result<(), ErrorCode> {
-        let request = GroupRequest::CompleteTransaction(());
-        let result = match self
-            .runtime
-            .ask_to_write(partition, request, Write::Marker(marker))
+        self.complete_transaction(partition, Write::Marker(marker)).await
+    }
+
+    /// Like [`Self::write_marker`], for a transaction whose marker is lost.
+    pub(crate) async fn write_lost_marker(
+        &self,
+        partition: PartitionIndex,
+        open: &ProducerEntry,
+        committed: bool,
+    ) -> Result<(), ErrorCode> {
+        let open = Box::new(open.clone());
+        self.complete_transaction(partition, Write::LostMarker { open, committed })
             .await
-        {
+    }
+
+    async fn complete_transaction(&self, partition: PartitionIndex, marker: Write) -> Result<(), ErrorCode> {
+        let request = GroupRequest::CompleteTransaction(());
+        let result = match self.runtime.ask_to_write(partition, request, marker).await {
             Ok(GroupResponse::CompleteTransaction(response)) => response.0,
             Ok(_) => Err(ErrorCode::UnknownServerError),
             Err(error) => Err(error),

@@ -4,6 +4,7 @@ use bytes::{Bytes, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use partition::producer_state::ProducerEntry;
 use records::{Batch, BatchBuilder, EndTransactionMarker};
 use tokio::sync::Notify;
 use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TransactionMarker};
@@ -86,6 +87,15 @@ impl ShardLog for FakeLog {
         inner.end = stamped.header.next_offset().0;
         inner.batches.push(stamped);
         Ok(at)
+    }
+
+    fn append_lost_marker(&self, open: &ProducerEntry, committed: bool) -> Result<Offset, ErrorCode> {
+        self.append_marker(&TransactionMarker {
+            producer: types::ProducerIdAndEpoch::new(open.producer_id.0, open.producer_epoch.0),
+            committed,
+            coordinator_epoch: 0,
+            version: types::TransactionVersion::V1,
+        })
     }
 
     fn append_marker(&self, marker: &TransactionMarker) -> Result<Offset, ErrorCode> {

@@ -1,6 +1,6 @@
 //! The part of the cluster's metadata that the group coordinator needs.
 
-use types::{TimestampMs, TopicId, TopicName};
+use types::{Offset, TimestampMs, TopicId, TopicIdPartition, TopicName};
 
 /// A topic, as input to an assignor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,6 +33,17 @@ pub struct KeptView {
     pub deleted_at: TimestampMs,
     /// When the controller forgets it.
     pub deadline: TimestampMs,
+}
+
+/// What an undelete has made of a kept partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Successor {
+    /// The topic's present name.
+    pub name: TopicName,
+    /// Its present id.
+    pub id: TopicId,
+    /// The end offset with which the partition has returned, if that is known.
+    pub end: Option<Offset>,
 }
 
 /// The per-group overrides of the broker's settings (KIP-848). If a field is `None`, the broker's setting applies.
@@ -75,6 +86,16 @@ pub trait ClusterView {
     /// The deleted topic, while it is kept. An undelete doesn't end that time.
     fn kept_topic(&self, _topic: TopicId) -> Option<KeptView> {
         None
+    }
+
+    /// The partition that takes over the offsets of a kept one.
+    fn successor(&self, _kept: TopicIdPartition) -> Option<Successor> {
+        None
+    }
+
+    /// The topics whose logs this topic continues, the latest first.
+    fn predecessors(&self, _topic: TopicId) -> &[TopicId] {
+        &[]
     }
 
     /// All topics, in any order.

@@ -14,7 +14,7 @@ mod state;
 mod target;
 
 pub use assignor::AssignorKind;
-pub use cluster::{ClusterView, GroupOverrides, KeptView, MirroredTopic, TopicFilter, TopicView};
+pub use cluster::{ClusterView, GroupOverrides, KeptView, MirroredTopic, Successor, TopicFilter, TopicView};
 pub(crate) use consumer_group::{AWAY, ConsumerGroup, ConsumerMember};
 pub use embedded::decode_topics as subscribed_topics;
 pub(crate) use embedded::{

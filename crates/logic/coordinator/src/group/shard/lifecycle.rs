@@ -200,11 +200,23 @@ impl CoordinatorShard for GroupShard {
     fn missing_topics(&self, cluster: &dyn ClusterView) -> Vec<CommittedTopic> {
         let mut missing = self.deleted_topics(cluster);
         missing.extend(self.deleted_share_topics(cluster));
+        missing.extend(self.undeleted_topics(cluster));
         missing
     }
 
     fn copies_for_undelete(&self, topics: &[CommittedTopic], cluster: &dyn ClusterView) -> Vec<CoordinatorRecord> {
         self.copies_of_kept(topics, cluster)
+    }
+
+    fn pending_changes(&self, topic: &CommittedTopic, cluster: &dyn ClusterView) -> usize {
+        match topic {
+            CommittedTopic::Id(id) if cluster.kept_topic(*id).is_some() => self.pending_offsets.count_in(*id),
+            _ => 0,
+        }
+    }
+
+    fn hand_over_copies(&mut self, now: TimestampMs, cluster: &dyn ClusterView) -> Vec<CoordinatorRecord> {
+        self.return_offsets(now, cluster)
     }
 
     fn is_copy(record: &CoordinatorRecord) -> bool {

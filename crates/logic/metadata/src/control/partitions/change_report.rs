@@ -181,6 +181,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         | Request::RescueTopic(_)
         | Request::PreviewDeletion(_)
         | Request::PurgeTopic(_)
+        | Request::StoreOutcome(_)
         | Request::UndeleteTopic(_)
         | Request::ExpireKeptTopics(_)
         | Request::SetTopicAside(_)

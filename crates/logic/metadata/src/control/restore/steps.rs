@@ -157,6 +157,7 @@ fn step_of(record: &Record) -> Option<Step> {
         | Record::KeptTopic(_)
         | Record::RescuedTopic(_)
         | Record::TopicLineage(_)
+        | Record::StoredOutcome(_)
         | Record::Mirror(_)
         | Record::MirrorTopic(_)
         | Record::MirrorAcl(_) => Some(Step::Topics),

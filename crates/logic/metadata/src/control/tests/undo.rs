@@ -301,7 +301,7 @@ fn a_broker_that_returns_from_a_power_cut_does_not_vouch_for_its_log() {
 fn one_whole_log_of_the_isr_is_the_proof_and_all_logs_become_replicas() {
     let kept = with_topic().0.delete("t").unwrap();
     let plan = plan(&kept, &[log(KeptLogState::NoNote, 9), whole(9), whole(12)]);
-    assert_eq!((plan.doubts, plan.ends), (Vec::new(), vec![9]));
+    assert_eq!((plan.doubts, plan.spans[0].end_offset), (Vec::new(), 9));
     assert_eq!(plan.partitions[0].holders, [2]);
     assert_eq!(plan.claims, BTreeMap::from([1, 2, 3].map(|broker| (broker, vec![0]))));
 }
@@ -309,30 +309,83 @@ fn one_whole_log_of_the_isr_is_the_proof_and_all_logs_become_replicas() {
 #[test]
 fn the_plan_names_what_is_not_proven() {
     let kept = with_topic().0.delete("t").unwrap();
-    let (mut open, producer_id, first_offset) = (whole(9), 7, 3);
-    open[0].open_transactions.push(proto::OpenTransaction {
-        producer_id,
-        first_offset,
-    });
+    assert_eq!(
+        plan(&kept, &[whole(9), whole(9)]).doubts,
+        [],
+        "broker 3 was not in sync"
+    );
     let only = |log| vec![log, Vec::new(), whole(4)];
     for (answers, doubt) in [
-        (vec![whole(9), whole(9)], Doubt::BrokerDown(3)),
+        (vec![whole(9)], Doubt::BrokerDown(2)),
         (vec![Vec::new(); 3], Doubt::NoLog),
         (only(Vec::new()), Doubt::NotInSync),
         (only(log(KeptLogState::NoNote, 9)), Doubt::NoNote),
         (only(log(KeptLogState::EndUnknown, 9)), Doubt::EndUnknown),
         (only(log(KeptLogState::Shortened, 8)), Doubt::Shortened),
         (only(log(KeptLogState::Damaged, 9)), Doubt::Damaged),
-        (
-            only(open),
-            Doubt::OpenTransaction {
-                producer_id,
-                first_offset,
-            },
-        ),
     ] {
         assert_eq!(plan(&kept, &answers).doubts, [(0, doubt)]);
     }
+}
+
+#[test]
+fn the_plan_counts_what_the_bucket_has() {
+    let kept = with_topic().0.delete("t").unwrap();
+    let tiered = proto::TieredLog {
+        end_offset: 5,
+        lost_offset: Some(2),
+        ..Default::default()
+    };
+    let outlook = proto::Outlook {
+        has_backup: true,
+        tiered: vec![tiered],
+        ..Default::default()
+    };
+    let [mut with_log, mut without] = [whole(9), Vec::new()].map(|log| plan(&kept, &vec![log; 3]));
+    with_log.add_bucket(&outlook);
+    assert_eq!(with_log.doubts, [], "the log has the records of the lost piece");
+    without.add_bucket(&outlook);
+    assert_eq!(without.doubts, [(0, Doubt::OnlyInBackup), (0, Doubt::LostPiece(2))]);
+    assert_eq!(without.spans[0].end_offset, 5);
+}
+
+#[test]
+fn another_broker_takes_the_place_of_a_removed_one() {
+    let (mut cluster, id) = with_topic();
+    let mut kept = cluster.delete("t").unwrap();
+    kept.partitions[0].replicas = vec![1, 9, 2];
+    cluster.image.replay(&kept.clone().into()).unwrap();
+    assert_eq!(cluster.undelete(&request(&kept, &[])), ErrorCode::None);
+    let new = TopicIdPartition {
+        topic_id: kept.successor(),
+        ..id
+    };
+    assert_eq!(cluster.partition(new).replicas, [1, 2, 3].map(BrokerId));
+}
+
+#[test]
+fn an_outcome_is_stored_once_and_only_for_a_topic_that_may_return() {
+    let (mut cluster, id) = with_topic();
+    let store = |cluster: &mut Cluster, producer_id, committed| {
+        let outcome = proto::StoredOutcome {
+            topic_id: uuid_bytes(id.topic_id.0),
+            producer_id,
+            producer_epoch: 3,
+            committed,
+        };
+        let error = code(cluster.request(Request::StoreOutcome(outcome)).error_code);
+        let image = crate::MetadataImage::from_snapshot(cluster.image.offset(), cluster.image.to_records()).unwrap();
+        let at = |epoch| image.stored_outcome(id.topic_id, types::ProducerIdAndEpoch::new(producer_id, epoch));
+        error.is_none().then(|| [2, 3, 4].map(at))
+    };
+    assert_eq!(store(&mut cluster, 7, true), None);
+    cluster.delete("t");
+    for committed in [true, false] {
+        assert_eq!(store(&mut cluster, 7, committed), Some([None, Some(true), None]));
+    }
+    assert_eq!(store(&mut cluster, 8, false), Some([Some(false), Some(false), None]));
+    cluster.purge(id.topic_id);
+    assert_eq!(store(&mut cluster, 9, true), Some([None; 3]));
 }
 
 #[test]

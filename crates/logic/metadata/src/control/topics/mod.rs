@@ -10,5 +10,6 @@ pub(crate) mod letter_case;
 pub(crate) mod mutation_quota;
 pub(crate) mod placement;
 pub(crate) mod rescue_topic;
+pub(crate) mod store_outcome;
 pub(crate) mod topic_rules;
 pub(crate) mod undelete_topic;

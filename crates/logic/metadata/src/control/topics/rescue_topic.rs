@@ -8,7 +8,7 @@ use types::{ErrorCode, LeaderEpoch, PartitionIndex, TopicId, TopicIdPartition, T
 use super::assignment::{check_replicas, partition_records};
 use super::create_topics::{CreateTopicError, EarlierTopics, check_name, topic_configs};
 use crate::control::{ApiError, ControlContext, Decision};
-use crate::image::{ConfigResource, MetadataImage, PartitionRegistration, broker_ids, config_record};
+use crate::image::{ConfigResource, MetadataImage, PartitionRegistration, broker_ids, config_record, topic_ids};
 use crate::levels::Level;
 use crate::proto::{
     ConfigEntry, MetadataRecord, ProducerIds, RescueTopicRequest, RescueTopicResponse, RescuedPartition, RescuedTopic,
@@ -94,10 +94,8 @@ pub fn rescue_topic(
         topic_id: topic_id.clone(),
         name: request.name.clone(),
     };
-    let rescued = RescuedTopic {
-        topic_id: topic_id.clone(),
-    };
-    records.extend([topic.into(), rescued.into()]);
+    records.push(topic.into());
+    records.extend(origin_records(image, id, request)?);
     let resource = ConfigResource::Topic(name);
     let config = |(key, value): (&String, &String)| config_record(&resource, key, Some(value));
     records.extend(configs.iter().map(config));
@@ -120,6 +118,31 @@ pub fn rescue_topic(
         records,
         response: RescueTopicResponse { topic_id },
     })
+}
+
+/// The records that say whose logs the rescued topic has.
+fn origin_records(
+    image: &MetadataImage,
+    id: TopicId,
+    request: &RescueTopicRequest,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    let invalid = |error| ApiError::new(ErrorCode::InvalidRequest, error);
+    let mut former = topic_ids(&request.predecessors).map_err(invalid)?;
+    // A topic that goes on beside the rescued one has no successor.
+    former.retain(|id| {
+        image
+            .topic_by_id(*id)
+            .is_none_or(|topic| topic.name.as_str() == request.name)
+    });
+    let strangers = topic_ids(&request.strangers).map_err(invalid)?;
+    let strangers = strangers.iter().filter(|_| image.level() >= Level::RECOVERY);
+    let rescued = RescuedTopic {
+        topic_id: uuid_bytes(id.0),
+        strangers: strangers.map(|id| uuid_bytes(id.0)).collect(),
+    };
+    let mut records = vec![rescued.into()];
+    records.extend(image.succession(id, &former));
+    Ok(records)
 }
 
 fn partition_record(

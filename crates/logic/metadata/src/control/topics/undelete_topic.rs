@@ -9,12 +9,14 @@ use super::assignment::{AssignmentError, check_replicas};
 use super::coordinator_topics::is_coordinator_topic;
 use super::create_topics::{EarlierTopics, check_name, topic_configs};
 use super::rescue_topic::{refusal, set_topic_aside};
+use crate::balance::{Placer, Spread};
 use crate::control::configs::tiered_topics::check_change;
 use crate::control::{ApiError, ControlContext, Decision};
-use crate::image::{ConfigResource, MetadataImage, broker_ids, config_record};
+use crate::image::{ConfigResource, MetadataImage, broker_ids, config_record, numbers};
+use crate::levels::Level;
 use crate::proto::{
-    ConfigEntry, KeptTopic, MetadataRecord, Partition, RescuedPartition, SetTopicAsideRequest, TierMark, Topic,
-    UndeleteTopicRequest, UndeleteTopicResponse,
+    BrokerIds, ConfigEntry, KeptTopic, MetadataRecord, Partition, RescuedPartition, SetTopicAsideRequest, TierMark,
+    Topic, UndeleteTopicRequest, UndeleteTopicResponse,
 };
 use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes, uuid_from};
 use crate::schemas::is_registrys;
@@ -32,7 +34,7 @@ pub(in crate::control) fn undelete_topic(
         .ok()
         .and_then(|id| image.kept_topic(TopicId(id)));
     let kept = kept.ok_or_else(|| ApiError::new(ErrorCode::UnknownTopicId, "the deleted topic is no longer kept"))?;
-    let unchanged = Decision::unchanged(UndeleteTopicResponse {});
+    let unchanged = Decision::unchanged(UndeleteTopicResponse::default());
     match image.topic_by_id(kept.successor()) {
         Some(topic) if topic.name.as_str() == request.name => return Ok(unchanged),
         Some(topic) => return Err(invalid(format!("the topic was already undeleted as {}", topic.name))),
@@ -54,8 +56,14 @@ pub(in crate::control) fn undelete_topic(
     );
     records.extend(image.succession(kept.successor(), &[kept.id()]));
     let unclaimed = RescuedPartition::default();
-    for (at, before) in kept.partitions.iter().enumerate() {
-        let partition = successor_of(image, before, request.partitions.get(at).unwrap_or(&unclaimed));
+    let replicas = returning_replicas(image, kept, context);
+    for (at, (before, replicas)) in kept.partitions.iter().zip(&replicas).enumerate() {
+        let partition = successor_of(
+            image,
+            before,
+            replicas.ids.clone(),
+            request.partitions.get(at).unwrap_or(&unclaimed),
+        );
         let partition = partition.map_err(|error| refusal(error.into()))?;
         records.push(
             Partition {
@@ -80,14 +88,49 @@ pub(in crate::control) fn undelete_topic(
         is_undeleted: true,
         deadline_ms: kept.deadline_ms.max(context.now.0.saturating_add(OFFSETS_GRACE_MS)),
         marks: Vec::new(),
+        returned_ends: if image.level() >= Level::RECOVERY {
+            request.end_offsets.clone()
+        } else {
+            Vec::new()
+        },
         ..kept.clone()
     };
     records.push(undeleted.into());
-    Ok(if is_check {
-        unchanged
-    } else {
-        Decision { records, ..unchanged }
+    Ok(Decision {
+        records: if is_check { Vec::new() } else { records },
+        response: UndeleteTopicResponse {
+            lacks_brokers: kept
+                .partitions
+                .iter()
+                .zip(&replicas)
+                .any(|(before, now)| now.ids.len() < replication_factor(before)),
+            replicas,
+        },
     })
+}
+
+/// The replicas of each partition. Other brokers take the places of those that were removed since the deletion.
+fn returning_replicas(image: &MetadataImage, kept: &KeptTopic, context: &ControlContext<'_>) -> Vec<BrokerIds> {
+    let slots = image
+        .brokers()
+        .map(|broker| (broker.id, image.broker_slot(broker.id, &context.defaults.balance)));
+    let mut placer = Placer::new(slots, |id| image.count_on(id));
+    let mut spread = Spread::of(kept.partitions.iter().map(|before| broker_ids(&before.replicas)));
+    let all = kept.partitions.iter().map(|before| {
+        let mut replicas = broker_ids(&before.replicas);
+        replicas.retain(|id| image.broker(*id).is_some());
+        for position in replicas.len()..replication_factor(before) {
+            placer.add_replica(&mut spread, &mut replicas, position);
+        }
+        BrokerIds {
+            ids: numbers(&replicas),
+        }
+    });
+    all.collect()
+}
+
+fn replication_factor(partition: &Partition) -> usize {
+    partition.replicas.len().saturating_sub(partition.removing.len())
 }
 
 fn free_name(
@@ -143,14 +186,9 @@ fn config_records(
 fn successor_of(
     image: &MetadataImage,
     before: &Partition,
+    replicas: Vec<i32>,
     logs: &RescuedPartition,
 ) -> Result<Partition, AssignmentError> {
-    let mut replicas = before.replicas.clone();
-    replicas.retain(|id| image.broker(BrokerId(*id)).is_some());
-    if replicas.is_empty() {
-        let active = image.brokers().filter(|broker| broker.is_active());
-        replicas.extend(active.map(|broker| broker.id.0).take(before.replicas.len()));
-    }
     check_replicas(image, &broker_ids(&replicas), None)?;
     if let Some(stranger) = logs.holders.iter().find(|id| !replicas.contains(id)) {
         return Err(AssignmentError::UnknownBroker(BrokerId(*stranger)));

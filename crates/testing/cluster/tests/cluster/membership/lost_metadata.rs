@@ -7,6 +7,8 @@ use cluster::{Cluster, ClusterBuilder, ReadRecord, TopicSpec, read_all, replicas
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use serde_json::{Value, json};
 
+use crate::mirrors::clients::ORDERS;
+use crate::mirrors::sites::{Site, nodes};
 use crate::pages::Procedure;
 
 const TOPIC: &str = "orders";
@@ -169,4 +171,44 @@ fn the_only_replica_with_a_damaged_topic_id_is_kept_and_rescued() {
     run(&cluster, "log rescue orders --replace");
     assert_eq!(records(&cluster, TOPIC), written);
     assert_eq!(set_aside(&cluster), json!([]));
+}
+
+#[test]
+fn a_rescue_takes_the_named_topic_and_leaves_deleted_ones_aside() {
+    let mut site = Site(
+        nodes(1)
+            .property("log.retention.ms", "-1")
+            .property(ACCEPT, "true")
+            .start()
+            .unwrap(),
+    );
+    site.run("topic create orders secrets -p 1");
+    site.write(ORDERS, "deleted deleted deleted");
+    site.write(("secrets", 0), "deleted");
+    site.run("topic delete orders secrets");
+    let created = site.run("topic create orders -p 1");
+    let id = created
+        .split_whitespace()
+        .skip_while(|word| *word != TOPIC)
+        .nth(1)
+        .unwrap();
+    site.write(ORDERS, "apple birch");
+    site.commit("billing", ORDERS, 1);
+    site.0.terminate(1).unwrap();
+    fs::remove_dir_all(site.0.nodes()[0].log_dir().join("__cluster_metadata-0")).unwrap();
+    site.0.restart(1).unwrap();
+    site.comes_to_say("log list secrets", "no longer has that deletion");
+    site.comes_to_say("log list orders", "no longer has that deletion");
+    site.run("topic create orders -p 1");
+    site.write(ORDERS, "newer newer newer newer");
+
+    site.refuses("log rescue --all", "the offsets of orders would be deleted");
+    let rescue = format!("log rescue orders --id {id} --replace");
+    site.says(&format!("{rescue} --dry-run"), "records: up to 2 in 1 partition(s)");
+    site.run(&rescue);
+    site.comes_to_have(ORDERS, "0:apple 1:birch");
+    site.run("log rescue orders --as orders-new");
+    site.says("log rescue --all --replace", "2 log(s) of deleted topics stay aside");
+    assert!(!site.run("topic list").contains("secrets"));
+    assert_eq!(site.committed("billing", ORDERS), 1);
 }

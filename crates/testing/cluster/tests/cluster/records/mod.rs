@@ -5,3 +5,4 @@ mod delete_records;
 mod produce_consume;
 mod throttles;
 mod undelete;
+mod undeleted_transactions;

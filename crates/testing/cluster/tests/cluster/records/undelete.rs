@@ -4,11 +4,10 @@ use std::fs;
 use std::path::PathBuf;
 
 use anyhow::ensure;
-use cluster::{TopicSpec, Workload, WorkloadSpec, can_break_disks, read_all, replicas, wait_until};
-use rdkafka::producer::Producer as _;
+use cluster::{ClusterBuilder, TopicSpec, Workload, WorkloadSpec, can_break_disks, read_all, replicas, wait_until};
 use serde_json::{Value, json};
 
-use crate::mirrors::clients::{ORDERS, PATIENCE, delivered, send};
+use crate::mirrors::clients::{ORDERS, delivered, send};
 use crate::mirrors::sites::{Site, nodes, nodes_with_acls};
 use crate::pages::Procedure;
 
@@ -23,7 +22,7 @@ fn deleted(site: &Site) -> Value {
     json_of(site, "topic list --deleted")
 }
 
-fn create(site: &Site, topic: &'static str, words: &str) {
+pub(super) fn create(site: &Site, topic: &'static str, words: &str) {
     site.run(&format!("topic create {topic} -p 1 -c retention.ms=-1"));
     site.write((topic, 0), words);
 }
@@ -124,14 +123,9 @@ fn a_stopped_broker_misses_the_deletion(site: &mut Site) {
     load.wait_for_acks(200, SECONDS).unwrap();
     let history = load.finish().unwrap();
     site.says("topic delete load orders", "are kept until");
-    site.comes_to_say(
-        "topic undelete load",
-        &format!("partition 0,1,2: broker {stopped} is down"),
-    );
-    site.says(
-        "topic undelete orders --accept-loss",
-        &format!("broker {stopped} is down"),
-    );
+    // The stopped broker has left the ISR before the deletion, so it has no record that the others lack.
+    site.comes_to_say("topic undelete orders --dry-run", "replicas: 3");
+    site.run("topic undelete orders");
     site.comes_to_say("consume orders -p 0 --from-beginning -e", "apple\nbirch\ncedar\n");
 
     site.0.restart(stopped).unwrap();
@@ -142,6 +136,35 @@ fn a_stopped_broker_misses_the_deletion(site: &mut Site) {
     site.0.wait_for_isr("load", 3, SECONDS).unwrap();
     history.check(&read_all(&site.0, "load", SECONDS).unwrap()).unwrap();
     replicas::wait_identical(&site.0, "load", SECONDS).unwrap();
+    site.says("topic delete orders --purge", "klamm log discard orders --id");
+}
+
+/// It has the only log of one topic, and one of two logs of another.
+#[test]
+fn a_broker_with_kept_logs_is_removed() {
+    let mut site = Site(
+        ClusterBuilder::separate(1, 3)
+            .property("log.retention.ms", "-1")
+            .start()
+            .unwrap(),
+    );
+    for (topic, replicas) in [("solo", "3"), ("orders", "1:3")] {
+        site.run(&format!(
+            "kafka-topics --bootstrap-server {} --create --topic {topic} --replica-assignment {replicas}",
+            site.0.bootstrap()
+        ));
+        site.write((topic, 0), "apple");
+    }
+    site.run("topic delete solo orders");
+    deleted(&site);
+    let warning = "the last logs of 1 deleted topic(s), such as solo";
+    site.says("cluster drain 3 --remove --yes", warning);
+    site.refuses("cluster safe-to-remove 3", warning);
+    site.run("cluster safe-to-remove 3 --ignore-deleted-topics");
+    site.0.terminate(3).unwrap();
+    site.comes_to_say("cluster safe-to-remove 3", "isn't in the cluster");
+    site.run("topic undelete orders");
+    site.0.wait_for_isr("orders", 2, SECONDS).unwrap();
 }
 
 #[test]
@@ -151,7 +174,7 @@ fn the_operator_decides_what_is_in_doubt() {
         .property("allow.everyone.if.no.acl.found", "true");
     let mut site = Site(builder.property("auto.create.topics.enable", "false").start().unwrap());
     several_topics_have_had_one_name(&site);
-    a_transaction_commits_after_the_deletion(&site);
+    retention_would_remove_unread_records(&site);
     a_log_and_a_note_are_lost(&mut site);
     the_time_ends(&site);
     permissions_are_checked(&site);
@@ -185,31 +208,32 @@ fn several_topics_have_had_one_name(site: &Site) {
     );
 }
 
-/// The producer's next transaction makes the coordinator forget the outcome.
-fn a_transaction_commits_after_the_deletion(site: &Site) {
-    create(site, "bills", "plain");
-    let producer = site.begin(("bills", 0), "open");
+/// The topic has the cluster's retention, which becomes shorter than the age of its records while it is away.
+fn retention_would_remove_unread_records(site: &Site) {
+    site.run("config alter broker --default -c log.retention.ms=-1");
+    site.run("topic create bills -p 1");
+    site.write(("bills", 0), "apple birch cedar");
+    site.commit("billing", ("bills", 0), 1);
     site.run("topic delete bills");
-    producer.commit_transaction(PATIENCE).unwrap();
-    site.begin(("copy", 0), "open").abort_transaction(PATIENCE).unwrap();
-    site.refuses("topic undelete bills --accept-loss", "from offset 1 is open");
-    site.says(
-        "topic undelete bills --accept-open-transactions",
-        "from offset 1 is open",
+    site.run("config alter broker --default -c log.retention.ms=60000");
+    site.refuses("topic undelete bills --accept-loss", "remove up to 2 unread record(s)");
+    site.refuses("topic undelete bills --dry-run", "retention: removes 3");
+    let plan = &json_of(site, "topic undelete bills -c retention.ms=-1 --dry-run")[0];
+    assert_eq!(
+        plan["partitions"],
+        json!([{"startOffset": 0, "endOffset": 3, "retainedFrom": 0, "replicas": [1]}])
     );
-    site.wait_for_offset(("bills", 0), 3);
-    site.write(("bills", 0), "next");
-    site.comes_to_have(("bills", 0), "0:plain 3:next");
-    site.says(
-        "consume bills --from-beginning -e --isolation-level read_uncommitted",
-        "plain\nopen\nnext\n",
-    );
+    assert_eq!(plan["groups"], json!([{"group": "billing", "offsets": {"0": 1}}]));
+    assert_eq!(deleted(site)[0]["topic"], "bills");
+    site.run("topic undelete bills -c retention.ms=-1");
+    site.comes_to_have(("bills", 0), "0:apple 1:birch 2:cedar");
 }
 
 fn a_log_and_a_note_are_lost(site: &mut Site) {
     for topic in ["lost", "unnoted", "whole"] {
         create(site, topic, "apple");
     }
+    site.commit("billing", ("lost", 0), 1);
     site.run("topic delete lost unnoted whole");
     site.0.terminate(1).unwrap();
     fs::remove_dir_all(&directories(site, "lost")[0]).unwrap();
@@ -223,6 +247,11 @@ fn a_log_and_a_note_are_lost(site: &mut Site) {
     site.comes_to_have(("unnoted", 0), "0:apple");
     site.write(("lost", 0), "birch");
     site.comes_to_have(("lost", 0), "0:birch");
+    assert_eq!(
+        site.committed("billing", ("lost", 0)),
+        0,
+        "the group doesn't skip the new record"
+    );
 }
 
 fn the_time_ends(site: &Site) {
@@ -248,6 +277,7 @@ fn permissions_are_checked(site: &Site) {
     add(&format!("{own} --cluster --operation ClusterAction --operation Alter"));
     add(&format!("{own} --topic bills --topic copy --operation Read"));
     add("--allow-principal User:ann --topic bills --topic unnoted --operation Read");
+    site.refuses("topic undelete bills --as free", "User:* may read free, but not bills");
     site.says("topic undelete bills", "ALLOW User:ann READ on TOPIC bills");
     site.refuses("topic delete copy --purge", "TOPIC_AUTHORIZATION_FAILED");
     site.refuses("topic delete bills --purge", "TOPIC_AUTHORIZATION_FAILED");

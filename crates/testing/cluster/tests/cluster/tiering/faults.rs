@@ -221,3 +221,21 @@ fn without_its_bucket_a_node_starts_takes_records_and_serves_the_local_ones() {
     tiered.await_offset("earliest-local", 100);
     tiered.await_problems(&[]);
 }
+
+#[test]
+fn an_undelete_names_a_lost_piece() {
+    let tiered = Tiered::start(1);
+    let producer = tiered.producer(None);
+    tiered.fill(&producer, 0..10);
+    tiered.fill(&producer, 10..20);
+    drop(producer);
+    tiered.run("topic delete old");
+    for (path, _) in pieces_with(&tiered, 10) {
+        fs::remove_file(path).unwrap();
+    }
+    let refusal = tiered.try_run("topic undelete old").unwrap_err().to_string();
+    assert!(
+        refusal.contains("the bucket has lost records from offset 10"),
+        "{refusal}"
+    );
+}

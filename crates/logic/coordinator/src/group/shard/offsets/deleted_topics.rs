@@ -74,7 +74,7 @@ impl GroupShard {
     }
 
     /// The group's committed offset in a partition, and those of open transactions.
-    fn offsets_in<'a>(
+    pub(super) fn offsets_in<'a>(
         &'a self,
         group_id: &str,
         topic: &TopicName,

@@ -9,6 +9,7 @@ mod offset_expiry;
 mod offset_fetch;
 mod save_offsets;
 mod txn_offset_commit;
+mod undeleted_topics;
 
 pub use complete_transaction::CompleteTransactionResponse;
 pub use deleted_topics::CommittedTopic;

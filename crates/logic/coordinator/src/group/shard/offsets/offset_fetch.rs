@@ -92,7 +92,8 @@ impl GroupShard {
         request: OffsetFetchRequest,
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
-        if let Err(error) = self.validate_offset_fetch(&request) {
+        let valid = self.validate_offset_fetch(&request);
+        if let Err(error) = valid.and_then(|()| self.check_returned(&request, cluster)) {
             let response = OffsetFetchResponse {
                 group_id: request.group_id,
                 error,

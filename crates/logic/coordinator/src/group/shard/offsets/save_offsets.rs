@@ -186,7 +186,11 @@ impl GroupShard {
                 saved_at: kept.deleted_at,
                 deadline: kept.deadline,
             };
-            if self.saved.get(group_id, id, TOPIC_SLOT).is_none() {
+            // A transaction can commit a later offset after the deletion.
+            let is_outdated = |held: &SavedOffset| {
+                old.is_some_and(|old| old.topic_id == Some(id.topic_id) && old.offset != held.offset)
+            };
+            if self.saved.get(group_id, id, TOPIC_SLOT).is_none_or(is_outdated) {
                 records.push(CoordinatorRecord::put(
                     SavedKey::encode(group_id, id, TOPIC_SLOT),
                     copy.encode(),

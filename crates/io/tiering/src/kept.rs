@@ -1,0 +1,69 @@
+//! Checks the tiered records of a deleted topic, for the plan of its undelete (UNDO-2).
+
+use std::time::Duration;
+
+use ::tier::proto::{Manifest, Piece};
+use bucket::BucketError;
+use futures::{StreamExt, stream};
+use metadata::proto::{TierMark, TieredLog};
+use storage::Retention;
+use tokio::time::{Instant, timeout_at};
+
+use super::Tier;
+
+/// The command waits for a minute. What isn't checked by then is reported as such.
+const CHECK_WITHIN: Duration = Duration::from_secs(50);
+const PARTITIONS_AT_ONCE: usize = 8;
+const PIECES_AT_ONCE: usize = 16;
+
+impl Tier {
+    /// Describes the tiered records of these marks. It reads the last byte of each piece, and no records.
+    pub async fn inspect_kept(&self, marks: Vec<TierMark>, retention: Retention) -> Vec<TieredLog> {
+        let deadline = Instant::now() + CHECK_WITHIN;
+        let inspections = stream::iter(marks).map(|mark| async move {
+            let mut log = mark.unchecked_log();
+            let checked = timeout_at(deadline, self.check_pieces(&mark, retention, &mut log)).await;
+            log.is_unchecked = !matches!(checked, Ok(Ok(())));
+            log
+        });
+        inspections.buffered(PARTITIONS_AT_ONCE).collect().await
+    }
+
+    async fn check_pieces(
+        &self,
+        mark: &TierMark,
+        retention: Retention,
+        log: &mut TieredLog,
+    ) -> Result<(), BucketError> {
+        let mut manifest = match bucket::load::<Manifest>(&*self.bucket, &mark.manifest).await {
+            Err(error) if error.is_loss() => {
+                log.lost_offset = Some(mark.start_offset);
+                return Ok(());
+            }
+            loaded => loaded?,
+        };
+        let cutoff = retention.cutoff(self.replicas.shared().clock.now());
+        log.retained_from = manifest.retained_start(mark, cutoff, retention.bytes).0;
+        manifest
+            .pieces
+            .retain(|piece| piece.end_offset > mark.start_offset && piece.start_offset < mark.tiered_end);
+        let mut reads = stream::iter(manifest.pieces)
+            .map(|piece| self.lost_offset(piece))
+            .buffered(PIECES_AT_ONCE);
+        while log.lost_offset.is_none()
+            && let Some(lost) = reads.next().await
+        {
+            log.lost_offset = lost?.map(|offset| offset.max(mark.start_offset));
+        }
+        Ok(())
+    }
+
+    /// The piece's first offset, if its object is missing or too short.
+    async fn lost_offset(&self, piece: Piece) -> Result<Option<i64>, BucketError> {
+        let size = piece.size_bytes + piece.trailer_bytes;
+        match self.bucket.get(&piece.name, Some(size.saturating_sub(1)..size)).await {
+            Err(error) if error.is_loss() => Ok(Some(piece.start_offset)),
+            read => read.map(|_| None),
+        }
+    }
+}
