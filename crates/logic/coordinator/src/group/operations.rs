@@ -100,7 +100,7 @@ operations! {
     }
     /// OffsetDelete.
     OffsetDelete(request: OffsetDeleteRequest) -> OffsetDeleteResponse {
-        shard.with_copies(now, SaveCause::Deletion, shard.offset_delete(token, request), cluster)
+        shard.with_copies(now, SaveCause::Deletion, None, shard.offset_delete(token, request), cluster)
     }
     /// Saves a share group's start offsets for an undo.
     SaveStarts(request: SaveStartsRequest) -> SaveStartsResponse {
@@ -140,7 +140,7 @@ operations! {
     }
     /// DeleteGroups for the groups of one shard. The request is the list of group ids.
     DeleteGroups(groups: Vec<String>) -> DeleteGroupsResponse {
-        shard.with_copies(now, SaveCause::Deletion, shard.delete_groups(token, groups), cluster)
+        shard.with_copies(now, SaveCause::Deletion, None, shard.delete_groups(token, groups), cluster)
     }
     /// ConsumerGroupHeartbeat.
     ConsumerGroupHeartbeat(request: Box<ConsumerGroupHeartbeatRequest>) -> ConsumerGroupHeartbeatResponse {

@@ -20,11 +20,20 @@ const COPY_BYTES: usize = 256;
 /// The time between two checks for expired copies, and that time above [`BYTES_MAX`].
 const CHECK_MS: i64 = 60_000;
 const FULL_CHECK_MS: i64 = 1_000;
-/// Commits without a member that follow each other within this time are taken for a standalone consumer's.
+/// Commits without a member on one connection, each within this time of the last, are taken for a standalone consumer's.
 const STANDALONE_MS: i64 = 60_000;
 
 /// The copies of one group, by partition and slot.
 type Copies = BTreeMap<(TopicIdPartition, i8), Box<SavedOffset>>;
+
+/// A commit without a member.
+#[derive(Debug)]
+struct StandaloneCommit {
+    at: TimestampMs,
+    /// The client id wouldn't do, because librdkafka's consumers and Admin clients have the same by default.
+    connection: u64,
+    offset: Offset,
+}
 
 /// The copies of a shard. They outlive their groups.
 #[derive(Debug, Default)]
@@ -32,7 +41,7 @@ pub(super) struct SavedOffsets {
     pub(super) groups: BTreeMap<String, Copies>,
     bytes: usize,
     /// The last commit without a member, by the key of its record. A new coordinator lacks it, and saves once more.
-    standalone: BTreeMap<Bytes, (TimestampMs, Offset)>,
+    standalone: BTreeMap<Bytes, StandaloneCommit>,
     checked_at: TimestampMs,
 }
 
@@ -80,10 +89,21 @@ impl SavedOffsets {
             .fold(now, |time, (_, copy)| time.max(copy.saved_at.plus_ms(1)))
     }
 
-    /// Notes a commit without a member. Returns the offset of the previous one, if that was within a minute.
-    pub(super) fn note_standalone(&mut self, now: TimestampMs, key: &Bytes, offset: Offset) -> Option<Offset> {
-        let (at, previous) = self.standalone.insert(key.clone(), (now, offset))?;
-        (now.since(at) < STANDALONE_MS).then_some(previous)
+    /// Notes a commit without a member. Returns the offset of the previous one, if this connection sent it within a minute.
+    pub(super) fn note_standalone(
+        &mut self,
+        now: TimestampMs,
+        key: &Bytes,
+        connection: u64,
+        offset: Offset,
+    ) -> Option<Offset> {
+        let commit = StandaloneCommit {
+            at: now,
+            connection,
+            offset,
+        };
+        let last = self.standalone.insert(key.clone(), commit)?;
+        (last.connection == connection && now.since(last.at) < STANDALONE_MS).then_some(last.offset)
     }
 
     /// The record that stores a copy, unless it only repeats a step for a share group.
@@ -139,7 +159,7 @@ impl SavedOffsets {
             return Vec::new();
         }
         self.checked_at = now;
-        self.standalone.retain(|_, (at, _)| now.since(*at) < STANDALONE_MS);
+        self.standalone.retain(|_, last| now.since(last.at) < STANDALONE_MS);
         let (mut records, surplus) = (Vec::new(), self.surplus());
         for (group_id, copies) in &self.groups {
             for ((id, slot), copy) in copies {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use client::{epoch_ends_request, leaders};
+use coordinator::record::SaveCause;
 use metadata::proto::SavedOffset;
 use types::{LeaderEpoch, PartitionIndex, TopicName};
 
@@ -38,7 +39,33 @@ impl SavedOffsets {
         let listed = listed_groups(brokers).await?;
         let mut plan = UndoPlan::new(brokers, &self.group, &listed, chosen).await?;
         plan.reset.warnings.extend(warnings);
+        match self.unsaved_commit(&plan) {
+            Some(text) if since_ms.is_some() => plan.reset.warnings.push(text),
+            Some(text) => {
+                let at = utc_text(self.copies.first().map_or(0, |latest| latest.saved_ms));
+                plan.obstacle.get_or_insert(format!("{text}; `--at {at}` accepts that"));
+            }
+            None => {}
+        }
         Ok(plan)
+    }
+
+    /// Names an offset that has moved since a saved commit without a member. Only the first of a series is saved, so
+    /// the reset that the operator means may be a later one.
+    fn unsaved_commit(&self, plan: &UndoPlan) -> Option<String> {
+        let latest_ms = self.copies.first()?.saved_ms;
+        plan.reset.partitions.iter().find_map(|it| {
+            let copy = plan.chosen.get(&(it.topic.clone(), it.partition))?;
+            let (set, current) = (copy.after?, it.before?);
+            let is_latest_commit = copy.saved_ms == latest_ms && copy.cause == SaveCause::Commit as i32;
+            (is_latest_commit && set != current).then(|| {
+                format!(
+                    "the latest saved change has set {}-{} to {set}, but its offset is {current} now, so the undo \
+                     also takes back later commits",
+                    it.topic, it.partition
+                )
+            })
+        })
     }
 
     /// Each partition's oldest copy since that time, and a warning for each topic that is left out.

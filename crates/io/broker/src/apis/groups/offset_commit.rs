@@ -47,6 +47,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             group_instance_id: owned(body.group_instance_id),
             retention_time_ms: body.retention_time_ms,
             is_from_tool,
+            connection: request.client.id,
             offsets,
         };
         let commit = GroupRequest::OffsetCommit(asked);

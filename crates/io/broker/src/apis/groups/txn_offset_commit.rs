@@ -128,6 +128,7 @@ async fn commit(
         group_instance_id: owned(body.group_instance_id),
         retention_time_ms: -1,
         is_from_tool: false,
+        connection: 0,
         offsets,
     };
     broker
@@ -201,6 +202,7 @@ mod tests {
             group_instance_id: None,
             retention_time_ms: -1,
             is_from_tool: false,
+            connection: 0,
             offsets: vec![OffsetToCommit {
                 topic: TopicName::new("a"),
                 topic_id: None,

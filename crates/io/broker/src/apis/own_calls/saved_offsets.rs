@@ -80,6 +80,7 @@ async fn read(broker: &BrokerContext, access: &RequestAccess<'_>, call: Bytes) -
                 returns_by_itself: copy.cause == SaveCause::TopicDeletion
                     && copy.state_epoch.is_none()
                     && image.successor(id.topic_id).is_some(),
+                after: Some(copy.after.0),
             })
     });
     Ok(offsets.collect())

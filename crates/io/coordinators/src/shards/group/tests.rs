@@ -61,6 +61,7 @@ fn commit(offset: i64) -> GroupRequest {
         group_instance_id: None,
         retention_time_ms: -1,
         is_from_tool: false,
+        connection: 0,
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
             topic_id: None,

@@ -30,6 +30,7 @@ fn commit(shell: &mut Shell, offsets: [i64; 2]) {
         group_instance_id: None,
         retention_time_ms: -1,
         is_from_tool: false,
+        connection: 0,
         offsets: offsets.collect(),
     };
     ask(shell, GroupRequest::OffsetCommit(request));

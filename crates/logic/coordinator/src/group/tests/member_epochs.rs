@@ -18,6 +18,7 @@ fn commit(group: &mut Group, member_id: &str, epoch: i32, partitions: &[Partitio
         group_instance_id: None,
         retention_time_ms: -1,
         is_from_tool: false,
+        connection: 0,
         offsets: partitions
             .iter()
             .map(|partition| OffsetToCommit {

@@ -101,6 +101,7 @@ fn commit_request(shell: &Shell, offset: i64) -> OffsetCommitRequest {
         group_instance_id: None,
         retention_time_ms: -1,
         is_from_tool: false,
+        connection: 0,
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
             topic_id: shell.cluster.view("t").map(|topic| topic.id),

@@ -15,6 +15,7 @@ fn commit_as(shell: &mut Shell, change: impl FnOnce(&mut OffsetCommitRequest)) -
         group_instance_id: None,
         retention_time_ms: -1,
         is_from_tool: false,
+        connection: 0,
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("t"),
             topic_id: None,

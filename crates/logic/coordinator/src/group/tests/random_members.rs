@@ -199,6 +199,7 @@ impl World {
             group_instance_id: self.clients[at].instance.clone(),
             retention_time_ms: -1,
             is_from_tool: false,
+            connection: 0,
             offsets: vec![OffsetToCommit {
                 topic: TopicName::new("t"),
                 topic_id: None,

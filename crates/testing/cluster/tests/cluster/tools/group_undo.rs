@@ -1,6 +1,8 @@
 //! `klamm group undo`, and the offsets of an undeleted topic (UNDO-4).
 
 use cluster::{Cluster, ClusterBuilder, TopicSpec, wait_until};
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
+use rdkafka::{Offset, TopicPartitionList};
 use serde_json::Value;
 
 fn start(nodes: ClusterBuilder, topic: &TopicSpec) -> Cluster {
@@ -70,6 +72,34 @@ fn resets_and_deletions_of_both_kinds_of_group_are_undone() {
         }
     }
     assert_eq!(cluster.error_lines(&[]), Vec::<String>::new());
+}
+
+/// Commits for `billing` without a member, from a new client with librdkafka's default id.
+fn commit_alone(cluster: &Cluster, offsets: &[i64]) {
+    let client: BaseConsumer = cluster.client().set("group.id", "billing").create().unwrap();
+    for offset in offsets {
+        let mut list = TopicPartitionList::new();
+        list.add_partition_offset("jobs", 0, Offset::Offset(*offset)).unwrap();
+        wait_until("a commit", 60, || Ok(Some(client.commit(&list, CommitMode::Sync)?))).unwrap();
+    }
+}
+
+#[test]
+fn an_undo_takes_back_a_reset_and_not_the_progress_of_a_standalone_consumer() {
+    let cluster = start(ClusterBuilder::new(1), &TopicSpec::new("jobs", 1, 1));
+    assert_eq!(offset(&cluster, "billing"), None);
+    commit_alone(&cluster, &[1, 2, 3]);
+    commit_alone(&cluster, &[5]);
+    run(&cluster, "group undo billing --execute");
+    assert_eq!(offset(&cluster, "billing"), Some(3));
+
+    commit_alone(&cluster, &[4, 0]);
+    let refused = cluster.klamm(&["group", "undo", "billing", "--execute"]).unwrap();
+    assert!(!refused.status.success(), "{refused:?}");
+    let said = String::from_utf8(refused.stderr).unwrap();
+    let option = said.split('`').find(|part| part.starts_with("--at ")).unwrap();
+    run(&cluster, &format!("group undo billing {option} --execute"));
+    assert_eq!(offset(&cluster, "billing"), Some(3));
 }
 
 #[test]

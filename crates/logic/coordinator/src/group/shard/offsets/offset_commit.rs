@@ -47,6 +47,8 @@ pub struct OffsetCommitRequest {
     pub retention_time_ms: i64,
     /// Whether the client is known as an operator's tool, whose commit is a reset.
     pub is_from_tool: bool,
+    /// The client's connection. Only a commit without a member or a transaction needs it.
+    pub connection: u64,
     /// The offsets. The response keeps their order.
     pub offsets: Vec<OffsetToCommit>,
 }
@@ -109,6 +111,7 @@ impl GroupShard {
             self.restart_session_of_committer(now, &request);
         }
         let (is_member, is_from_tool) = (request.generation_id >= 0, request.is_from_tool);
+        let connection = request.connection;
         let (mut effects, response) = self.write_offsets(now, request, verdict, cluster);
         if !is_member {
             let cause = if is_from_tool {
@@ -116,7 +119,7 @@ impl GroupShard {
             } else {
                 SaveCause::Commit
             };
-            effects = self.with_copies(now, cause, effects, cluster);
+            effects = self.with_copies(now, cause, (!is_from_tool).then_some(connection), effects, cluster);
         }
         effects.reply_committed(token, response);
         effects

@@ -57,11 +57,13 @@ share_response! {
 }
 
 impl GroupShard {
-    /// Adds a copy of each committed offset that the records of `effects` change or remove.
+    /// Adds a copy of each committed offset that the records of `effects` change or remove. `standalone` is the
+    /// connection of a client that may be a standalone consumer.
     pub(in crate::group) fn with_copies(
         &mut self,
         now: TimestampMs,
         cause: SaveCause,
+        standalone: Option<u64>,
         mut effects: GroupEffects,
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
@@ -93,8 +95,8 @@ impl GroupShard {
                 .and_then(|value| CommittedOffset::decode(value).ok());
             let [before, after] = [old, new.as_ref()]
                 .map(|it| it.map_or((SavedOffset::NONE, ""), |it| (it.offset, it.metadata.as_str())));
-            let is_progress =
-                cause == SaveCause::Commit && self.saved.note_standalone(now, &record.key, after.0) == Some(before.0);
+            let previous = standalone.and_then(|it| self.saved.note_standalone(now, &record.key, it, after.0));
+            let is_progress = previous == Some(before.0);
             if is_progress || before == after {
                 continue;
             }

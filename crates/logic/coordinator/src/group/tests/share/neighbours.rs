@@ -24,6 +24,7 @@ fn commit(queue: &mut Queue) -> ErrorCode {
         group_instance_id: None,
         retention_time_ms: -1,
         is_from_tool: false,
+        connection: 0,
         offsets: vec![offset],
     };
     ask!(queue, OffsetCommit, request).partitions[0].error

@@ -17,6 +17,7 @@ pub(super) fn commit(shell: &mut Shell, member_id: &str, epoch: i32, partition: 
         group_instance_id: None,
         retention_time_ms: -1,
         is_from_tool: false,
+        connection: 0,
         offsets: vec![OffsetToCommit {
             topic: TopicName::new("in"),
             topic_id: None,
