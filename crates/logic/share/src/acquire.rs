@@ -131,7 +131,8 @@ impl SharePartition {
     /// record of another partition.
     #[must_use]
     pub fn is_last_delivery(&self, acquired: &AcquiredRange) -> bool {
-        self.rules.delivers_alone_after(acquired.delivery_count - 1)
+        self.order
+            .is_suspect(acquired.offsets.start, acquired.delivery_count - 1, &self.rules)
     }
 
     pub(crate) fn lock(&mut self, member: &Arc<str>, acquired: &[AcquiredRange], now: TimestampMs) {

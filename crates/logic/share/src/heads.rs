@@ -49,7 +49,11 @@ impl SharePartition {
         while let Some(next) = self.unread().filter(|next| offsets.contains(next)) {
             while records.next_if(|(offset, _)| *offset < next).is_some() {}
             if let Some((_, key)) = records.next_if(|(offset, _)| *offset == next) {
-                let record = Unfinished { key, read_at: now };
+                let record = Unfinished {
+                    key,
+                    read_at: now,
+                    has_expired: false,
+                };
                 self.order.push(next, record, &self.window, &self.rules);
             } else {
                 self.order.read_end = records

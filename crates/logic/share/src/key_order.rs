@@ -48,6 +48,8 @@ pub(crate) struct KeyOrder {
 pub(crate) struct Unfinished {
     pub(crate) key: Option<u64>,
     pub(crate) read_at: TimestampMs,
+    /// Whether a lock on it has run out. It may crash its worker, and would take other keys along for one more lock.
+    pub(crate) has_expired: bool,
 }
 
 impl KeyOrder {
@@ -105,6 +107,19 @@ impl KeyOrder {
         }
     }
 
+    /// Makes suspects of records whose locks have run out.
+    pub(crate) fn on_expired(&mut self, offsets: &Range<Offset>) {
+        for (_, record) in self.records.range_mut(offsets.clone()) {
+            record.has_expired = true;
+        }
+    }
+
+    /// Whether the record is delivered alone after this number of deliveries.
+    pub(crate) fn is_suspect(&self, offset: Offset, deliveries: i16, rules: &ShareRules) -> bool {
+        rules.delivers_alone_after(deliveries)
+            || (deliveries > 0 && self.records.get(&offset).is_some_and(|record| record.has_expired))
+    }
+
     /// Follows a change in whether these offsets may be acquired.
     pub(crate) fn refresh(&mut self, offsets: &Range<Offset>, window: &Window, rules: &ShareRules) {
         let mut rest = offsets.clone();
@@ -127,7 +142,7 @@ impl KeyOrder {
     fn offer(&mut self, head: Offset, window: &Window, rules: &ShareRules) {
         let range = window.at(head);
         let is_acquirable = range.map_or(head >= window.start(), InFlight::is_acquirable);
-        let is_suspect = range.is_some_and(|range| rules.delivers_alone_after(range.deliveries));
+        let is_suspect = range.is_some_and(|range| self.is_suspect(head, range.deliveries, rules));
         set_presence(&mut self.ready, head, is_acquirable && !is_suspect);
         set_presence(&mut self.suspects, head, is_acquirable && is_suspect);
     }

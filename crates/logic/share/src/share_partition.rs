@@ -97,6 +97,7 @@ impl SharePartition {
             self.window.change(&offsets, |range| {
                 if range.holder().is_some() {
                     self.totals.expired += range.records();
+                    self.order.on_expired(&range.offsets);
                     range.take_back(&self.rules, now, &mut self.totals);
                 } else {
                     range.state = State::Available;

@@ -117,6 +117,21 @@ fn suspects_come_alone_and_take_turns_with_each_other_and_the_rest() {
 }
 
 #[test]
+fn a_record_that_crashes_its_worker_stops_other_keys_for_one_lock_only() {
+    let mut keyed = KeyedQueue::new(ORDERED, "abcbc");
+    assert_eq!(keyed.poll("crashes", 9), [0, 1, 2]);
+    keyed.queue.pass(ORDERED.lock_ms);
+    keyed.queue.write();
+    assert_eq!(keyed.poll("crashes again", 9), [0]);
+    assert_eq!(keyed.poll("x", 9), [1]);
+    let Queue { share, now, .. } = &mut keyed.queue;
+    let acquired = share.acquire_heads(&"x".into(), &[Offset(2)], *now);
+    assert!(share.is_last_delivery(&acquired[0]));
+    keyed.queue.ack("x", 1..3, Accept);
+    assert_eq!(keyed.poll("x", 9), [3, 4]);
+}
+
+#[test]
 fn a_member_holds_at_most_its_share() {
     let mut keyed = KeyedQueue::new(ORDERED, "abc--aaaa");
     keyed.sessions = 3;
