@@ -151,6 +151,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: its metadata differs from the active controller's"
           action: "Don't finish an upgrade. Follow 'Images that differ' in docs/guide/upgrade.md."
+      - alert: KlammQueueBlocked
+        expr: max by (job, group, topic) (klamm_share_group_blocked_records) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.group }}: failing records have filled a window in {{ $labels.topic }}, which slows or stops all keys of that partition"
+          action: "klamm group describe names the records. Fix the worker, let it reject them, or give the group a dead-letter topic."
       - alert: KlammDeadLettersStuck
         expr: klamm_share_dead_letters_waiting > 0 and increase(klamm_share_dead_letters_written_total[5m]) == 0
         for: 5m

@@ -104,6 +104,7 @@ fn entry(origin: Origin, row: &Row) -> MetricEntry {
         Source::Replica(_) | Source::ReplicaBytes => "replica",
         Source::Leader(_)
         | Source::ShareInFlight
+        | Source::ShareBlocked
         | Source::MirrorTopic(_)
         | Source::MirrorStates
         | Source::SchemaMisfits => "leader",

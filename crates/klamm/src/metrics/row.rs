@@ -80,6 +80,7 @@ pub(super) enum Source {
     GroupMembers,
     ShareLag,
     ShareInFlight,
+    ShareBlocked,
     ShareAcknowledgements,
     Mirror(fn(&MirrorSnapshot) -> f64),
     /// One series for each mirrored topic, about the partitions that this broker leads.
@@ -160,7 +161,7 @@ impl Source {
             Self::GroupPartition(_) => &["consumergroup", "topic", "partition"],
             Self::GroupTopic(_) => &["consumergroup", "topic"],
             Self::GroupMembers => &["consumergroup"],
-            Self::ShareLag | Self::ShareInFlight => &["group", "topic", "partition"],
+            Self::ShareLag | Self::ShareInFlight | Self::ShareBlocked => &["group", "topic", "partition"],
             Self::ShareAcknowledgements => &["type"],
             Self::Mirror(_) => &["mirror"],
             Self::MirrorTopic(_) => &["mirror", "topic"],
@@ -268,6 +269,7 @@ impl Source {
                 groups().try_for_each(|group| out.put(&[Text(&group.group_id)], group.members as f64))
             }
             Self::ShareLag => broker.map_or(Ok(()), |broker| share_partitions(&broker.share_lags, out)),
+            Self::ShareBlocked => broker.map_or(Ok(()), |broker| share_partitions(&broker.share_blocked_records, out)),
             Self::ShareInFlight => {
                 broker.map_or(Ok(()), |broker| share_partitions(&broker.share_records_in_flight, out))
             }

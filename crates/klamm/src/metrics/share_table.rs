@@ -18,6 +18,12 @@ pub(super) const SHARE_GROUPS: &[Row] = &[
         ShareInFlight,
     ),
     Row(
+        "klamm_share_group_blocked_records",
+        Gauge,
+        "Records of failing keys that take half or more of an ordered group's full window, or 0",
+        ShareBlocked,
+    ),
+    Row(
         "klamm_share_acknowledged_records",
         Counter,
         "Records that members have acknowledged, by type: accept, release, reject or renew",

@@ -1,5 +1,6 @@
 //! Describes a share-partition's window for the operator, who wants to know why a queue is stuck.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -93,6 +94,25 @@ impl SharePartition {
                 blockers: self.blockers(now).take(BLOCKERS_MAX).collect(),
             }),
         }
+    }
+
+    /// With the order, the records of keys whose head keeps failing, if they take at least half of a full window.
+    /// Otherwise 0: every backlog fills the window, and a few failing keys stop no other (ORD-3).
+    #[must_use]
+    pub fn blocked_records(&self) -> i64 {
+        if count(self.order.records.len()) < self.rules.window {
+            return 0;
+        }
+        let is_failing = |range: &&InFlight| !range.is_finished() && range.deliveries >= self.rules.suspect_after();
+        let failing = self.window.ranges().filter(is_failing);
+        let records = failing.flat_map(|range| self.order.records.range(range.offsets.clone()));
+        let heads = records.filter(|(offset, _)| self.order.is_head(**offset));
+        let blocked = count(
+            heads
+                .map(|(_, head)| self.order.line(head).map_or(1, VecDeque::len))
+                .sum(),
+        );
+        if blocked >= self.rules.window / 2 { blocked } else { 0 }
     }
 
     fn blockers(&self, now: TimestampMs) -> impl Iterator<Item = BlockerDescription> {

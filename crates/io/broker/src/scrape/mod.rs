@@ -8,4 +8,5 @@ mod snapshot_tests;
 
 pub use group_lag::{GroupLag, PartitionLag};
 pub use share_lag::SharePartitionValue;
+pub(crate) use share_lag::blocked_queues;
 pub use snapshot::{BrokerScraper, BrokerSnapshot, ReplicaSnapshot, VolumeSnapshot};

@@ -9,7 +9,8 @@ use coordinator::GroupProgress;
 use coordinator::share_state::{SharePartitionKey, ShareState};
 use futures::{StreamExt, stream};
 use metadata::MetadataImage;
-use queues::lag_of;
+use metadata::proto::{Finding, FindingKind};
+use queues::{ShareGauges, lag_of};
 use tokio::time::sleep;
 use types::{PartitionIndex, TopicIdPartition, TopicName};
 
@@ -77,14 +78,32 @@ pub(super) fn share_lags(
     lags.collect()
 }
 
-pub(super) fn records_in_flight(broker: &BrokerContext, image: &MetadataImage) -> Vec<SharePartitionValue> {
-    let loaded = broker.share_partitions.gauges().into_iter().filter_map(|gauges| {
+/// One value of each share-partition that this broker has loaded.
+pub(super) fn leader_values(
+    loaded: &[ShareGauges],
+    image: &MetadataImage,
+    value: fn(&ShareGauges) -> i64,
+) -> Vec<SharePartitionValue> {
+    let loaded = loaded.iter().filter_map(|gauges| {
         Some(SharePartitionValue {
             topic: image.topic_by_id(gauges.partition.topic_id)?.name.clone(),
             index: gauges.partition.partition,
-            group_id: gauges.group,
-            value: gauges.acquired,
+            group_id: Arc::clone(&gauges.group),
+            value: value(gauges),
         })
     });
     loaded.collect()
+}
+
+/// The share-partitions that failing records block, for `klamm cluster describe`.
+pub(crate) fn blocked_queues(broker: &BrokerContext) -> impl Iterator<Item = Finding> {
+    let loaded = broker.share_partitions.gauges();
+    let values = leader_values(&loaded, &broker.shared.image.load(), |it| it.blocked);
+    values.into_iter().filter(|it| it.value > 0).map(|it| Finding {
+        kind: FindingKind::QueueBlocked.into(),
+        topic: it.topic.to_string(),
+        partition: it.index.0,
+        path: it.group_id.to_string(),
+        ..Finding::default()
+    })
 }

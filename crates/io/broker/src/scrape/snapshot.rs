@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout_at};
 use types::{BrokerId, Offset, PartitionIndex, TopicName};
 
 use super::group_lag::group_lags;
-use super::share_lag::records_in_flight;
+use super::share_lag::leader_values;
 use super::{GroupLag, SharePartitionValue};
 use crate::apis::{MisfitCount, api_name};
 use crate::clients::scarce_resources;
@@ -77,6 +77,8 @@ pub struct BrokerSnapshot {
     pub share_lags: Vec<SharePartitionValue>,
     /// The records that members hold, for each share-partition that this broker has loaded as the leader.
     pub share_records_in_flight: Vec<SharePartitionValue>,
+    /// The records of failing keys that fill the window, for the same share-partitions.
+    pub share_blocked_records: Vec<SharePartitionValue>,
     /// The share sessions, deliveries and acknowledgements on this broker.
     pub shares: ShareCounts,
     /// The records that have failed the schema check here.
@@ -144,13 +146,15 @@ impl BrokerScraper {
         } else {
             (Vec::new(), Vec::new())
         };
+        let queues = broker.share_partitions.gauges();
         BrokerSnapshot {
             local: broker.shared.local,
             connections,
             requests,
             groups,
             share_lags,
-            share_records_in_flight: records_in_flight(broker, &image),
+            share_records_in_flight: leader_values(&queues, &image, |it| it.acquired),
+            share_blocked_records: leader_values(&queues, &image, |it| it.blocked),
             shares: broker.share_partitions.counts(),
             misfits: broker.apis.misfits.counts(&image),
             scarce: scarce_resources(broker),

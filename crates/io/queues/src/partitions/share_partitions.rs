@@ -44,6 +44,8 @@ pub struct ShareGauges {
     pub partition: TopicIdPartition,
     /// The number of records that members hold.
     pub acquired: i64,
+    /// See [`SharePartition::blocked_records`].
+    pub blocked: i64,
 }
 
 /// A broker's numbers about queues, for metrics. All but the first two count from the broker's start.
@@ -219,6 +221,7 @@ impl SharePartitions {
                 group: Arc::clone(&led.key.group_id),
                 partition: led.key.partition,
                 acquired: led.inspect(SharePartition::acquired_records)?,
+                blocked: led.inspect(SharePartition::blocked_records)?,
             })
         };
         self.loaded.all().into_iter().filter_map(gauges).collect()

@@ -251,3 +251,16 @@ fn the_description_names_the_records_for_which_others_wait() {
     );
     assert_eq!((order.unfinished, window.ranges[1].last), (7, Offset(6)));
 }
+
+#[test]
+fn a_partition_is_blocked_only_if_failing_keys_take_half_of_a_full_window() {
+    for (log, blocked) in [("ababab", 6), ("a-accc", 3), ("abcccc", 0), ("ababa", 0)] {
+        let mut keyed = KeyedQueue::new(ShareRules { window: 6, ..ORDERED }, log);
+        for _ in 0..3 {
+            assert_eq!(keyed.queue.share.blocked_records(), 0, "{log}");
+            assert_eq!(keyed.poll("x", 2), [0, 1]);
+            keyed.queue.ack("x", 0..2, Release);
+        }
+        assert_eq!(keyed.queue.share.blocked_records(), blocked, "{log}");
+    }
+}

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::blocked_queues::blocked_queues;
 use super::bucket::care_for_bucket;
 use super::certificates::care_for_certificates;
 use super::clocks::care_for_clocks;
@@ -82,6 +83,8 @@ pub enum CareKind {
     ReplicaStuck,
     /// A replica must leave its broker, and has no place to go.
     DrainStuck,
+    /// Failing records have filled the window of an ordered share group.
+    QueueBlocked,
     /// Partitions of a mirror no longer follow their source.
     MirrorFailed,
     /// The cluster has lost records that the bucket keeps until the operator decides.
@@ -127,6 +130,7 @@ pub fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
         care.extend(damaged_records(node.id, &node.findings, bootstrap));
         care.extend(stuck_replicas(node.id, &node.findings, bootstrap));
     }
+    care.extend(blocked_queues(&cluster.nodes, bootstrap));
     care.extend(care_for_bucket(&cluster.nodes));
     care.extend(care_for_clocks(cluster.nodes.iter().flat_map(|node| &node.findings)));
     care.extend(care_for_set_aside(cluster, bootstrap));

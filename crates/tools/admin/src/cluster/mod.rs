@@ -1,5 +1,6 @@
 //! The state of the whole cluster: its nodes, their releases, and the problems that an operator must solve.
 
+mod blocked_queues;
 mod bucket;
 mod care;
 mod certificates;

@@ -43,7 +43,7 @@ pub use offsets::{
 pub use operations::authorized_operations;
 pub use positions::{GroupPositions, Position, positions_at};
 pub use queue::{ACQUIRED, ARCHIVING, DELAYED, Queue, QueuePartition};
-pub use queue_order::{Blocker, QueueOrder};
+pub use queue_order::{Blocker, QueueOrder, ordered_groups};
 pub use queue_settings::{DEAD_LETTER_TOPIC, QueueSettings};
 pub use reset::{Reset, ResetPartition, ResetPlan};
 pub use reset_target::{LogOffsets, NoNewOffset, ResetTarget};

@@ -1,10 +1,13 @@
 //! What the order of keys holds up in one partition of a share group.
 
+use anyhow::Result;
 use serde::Serialize;
 use wire::WindowOrder;
 
+use super::listing::{SHARE, listed_groups};
 use super::queue_settings::QueueSettings;
-use super::share::InFlight;
+use super::share::{InFlight, start_offsets};
+use crate::brokers::Brokers;
 
 /// The state of a partition whose group keeps the order of each key.
 #[derive(Debug, Default, Serialize)]
@@ -62,4 +65,16 @@ impl QueueOrder {
             hot.waiting, hot.record.first_offset
         ))
     }
+}
+
+/// The share groups that read the topic in the order of each key, among the groups that the user may see.
+pub async fn ordered_groups(brokers: &mut Brokers, topic: &str) -> Result<Vec<String>> {
+    let mut ordered = Vec::new();
+    for listed in listed_groups(brokers).await? {
+        if listed.kind == SHARE && QueueSettings::of(brokers, &listed.group).await?.ordered == Some(true) {
+            let starts = start_offsets(brokers, &listed.group).await?;
+            ordered.extend(starts.keys().any(|(name, _)| name == topic).then_some(listed.group));
+        }
+    }
+    Ok(ordered)
 }

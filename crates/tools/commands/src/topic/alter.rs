@@ -1,18 +1,25 @@
 //! `klamm topic alter`: adds partitions, and changes configurations and the replication factor.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
 use admin::connection::Connection;
-use admin::output::{Output, join_ids, table};
+use admin::groups::ordered_groups;
+use admin::output::{Output, join_ids, note, table};
 use admin::pair::parse_config;
+use admin::printable::printable;
 use admin::topics::add_partitions;
 use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
+use tokio::time::timeout;
 
 use super::replication_factor::{self, Targets};
+
+/// A coordinator that is down delays the command by at most this time.
+const GROUPS_WITHIN: Duration = Duration::from_secs(5);
 
 /// `klamm topic alter`.
 #[derive(Debug, Args)]
@@ -84,6 +91,7 @@ impl AlterArgs {
         if let Some(count) = self.partitions {
             let timeout_ms = self.connection.timeout_ms();
             add_partitions(&mut cluster, &self.name, count, timeout_ms, self.dry_run).await?;
+            self.warn_of_ordered_groups().await;
         }
         let result = AlteredTopic {
             topic: self.name.clone(),
@@ -123,6 +131,20 @@ impl AlterArgs {
             }
             lines.join("\n")
         })
+    }
+
+    async fn warn_of_ordered_groups(&self) {
+        let harm = "added partitions move keys, so a key's new records can pass its unfinished ones";
+        let groups = async { ordered_groups(&mut Brokers::reach(&self.connection).await?, &self.name).await };
+        let Ok(Ok(groups)) = timeout(GROUPS_WITHIN, groups).await else {
+            return note(&format!("warning: couldn't check for ordered share groups; {harm}"));
+        };
+        for group in groups {
+            let group = printable(&group);
+            note(&format!(
+                "warning: group {group} keeps the order of each key, but {harm}"
+            ));
+        }
     }
 
     async fn alter_configs(&self) -> Result<()> {

@@ -20,6 +20,7 @@ use crate::apis::exchange::{Handled, decode, respond, text, wire_topic};
 use crate::apis::security::describe_user_scram_credentials::missing_own_users;
 use crate::clients::scarce_resources;
 use crate::context::{ApiRequest, BrokerContext};
+use crate::scrape::blocked_queues;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
@@ -33,6 +34,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     if body.unknown_tagged_fields.contains_key(&FINDINGS_TAG) {
         let mut findings = [broker.replicas.shared().findings.all(), broker.security.findings()].concat();
         findings.extend(broker.shared.clock_findings());
+        findings.extend(blocked_queues(&broker));
         findings.extend(broker.shared.refused_topic_findings());
         findings.extend(missing_own_users(&broker.config.security, &broker.shared.image.load()));
         let bucket = broker.tier.as_deref().map(bucket_progress);

@@ -249,3 +249,31 @@ fn an_unsendable_letter_is_named_and_holds_up_no_other() {
     );
     assert_eq!(run(&cluster, &format!("{TAKE} -n 4")), "a\nb\nc\nd\n");
 }
+
+#[test]
+fn added_partitions_warn_of_the_ordered_groups_of_that_topic() {
+    let cluster = queue("-c klamm.share.order=key");
+    for (topic, warns) in [("jobs --dry-run", true), ("jobs", true), ("dlq.jobs", false)] {
+        let output = cluster.klamm(&words(&format!("topic alter {topic} -p 3"))).unwrap();
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{said}");
+        assert_eq!(said.contains("group workers keeps the order"), warns, "{topic}: {said}");
+    }
+}
+
+#[test]
+fn a_failing_record_that_fills_the_window_needs_care() {
+    let cluster = queue("-c klamm.share.order=key -c share.partition.max.record.locks=100");
+    run(
+        &cluster,
+        &format!("produce jobs -p 1 --key-separator : {}", "k:v ".repeat(101)),
+    );
+    // At the delivery limit, the partition stays loaded without a member.
+    run(&cluster, &format!("{TAKE} --acknowledge release -n 5"));
+    assert_eq!(cluster.describe().unwrap()["needsCare"][0]["kind"], "queueBlocked");
+    let (_, metrics) = cluster.node(1).unwrap().http_get("/metrics").unwrap();
+    let series = r#"klamm_share_group_blocked_records{group="workers",topic="jobs",partition="1"} 100"#;
+    assert!(metrics.contains(series), "{metrics}");
+    run(&cluster, &format!("{TAKE} -n 1"));
+    assert_eq!(cluster.describe().unwrap()["needsCare"], json!([]));
+}

@@ -182,6 +182,7 @@ fn tone(kind: CareKind) -> Tone {
         | CareKind::LogDirNearlyFull
         | CareKind::RackMissing
         | CareKind::RackShared
+        | CareKind::QueueBlocked
         | CareKind::MirrorFailed
         | CareKind::BucketFails
         | CareKind::RestorePointLate

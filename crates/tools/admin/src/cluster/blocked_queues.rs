@@ -1,0 +1,33 @@
+//! Turns the brokers' findings about ordered share groups into problems for `klamm cluster describe`.
+
+use std::collections::BTreeMap;
+
+use metadata::proto::FindingKind;
+
+use super::care::{Care, CareKind};
+use super::description::NodeDescription;
+use crate::mirrors::some_names;
+use crate::printable::printable;
+
+/// One problem for each group with a window that failing records have filled.
+pub(super) fn blocked_queues(nodes: &[NodeDescription], bootstrap: &str) -> Vec<Care> {
+    let mut by_group: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let findings = nodes.iter().flat_map(|node| &node.findings);
+    for found in findings.filter(|found| found.kind() == FindingKind::QueueBlocked) {
+        let partition = format!("{}-{}", found.topic, found.partition);
+        by_group.entry(&found.path).or_default().push(partition);
+    }
+    let problems = by_group.into_iter().map(|(group, partitions)| Care {
+        kind: CareKind::QueueBlocked,
+        problem: format!(
+            "failing records have filled the window of group {} in {}, which slows or stops all keys there",
+            printable(group),
+            some_names(&partitions)
+        ),
+        next: format!(
+            "`{}` names the records; fix the worker, let it reject them, or give the group a dead-letter topic",
+            crate::shell::line(&["klamm", "group", "describe", "-b", bootstrap, "--", group])
+        ),
+    });
+    problems.collect()
+}
