@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use coordinator::record::{Assignment, SaveCause, SavedOffset};
-use coordinator::share_state::SharePartitionKey;
+use coordinator::share_state::{INHERITED_START_OFFSET, SharePartitionKey};
 use coordinator::{
     AlterShareOffsetsRequest, GroupRequest, GroupResponse, SaveStartsRequest, ShareRefusal, ShareStateDone,
     ShareStateWork, StartToSave,
@@ -128,11 +128,13 @@ impl ShareGroups {
             return Err(ErrorCode::UnknownServerError.into());
         };
         let state_epoch = response.0?;
-        let offsets: Vec<(TopicIdPartition, Offset)> = offsets.iter().map(|(id, offset)| (*id, *offset)).collect();
+        let offsets = offsets.iter().map(|(id, offset)| (*id, *offset));
+        let (inheriting, offsets): (Vec<_>, Vec<_>) =
+            offsets.partition(|(_, offset)| *offset == INHERITED_START_OFFSET);
         if !is_copy {
             self.save(group_id, SaveCause::Reset, &offsets).await?;
         }
-        let mut results = AlteredOffsets::new();
+        let mut results: AlteredOffsets = inheriting.into_iter().map(|(id, _)| (id, Ok(()))).collect();
         for chunk in offsets.chunks(CALLS_AT_ONCE) {
             let calls = chunk.iter().map(|(id, offset)| async move {
                 let key = SharePartitionKey::new(Arc::clone(group_id), *id);
@@ -147,7 +149,7 @@ impl ShareGroups {
             });
             results.extend(join_all(calls).await);
         }
-        // The partitions that had no state are still listed as initializing. Creating them changes nothing now.
+        // The partitions that had no state are still listed as initializing. Creating changes none that was reset.
         self.work(group_id).await?;
         Ok(results)
     }
@@ -210,10 +212,8 @@ impl ShareGroups {
         }
         let mut deleted = Vec::new();
         for &(topic_id, partitions) in &work.delete {
-            let ids = (0..partitions)
-                .map(PartitionIndex)
-                .map(|partition| TopicIdPartition { topic_id, partition });
-            deleted.extend(ids.map(|id| (id, SavedOffset::NONE)));
+            let keys = self.current_keys(group_id, topic_id, partitions);
+            deleted.extend(keys.iter().map(|key| (key.partition, SavedOffset::NONE)));
         }
         self.save(group_id, SaveCause::Deletion, &deleted).await?;
         let (done, outcome) = self.carry_out(group_id, &work).await;
@@ -234,7 +234,7 @@ impl ShareGroups {
             self.create(keys, epoch, topic.start_offset)
         });
         let deletions = work.delete.iter().map(|(topic_id, partitions)| {
-            self.delete(keys(group_id, *topic_id, (0..*partitions).map(PartitionIndex)), epoch)
+            self.delete(*topic_id, self.current_keys(group_id, *topic_id, *partitions), epoch)
         });
         let (creations, deletions) = join(join_all(creations), join_all(deletions)).await;
         let mut outcome = Ok(());
@@ -256,20 +256,46 @@ impl ShareGroups {
     }
 
     /// Creates the states that are missing. Returns the highest state epoch that is stored for the partitions.
-    async fn create(&self, keys: Vec<SharePartitionKey>, epoch: i32, start_offset: Offset) -> Result<i32, ErrorCode> {
+    async fn create(
+        &self,
+        keys: Vec<SharePartitionKey>,
+        epoch: i32,
+        mut start_offset: Offset,
+    ) -> Result<i32, ErrorCode> {
         let mut highest = epoch;
         for chunk in keys.chunks(CALLS_AT_ONCE) {
-            for stored in join_all(chunk.iter().map(|key| self.state.create(key, epoch, start_offset))).await {
+            let mut fresh = Vec::new();
+            let inherited = join_all(chunk.iter().map(|key| self.state.inherit(key, epoch))).await;
+            for (key, stored) in chunk.iter().zip(inherited) {
+                match stored? {
+                    // The group has read this topic, so it skips nothing in added partitions.
+                    Some(stored) => (highest, start_offset) = (highest.max(stored), Offset::ZERO),
+                    None => fresh.push(key),
+                }
+            }
+            for stored in join_all(fresh.iter().map(|key| self.state.create(key, epoch, start_offset))).await {
                 highest = highest.max(stored?);
             }
         }
         Ok(highest)
     }
 
-    /// Deletes the states, and makes the partitions' leaders drop them.
-    async fn delete(&self, keys: Vec<SharePartitionKey>, epoch: i32) -> Result<(), ErrorCode> {
+    /// The keys of a topic that the group lists. After a rescue, they are those of its successor.
+    fn current_keys(&self, group_id: &Arc<str>, listed: TopicId, partitions: i32) -> Vec<SharePartitionKey> {
+        let image = self.state.shared.image.load();
+        let topic = image.topic_or_heir(listed);
+        let (id, partitions) = topic.map_or((listed, partitions), |topic| (topic.id, topic.partition_count()));
+        keys(group_id, id, (0..partitions).map(PartitionIndex))
+    }
+
+    /// Deletes the states of the `listed` topic and of its predecessors, and makes the partitions' leaders drop them.
+    async fn delete(&self, listed: TopicId, keys: Vec<SharePartitionKey>, epoch: i32) -> Result<(), ErrorCode> {
         for chunk in keys.chunks(CALLS_AT_ONCE) {
             let calls = chunk.iter().map(|key| async move {
+                self.state.delete_former(key).await?;
+                if key.partition.topic_id != listed {
+                    return Ok(());
+                }
                 self.state.delete(key, epoch).await?;
                 self.leaders.forget(key).await
             });

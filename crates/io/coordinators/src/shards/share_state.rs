@@ -8,6 +8,7 @@ use config::ShareStateConfig;
 use coordinator::share_state::{
     SharePartitionKey, ShareStateCluster, ShareStateRequest, ShareStateResponse, ShareStateSettings, ShareStateShard,
 };
+use metadata::levels::Level;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::Mutex;
 use replicas::{ReplicaManager, SHARE_STATE_TOPIC};
@@ -37,8 +38,15 @@ impl ShareStateCluster for ImageView {
     }
 
     fn is_kept(&self, topic_id: TopicId) -> bool {
-        self.image.kept_topic(topic_id).is_some()
+        may_be_inherited(&self.image, topic_id)
     }
+}
+
+/// Whether a topic that is gone has a successor, or may get one. A rescue can bring back any topic that wasn't deleted.
+fn may_be_inherited(image: &MetadataImage, id: TopicId) -> bool {
+    image.kept_topic(id).is_some()
+        || (image.level() >= Level::RECOVERY && !image.was_deleted(id))
+        || image.heirs(id).next().is_some()
 }
 
 impl CoordinatorKind for ShareStateKind {
@@ -152,9 +160,8 @@ impl ShareCoordinator {
     /// Must be called for each new metadata image.
     pub fn on_image(&self, image: &MetadataImage, delta: &ImageDelta) {
         self.runtime.on_image(image, delta);
-        // An undelete needs the start offsets of a kept topic.
         let deleted = delta.topics_deleted.keys().chain(&delta.topics_forgotten).copied();
-        let deleted: Vec<TopicId> = deleted.filter(|id| image.kept_topic(*id).is_none()).collect();
+        let deleted: Vec<TopicId> = deleted.filter(|id| !may_be_inherited(image, *id)).collect();
         if !deleted.is_empty() {
             self.runtime.on_topics_deleted(&deleted);
         }

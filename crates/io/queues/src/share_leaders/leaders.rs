@@ -95,9 +95,10 @@ impl ShareLeaders {
     }
 
     /// As [`ShareStateClient::summary`], after the cut that the partition's leader will make when it loads the state.
+    /// A partition without a state shows the one that it will inherit.
     pub fn summary<'a>(&'a self, key: &'a SharePartitionKey) -> BoxFuture<'a, Result<Option<ShareState>, ErrorCode>> {
         Box::pin(async move {
-            let Some(mut state) = self.state.summary(key).await? else {
+            let Some(mut state) = self.state.own_or_inherited(key).await? else {
                 return Ok(None);
             };
             let current = self

@@ -24,6 +24,7 @@ impl ShareLeaders {
         let (key, mut reply) = (key_of(&call)?, ShareReply::default());
         let operation = match call.call.ok_or(ErrorCode::UnsupportedVersion)? {
             Call::Create(fresh) => StateOperation::Create(fresh_from_message(fresh)),
+            Call::Inherit(state) => StateOperation::Inherit(state_from_message(&state)),
             Call::Reset(fresh) => StateOperation::Reset(fresh_from_message(fresh)),
             Call::Read(leader_epoch) => StateOperation::Read(LeaderEpoch(leader_epoch)),
             Call::Write(write) => StateOperation::Write(state_from_message(&write)),

@@ -207,7 +207,7 @@ impl ShareStateClient {
         self.shared.image.load().topic(SHARE_STATE_TOPIC).is_some()
     }
 
-    async fn ask(&self, key: &SharePartitionKey, operation: StateOperation) -> ShareStateResponse {
+    pub(super) async fn ask(&self, key: &SharePartitionKey, operation: StateOperation) -> ShareStateResponse {
         self.check_level()?;
         let operation = &operation;
         let attempt = || async move {
@@ -226,7 +226,9 @@ impl ShareStateClient {
                 StateOperation::Write(_) | StateOperation::Cut(_) | StateOperation::Close(_) => {
                     Err(ErrorCode::FencedStateEpoch)
                 }
-                StateOperation::Create(_) | StateOperation::Reset(_) => Err(ErrorCode::NotCoordinator),
+                StateOperation::Create(_) | StateOperation::Inherit(_) | StateOperation::Reset(_) => {
+                    Err(ErrorCode::NotCoordinator)
+                }
             };
         };
         let coordinator = self.calls.leadership(SHARE_STATE_TOPIC, shard);

@@ -33,6 +33,7 @@ pub(super) fn operation_to_call(operation: &StateOperation) -> Call {
     };
     match operation {
         StateOperation::Create(state) => Call::Create(fresh(state)),
+        StateOperation::Inherit(state) => Call::Inherit(state_to_message(state)),
         StateOperation::Reset(state) => Call::Reset(fresh(state)),
         StateOperation::Read(leader_epoch) => Call::Read(leader_epoch.0),
         StateOperation::Write(write) => Call::Write(state_to_message(write)),

@@ -25,4 +25,6 @@ pub use mirrored::copy_start;
 pub use operations::{FreshState, ShareStateCluster, ShareStateRequest, ShareStateResponse, StateOperation};
 pub use record::{RecordKey, ShareSnapshotValue, ShareUpdateValue};
 pub use shard::{ShareStateSettings, ShareStateShard};
-pub use state::{NO_START_OFFSET, SharePartitionKey, ShareState, StateBatch, StateMarks, StateWrite, Tenures};
+pub use state::{
+    INHERITED_START_OFFSET, NO_START_OFFSET, SharePartitionKey, ShareState, StateBatch, StateMarks, StateWrite, Tenures,
+};

@@ -12,7 +12,7 @@ pub trait ShareStateCluster {
     /// The number of a topic's partitions, or `None` if the topic doesn't exist.
     fn partition_count(&self, topic_id: TopicId) -> Option<i32>;
 
-    /// Whether the topic is deleted, and an undelete may still need its start offsets.
+    /// Whether the topic is gone, and a successor may still need its states.
     fn is_kept(&self, _topic_id: TopicId) -> bool {
         false
     }
@@ -43,6 +43,8 @@ pub struct FreshState {
 pub enum StateOperation {
     /// Makes the state unless there is one. Answers with the summary of the state that is stored then.
     Create(FreshState),
+    /// As `Create`, with the state that [`ShareState::for_successor`] has made.
+    Inherit(ShareState),
     /// Replaces the state, unless it has this state epoch already. A higher stored epoch refuses the request.
     Reset(FreshState),
     /// Answers with the state, and fences the leaders before this leader epoch.
@@ -117,7 +119,8 @@ impl Subject<'_> {
         }
         match (operation, self.entry) {
             (StateOperation::Summarize, entry) => Ok((None, entry.map(Entry::summary))),
-            (StateOperation::Create(_), Some(entry)) => Ok(self.keep(entry)),
+            (StateOperation::Create(_) | StateOperation::Inherit(_), Some(entry)) => Ok(self.keep(entry)),
+            (StateOperation::Inherit(state), None) => self.store(state, cluster),
             (StateOperation::Reset(fresh), Some(entry)) if fresh.state_epoch <= entry.stored.state.state_epoch => {
                 let is_repeated = fresh.state_epoch == entry.stored.state.state_epoch;
                 is_repeated.then(|| self.keep(entry)).ok_or(ErrorCode::FencedStateEpoch)
@@ -144,10 +147,6 @@ impl Subject<'_> {
     }
 
     fn begin(&self, fresh: FreshState, cluster: &dyn ShareStateCluster) -> Decision {
-        let count = cluster.partition_count(self.key.partition.topic_id).unwrap_or(0);
-        if !(0..count).contains(&self.key.partition.partition.0) {
-            return Err(ErrorCode::UnknownTopicOrPartition);
-        }
         let tenures = self
             .entry
             .map(|entry| entry.stored.state.marks.tenures)
@@ -156,8 +155,23 @@ impl Subject<'_> {
             marks: StateMarks { tenures, ..fresh.marks },
             ..ShareState::fresh(fresh.state_epoch, fresh.start_offset)
         };
-        let record = snapshot(self.key, self.entry, state.clone(), self.now, self.now);
-        Ok((Some(record), Some(state)))
+        self.store(state, cluster)
+    }
+
+    fn store(&self, state: ShareState, cluster: &dyn ShareStateCluster) -> Decision {
+        let count = cluster.partition_count(self.key.partition.topic_id).unwrap_or(0);
+        if !(0..count).contains(&self.key.partition.partition.0) {
+            return Err(ErrorCode::UnknownTopicOrPartition);
+        }
+        if !state.batches.iter().all(StateBatch::is_valid) {
+            return Err(ErrorCode::InvalidRequest);
+        }
+        let summary = ShareState {
+            batches: Vec::new(),
+            ..state
+        };
+        let record = snapshot(self.key, self.entry, state, self.now, self.now);
+        Ok((Some(record), Some(summary)))
     }
 
     fn read(&self, entry: &Entry, leader_epoch: LeaderEpoch) -> Decision {

@@ -8,6 +8,9 @@ use types::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPa
 /// that the start offset doesn't change.
 pub const NO_START_OFFSET: Offset = Offset(-1);
 
+/// In place of a new start offset: the partition keeps its state, or else gets that of the topic's predecessor.
+pub const INHERITED_START_OFFSET: Offset = Offset(-2);
+
 pub(super) const AVAILABLE: i8 = 0;
 pub(super) const ACKNOWLEDGED: i8 = 2;
 pub(super) const ARCHIVING: i8 = 3;
@@ -136,6 +139,24 @@ impl ShareState {
             batches: Vec::new(),
             marks: StateMarks::default(),
         }
+    }
+
+    /// This state for an undeleted or rescued partition, whose own records begin with `first_epoch`. With epoch 0 it has
+    /// begun without a log.
+    ///
+    /// The state is only about earlier epochs, so the leader cuts it to the log that has returned. The tenures stay,
+    /// because members may still hold records (ORD-2).
+    #[must_use]
+    pub fn for_successor(mut self, first_epoch: LeaderEpoch) -> Self {
+        let last = LeaderEpoch(first_epoch.0 - 1);
+        self.leader_epoch = self.leader_epoch.min(last);
+        if last == LeaderEpoch::NONE {
+            self.cut_to(Offset::ZERO);
+            self.marks.log_epoch = None;
+        } else {
+            self.marks.log_epoch = Some(self.marks.log_epoch.map_or(last, |own| own.min(last)));
+        }
+        self
     }
 
     /// Forgets the records from `end` on, because others take their offsets. Returns whether the state had any.

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition, Uuid};
 
-use super::StateOperation::{Close, Create, Cut, Delete, Read, Reset, Summarize, Write};
+use super::StateOperation::{Close, Create, Cut, Delete, Inherit, Read, Reset, Summarize, Write};
 use super::state::{ACKNOWLEDGED, ARCHIVED, ARCHIVING, AVAILABLE};
 use super::*;
 use crate::{CoordinatorRecord, CoordinatorShard, ReplyToken, Wait};
@@ -463,4 +463,21 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn a_successor_inherits_once_and_only_for_the_epochs_that_have_returned() {
+    let mut former = state(2, 3, &[batch(2, 2, AVAILABLE, 4), batch(3, 5, ACKNOWLEDGED, 1)]);
+    for (known, bound) in [(None, 2), (Some(1), 1), (Some(5), 2)] {
+        former.marks.log_epoch = known.map(LeaderEpoch);
+        let mut shell = Shell::new();
+        shell
+            .ask(0, Inherit(former.clone().for_successor(LeaderEpoch(3))))
+            .unwrap();
+        shell.ask(0, Inherit(state(9, 0, &[]))).unwrap();
+        let read = shell.ask(0, Read(LeaderEpoch(3))).unwrap().unwrap();
+        assert_eq!((read.start_offset, &read.batches), (Offset(2), &former.batches));
+        assert_eq!(read.marks.log_epoch, Some(LeaderEpoch(bound)));
+    }
+    assert_eq!(former.for_successor(LeaderEpoch(0)), ShareState::fresh(1, Offset::ZERO));
 }

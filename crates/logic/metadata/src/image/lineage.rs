@@ -1,6 +1,8 @@
 //! The identity of a topic across undeletes and rescues. Both give the topic a new id, because brokers rely on a deleted id
 //! never returning. Whatever is stored for the old id follows this link, and never the topic's name.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use types::{Offset, TopicId, TopicIdPartition};
 
@@ -43,9 +45,20 @@ impl MetadataImage {
 
     /// Whether the logs of a topic that has left the metadata may be served again, or already are.
     pub(crate) fn may_return(&self, topic: TopicId) -> bool {
-        !self.was_deleted(topic)
-            || self.kept_topic(topic).is_some()
-            || self.history.lineages.values().any(|earlier| earlier.contains(&topic))
+        !self.was_deleted(topic) || self.kept_topic(topic).is_some() || self.heirs(topic).next().is_some()
+    }
+
+    /// The existing and kept topics that have `former` among their predecessors.
+    pub fn heirs(&self, former: TopicId) -> impl Iterator<Item = TopicId> {
+        let lineages = self.history.lineages.iter();
+        lineages.filter_map(move |(id, earlier)| earlier.contains(&former).then_some(*id))
+    }
+
+    /// The topic with this id, or else an existing one that continues it.
+    #[must_use]
+    pub fn topic_or_heir(&self, id: TopicId) -> Option<&Arc<TopicImage>> {
+        self.topic_by_id(id)
+            .or_else(|| self.heirs(id).find_map(|heir| self.topic_by_id(heir)))
     }
 
     /// The record that makes `topic` the successor of the `former` topics, if the cluster's level has it.

@@ -117,12 +117,20 @@ async fn plan(brokers: &mut Brokers, group: &str, listed: &[ListedGroup], delete
         !chosen.is_empty(),
         "the coordinator doesn't know the undeleted topic, or you may not describe it"
     );
-    if chosen.values().all(|copy| copy.returns_by_itself) {
-        return Ok(Step::Returned(chosen.values().filter(|copy| copy.offset >= 0).count()));
+    let is_returned = chosen.values().all(|copy| copy.returns_by_itself);
+    let count = chosen.values().filter(|copy| copy.offset >= 0).count();
+    if !is_returned {
+        return Ok(Step::Commit(Box::new(
+            UndoPlan::new(brokers, group, listed, chosen).await?,
+        )));
     }
-    Ok(Step::Commit(Box::new(
-        UndoPlan::new(brokers, group, listed, chosen).await?,
-    )))
+    if chosen.values().any(|copy| copy.is_share) {
+        UndoPlan::new(brokers, group, listed, chosen)
+            .await?
+            .inherit_share_state(brokers)
+            .await?;
+    }
+    Ok(Step::Returned(count))
 }
 
 /// Commits in the partitions without an offset. `done` counts those that have the saved offset.

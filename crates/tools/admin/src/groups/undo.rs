@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context as _, Result, bail, ensure};
 use client::{epoch_ends_request, leaders};
 use coordinator::record::SaveCause;
+use coordinator::share_state::INHERITED_START_OFFSET;
 use metadata::proto::SavedOffset;
-use types::{LeaderEpoch, PartitionIndex, TopicName};
+use types::{ErrorCode, LeaderEpoch, PartitionIndex, TopicName};
 
 use super::commit::{ExpectedIds, commit_with_metadata};
 use super::listing::{ListedGroup, SHARE, listed_groups};
@@ -15,6 +16,7 @@ use super::reset::{ResetPartition, ResetPlan};
 use super::saved::SavedOffsets;
 use super::share::{alter_share_offsets_of, start_offsets};
 use crate::brokers::Brokers;
+use crate::error_advice::is_refused_with;
 use crate::message_fields::str_bytes;
 use crate::mirrors::counted;
 use crate::point_in_time::utc_text;
@@ -95,6 +97,12 @@ impl SavedOffsets {
             if copy.target_id.is_empty() {
                 warnings.insert(format!(
                     "the offsets of a deleted topic {} are left out; see `klamm topic list --deleted`",
+                    copy.topic
+                ));
+            } else if copy.is_share && copy.cause == SaveCause::TopicDeletion as i32 && copy.offset < 0 {
+                // The state of a deleted topic ends with the group's offsets in its successor.
+                warnings.insert(format!(
+                    "partitions of {} without a start offset from its deletion are left out",
                     copy.topic
                 ));
             } else {
@@ -183,11 +191,7 @@ impl UndoPlan {
             starts.insert(place.clone(), one.after);
             commits.insert(place, (one.after, str_bytes(metadata)));
         }
-        let ids = self
-            .chosen
-            .iter()
-            .map(|(place, copy)| (place.0.clone(), copy.target_id.clone()));
-        let expected = ExpectedIds(ids.collect());
+        let expected = self.expected_ids();
         if self.reset.is_share {
             alter_share_offsets_of(brokers, &self.reset.group, &starts, &expected).await?;
         } else {
@@ -195,6 +199,29 @@ impl UndoPlan {
         }
         self.reset.executed = true;
         Ok(())
+    }
+
+    /// In place of a reset, lets a share group inherit its whole state in a topic that was undeleted at level 5 or later.
+    /// It would at its first use, but its lag wouldn't show until then. This replaces no state, so it may be repeated.
+    pub async fn inherit_share_state(&self, brokers: &mut Brokers) -> Result<()> {
+        let starts = self
+            .chosen
+            .keys()
+            .map(|place| (place.clone(), INHERITED_START_OFFSET.0))
+            .collect();
+        match alter_share_offsets_of(brokers, &self.reset.group, &starts, &self.expected_ids()).await {
+            // The members' heartbeats do the same.
+            Err(error) if is_refused_with(&error, ErrorCode::NonEmptyGroup) => Ok(()),
+            result => result,
+        }
+    }
+
+    fn expected_ids(&self) -> ExpectedIds {
+        let ids = self
+            .chosen
+            .iter()
+            .map(|(place, copy)| (place.0.clone(), copy.target_id.clone()));
+        ExpectedIds(ids.collect())
     }
 }
 

@@ -77,9 +77,7 @@ async fn read(broker: &BrokerContext, access: &RequestAccess<'_>, call: Bytes) -
                 saved_ms: copy.saved_at.0,
                 deadline_ms: copy.deadline.0,
                 is_share: copy.state_epoch.is_some(),
-                returns_by_itself: copy.cause == SaveCause::TopicDeletion
-                    && copy.state_epoch.is_none()
-                    && image.successor(id.topic_id).is_some(),
+                returns_by_itself: copy.cause == SaveCause::TopicDeletion && image.successor(id.topic_id).is_some(),
                 after: Some(copy.after.0),
             })
     });

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use access::{Operation, Resource};
 use coordinator::ShareRefusal;
+use coordinator::share_state::INHERITED_START_OFFSET;
 use metadata::MetadataImage;
 use types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition};
+use wire::EXPECTED_TOPIC_TAG;
 use wire::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic as AskedTopic;
 use wire::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponsePartition as Partition, AlterShareGroupOffsetsResponseTopic as Topic,
@@ -50,6 +52,7 @@ async fn alter(
         let done = found
             .iter()
             .flatten()
+            .filter(|(_, offset)| *offset != INHERITED_START_OFFSET)
             .filter(|(id, _)| altered.get(id).is_some_and(|result| result.is_ok()));
         let targets: Vec<(i32, i64)> = done.map(|(id, offset)| (id.partition.0, offset.0)).collect();
         changes.reset_offsets(&body.group_id.0, &topic.topic_name.0, &targets);
@@ -83,13 +86,15 @@ fn find(access: &RequestAccess<'_>, image: &MetadataImage, asked: &AskedTopic) -
     let topic = image
         .topic(&asked.topic_name.0)
         .filter(|topic| is_expected(topic.id, &asked.unknown_tagged_fields));
+    let may_inherit = asked.unknown_tagged_fields.contains_key(&EXPECTED_TOPIC_TAG)
+        && topic.is_some_and(|topic| !image.predecessors(topic.id).is_empty());
     let found = asked.partitions.iter().map(|asked| {
         permitted?;
         let partition = PartitionIndex(asked.partition_index);
         let topic = topic.filter(|topic| topic.partition(partition).is_some());
         let topic_id = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?.id;
         // -1 asks the partition's leader to apply `share.auto.offset.reset` again.
-        if asked.start_offset < -1 {
+        if asked.start_offset < -1 && !(may_inherit && asked.start_offset == INHERITED_START_OFFSET.0) {
             return Err(ErrorCode::InvalidRequest);
         }
         Ok((TopicIdPartition { topic_id, partition }, Offset(asked.start_offset)))

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use access::{Operation, Resource};
 use coordinator::GroupRequest;
+use coordinator::record::Assignment;
 use coordinator::share_state::SharePartitionKey;
 use futures::future::join_all;
 use types::{ErrorCode, Offset, PartitionIndex, TopicIdPartition};
@@ -83,7 +84,13 @@ impl Lookup<'_> {
             Err(refusal) => return Err(refusal.error),
         };
         let image = self.broker.shared.image.load();
-        let topics = group.initialized.into_iter().filter_map(|(id, partitions)| {
+        // The group lists a rescued topic under its former id, until it uses the topic again.
+        let mut current = Assignment::new();
+        for (id, partitions) in group.initialized {
+            let id = image.topic_or_heir(id).map_or(id, |topic| topic.id);
+            current.entry(id).or_default().extend(partitions);
+        }
+        let topics = current.into_iter().filter_map(|(id, partitions)| {
             let name = &image.topic_by_id(id)?.name;
             let topic = AskedTopic::default()
                 .with_topic_name(wire_topic(name))

@@ -263,7 +263,7 @@ fn added_partitions_warn_of_the_ordered_groups_of_that_topic() {
 
 #[test]
 fn a_failing_record_that_fills_the_window_needs_care() {
-    let cluster = queue("-c klamm.share.order=key -c share.partition.max.record.locks=100");
+    let mut cluster = queue("-c klamm.share.order=key -c share.partition.max.record.locks=100");
     run(
         &cluster,
         &format!("produce jobs -p 1 --key-separator : {}", "k:v ".repeat(101)),
@@ -276,4 +276,80 @@ fn a_failing_record_that_fills_the_window_needs_care() {
     assert!(metrics.contains(series), "{metrics}");
     run(&cluster, &format!("{TAKE} -n 1"));
     assert_eq!(cluster.describe().unwrap()["needsCare"], json!([]));
+}
+
+const LATE_RETRIES: &str = "-c klamm.share.retry.delay.ms=300000";
+
+/// In a queue with [`LATE_RETRIES`], lets the record `a` fail once, and finishes the later `b`.
+fn half_done(cluster: Cluster) -> Cluster {
+    run(&cluster, "produce jobs -p 1 a b c");
+    assert_eq!(run(&cluster, &format!("{TAKE} --acknowledge release -n 1")), "a\n");
+    assert_eq!(run(&cluster, &format!("{TAKE} -n 1")), "b\n");
+    run(&cluster, "config alter group workers -c klamm.share.retry.delay.ms=0");
+    cluster
+}
+
+/// Checks that the group of [`half_done`] goes on, and that a new group with its name doesn't.
+fn assert_goes_on(cluster: &Cluster, topic: &str) {
+    let take = format!("consume {topic} --share -g workers -n 1");
+    partition_when(cluster, |partition| {
+        partition["topic"] == topic && partition["lag"] == 2
+    });
+    let first = json_of(cluster, &take);
+    assert_eq!(json!([first["value"], first["deliveryCount"]]), json!(["a", 2]));
+    assert_eq!(run(cluster, &take), "c\n");
+    run(cluster, "group delete workers");
+    run(
+        cluster,
+        "config alter group workers -c share.auto.offset.reset=earliest",
+    );
+    assert_eq!(json_of(cluster, &take)["deliveryCount"], 1);
+}
+
+#[test]
+fn a_share_group_continues_its_whole_state_in_an_undeleted_topic() {
+    let cluster = half_done(queue(LATE_RETRIES));
+    run(&cluster, "topic delete jobs --yes");
+    run(&cluster, "topic undelete jobs");
+    assert_goes_on(&cluster, "jobs");
+}
+
+#[test]
+fn a_share_group_continues_its_whole_state_in_a_rescued_topic() {
+    let cluster = queue(&format!("{LATE_RETRIES} -c share.auto.offset.reset=earliest"));
+    run(&cluster, "produce jobs x");
+    run(&cluster, "topic delete jobs --yes");
+    run(&cluster, "topic create jobs -p 2");
+    let cluster = half_done(cluster);
+    run(&cluster, "topic undelete jobs --replace");
+    wait_until("the replaced logs", 30, || {
+        let logs = json_of(&cluster, "log list");
+        Ok(logs
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|log| log["partition"] == 1)
+            .map(drop))
+    })
+    .unwrap();
+    run(&cluster, "log rescue jobs --as aside");
+    assert_goes_on(&cluster, "aside");
+}
+
+#[test]
+fn a_running_member_gets_the_backlog_of_an_undeleted_topic() {
+    let cluster = half_done(queue(LATE_RETRIES));
+    run(&cluster, "topic delete jobs --yes");
+    run(&cluster, "topic create jobs -p 2");
+    let member = Command::new(klamm_binary().unwrap())
+        .args(words(&format!("{TAKE} -n 2")))
+        .env("KLAMM_BOOTSTRAP", cluster.bootstrap())
+        .stdout(Stdio::piped())
+        .spawn();
+    let mut member = Killed(member.unwrap());
+    partition_when(&cluster, |partition| partition["members"] == 1);
+    run(&cluster, "topic undelete jobs --replace");
+    wait_until("the member's end", 60, || Ok(member.0.try_wait()?)).unwrap();
+    let printed = std::io::read_to_string(member.0.stdout.take().unwrap());
+    assert_eq!(printed.unwrap(), "a\nc\n");
 }

@@ -175,6 +175,7 @@ fn rescued_into<'a>(
     id: TopicId,
     cluster: &'a dyn ClusterView,
 ) -> impl Iterator<Item = TopicId> + 'a {
-    let topics = group.topics.initialized.keys().copied();
+    let (name, topics) = (cluster.name_of(id), group.topics.initialized.iter());
+    let topics = topics.filter_map(move |(former, topic)| (Some(&topic.name) == name.as_ref()).then_some(*former));
     topics.filter(move |former| *former != id && cluster.is_rescued_from(id, *former))
 }
