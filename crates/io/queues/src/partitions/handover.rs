@@ -12,6 +12,9 @@
 //! To get there, a leader *drains*: it only takes acknowledgements. Clients drop their unsent ones when they learn of a
 //! new leader. So a broker that stops drains before its leaderships move. An election or a move gives no warning, and
 //! the deposed leader then keeps the news from its members for a while.
+//!
+//! A member's fetch at the new leader proves nothing. franz-go always fetches ahead. Java 4.3 does so while it renews
+//! locks, and whenever records arrive between a poll's look at its empty buffer and that poll's `ShareFetchEvent`.
 
 use std::time::Duration;
 
