@@ -56,7 +56,7 @@ fn queue(settings: &str) -> Cluster {
 /// Waits until the description of partition 1 fulfils the condition, and returns it.
 fn partition_when(cluster: &Cluster, is_reached: impl Fn(&Value) -> bool) -> Value {
     wait_until("the state of jobs-1", 30, || {
-        let partition = json_of(cluster, "group describe workers")[0]["partitions"][1].take();
+        let partition = json_of(cluster, "group describe workers")[0]["partitions"][1].clone();
         anyhow::ensure!(is_reached(&partition), "{partition}");
         Ok(Some(partition))
     })
