@@ -28,6 +28,16 @@ pub struct SourceGroup {
 }
 
 impl SourceGroup {
+    /// Whether the source has answered, and has given no offset in the partition.
+    #[must_use]
+    pub fn lacks(&self, partition: &TopicPartition) -> bool {
+        self.error.is_none()
+            && self
+                .offsets
+                .get(partition)
+                .is_none_or(|(offset, _)| *offset < Offset::ZERO)
+    }
+
     /// What the source's side says against a move.
     #[must_use]
     pub fn gap(&self) -> Option<GroupGap> {
@@ -135,6 +145,8 @@ pub enum GroupGap {
     CommittedLower(TopicPartition),
     /// A client has committed a higher offset here.
     CommittedHigher(TopicPartition),
+    /// The source has no offset, and the mirror may not remove the one here.
+    OnlyHere(TopicPartition),
     /// It has members and offsets of its own here.
     Moved,
     /// The coordinator can't store the offsets.
@@ -259,6 +271,11 @@ impl GroupGap {
                 subject,
                 format!("it has committed a higher offset in {partition} here than on the source"),
                 format!("unless it has moved already, it would skip records: {trial}"),
+            )),
+            Self::OnlyHere(partition) => before_move(note(
+                subject,
+                format!("it has an offset in {partition} here, and the source shows none"),
+                "unless it has moved already, it may skip records: delete the group here, and the mirror copies what the source has",
             )),
             Self::Moved if is_moving => unchecked(
                 subject,

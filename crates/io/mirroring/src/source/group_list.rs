@@ -50,7 +50,7 @@ impl GroupKind {
 }
 
 /// The groups of one coordinator, by id.
-pub(super) type Listed = BTreeMap<String, GroupKind>;
+pub(crate) type Listed = BTreeMap<String, GroupKind>;
 
 /// The groups of a source.
 #[derive(Debug, Default)]

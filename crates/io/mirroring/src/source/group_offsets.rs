@@ -1,14 +1,15 @@
 //! Asks a source's coordinators for the offsets of their groups, and for the topics that the members read.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use client::checked;
 use coordinator::subscribed_topics;
 use futures::future::{join_all, try_join_all};
-use mirror::SourceGroup;
 use mirror::finding::unchecked;
+use mirror::{SourceGroup, SourceMetadata};
 use types::{ErrorCode, Offset, PartitionIndex, TopicName, TopicPartition};
 use wire::SHARE_WINDOW_TAG;
 use wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
@@ -37,6 +38,14 @@ const OFFSET_BYTES: usize = 128;
 
 /// Groups by id.
 pub(crate) type SourceGroups = BTreeMap<String, SourceGroup>;
+
+/// The answer of a group's only coordinator.
+#[derive(Debug)]
+pub(crate) struct ProvenGroup {
+    pub(crate) group: SourceGroup,
+    /// The coordinator's view of the topics, after its answer. It leaves out the offsets of deleted and hidden topics.
+    pub(crate) metadata: Arc<SourceMetadata>,
+}
 
 /// A partition's index, error code, offset and metadata, in any version of OffsetFetch.
 type Row<'a> = (i32, i16, i64, Option<&'a str>);
@@ -87,6 +96,41 @@ impl Source {
             }
         }
         all
+    }
+
+    /// Asks every broker for the groups, whether it lists them or not. A group is missing unless one broker answers for
+    /// it, and all others say that they aren't its coordinator.
+    pub(crate) async fn ask_all_brokers(
+        &self,
+        groups: &Listed,
+        topics: &BTreeSet<TopicName>,
+    ) -> Result<BTreeMap<String, ProvenGroup>, Refusal> {
+        let reading = &Reading {
+            source: self,
+            topics,
+            is_check: false,
+            bytes: AtomicUsize::new(0),
+        };
+        let brokers = self.metadata(Some(&[])).await?.brokers;
+        let calls: Vec<_> = brokers
+            .values()
+            .map(|address| async move {
+                let groups = reading.groups_at(address, groups).await?;
+                Ok::<_, Refusal>((groups, Arc::new(self.metadata_at(address, topics).await?)))
+            })
+            .collect();
+        let (mut all, mut doubted) = (BTreeMap::new(), BTreeSet::new());
+        for (mut groups, metadata) in try_join_all(calls).await? {
+            groups.retain(|_, group| group.error != Some(ErrorCode::NotCoordinator));
+            for (id, group) in groups {
+                let metadata = Arc::clone(&metadata);
+                if group.error.is_some() || all.insert(id.clone(), ProvenGroup { group, metadata }).is_some() {
+                    doubted.insert(id);
+                }
+            }
+        }
+        all.retain(|id, _| !doubted.contains(id));
+        Ok(all)
     }
 }
 

@@ -10,7 +10,7 @@ mod security;
 mod topics;
 
 pub(super) use cluster::{CALL_TIMEOUT, Source};
-pub(super) use group_list::{GroupList, PROBE};
+pub(super) use group_list::{GroupKind, GroupList, PROBE};
 pub(super) use group_offsets::SourceGroups;
 pub(super) use offsets::{list_offsets_request, listed_offsets};
 pub(super) use reads::THROTTLE_MAX;

@@ -16,7 +16,9 @@ use types::{BrokerId, ErrorCode, LeaderEpoch, TopicName};
 use wire::OwnCall;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::metadata_response::MetadataResponseTopic;
-use wire::messages::{DescribeClusterRequest, DescribeConfigsRequest, DescribeLogDirsRequest, MetadataRequest};
+use wire::messages::{
+    DescribeClusterRequest, DescribeConfigsRequest, DescribeLogDirsRequest, MetadataRequest, MetadataResponse,
+};
 
 use super::Source;
 use crate::refusal::{Refusal, carried};
@@ -46,8 +48,21 @@ impl Source {
             .await
     }
 
+    /// One broker's view of the topics.
+    pub(super) async fn metadata_at(
+        &self,
+        address: &str,
+        topics: &BTreeSet<TopicName>,
+    ) -> Result<SourceMetadata, Refusal> {
+        let names: Vec<&str> = topics.iter().map(TopicName::as_str).collect();
+        self.take_metadata(self.call(address, &metadata_request(Some(&names)), i16::MAX).await?)
+    }
+
     async fn read_metadata(&self, request: &MetadataRequest) -> Result<SourceMetadata, Refusal> {
-        let response = self.call_any(request, i16::MAX).await?;
+        self.take_metadata(self.call_any(request, i16::MAX).await?)
+    }
+
+    fn take_metadata(&self, response: MetadataResponse) -> Result<SourceMetadata, Refusal> {
         if !(1..=BROKERS_MAX).contains(&response.brokers.len()) {
             let message = format!(
                 "the source names {} brokers, and a mirror takes 1 to {BROKERS_MAX}",

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use client::LATEST;
 use coordinator::{
-    ComparedLog, GroupRequest, GroupResponse, LowerOffsetsRequest, OffsetFetchRequest, OffsetToCopy, Stability,
+    ComparedLog, GroupRequest, GroupResponse, HeldOffset, LowerOffsetsRequest, OffsetFetchRequest, OffsetToCopy,
+    Stability,
 };
 use futures::future::join_all;
 use metadata::proto::mirror_call::Call;
@@ -20,6 +21,7 @@ use replicas::OFFSETS_TOPIC;
 use tokio::time::{Instant, sleep};
 use types::{ErrorCode, Offset, PartitionIndex, TimestampMs, TopicName, TopicPartition};
 
+use super::removed_offsets::Surplus;
 use super::shards::Shard;
 use super::share_groups::copy_share_groups;
 use crate::calls::{Asked, Selected, statuses};
@@ -30,7 +32,7 @@ use crate::source::{GroupList, Source, SourceGroups};
 const PATIENCE: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(100);
 
-type Logs = BTreeMap<TopicPartition, ComparedLog>;
+pub(super) type Logs = BTreeMap<TopicPartition, ComparedLog>;
 
 /// Has all coordinators copy their groups now. Returns what is missing, and a fingerprint of the source's commits.
 pub(crate) async fn compare_groups(asked: &Asked<'_>, only: &[String], demand: Demand) -> (Vec<MirrorFinding>, u64) {
@@ -119,7 +121,7 @@ impl Round<'_> {
         if self.topics.is_empty() || !self.has_offsets_topic().await? {
             return Ok(SyncedGroups::default());
         }
-        let shards = Shard::all_of(mirrors);
+        let mut shards = Shard::all_of(mirrors);
         if shards.is_empty() {
             return Ok(SyncedGroups::default());
         }
@@ -137,12 +139,14 @@ impl Round<'_> {
         }
         let wanted = self.fit_to_source(&mut groups).await?;
         self.add_own_partitions(&mut groups).await?;
-        let logs = self.wait_for_logs(&wanted).await;
+        let surplus = Surplus::find(mirrors, &mut shards, &|held| self.is_missing(held, &groups)).await;
+        let logs = self.wait_for_logs(&wanted, !surplus.is_empty()).await;
         let (shared, groups): (SourceGroups, SourceGroups) = groups.into_iter().partition(|(_, group)| group.is_share);
         let starts: Vec<_> = self.by_shard(shared, &wanted, &logs).into_values().flatten().collect();
         let (outdated, offsets) = (self.outdated(&logs), self.by_shard(groups, &wanted, &logs));
-        let shards = self.store(&shards, &offsets, &outdated).await;
+        let stored = self.store(&shards, &offsets, &outdated).await;
         self.gaps.extend(copy_share_groups(mirrors, &starts).await);
+        self.gaps.extend(surplus.remove(self.source, &shards, &logs).await);
         for (_, gap) in &mut self.gaps {
             if let GroupGap::Lagging(name) = gap
                 && is_stopped(&self.topics, name)
@@ -150,7 +154,21 @@ impl Round<'_> {
                 *gap = GroupGap::Stopped(name.clone());
             }
         }
-        Ok(SyncedGroups { shards, fingerprint })
+        Ok(SyncedGroups {
+            shards: stored,
+            fingerprint,
+        })
+    }
+
+    /// Whether this round should have read the offset on the source, and hasn't.
+    fn is_missing(&self, held: &HeldOffset, groups: &SourceGroups) -> bool {
+        let id = &*held.group_id;
+        groups
+            .get(id)
+            .map_or(self.findings.is_empty(), |group| group.lacks(&held.partition))
+            && self.topics.contains_key(&held.partition.topic)
+            && (self.only.is_empty() || self.only.contains(id))
+            && self.source.settings.groups.takes(id)
     }
 
     /// Creates `__consumer_offsets` here, once the source has a group.
@@ -281,8 +299,8 @@ impl Round<'_> {
     }
 
     /// The logs that may take offsets. A check gives those that have no problem a moment to reach the `wanted` offsets.
-    async fn wait_for_logs(&self, wanted: &BTreeMap<TopicPartition, Offset>) -> Logs {
-        if wanted.is_empty() && !self.topics.values().any(|(_, state)| state.is_adopted) {
+    async fn wait_for_logs(&self, wanted: &BTreeMap<TopicPartition, Offset>, has_surplus: bool) -> Logs {
+        if wanted.is_empty() && !has_surplus && !self.topics.values().any(|(_, state)| state.is_adopted) {
             return Logs::new();
         }
         let deadline = Instant::now() + PATIENCE;
@@ -340,10 +358,11 @@ impl Round<'_> {
                 .into_iter()
                 .map(|(partition, (offset, metadata))| OffsetToCopy {
                     group_id: Arc::clone(&group_id),
+                    // One reading isn't enough to remove an offset.
                     log: logs
                         .get(&partition)
                         .copied()
-                        .filter(|_| wanted.contains_key(&partition)),
+                        .filter(|_| wanted.contains_key(&partition) && (group.is_share || offset >= Offset::ZERO)),
                     partition,
                     offset,
                     metadata,

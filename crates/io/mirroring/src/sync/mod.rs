@@ -4,6 +4,7 @@ mod access;
 mod group_settings;
 mod groups;
 mod moving_groups;
+mod removed_offsets;
 mod rounds;
 mod shards;
 mod share_groups;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::{CopyOutcome, GroupRequest, GroupResponse, LowerOffsetsRequest, OffsetToCopy};
+use coordinator::{CopyOutcome, GroupRequest, GroupResponse, HeldOffset, LowerOffsetsRequest, OffsetToCopy};
 use futures::future::join_all;
 use metadata::proto::{MirrorCut, MirrorFinding};
 use mirror::GroupGap;
@@ -67,6 +67,13 @@ impl<'a> Shard<'a> {
             .into_iter()
             .map(|((group, _), gap)| (group.to_owned(), gap))
             .collect())
+    }
+
+    pub(super) async fn held(self) -> Result<Vec<HeldOffset>, ErrorCode> {
+        match self.ask(GroupRequest::HeldOffsets(())).await? {
+            GroupResponse::HeldOffsets(response) => response.0,
+            _ => Err(ErrorCode::UnknownServerError),
+        }
     }
 
     pub(super) async fn lower(self, request: &LowerOffsetsRequest) -> Result<(), ErrorCode> {

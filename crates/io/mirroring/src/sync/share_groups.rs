@@ -14,7 +14,7 @@ use crate::Mirrors;
 
 /// The groups that are copied together, and the states that each of them reads together.
 const GROUPS_AT_ONCE: usize = 32;
-const STATES_AT_ONCE: usize = 128;
+pub(super) const STATES_AT_ONCE: usize = 128;
 
 /// Copies `offsets`, in which those of one group follow each other. Returns the first gap of each kind that a group has.
 pub(super) async fn copy_share_groups(mirrors: &Mirrors, offsets: &[OffsetToCopy]) -> Vec<(String, GroupGap)> {

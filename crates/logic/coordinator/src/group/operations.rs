@@ -118,6 +118,10 @@ operations! {
     CopyOffsets(offsets: Vec<OffsetToCopy>) -> CopyOffsetsResponse {
         shard.copy_offsets(now, token, &offsets, cluster)
     }
+    /// The offsets that a mirror compares with its source's, to find those that the source has removed.
+    HeldOffsets(_request: ()) -> HeldOffsetsResponse {
+        shard.held_offsets(token, cluster)
+    }
     /// Lowers the offsets beyond the ends of mirrored partitions.
     LowerOffsets(request: LowerOffsetsRequest) -> LowerOffsetsResponse {
         shard.lower_offsets(token, &request, cluster)

@@ -48,7 +48,9 @@ pub fn copy_start(
     ((held.is_none() || offset != start).then_some(offset), outcome)
 }
 
-fn is_changed_here(state: &ShareState, topic: MirroredTopic) -> bool {
+/// Whether a client has changed the state since the mirror's start.
+#[must_use]
+pub fn is_changed_here(state: &ShareState, topic: MirroredTopic) -> bool {
     // Below level 4, leaders have left no marks.
     let is_unmarked =
         state.marks.log_epoch.is_none() && state.leader_epoch != LeaderEpoch::NONE && state.start_offset > Offset::ZERO;

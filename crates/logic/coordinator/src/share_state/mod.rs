@@ -21,7 +21,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use mirrored::copy_start;
+pub use mirrored::{copy_start, is_changed_here};
 pub use operations::{FreshState, ShareStateCluster, ShareStateRequest, ShareStateResponse, StateOperation};
 pub use record::{RecordKey, ShareSnapshotValue, ShareUpdateValue};
 pub use shard::{ShareStateSettings, ShareStateShard};

@@ -40,10 +40,10 @@ pub use invariants::BrokenInvariant;
 pub use list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 pub use offsets::{
     CommittedTopic, ComparedLog, CompleteTransactionResponse, CopyOffsetsResponse, CopyOutcome, FetchedOffset,
-    LowerOffsetsRequest, LowerOffsetsResponse, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
-    OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit, OffsetToCopy, PartitionResult,
-    SaveStartsRequest, SaveStartsResponse, SavedGroupsResponse, SavedOffsetsResponse, Stability, StartToSave,
-    TopicPartitions, TxnOffsetCommitResponse,
+    HeldOffset, HeldOffsetsResponse, LowerOffsetsRequest, LowerOffsetsResponse, OffsetCommitRequest,
+    OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse,
+    OffsetToCommit, OffsetToCopy, PartitionResult, SaveStartsRequest, SaveStartsResponse, SavedGroupsResponse,
+    SavedOffsetsResponse, Stability, StartToSave, TopicPartitions, TxnOffsetCommitResponse,
 };
 pub use share::{
     AlterShareOffsetsRequest, AlterShareOffsetsResponse, DeleteShareOffsetsRequest, DeleteShareOffsetsResponse,

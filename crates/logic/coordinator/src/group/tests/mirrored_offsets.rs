@@ -147,6 +147,25 @@ fn a_copy_follows_the_source_up_to_the_replicated_records() {
 }
 
 #[test]
+fn only_a_copy_that_no_member_uses_is_removed() {
+    let shell = &mut mirrored();
+    copy(shell, 50, 90);
+    let unproven = OffsetToCopy {
+        log: None,
+        ..source(shell, -1, 90)
+    };
+    send(shell, vec![unproven]).unwrap();
+    assert_eq!(held(shell), Some(50));
+    assert_eq!(copy(shell, -1, 90), (Complete, None));
+    copy(shell, 50, 90);
+    shell.join(join("", "a"));
+    shell.pass(6_000);
+    assert_eq!(copy(shell, -1, 90), (InUse, Some(50)));
+    start(shell, 8, true);
+    assert_eq!(copy(shell, -1, 90).1, Some(50));
+}
+
+#[test]
 fn an_unchanged_offset_is_not_written_again() {
     for replicated in [30, 90] {
         let shell = &mut mirrored();

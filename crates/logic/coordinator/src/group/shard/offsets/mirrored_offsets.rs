@@ -14,12 +14,14 @@ use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId
 
 use super::deleted_topics::is_of_deleted_topic;
 use crate::encoding::MAX_STRING_BYTES;
-use crate::group::record::{CommittedOffset, MirrorMark, RecordKey};
+use crate::group::record::{CommittedOffset, MirrorMark, RecordKey, SaveCause};
 use crate::group::shard::GroupShard;
 use crate::{ClusterView, CoordinatorRecord, CoordinatorResponse, GroupEffects, MirroredTopic, ReplyToken};
 
 /// A decision adds no record once its batch has this size.
 const BATCH_BYTES: usize = 256 << 10;
+/// The size of an offset that is saved for an undo, without its texts.
+const SAVED_BYTES: usize = 128;
 
 /// A mirrored log whose end was compared with the source's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +43,7 @@ pub struct OffsetToCopy {
     pub group_id: Arc<str>,
     /// The partition.
     pub partition: TopicPartition,
-    /// The next offset to read, or -1 if the source has none.
+    /// The next offset to read, or -1 if the source has none. With `log`, -1 removes an earlier copy.
     pub offset: Offset,
     /// The client's text. Kafka Streams keeps its stream time there.
     pub metadata: String,
@@ -120,6 +122,31 @@ impl CoordinatorResponse for LowerOffsetsResponse {
     }
 }
 
+/// A group's offset in a mirrored partition, unless a consumer has committed it since the mirror's start.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HeldOffset {
+    /// The group.
+    pub group_id: Arc<str>,
+    /// The partition.
+    pub partition: TopicPartition,
+    /// The partition's topic.
+    pub topic: MirroredTopic,
+    /// Whether it is a share group. Only its state tells whether it has a start offset, and who has set it.
+    pub is_share: bool,
+    /// Whether it is a copy that ends with the source's offset.
+    pub is_removable: bool,
+}
+
+/// The offsets of one shard. Those of one group follow each other.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HeldOffsetsResponse(pub Result<Vec<HeldOffset>, ErrorCode>);
+
+impl CoordinatorResponse for HeldOffsetsResponse {
+    fn with_error(self, error: ErrorCode) -> Self {
+        Self(Err(error))
+    }
+}
+
 /// Where an offset of a mirrored topic comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Author {
@@ -158,6 +185,12 @@ impl Batch {
         self.records.push(CoordinatorRecord::put(key, value));
     }
 
+    fn remove(&mut self, (group_id, topic, partition): Key<'_>, held: &CommittedOffset) {
+        let key = RecordKey::encode_offset_commit(group_id, topic, partition);
+        self.bytes += 2 * key.len() + held.metadata.len() + SAVED_BYTES;
+        self.records.push(CoordinatorRecord::tombstone(key));
+    }
+
     fn is_full(&self) -> bool {
         self.bytes >= BATCH_BYTES
     }
@@ -186,8 +219,65 @@ impl GroupShard {
             self.schedule_expiry(now);
         }
         let mut effects = GroupEffects::read(token, CopyOffsetsResponse(Ok(outcomes)));
-        effects.records = batch.records;
+        let (removals, copies): (Vec<_>, Vec<_>) = batch.records.into_iter().partition(|record| record.value.is_none());
+        effects.records = removals;
+        // The source may have lost the offsets by accident.
+        let mut effects = self.with_copies(now, SaveCause::Deletion, None, effects, cluster);
+        effects.records.extend(copies);
         effects
+    }
+
+    /// Lists the offsets that the source should have, too.
+    pub fn held_offsets(&self, token: ReplyToken, cluster: &dyn ClusterView) -> GroupEffects {
+        let mut all = Vec::new();
+        for (id, group) in self.groups.iter() {
+            // A group that has moved still needs the copies for partitions in which it hasn't committed yet.
+            let has_moved = !group.is_empty() || self.has_own_commits(id, cluster);
+            let share = self.groups.share(id);
+            let held = |name: &TopicName, partition, topic, is_copy: bool| HeldOffset {
+                group_id: Arc::clone(id),
+                partition: TopicPartition {
+                    topic: name.clone(),
+                    partition,
+                },
+                topic,
+                is_share: share.is_some(),
+                is_removable: is_copy && !has_moved,
+            };
+            for (name, partitions) in self.offsets.get(id).into_iter().flatten() {
+                let Some(topic) = cluster.mirrored_topic(name) else {
+                    continue;
+                };
+                all.extend(partitions.iter().filter_map(|(index, offset)| {
+                    let author = Author::of(offset, topic);
+                    let is_valid =
+                        offset.offset >= Offset::ZERO && !is_of_deleted_topic(name, offset.topic_id, cluster);
+                    (is_valid && author != Author::Client).then(|| held(name, *index, topic, author == Author::Mirror))
+                }));
+            }
+            for (topic_id, listed) in share.into_iter().flat_map(|group| &group.topics.initialized) {
+                if let Some(topic) = cluster
+                    .mirrored_topic(&listed.name)
+                    .filter(|topic| topic.id == *topic_id)
+                {
+                    // No mark tells a copied start offset from one that is older than an adoption.
+                    let indexes = listed.partitions.iter();
+                    all.extend(indexes.map(|index| held(&listed.name, *index, topic, !topic.is_adopted)));
+                }
+            }
+        }
+        GroupEffects::read(token, HeldOffsetsResponse(Ok(all)))
+    }
+
+    fn has_own_commits(&self, group_id: &str, cluster: &dyn ClusterView) -> bool {
+        let mut topics = self.offsets.get(group_id).into_iter().flatten();
+        topics.any(|(name, partitions)| {
+            let topic = cluster.mirrored_topic(name);
+            partitions.values().any(|offset| match topic {
+                Some(topic) => Author::of(offset, topic) == Author::Client,
+                None => matches!(offset.mirror, None | Some(MirrorMark::Committed(_))),
+            })
+        })
     }
 
     fn copy_offset(
@@ -214,6 +304,10 @@ impl GroupShard {
             return CopyOutcome::Lagging;
         };
         let copy = held.filter(|held| Author::of(held, topic) == Author::Mirror);
+        if let Some(copy) = copy.filter(|_| source.offset < Offset::ZERO) {
+            batch.remove(key, copy);
+            return CopyOutcome::Complete;
+        }
         // A new leader's high watermark can be behind for a moment. That is no reason to rewind an earlier copy.
         let limit = copy.map_or(log.replicated, |copy| copy.offset.min(log.end).max(log.replicated));
         #[cfg(feature = "bugs")]
@@ -272,9 +366,10 @@ impl GroupShard {
                 && held.metadata == source.metadata
                 && source.log.is_none_or(|log| held.offset <= log.end)
         };
+        let may_remove = source.log.is_some() && held.is_some_and(|held| Author::of(held, topic) == Author::Mirror);
         match held.map(|held| (Author::of(held, topic), held)) {
             Some((Author::Client, held)) => Some(CopyOutcome::of_own(held.offset, source.offset, is_read())),
-            _ if source.offset < Offset::ZERO => Some(CopyOutcome::Complete),
+            _ if source.offset < Offset::ZERO && !may_remove => Some(CopyOutcome::Complete),
             Some((Author::Mirror, held)) if is_same(held) => Some(CopyOutcome::Complete),
             // A later record would replace the transaction's offset, even if the transaction commits.
             _ if is_pending => Some(CopyOutcome::Pending),

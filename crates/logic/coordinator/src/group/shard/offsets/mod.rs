@@ -15,7 +15,8 @@ pub use complete_transaction::CompleteTransactionResponse;
 pub use deleted_topics::CommittedTopic;
 pub(super) use deleted_topics::is_of_deleted_topic;
 pub use mirrored_offsets::{
-    ComparedLog, CopyOffsetsResponse, CopyOutcome, LowerOffsetsRequest, LowerOffsetsResponse, OffsetToCopy,
+    ComparedLog, CopyOffsetsResponse, CopyOutcome, HeldOffset, HeldOffsetsResponse, LowerOffsetsRequest,
+    LowerOffsetsResponse, OffsetToCopy,
 };
 pub use offset_commit::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit, PartitionResult};
 pub use offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};

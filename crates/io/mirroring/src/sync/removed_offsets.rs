@@ -1,0 +1,189 @@
+//! Removes the copies of offsets that the source no longer has, as after an undone reset or a deleted group (MIR-5).
+//!
+//! A missing offset is no proof: the source also leaves out hidden groups, and the offsets of a deleted topic. So the
+//! group's coordinator must confirm it, and the partition must follow the source. An offset that stays is reported.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use coordinator::share_state::{NO_START_OFFSET, SharePartitionKey, is_changed_here};
+use coordinator::{HeldOffset, OffsetToCopy};
+use futures::future::join_all;
+use mirror::GroupGap;
+use types::{ErrorCode, Offset, TopicIdPartition};
+
+use super::groups::Logs;
+use super::shards::Shard;
+use super::share_groups::STATES_AT_ONCE;
+use crate::Mirrors;
+use crate::source::{GroupKind, Source};
+
+/// The offsets of this broker's groups that the source hasn't shown.
+#[derive(Debug)]
+pub(super) struct Surplus<'a> {
+    mirrors: &'a Mirrors,
+    /// Those of one group follow each other.
+    offsets: Vec<HeldOffset>,
+    gaps: BTreeMap<String, GroupGap>,
+}
+
+impl<'a> Surplus<'a> {
+    /// A shard that doesn't answer leaves `shards`, so that a check doesn't count it.
+    pub(super) async fn find(
+        mirrors: &'a Mirrors,
+        shards: &mut Vec<Shard<'_>>,
+        is_missing: &(dyn Fn(&HeldOffset) -> bool + Sync),
+    ) -> Self {
+        let calls: Vec<_> = shards.iter().map(|shard| shard.held()).collect();
+        let (answers, mut missing) = (join_all(calls).await, Vec::new());
+        for (shard, answer) in std::mem::take(shards).into_iter().zip(answers) {
+            if let Ok(held) = answer {
+                missing.extend(held.into_iter().filter(is_missing));
+                shards.push(shard);
+            }
+        }
+        let (shared, offsets): (Vec<_>, Vec<_>) = missing.into_iter().partition(|held| held.is_share);
+        let mut surplus = Self {
+            mirrors,
+            offsets,
+            gaps: BTreeMap::new(),
+        };
+        surplus.add_starts(&shared).await;
+        surplus
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.offsets.is_empty()
+    }
+
+    /// Returns a gap for each group that keeps such an offset.
+    pub(super) async fn remove(
+        mut self,
+        source: &Source,
+        shards: &[Shard<'_>],
+        logs: &Logs,
+    ) -> BTreeMap<String, GroupGap> {
+        self.keep_unless(
+            |held| held.is_removable,
+            |held| GroupGap::OnlyHere(held.partition.clone()),
+        );
+        self.keep_unless(
+            |held| held.topic.is_running && logs.contains_key(&held.partition),
+            |held| GroupGap::Lagging(held.partition.clone()),
+        );
+        if !self.is_empty() {
+            self.confirm(source).await;
+        }
+        let groups: Vec<&[HeldOffset]> = self
+            .offsets
+            .chunk_by(|left, right| left.group_id == right.group_id)
+            .collect();
+        for offsets in groups {
+            let Some(first) = offsets.first() else { continue };
+            let removed = if first.is_share {
+                self.remove_starts(&first.group_id, offsets).await
+            } else {
+                let index = self.mirrors.groups.partition_of(&first.group_id).ok();
+                let shard = shards.iter().find(|shard| Some(shard.index) == index);
+                remove_commits(shard, offsets, logs).await
+            };
+            if removed.is_none() {
+                self.gaps
+                    .insert(first.group_id.to_string(), GroupGap::Lagging(first.partition.clone()));
+            }
+        }
+        self.gaps
+    }
+
+    /// Adds the share-partitions that have a start offset. The offset 0 skips nothing, and a source needn't store it.
+    async fn add_starts(&mut self, shared: &[HeldOffset]) {
+        let mut moved = BTreeSet::new();
+        for chunk in shared.chunks(STATES_AT_ONCE) {
+            let keys = Vec::from_iter(
+                chunk
+                    .iter()
+                    .map(|held| SharePartitionKey::new(&*held.group_id, id_of(held))),
+            );
+            let calls: Vec<_> = keys.iter().map(|key| self.mirrors.share_leaders.summary(key)).collect();
+            for (held, state) in chunk.iter().zip(join_all(calls).await) {
+                match state {
+                    Ok(Some(state)) if state.start_offset > Offset::ZERO => {
+                        moved.extend(is_changed_here(&state, held.topic).then_some(&held.group_id));
+                        self.offsets.push(held.clone());
+                    }
+                    Ok(_) => {}
+                    Err(code) => {
+                        moved.insert(&held.group_id);
+                        self.gaps.insert(held.group_id.to_string(), GroupGap::Unstored(code));
+                    }
+                }
+            }
+        }
+        for held in &mut self.offsets {
+            held.is_removable &= !moved.contains(&held.group_id);
+        }
+    }
+
+    async fn confirm(&mut self, source: &Source) {
+        let (mut groups, mut topics) = (BTreeMap::new(), BTreeSet::new());
+        for held in &self.offsets {
+            let kind = if held.is_share {
+                GroupKind::Share
+            } else {
+                GroupKind::Empty
+            };
+            groups.insert(held.group_id.to_string(), kind);
+            topics.insert(held.partition.topic.clone());
+        }
+        let image = self.mirrors.image();
+        let proven = match source.ask_all_brokers(&groups, &topics).await {
+            Ok(proven) => proven,
+            Err(refusal) => return self.keep_unless(|_| false, |_| GroupGap::Refused(refusal.code)),
+        };
+        let is_removed = |held: &HeldOffset| {
+            let (name, found) = (&held.partition, proven.get(&*held.group_id));
+            found
+                .zip(image.mirror_topic(held.topic.id))
+                .is_some_and(|(found, state)| {
+                    let leader = found
+                        .metadata
+                        .leader(name.topic.as_str(), &state.source_topic_id, name.partition);
+                    leader.is_ok() && found.group.lacks(name)
+                })
+        };
+        self.keep_unless(is_removed, |held| GroupGap::OnlyHere(held.partition.clone()));
+    }
+
+    /// An offset that may not go stays with its group, which gets `gap`. A note hides no other gap.
+    fn keep_unless(&mut self, may_go: impl Fn(&HeldOffset) -> bool, gap: impl Fn(&HeldOffset) -> GroupGap) {
+        for held in self.offsets.extract_if(.., |held| !may_go(held)) {
+            if matches!(self.gaps.get(&*held.group_id), None | Some(GroupGap::OnlyHere(_))) {
+                self.gaps.insert(held.group_id.to_string(), gap(&held));
+            }
+        }
+    }
+
+    async fn remove_starts(&self, group_id: &str, offsets: &[HeldOffset]) -> Option<()> {
+        let starts = offsets.iter().map(|held| (id_of(held), NO_START_OFFSET)).collect();
+        let altered = self.mirrors.share_groups.alter(group_id, starts, true).await.ok()?;
+        altered.into_values().collect::<Result<(), ErrorCode>>().ok()
+    }
+}
+
+async fn remove_commits(shard: Option<&Shard<'_>>, offsets: &[HeldOffset], logs: &Logs) -> Option<()> {
+    let removals = Vec::from_iter(offsets.iter().map(|held| OffsetToCopy {
+        group_id: Arc::clone(&held.group_id),
+        partition: held.partition.clone(),
+        offset: Offset(-1),
+        metadata: String::new(),
+        log: logs.get(&held.partition).copied(),
+    }));
+    shard?.copy(&removals).await.ok()?.is_empty().then_some(())
+}
+
+fn id_of(held: &HeldOffset) -> TopicIdPartition {
+    TopicIdPartition {
+        topic_id: held.topic.id,
+        partition: held.partition.partition,
+    }
+}
