@@ -42,12 +42,12 @@ pub use fetch_response::{
 };
 pub use frame::{FrameError, FrameReader, FrameStep, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 pub use kafka_protocol::protocol;
-pub use metadata_response::{encode_metadata_response, encode_metadata_topic};
+pub use metadata_response::{ancestry_of, encode_metadata_response, encode_metadata_topic};
 pub use own_tags::{
-    ACTIVITY_TAG, BALANCE_TAG, CUT_OFF_TAG, EVENTS_TAG, EXPECTED_TOPIC_TAG, FAILED_LOGINS_TAG, FINDINGS_TAG,
-    HIDDEN_TOPICS_TAG, KEPT_TAG, MIRROR_TAG, MISFITS_TAG, NODE_LOGIN_TAG, OwnCall, POINT_TAG, SAVED_GROUPS_TAG,
-    SAVED_OFFSETS_TAG, SCHEMA_REGISTRY_TAG, SET_ASIDE_TAG, SHARE_WINDOW_TAG, SKIP_DAMAGE_TAG, STALE_VIEW_TAG,
-    UNREACHABLE_BROKER_TAG, USAGE_TAG, VERSIONS_TAG,
+    ACTIVITY_TAG, ANCESTRY_TAG, BALANCE_TAG, CUT_OFF_TAG, EVENTS_TAG, EXPECTED_TOPIC_TAG, FAILED_LOGINS_TAG,
+    FINDINGS_TAG, HIDDEN_TOPICS_TAG, KEPT_TAG, MIRROR_TAG, MISFITS_TAG, NODE_LOGIN_TAG, OwnCall, POINT_TAG,
+    SAVED_GROUPS_TAG, SAVED_OFFSETS_TAG, SCHEMA_REGISTRY_TAG, SET_ASIDE_TAG, SHARE_WINDOW_TAG, SKIP_DAMAGE_TAG,
+    STALE_VIEW_TAG, UNREACHABLE_BROKER_TAG, USAGE_TAG, VERSIONS_TAG,
 };
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};
 pub use response::{EncodeError, ResponseFrame, encode_response};

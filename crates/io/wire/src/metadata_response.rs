@@ -3,10 +3,12 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::Encodable;
+use metadata::proto::{Message as _, TopicAncestry};
 
 use crate::chain::Chain;
 use crate::messages::metadata_response::MetadataResponseTopic;
 use crate::messages::{ApiKey, MetadataResponse};
+use crate::own_tags::ANCESTRY_TAG;
 use crate::response::{EncodeError, ResponseFrame, encode_response, frame_size};
 use crate::varint;
 
@@ -14,6 +16,15 @@ const API_KEY: i16 = ApiKey::Metadata as i16;
 const FLEXIBLE_SINCE: i16 = 9;
 /// A smaller topic is copied into the frame, because a write takes only a few slices.
 const SHARED_BYTES_MIN: usize = 1_024;
+
+/// The predecessors of a topic, if the request had [`ANCESTRY_TAG`]. A malformed field names none.
+#[must_use]
+pub fn ancestry_of(topic: &MetadataResponseTopic) -> TopicAncestry {
+    let field = topic.unknown_tagged_fields.get(&ANCESTRY_TAG);
+    field
+        .and_then(|bytes| TopicAncestry::decode(&bytes[..]).ok())
+        .unwrap_or_default()
+}
 
 /// Encodes one topic for [`encode_metadata_response`].
 ///

@@ -52,6 +52,10 @@ pub const SHARE_WINDOW_TAG: i32 = 10_030;
 /// the `MirrorReply`.
 pub const MIRROR_TAG: i32 = 10_040;
 
+/// In a Metadata request, this tag asks for the topics' predecessors. In the response, each undeleted or rescued topic has
+/// the tag, and its value is a `TopicAncestry` of `proto/mirror_calls.proto`.
+pub const ANCESTRY_TAG: i32 = 10_520;
+
 /// In a DescribeCluster request, this tag has a `MisfitsCall` of `proto/misfits.proto`. In the response, its value is the
 /// `MisfitsReply`.
 pub const MISFITS_TAG: i32 = 10_310;

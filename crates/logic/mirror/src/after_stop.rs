@@ -37,7 +37,8 @@ impl AfterStop {
         if known.is_some_and(|topic| topic.partitions.len() <= name.partition.0.unsigned_abs() as usize) {
             return Ok(Self::Deleted);
         }
-        let is_same = source_topic_id.is_empty() || known.is_some_and(|topic| topic.id == source_topic_id);
+        let is_same = source_topic_id.is_empty()
+            || known.is_some_and(|topic| topic.id == source_topic_id || topic.succeeds(source_topic_id));
         match source.leader(name.topic.as_str(), &[], name.partition) {
             // Only a mirror raises an epoch by so much (MIR-4).
             Ok(leader) if leader.epoch > own => Ok(Self::Reversed),

@@ -15,11 +15,14 @@ pub const PASSED_BY_SOURCE: &str =
 /// The hint of the findings that hold up a move, but are normal before it.
 pub(crate) const STOP_CONSUMERS: &str = "before the group moves, stop its consumers on the source";
 
-/// The findings that rules tell apart. Released nodes and commands know them only by the two sentences above, so those
+/// The hint of a note about what `start --truncate` gives up to follow a successor. The command asks first.
+pub(crate) const GIVEN_UP: &str = "the mirror follows the source, and gives up what only this cluster has";
+
+/// The findings that rules tell apart. Released nodes and commands know them only by the sentences above, so those
 /// are a format, and must not be reworded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Meaning {
-    /// A start deletes all records of the partition.
+    /// A start deletes records without a cut.
     PassedBySource,
     /// The group is still in use on the source.
     ActiveOnSource,
@@ -32,7 +35,7 @@ impl Meaning {
     #[must_use]
     pub fn parse(text: &str, hint: &str) -> Self {
         match (text, hint) {
-            (PASSED_BY_SOURCE, _) => Self::PassedBySource,
+            (PASSED_BY_SOURCE, _) | (_, GIVEN_UP) => Self::PassedBySource,
             (_, STOP_CONSUMERS) => Self::ActiveOnSource,
             _ => Self::Other,
         }

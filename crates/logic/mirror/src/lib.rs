@@ -21,6 +21,7 @@ mod schema_keys;
 mod selection;
 mod settings;
 mod source;
+mod succession;
 mod topic_configs;
 mod users;
 
@@ -41,5 +42,6 @@ pub use settings::{
     KEYS as MIRROR_KEYS, MirrorSettings, SettingsError, altered_settings, is_mirror_key, shown_settings,
 };
 pub use source::{SourceLeader, SourceMetadata, SourceTopic, is_other_generation};
+pub use succession::{SucceededLog, Succession};
 pub use topic_configs::{ConfigChanges, SourceConfig, config_changes, undone_key};
 pub use users::{differing_quotas, missing_users};

@@ -28,6 +28,9 @@ pub enum Problem {
     /// The source's topic has another id.
     #[error("the topic was deleted on the source, and created again")]
     Recreated,
+    /// The source's topic has a successor, which the mirror doesn't follow yet.
+    #[error("the topic was undeleted or rescued on the source")]
+    Returned,
     /// The logs differ.
     #[error("the log has records that the source lacks")]
     Diverged,
@@ -66,6 +69,7 @@ impl Problem {
             Self::Refused(code) => *code == ErrorCode::TopicAuthorizationFailed,
             Self::Deleted
             | Self::Recreated
+            | Self::Returned
             | Self::Diverged
             | Self::Restored(_)
             | Self::MissedTombstone(_)
@@ -93,6 +97,9 @@ impl Problem {
             Self::Refused(_) => "give the mirror's user Read on the topic, on the source".to_owned(),
             Self::Deleted => format!("{keep}, and {anew} deletes them"),
             Self::Recreated => format!("{keep}. After {anew}, the mirror copies the new topic"),
+            Self::Returned => {
+                "the mirror follows it by itself, unless a finding about the topic says otherwise".to_owned()
+            }
             Self::Restored(_) => format!("{keep}. After {anew}, the mirror copies what the source has"),
             Self::Diverged => {
                 format!("{keep}. `klamm mirror start {which} --truncate` drops those that differ, and {anew} all")

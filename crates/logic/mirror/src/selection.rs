@@ -133,8 +133,7 @@ impl Standing {
         let Some(topic) = image.topic(name) else {
             return Self::New;
         };
-        let is_related =
-            image.has_same_origin(topic.id, &source.id) || topic.id.0.as_bytes()[..] == source.origin_id[..];
+        let is_related = source.is_related(image, topic.id);
         match image.mirror_topic(topic.id) {
             Some(state) if state.mirror != mirror && !state.is_stopped() => Self::OfMirror(state.mirror.clone()),
             Some(state) if state.is_running() && is_related => Self::Running,

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use metadata::MetadataImage;
 use metadata::control::SOURCE_EPOCH_MAX;
-use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex};
+use metadata::proto::TopicAncestry;
+use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TopicId};
 
 use crate::Problem;
 
@@ -27,12 +28,31 @@ pub struct SourceTopic {
     pub id: Bytes,
     /// The id of this cluster's topic, if the source is known to have copied it under another id.
     pub origin_id: Bytes,
+    /// The topics that it was undeleted or rescued from.
+    pub ancestry: TopicAncestry,
     /// Each partition's leader and leader epoch. The leader is -1 if there is none.
     pub partitions: Vec<(BrokerId, LeaderEpoch)>,
     /// The lowest number of replicas of a partition.
     pub replication_factor: usize,
     /// Whether the source has said that the mirror may not read it.
     pub is_read_denied: bool,
+}
+
+impl SourceTopic {
+    /// Whether it was undeleted or rescued from the topic with this id.
+    #[must_use]
+    pub fn succeeds(&self, id: &[u8]) -> bool {
+        !id.is_empty() && self.id != id && self.ancestry.predecessors.iter().any(|former| former == id)
+    }
+
+    /// Whether it has a common origin with this cluster's topic `own`.
+    #[must_use]
+    pub fn is_related(&self, image: &MetadataImage, own: TopicId) -> bool {
+        let mut ids = [&self.id, &self.origin_id]
+            .into_iter()
+            .chain(&self.ancestry.predecessors);
+        ids.any(|id| image.has_same_origin(own, id))
+    }
 }
 
 /// Whether two clusters with one id are known to be two: a restore keeps the id, and begins a new generation.
@@ -79,6 +99,7 @@ impl SourceMetadata {
     pub fn leader(&self, topic: &str, topic_id: &[u8], partition: PartitionIndex) -> Result<SourceLeader, Problem> {
         let topic = match self.topics.get(topic) {
             Some(Ok(topic)) if topic_id.is_empty() || topic.id == topic_id => topic,
+            Some(Ok(topic)) if topic.succeeds(topic_id) => return Err(Problem::Returned),
             Some(Ok(_)) => return Err(Problem::Recreated),
             Some(Err(ErrorCode::UnknownTopicOrPartition)) => return Err(Problem::Deleted),
             Some(Err(code)) => return Err(Problem::Refused(*code)),

@@ -13,12 +13,12 @@ use metadata::record::uuid_bytes;
 use mirror::{SourceConfig, SourceMetadata, SourceTopic};
 use rpc::PeerAddress;
 use types::{BrokerId, ErrorCode, LeaderEpoch, TopicName};
-use wire::OwnCall;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::metadata_response::MetadataResponseTopic;
 use wire::messages::{
     DescribeClusterRequest, DescribeConfigsRequest, DescribeLogDirsRequest, MetadataRequest, MetadataResponse,
 };
+use wire::{ANCESTRY_TAG, OwnCall, ancestry_of};
 
 use super::Source;
 use crate::refusal::{Refusal, carried};
@@ -39,12 +39,12 @@ impl Source {
     /// The brokers, and the named topics. Without names, all topics that the mirror's user may describe.
     pub(crate) async fn metadata(&self, topics: Option<&[TopicName]>) -> Result<SourceMetadata, Refusal> {
         let names: Option<Vec<&str>> = topics.map(|names| names.iter().map(TopicName::as_str).collect());
-        self.read_metadata(&metadata_request(names.as_deref())).await
+        self.read_metadata(metadata_request(names.as_deref())).await
     }
 
     /// All topics, with the permission to read them. That costs the source's authorizer work for each topic.
     pub(crate) async fn metadata_with_permissions(&self) -> Result<SourceMetadata, Refusal> {
-        self.read_metadata(&metadata_request(None).with_include_topic_authorized_operations(true))
+        self.read_metadata(metadata_request(None).with_include_topic_authorized_operations(true))
             .await
     }
 
@@ -58,8 +58,9 @@ impl Source {
         self.take_metadata(self.call(address, &metadata_request(Some(&names)), i16::MAX).await?)
     }
 
-    async fn read_metadata(&self, request: &MetadataRequest) -> Result<SourceMetadata, Refusal> {
-        self.take_metadata(self.call_any(request, i16::MAX).await?)
+    async fn read_metadata(&self, request: MetadataRequest) -> Result<SourceMetadata, Refusal> {
+        let request = request.with_unknown_tagged_field(ANCESTRY_TAG, Bytes::new());
+        self.take_metadata(self.call_any(&request, i16::MAX).await?)
     }
 
     fn take_metadata(&self, response: MetadataResponse) -> Result<SourceMetadata, Refusal> {
@@ -166,7 +167,7 @@ impl Source {
         let is_foreign = |name: &str, topic: &SourceTopic| {
             image
                 .topic(name)
-                .is_some_and(|own| !image.is_mirrored(own.id) && !image.has_same_origin(own.id, &topic.id))
+                .is_some_and(|own| !image.is_mirrored(own.id) && !topic.is_related(image, own.id))
         };
         let has_foreign = metadata
             .topics
@@ -223,6 +224,7 @@ fn source_topic(mut topic: MetadataResponseTopic) -> Result<SourceTopic, ErrorCo
     }
     Ok(SourceTopic {
         origin_id: Bytes::new(),
+        ancestry: ancestry_of(&topic),
         id: Some(topic.topic_id)
             .filter(|id| !id.is_nil())
             .map(uuid_bytes)

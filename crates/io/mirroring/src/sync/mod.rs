@@ -8,6 +8,7 @@ mod removed_offsets;
 mod rounds;
 mod shards;
 mod share_groups;
+mod successors;
 mod topics;
 
 pub(super) use access::{compare_access, copy_acls, find_fences, find_leftovers};

@@ -10,6 +10,7 @@ use mirror::finding::{blocking, note, unchecked};
 use mirror::{Pattern, SourceMetadata, SourceTopic, Standing, config_changes, settle_schema_keys};
 use types::{ErrorCode, TopicName};
 
+use super::successors::{check_successors, followed_predecessor};
 use crate::Mirrors;
 use crate::refusal::Refusal;
 use crate::running::{Setup, change_mirror};
@@ -26,7 +27,7 @@ pub(crate) struct TopicPlan {
     pub(crate) findings: Vec<MirrorFinding>,
     /// The new topics that may have records outside the source's disks.
     pub(crate) tiered: BTreeSet<String>,
-    adopts: bool,
+    pub(super) adopts: bool,
 }
 
 /// Copies the running topics that match `topics`, and the new ones that the mirror's rules take.
@@ -119,7 +120,8 @@ impl TopicPlan {
             let has_grown = image
                 .topic(name)
                 .is_none_or(|own| own.partitions.len() < topic.partitions.len());
-            if standing != Standing::Running || has_grown || !changes.set.is_empty() || !changes.removed.is_empty() {
+            let is_new = standing != Standing::Running || followed_predecessor(&image, name, topic).is_some();
+            if is_new || has_grown || !changes.set.is_empty() || !changes.removed.is_empty() {
                 let factor = settings
                     .replication_factor
                     .map_or_else(|| replication_factor(mirrors, &image, topic), i64::from);
@@ -127,6 +129,7 @@ impl TopicPlan {
                     name: name.to_owned(),
                     source_topic_id: topic.id.clone(),
                     origin_id: topic.origin_id.clone(),
+                    predecessors: topic.ancestry.predecessors.clone(),
                     source_epochs: topic.partitions.iter().map(|(_, epoch)| epoch.0).collect(),
                     replication_factor: factor.try_into().unwrap_or(1),
                     configs: changes.set,
@@ -137,6 +140,7 @@ impl TopicPlan {
             }
         });
         described.await?;
+        check_successors(mirrors, mirror, (source, metadata), &mut plan).await;
         plan.findings.extend(
             left_out
                 .iter()
@@ -156,7 +160,9 @@ impl TopicPlan {
             partitions.entry(&cut.topic).or_default().push(cut.partition);
         }
         for (topic, _) in &mut self.topics {
-            topic.diverged = partitions.remove(topic.name.as_str()).unwrap_or_default();
+            topic
+                .diverged
+                .extend(partitions.remove(topic.name.as_str()).unwrap_or_default());
         }
     }
 

@@ -9,8 +9,9 @@ use types::{PartitionIndex, TopicId};
 use super::{ConfigMap, MetadataImage, TopicImage};
 use crate::proto::{
     AccessControlEntry, MetadataRecord, Mirror, MirrorAcl, MirrorGroup, MirrorState, MirrorTopic, SkippedOffsets,
+    TopicAncestry,
 };
-use crate::record::{ReplayError, uuid_from};
+use crate::record::{ReplayError, uuid_bytes, uuid_from};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct MirrorsImage {
@@ -166,14 +167,27 @@ impl MetadataImage {
         self.mirrors.acls.get(acl).map(String::as_str)
     }
 
-    /// Whether a topic is a copy of the source's topic with this id, or was its original.
+    /// Whether a topic is a copy of the source's topic with this id, or was its original. Its predecessors count, too.
     #[must_use]
     pub fn has_same_origin(&self, id: TopicId, source_topic_id: &[u8]) -> bool {
         let is_copy = self.mirror_topic(id).is_some_and(|topic| {
             // An upgrade gives ids to the topics of a source that had none.
             topic.source_topic_id == source_topic_id || topic.source_topic_id.is_empty()
         });
-        is_copy || id.0.as_bytes() == source_topic_id
+        let mut own = self.predecessors(id).iter().chain([&id]);
+        is_copy || own.any(|own| own.0.as_bytes() == source_topic_id)
+    }
+
+    /// What the mirrors of this cluster's topic must know to follow it. `None` unless it was undeleted or rescued.
+    #[must_use]
+    pub fn ancestry(&self, id: TopicId) -> Option<TopicAncestry> {
+        let (former, bytes) = (self.predecessors(id), |id: &TopicId| uuid_bytes(id.0));
+        let is_rescued = self.history.rescued.contains_key(&id);
+        let undeleted = former.iter().take_while(|id| !is_rescued && self.was_deleted(**id));
+        (!former.is_empty()).then(|| TopicAncestry {
+            predecessors: former.iter().map(bytes).collect(),
+            undeleted: undeleted.map(bytes).collect(),
+        })
     }
 
     pub(super) fn apply_mirror_topic(&mut self, record: &MirrorTopic) -> Result<(), ReplayError> {

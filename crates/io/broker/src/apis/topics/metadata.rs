@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ::metadata::proto::{MutationClient, Origin};
+use ::metadata::proto::{Message as _, MutationClient, Origin};
 use ::metadata::{MetadataImage, PartitionRegistration, TopicImage};
 use access::{Operation, Resource};
 use bytes::Bytes;
@@ -17,7 +17,7 @@ use types::{BrokerId, ErrorCode, PartitionIndex, TopicId, TopicIdPartition, Topi
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
 use wire::messages::{MetadataRequest, MetadataResponse};
-use wire::{EncodeError, encode_metadata_response, encode_metadata_topic};
+use wire::{ANCESTRY_TAG, EncodeError, encode_metadata_response, encode_metadata_topic};
 
 use super::auto_create::create_topics;
 use super::metadata_cache::{BrokerStates, Format, MetadataCache};
@@ -80,6 +80,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         version,
         access,
         with_operations: version >= OPERATIONS_SINCE && body.include_topic_authorized_operations,
+        with_ancestry: body.unknown_tagged_fields.contains_key(&ANCESTRY_TAG),
     };
     if wanted.as_ref().is_none_or(|topics| !topics.is_empty()) {
         request.client.known_departures.on_metadata(&departed);
@@ -186,6 +187,8 @@ struct View<'a> {
     access: RequestAccess<'a>,
     /// Whether the client requested its authorized operations on each topic.
     with_operations: bool,
+    /// Whether a mirror asks for the predecessors of each topic.
+    with_ancestry: bool,
 }
 
 impl View<'_> {
@@ -256,6 +259,12 @@ impl View<'_> {
                 .access
                 .may_see(Operation::Describe, Resource::topic(topic.name.as_str()))
             {
+                continue;
+            }
+            // Other clients share the cache, and don't get the tag.
+            if self.ancestry(topic).is_some() {
+                visible.push(encode_metadata_topic(self.version, &self.topic(topic))?);
+                steps += topic.partitions.len();
                 continue;
             }
             if let Some(bytes) = cached.get(topic, self.operations(topic.name.as_str())) {
@@ -330,6 +339,11 @@ impl View<'_> {
         })
     }
 
+    fn ancestry(&self, topic: &TopicImage) -> Option<Bytes> {
+        let ancestry = self.with_ancestry.then(|| self.image.ancestry(topic.id))??;
+        Some(ancestry.encode_to_vec().into())
+    }
+
     fn topic(&self, topic: &TopicImage) -> MetadataResponseTopic {
         let partitions = topic
             .partitions()
@@ -338,6 +352,12 @@ impl View<'_> {
             .with_name(Some(wire_topic(&topic.name)))
             .with_is_internal(is_internal(topic.name.as_str()))
             .with_topic_authorized_operations(self.operations(topic.name.as_str()))
+            .with_unknown_tagged_fields(
+                self.ancestry(topic)
+                    .map(|value| (ANCESTRY_TAG, value))
+                    .into_iter()
+                    .collect(),
+            )
             .with_partitions(partitions.collect());
         if self.version >= 10 {
             answer.with_topic_id(topic.id.0)

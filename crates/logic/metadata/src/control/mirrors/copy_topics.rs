@@ -108,14 +108,19 @@ fn update(
     adopts: bool,
     context: &mut ControlContext<'_>,
 ) -> Records {
-    let is_original = topic.id.0.as_bytes()[..] == copied.origin_id[..];
-    if !image.has_same_origin(topic.id, &copied.source_topic_id) && !is_original {
+    let mut ids = [&copied.source_topic_id, &copied.origin_id]
+        .into_iter()
+        .chain(&copied.predecessors);
+    if !ids.any(|id| image.has_same_origin(topic.id, id)) {
         return Err(CopyError::OtherTopic);
     }
     let mut records = Vec::new();
     match image.mirror_topic(topic.id).filter(|state| !state.is_stopped()) {
         Some(state) if state.mirror != mirror.name => return Err(CopyError::OtherMirror(state.mirror.clone())),
         Some(state) if !state.is_running() => return Ok(records),
+        Some(state) if copied.predecessors.contains(&state.source_topic_id) => {
+            records = follow_successor(topic, state, copied)
+        }
         Some(_) => {}
         None if !adopts => return Err(CopyError::NotMirrored),
         None if topic.partitions.len() > copied.source_epochs.len() => return Err(CopyError::MorePartitions),
@@ -141,6 +146,21 @@ fn update(
         .map_or(1, |first| first.replicas.len() - first.removing.len());
     records.extend(partitions(image, topic.id, factor, copied, context)?);
     Ok(records)
+}
+
+/// The new leader epochs make the leaders compare their logs with the successor's. They don't jump with the source's,
+/// because the leaders must see such a jump first.
+fn follow_successor(topic: &TopicImage, state: &MirrorTopic, copied: &CopiedTopic) -> Vec<MetadataRecord> {
+    let diverged: BTreeSet<i32> = state.diverged.iter().chain(&copied.diverged).copied().collect();
+    let state = MirrorTopic {
+        source_topic_id: copied.source_topic_id.clone(),
+        diverged: diverged.into_iter().collect(),
+        ..state.clone()
+    };
+    let epochs = topic
+        .partitions_with_ids()
+        .map(|(id, partition)| mirrored_change(id, partition, 0).into());
+    std::iter::once(state.into()).chain(epochs).collect()
 }
 
 fn started(id: TopicId, mirror: &Mirror, copied: &CopiedTopic, context: &ControlContext<'_>) -> MirrorTopic {
