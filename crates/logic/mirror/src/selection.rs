@@ -1,5 +1,7 @@
 //! Decides which of the source's topics, groups and ACLs a mirror takes.
 
+use std::collections::BTreeMap;
+
 use config::compile_whole_match;
 use metadata::MetadataImage;
 use metadata::proto::Mirror;
@@ -65,6 +67,18 @@ pub struct Filter {
 }
 
 impl Filter {
+    /// Reads the two settings of `kind`.
+    ///
+    /// # Errors
+    /// A pattern is invalid.
+    pub fn of(settings: &BTreeMap<String, String>, kind: &str) -> Result<Self, SettingsError> {
+        let pattern = |key: String| Pattern::parse(&key, settings.get(&key).map_or("", |text| text.trim()));
+        Ok(Self {
+            include: pattern(format!("{kind}.include"))?,
+            exclude: pattern(format!("{kind}.exclude"))?,
+        })
+    }
+
     /// Whether the exclusion is `.*`. The source isn't asked then, so the mirror's user needs no permission.
     #[must_use]
     pub fn excludes_all(&self) -> bool {

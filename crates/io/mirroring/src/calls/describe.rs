@@ -39,6 +39,12 @@ pub(super) fn list(asked: &Asked<'_>) -> Result<MirrorReply, Refusal> {
                 state: state.state,
                 partition_count: topic.partition_count().unsigned_abs(),
                 partitions: Vec::new(),
+                // Other clusters limit the size of the list of all mirrors.
+                source_id: if asked.name.is_empty() {
+                    Bytes::new()
+                } else {
+                    state.source_topic_id.clone()
+                },
                 origin_id: if state.source_topic_id == state.topic_id {
                     Bytes::new()
                 } else {
@@ -50,6 +56,11 @@ pub(super) fn list(asked: &Asked<'_>) -> Result<MirrorReply, Refusal> {
             source_cluster_id: mirror.source_cluster_id.clone(),
             settings: shown_settings(&mirror.settings),
             topics: topics.collect(),
+            removed_topics: image
+                .removed_from_mirror(&mirror.name)
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
             ..MirrorDescription::default()
         }
     });

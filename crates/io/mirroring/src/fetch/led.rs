@@ -229,10 +229,16 @@ impl Led {
             .topic
             .stop_offsets
             .get(self.name.partition.0.unsigned_abs() as usize);
-        planned.copied().map(Offset).or_else(|| {
+        let in_log = || {
             let epoch = self.partition.mirrored_status()?.before_stop?;
             Some(mirrors.reader.end_of_epoch(&self.partition, epoch)?.end_offset)
-        })
+        };
+        match planned.copied().map(Offset) {
+            Some(planned) if mirrors.image().predecessors(self.partition.id().topic_id).is_empty() => Some(planned),
+            // An undeleted or rescued log may have lost mirrored records, and have new ones at their offsets.
+            Some(planned) => Some(in_log().map_or(planned, |end| end.min(planned))),
+            None => in_log(),
+        }
     }
 
     /// The fields of the status that need no lock of the partition.

@@ -16,7 +16,9 @@ use crate::record::{ReplayError, uuid_bytes, uuid_from};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct MirrorsImage {
     mirrors: OrdMap<String, Arc<Mirror>>,
-    topics: OrdMap<TopicId, Arc<MirrorTopic>>,
+    pub(super) topics: OrdMap<TopicId, Arc<MirrorTopic>>,
+    /// The stopped topics that were deleted or set aside, until a mirror has a topic of that name again.
+    pub(super) removed: OrdMap<String, Arc<MirrorTopic>>,
     /// The name of the mirror that has created each ACL.
     acls: OrdMap<Acl, String>,
 }
@@ -79,6 +81,8 @@ impl MirrorsImage {
         self.mirrors.remove(name);
         let (topics, acls) = (std::mem::take(&mut self.topics), std::mem::take(&mut self.acls));
         self.topics = topics.into_iter().filter(|(_, topic)| topic.mirror != name).collect();
+        let removed = std::mem::take(&mut self.removed).into_iter();
+        self.removed = removed.filter(|(_, topic)| topic.mirror != name).collect();
         self.acls = acls.into_iter().filter(|(_, mirror)| mirror != name).collect();
         Ok(())
     }
@@ -96,13 +100,10 @@ impl MirrorsImage {
         }
     }
 
-    pub(super) fn forget_topic(&mut self, id: TopicId) {
-        self.topics.remove(&id);
-    }
-
     pub(super) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> + '_ {
         let mirrors = self.mirrors.values().map(|mirror| Mirror::clone(mirror).into());
-        let topics = self.topics.values().map(|topic| MirrorTopic::clone(topic).into());
+        let topics = self.topics.values().chain(self.removed.values());
+        let topics = topics.map(|topic| MirrorTopic::clone(topic).into());
         let acls = self.acls.iter().map(|(acl, mirror)| {
             let (mirror, acl) = (mirror.clone(), Some(acl.into()));
             MirrorAcl { mirror, acl }.into()
@@ -192,7 +193,6 @@ impl MetadataImage {
 
     pub(super) fn apply_mirror_topic(&mut self, record: &MirrorTopic) -> Result<(), ReplayError> {
         let id = TopicId(uuid_from(&record.topic_id)?);
-        self.topic_by_id(id).ok_or(ReplayError::UnknownTopic(id))?;
         self.mirrors.check_exists(&record.mirror)?;
         // The record's bytes are slices of its whole batch or snapshot, which would stay in memory.
         let topic = MirrorTopic {
@@ -200,7 +200,15 @@ impl MetadataImage {
             source_topic_id: record.source_topic_id.to_vec().into(),
             ..record.clone()
         };
-        self.mirrors.topics.insert(id, Arc::new(topic));
+        if record.removed_name.is_empty() {
+            let name = self.topic_by_id(id).ok_or(ReplayError::UnknownTopic(id))?.name.clone();
+            self.mirrors.removed.remove(name.as_str());
+            self.mirrors.topics.insert(id, Arc::new(topic));
+        } else {
+            self.mirrors
+                .removed
+                .insert(record.removed_name.clone(), Arc::new(topic));
+        }
         Ok(())
     }
 }

@@ -16,6 +16,7 @@ mod history;
 mod kept;
 mod lineage;
 mod metadata_image;
+mod mirror_succession;
 mod mirrors;
 mod outcomes;
 mod partition;

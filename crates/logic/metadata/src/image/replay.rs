@@ -271,7 +271,7 @@ impl MetadataImage {
             .ok_or(ReplayError::UnknownTopic(topic_id))?;
         self.names.remove(&topic.name);
         self.history.forget_origin(topic_id);
-        self.mirrors.forget_topic(topic_id);
+        self.remove_mirror_topic(&topic);
         self.balancer.forget_topic(topic_id);
         if let Some(collision) = collision_name(&topic.name)
             && self.collision_names.get(&collision) == Some(&topic_id)

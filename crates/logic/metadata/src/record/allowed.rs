@@ -27,6 +27,9 @@ fn since(record: &Record) -> Level {
             Level::KEEP_AND_HEAL
         }
         Record::Mirror(mirror) if !mirror.groups.is_empty() => Level::HOSTS,
+        Record::MirrorTopic(topic) if !topic.removed_name.is_empty() || !topic.stop_epochs.is_empty() => {
+            Level::RECOVERY
+        }
         Record::MirrorTopic(topic) if !topic.skipped.is_empty() => Level::HOSTS,
         Record::Mirror(_) | Record::RemoveMirror(_) | Record::MirrorTopic(_) | Record::MirrorAcl(_) => Level::MIRRORS,
         Record::Partition(partition) if partition.undelete_epoch != 0 => Level::HOSTS,

@@ -9,7 +9,7 @@ use crate::proto::change_mirror_request::Change;
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::{self, ControlResponse, MirrorState};
-use crate::{ConfigResource, Mirroring};
+use crate::{ConfigResource, MetadataImage, Mirroring};
 
 const SOURCE_ID: Bytes = Bytes::from_static(&[7; 16]);
 
@@ -189,6 +189,28 @@ fn only_an_operator_makes_a_stopped_topic_follow_again() {
         (partition.mirroring, partition.leader_epoch),
         (Mirroring::Mirrored, LeaderEpoch(4_000))
     );
+}
+
+#[test]
+fn only_a_successor_of_the_same_name_inherits_a_stop_also_after_a_snapshot() {
+    let (mut cluster, id) = mirroring();
+    stop(&mut cluster, &[], true);
+    let (old, new) = (id.topic_id, cluster.delete("orders").unwrap().successor());
+    let image = MetadataImage::from_snapshot(cluster.image.offset(), cluster.image.to_records()).unwrap();
+    assert_eq!(Vec::from_iter(image.removed_from_mirror("old")), ["orders"]);
+    let passed_on = |name, former| {
+        let mut records = vec![proto::Partition::default().into()];
+        image.pass_on_mirror(new, name, &[former], &mut records);
+        records
+    };
+    assert_eq!([passed_on("other", old).len(), passed_on("orders", new).len()], [1, 1]);
+    let stopped = proto::Partition {
+        leader_epoch: 1_052,
+        stop_epoch: 1_051,
+        ..Default::default()
+    };
+    let records = passed_on("orders", old);
+    assert_eq!((records.len(), &records[0]), (2, &proto::MetadataRecord::from(stopped)));
 }
 
 #[test]

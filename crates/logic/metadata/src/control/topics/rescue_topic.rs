@@ -95,13 +95,13 @@ pub fn rescue_topic(
         name: request.name.clone(),
     };
     records.push(topic.into());
-    records.extend(origin_records(image, id, request)?);
     let resource = ConfigResource::Topic(name);
     let config = |(key, value): (&String, &String)| config_record(&resource, key, Some(value));
     records.extend(configs.iter().map(config));
     for (index, partition) in (0..).zip(&request.partitions) {
         records.extend(partition_record(image, id, index, partition).map_err(refusal)?);
     }
+    add_origin(image, id, request, &mut records)?;
     // A new producer with an id from the logs would inherit that producer's sequences and transactions.
     if let Some(highest) = request
         .highest_producer_id
@@ -120,12 +120,13 @@ pub fn rescue_topic(
     })
 }
 
-/// The records that say whose logs the rescued topic has.
-fn origin_records(
+/// Adds the records that say whose logs the rescued topic has.
+fn add_origin(
     image: &MetadataImage,
     id: TopicId,
     request: &RescueTopicRequest,
-) -> Result<Vec<MetadataRecord>, ApiError> {
+    records: &mut Vec<MetadataRecord>,
+) -> Result<(), ApiError> {
     let invalid = |error| ApiError::new(ErrorCode::InvalidRequest, error);
     let mut former = topic_ids(&request.predecessors).map_err(invalid)?;
     // A topic that goes on beside the rescued one has no successor.
@@ -140,9 +141,10 @@ fn origin_records(
         topic_id: uuid_bytes(id.0),
         strangers: strangers.map(|id| uuid_bytes(id.0)).collect(),
     };
-    let mut records = vec![rescued.into()];
+    records.push(rescued.into());
     records.extend(image.succession(id, &former));
-    Ok(records)
+    image.pass_on_mirror(id, &request.name, &former, records);
+    Ok(())
 }
 
 fn partition_record(

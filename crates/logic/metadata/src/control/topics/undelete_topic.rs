@@ -81,6 +81,7 @@ pub(in crate::control) fn undelete_topic(
             ..mark.clone()
         })
     }));
+    image.pass_on_mirror(kept.successor(), &request.name, &[kept.id()], &mut records);
     let mut created = image.clone();
     created.replay_all(&records).map_err(invalid)?;
     records.extend(config_records(created, kept, request, context)?);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-use mirror::Pattern;
+use mirror::Filter;
 use types::ErrorCode;
 use wire::messages::OffsetFetchRequest;
 use wire::protocol::StrBytes;
@@ -26,18 +26,7 @@ pub(super) async fn own_commits(
     mirror: &MirrorStatus,
 ) -> Result<(BTreeMap<String, Commits>, Vec<Finding>)> {
     let topics: BTreeSet<&str> = mirror.topics.iter().map(|topic| topic.name.as_str()).collect();
-    let pattern = |key: &str| {
-        mirror
-            .settings
-            .get(key)
-            .filter(|text| !text.is_empty())
-            .map(|text| Pattern::parse(key, text))
-            .transpose()
-    };
-    let (include, exclude) = (
-        pattern("groups.include")?.unwrap_or_default(),
-        pattern("groups.exclude")?,
-    );
+    let groups = Filter::of(&mirror.settings, "groups")?;
     let (mut all, mut findings) = (BTreeMap::new(), Vec::new());
     for group in listed_groups(brokers).await? {
         let name = group.group.as_str();
@@ -61,7 +50,7 @@ pub(super) async fn own_commits(
             }
             commits => commits?,
         };
-        if !include.matches(name) || exclude.as_ref().is_some_and(|exclude| exclude.matches(name)) {
+        if !groups.takes(name) {
             if !std::mem::take(&mut commits).is_empty() {
                 report(
                     Severity::Note,

@@ -7,6 +7,7 @@ mod groups;
 mod partition;
 mod returning_groups;
 mod run;
+mod unlinked;
 mod writer;
 
 pub use returning_groups::{Further, ReturningGroups};

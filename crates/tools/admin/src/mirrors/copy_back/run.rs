@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-use mirror::Pattern;
 use mirror::copy_back::Limits;
 use serde::Serialize;
 use types::Check;
@@ -11,6 +10,7 @@ use types::Check;
 use super::groups::{Commits, own_commits};
 use super::partition::WayBack;
 use super::returning_groups::ReturningGroups;
+use super::unlinked::unlinked_topics;
 use crate::groups::TopicPartition;
 use crate::mirrors::side::{Sides, subject};
 use crate::mirrors::{Finding, MirrorStatus, Severity, State, TopicStatus, check_of};
@@ -61,7 +61,7 @@ pub async fn copy_back(
     writes: bool,
 ) -> Result<CopiedBack> {
     let mut result = CopiedBack {
-        findings: other_topics(sides, mirror, topics)?,
+        findings: unlinked_topics(sides, mirror, topics).await?,
         ..CopiedBack::default()
     };
     // The offsets come first, so that the copy covers all that the groups had read.
@@ -97,24 +97,6 @@ pub async fn copy_back(
     result.check = check_of(&result.findings);
     result.is_done = result.check.is_yes();
     Ok(result)
-}
-
-/// The selected topics of this cluster that aren't the mirror's.
-fn other_topics(sides: &Sides, mirror: &MirrorStatus, topics: &str) -> Result<Vec<Finding>> {
-    let pattern = Pattern::parse("--topics", topics)?;
-    let mut others: BTreeSet<&str> = sides.own.leaders.keys().map(|place| place.0.as_str()).collect();
-    for topic in &mirror.topics {
-        others.remove(topic.name.as_str());
-    }
-    others.retain(|name| pattern.matches(name) && !name.starts_with("__"));
-    let (text, hint) = (
-        "it didn't come from this mirror, so it isn't copied back",
-        "if the source needs it, create it there and copy it with a consumer",
-    );
-    Ok(others
-        .iter()
-        .map(|name| Finding::new(Severity::Note, format!("topic {name}"), text, hint))
-        .collect())
 }
 
 impl CopiedBack {
