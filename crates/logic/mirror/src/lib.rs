@@ -44,4 +44,4 @@ pub use settings::{
 pub use source::{SourceLeader, SourceMetadata, SourceTopic, is_other_generation};
 pub use succession::{SucceededLog, Succession};
 pub use topic_configs::{ConfigChanges, SourceConfig, config_changes, undone_key};
-pub use users::{differing_quotas, missing_users};
+pub use users::{differing_quotas, missing_users, surplus_quotas, surplus_users};

@@ -101,6 +101,10 @@ pub fn config_changes(
                 Some(_) | None => {}
             }
         } else if !is_own && is_one_of(&OF_THE_DISKS) {
+            let kept = own.get(&key).filter(|kept| **kept != value);
+            changes
+                .left_out
+                .extend(kept.map(|kept| format!("{key}={kept} is set only here, and stays")));
         } else if is_own || ALWAYS_SET.contains(&key.as_str()) || default.as_ref() != Some(&value) {
             changes
                 .set
@@ -195,6 +199,7 @@ mod tests {
         let defaults = format!("{KEPT}segment.jitter.ms=0\nflush.messages={}", i64::MAX);
         let changes = changes(&defaults, "", "segment.jitter.ms=7\nflush.messages=1").unwrap();
         assert_eq!(changes.removed, ["segment.jitter.ms"]);
+        assert_eq!(changes.left_out, ["flush.messages=1 is set only here, and stays"]);
     }
 
     #[test]

@@ -27,6 +27,38 @@ pub fn missing_users(image: &MetadataImage, source: &[String]) -> Vec<MirrorFind
     findings.collect()
 }
 
+/// A finding that names the SCRAM users of this cluster which the source lacks. It may have revoked them.
+#[must_use]
+pub fn surplus_users(image: &MetadataImage, source: &[String]) -> Option<MirrorFinding> {
+    let mut users: BTreeSet<&str> = image.scram_users().collect();
+    for user in source {
+        users.remove(user.as_str());
+    }
+    only_here("users", &Vec::from_iter(users).join(", "))
+}
+
+/// A finding that names the quotas of this cluster which the source lacks.
+#[must_use]
+pub fn surplus_quotas(image: &MetadataImage, source: &BTreeMap<QuotaEntity, QuotaMap>) -> Option<MirrorFinding> {
+    let mut quotas = Vec::new();
+    for (entity, limits) in image.client_quotas() {
+        let parts = entity
+            .parts()
+            .map(|(kind, name)| format!("{kind} {}", name.unwrap_or("<default>")));
+        let (owner, there) = (Vec::from_iter(parts).join(" "), source.get(entity));
+        let keys = limits
+            .keys()
+            .filter(|key| there.is_none_or(|there| !there.contains_key(*key)));
+        quotas.extend(keys.map(|key| format!("{key} of {owner}")));
+    }
+    only_here("quotas", &quotas.join(", "))
+}
+
+fn only_here(subject: &str, names: &str) -> Option<MirrorFinding> {
+    let hint = "remove those here that were removed on the source";
+    (!names.is_empty()).then(|| note(subject, format!("only this cluster has {names}"), hint))
+}
+
 /// A finding for each entity with a quota on the source that it doesn't have here.
 #[must_use]
 pub fn differing_quotas(image: &MetadataImage, source: &BTreeMap<QuotaEntity, QuotaMap>) -> Vec<MirrorFinding> {

@@ -21,8 +21,12 @@ const GROUPS_AT_ONCE: usize = 500;
 const GROUP_CONFIG: i8 = 8;
 
 impl Source {
-    /// The settings of the groups that `takes` accepts.
-    pub(crate) async fn group_settings(&self, takes: &(dyn Fn(&str) -> bool + Sync)) -> Result<GroupSettings, Refusal> {
+    /// The settings of the groups that `takes` accepts. The `known` groups count even if the source has deleted them.
+    pub(crate) async fn group_settings(
+        &self,
+        known: &[String],
+        takes: &(dyn Fn(&str) -> bool + Sync),
+    ) -> Result<GroupSettings, Refusal> {
         let ((_, address), mut found) = (self.reachable_broker().await?, GroupSettings::default());
         // This version came in the same release as the settings of groups.
         if self.version_of::<ConsumerGroupDescribeRequest>(&address).await? < Some(1) {
@@ -43,6 +47,9 @@ impl Source {
         }
         if !found.is_listed {
             ids.extend(self.group_kinds(takes).await?.into_keys());
+            ids.extend_from_slice(known);
+            ids.sort_unstable();
+            ids.dedup();
         }
         ids.retain(|id| !id.is_empty() && takes(id));
         for ids in ids.chunks(GROUPS_AT_ONCE) {

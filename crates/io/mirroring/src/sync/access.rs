@@ -6,7 +6,7 @@ use access::Acl;
 use metadata::proto::change_mirror_request::Change;
 use metadata::proto::{CopyAcls, MirrorFinding};
 use mirror::finding::{blocking, note, unchecked};
-use mirror::{AclChanges, LocalAcls, Pattern, differing_quotas, missing_users};
+use mirror::{AclChanges, LocalAcls, Pattern, differing_quotas, missing_users, surplus_quotas, surplus_users};
 use types::ErrorCode;
 
 use crate::Mirrors;
@@ -112,11 +112,19 @@ pub(crate) async fn compare_access(mirrors: &Mirrors, source: &Source) -> Result
         });
     }
     match source.scram_users().await? {
-        Ok(users) => findings.extend(missing_users(&image, &users)),
+        Ok(users) => findings.extend(
+            missing_users(&image, &users)
+                .into_iter()
+                .chain(surplus_users(&image, &users)),
+        ),
         Err(code) => findings.extend(not_compared("users", code, "Describe")),
     }
     match source.quotas().await? {
-        Ok(quotas) => findings.extend(differing_quotas(&image, &quotas)),
+        Ok(quotas) => findings.extend(
+            differing_quotas(&image, &quotas)
+                .into_iter()
+                .chain(surplus_quotas(&image, &quotas)),
+        ),
         Err(code) => findings.extend(not_compared("quotas", code, "DescribeConfigs")),
     }
     Ok(findings)

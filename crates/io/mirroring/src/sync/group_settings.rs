@@ -30,7 +30,6 @@ async fn copy(mirrors: &Mirrors, setup: &Setup, only: &[String]) -> Result<Vec<M
     let (source, name) = (&setup.source, &setup.record.name);
     let takes =
         |id: &str| source.settings.groups.takes(id) && (only.is_empty() || only.iter().any(|named| named == id));
-    let mut settings = source.group_settings(&takes).await?;
     // A copy doesn't change the mirror's version, so `setup` may lack the last one.
     let image = mirrors.image();
     let record = image.mirror(name).unwrap_or(&setup.record);
@@ -43,6 +42,7 @@ async fn copy(mirrors: &Mirrors, setup: &Setup, only: &[String]) -> Result<Vec<M
             .filter(|(resource, _)| resource.resource_type() == ConfigResourceType::Group);
         known.extend(own.map(|(resource, _)| resource.name()));
     }
+    let mut settings = source.group_settings(&known, &takes).await?;
     settings.complete(known.into_iter().filter(|id| takes(id)));
     let (changed, mut refused) = (settings.changed(record), BTreeMap::new());
     let obstacle = if image.level() < Level::HOSTS {
