@@ -11,3 +11,4 @@ mod schemas;
 pub(crate) mod sites;
 mod start;
 mod tiered;
+mod undo;
