@@ -40,7 +40,10 @@ impl Call<'_> {
     pub(super) fn schema(&self, id: SchemaId) -> Outcome {
         let version = self.holder(id)?;
         Ok(Answer::json(&ShownSchema {
-            guid: version.guid().to_string(),
+            guid: match id {
+                SchemaId::Number(_) => version.guid().to_string(),
+                SchemaId::Guid(_) => id.to_string(),
+            },
             definition: &*self.formatted(version)?,
             max_id: self.flag("fetchMaxId").then_some(self.state.highest_id),
         }))

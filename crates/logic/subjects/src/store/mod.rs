@@ -1,6 +1,7 @@
 //! The records of `_schemas`, and the state that they replay into.
 
 pub(crate) mod batch;
+mod confluent_guid;
 pub(crate) mod definition;
 pub(crate) mod gaps;
 pub(crate) mod imports;

@@ -44,7 +44,11 @@ impl Version {
     fn terms(&self) -> impl Iterator<Item = Term> {
         let references = self.definition.references.iter();
         let references = references.map(|reference| Term::RefersTo(reference.subject.clone(), reference.version));
-        references.chain([
+        let foreign = self
+            .stored_guid()
+            .is_none()
+            .then(|| Term::Guid(self.definition.confluent_guid()));
+        references.chain(foreign).chain([
             Term::Id(self.id),
             Term::Guid(self.guid()),
             Term::Fingerprint(self.fingerprint),

@@ -157,3 +157,22 @@ fn many_schemas_load_without_being_parsed() {
     }
     assert_eq!(registry.ask("GET /subjects/s1/versions/latest")["version"], 20);
 }
+
+#[test]
+fn a_schema_without_a_stored_guid_is_also_found_by_confluents() {
+    let mut registry = Registry::new();
+    let contract = json!({
+        "references": [{"name": "n", "subject": "a", "version": 1}],
+        "metadata": {"tags": {"f": ["PII"]}, "properties": {"k": "v"}},
+        "ruleSet": {"domainRules": [{"name": "r", "kind": "CONDITION", "mode": "WRITE", "disabled": true}]},
+    });
+    registry.append_version("a", 1, 1, primitive("int"));
+    registry.append_version("b", 1, 2, with(primitive("int"), contract));
+    for (id, guid) in [
+        (1, "ef524ea1-b91e-7317-3d93-8ade36c1db32"),
+        (2, "82dcd96c-a61f-a4d4-32c7-7558ff7a9410"),
+    ] {
+        assert_eq!(registry.ask(&format!("GET /schemas/guids/{guid}"))["guid"], guid);
+        assert_eq!(registry.ask(&format!("GET /schemas/guids/{guid}/ids"))[0]["id"], id);
+    }
+}
