@@ -76,21 +76,21 @@ impl Broker {
         let share_partitions = SharePartitions::new(config, &replicas, &reader, &share_state, &metrics.letters);
         let share_leaders = ShareLeaders::start(&share_state, &replicas, &share_partitions);
         let share_groups = ShareGroups::start(&groups, &share_state, &share_leaders);
-        let mirrors = Mirrors::new(
-            config,
-            &replicas,
-            &reader,
-            &controllers,
-            &groups,
-            (&share_groups, &share_state, &share_leaders),
-            (&environment.dialer, &environment.security.broker_client),
-        );
         let registry = Registry::new(
             config,
             &replicas,
             &controllers,
             &groups,
             environment.leader_calls(&shared),
+        );
+        let mirrors = Mirrors::new(
+            config,
+            &replicas,
+            &reader,
+            &controllers,
+            (&groups, &registry),
+            (&share_groups, &share_state, &share_leaders),
+            (&environment.dialer, &environment.security.broker_client),
         );
         let departures = Departures::new(&environment, &shared, &metrics);
 

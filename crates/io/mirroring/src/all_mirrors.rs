@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::Mutex;
 use queues::{ShareGroups, ShareLeaders, ShareStateClient};
+use registry::Registry;
 use replicas::{BrokerShared, ControllerClient, ImageListener, LogReader, ReplicaManager};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -38,6 +39,7 @@ pub struct Mirrors {
     pub(super) share_groups: Arc<ShareGroups>,
     pub(super) share_state: Arc<ShareStateClient>,
     pub(super) share_leaders: Arc<ShareLeaders>,
+    pub(super) registry: Arc<Registry>,
     /// Set at the start. It is weak, because the broker holds the mirrors.
     pub(super) offsets_topic: OnceLock<Weak<dyn OffsetsTopic>>,
     /// The connections to the other brokers of this cluster.
@@ -57,7 +59,7 @@ impl Mirrors {
         replicas: &Arc<ReplicaManager>,
         reader: &Arc<LogReader>,
         controllers: &Arc<ControllerClient>,
-        groups: &Arc<GroupCoordinator>,
+        (groups, registry): (&Arc<GroupCoordinator>, &Arc<Registry>),
         (share_groups, share_state, share_leaders): (&Arc<ShareGroups>, &Arc<ShareStateClient>, &Arc<ShareLeaders>),
         (dialer, connector): (&Arc<dyn Dialer>, &Connector),
     ) -> Arc<Self> {
@@ -71,6 +73,7 @@ impl Mirrors {
             share_groups: Arc::clone(share_groups),
             share_state: Arc::clone(share_state),
             share_leaders: Arc::clone(share_leaders),
+            registry: Arc::clone(registry),
             offsets_topic: OnceLock::new(),
             peers: Connections::new(Arc::clone(dialer), connector.clone(), "klamm-mirrors"),
             images: watch::Sender::default(),

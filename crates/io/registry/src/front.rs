@@ -7,7 +7,7 @@ use coordinators::retry;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use rpc::proto::schema_call::Call;
-use rpc::proto::{NoArguments, RegistryRequest, SchemaReply};
+use rpc::proto::{NoArguments, RegistryRequest, SchemaReply, UnservedSchema};
 use schema::framing::SchemaId;
 use subjects::{Found, TOPIC};
 use tokio::time::{Instant, timeout};
@@ -57,6 +57,11 @@ impl Registry {
             let unknown = || Unavailable(format!("this broker doesn't know the format of schema {id}"));
             found_from_message(found).map(Some).ok_or_else(unknown)
         })
+    }
+
+    /// Asks the leader what another registry has stored, and this one can't serve. It needs level 5.
+    pub fn unserved(&self) -> BoxFuture<'_, Result<Vec<UnservedSchema>, Unavailable>> {
+        Box::pin(async move { Ok(self.ask(&Call::Unserved(NoArguments {})).await?.unserved) })
     }
 
     pub(crate) async fn respond(&self, request: RegistryRequest) -> Answer {

@@ -4,13 +4,15 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::schemas::awaits_schemas;
 use rpc::proto::{RegistryRequest, SchemaReply};
-use subjects::{Context, Loss, Permission, ReadOnly, Record, Request, State};
+use subjects::{Context, Permission, ReadOnly, Record, Request};
 use tokio::time::Instant;
 use types::ErrorCode;
 
 use crate::Registry;
 use crate::cache::is_lookup_by_id;
+use crate::ids::{missing_gap, store};
 use crate::permissions::permissions;
 use crate::shard::{Shard, Snapshot};
 
@@ -21,6 +23,7 @@ const DECISION_TIME: Duration = Duration::from_secs(5);
 pub(crate) struct Decided {
     pub(crate) records: Vec<Record>,
     pub(crate) reply: SchemaReply,
+    registered_id: Option<i32>,
 }
 
 impl Registry {
@@ -48,30 +51,25 @@ impl Registry {
                     decided = self.decide(newest, request, None).await?;
                 } else if !self.become_writer().await? {
                     decided = self.decide(newest, request, Some(ReadOnly::OtherRegistry)).await?;
-                } else if let Some(gap) = self.missing_gap(shard, &newest.state) {
+                } else if let Some(gap) = missing_gap(&self.image(), shard.id.topic_id, &newest.state) {
                     shard.write(newest.end, vec![gap], now).await?;
                 } else {
-                    decided.reply.offset = shard.write(newest.end, decided.records, now).await?.0;
-                    return Ok(decided.reply);
+                    let records = std::mem::take(&mut decided.records);
+                    decided.reply.offset = shard.write(newest.end, records, now).await?.0;
+                    return self.reply(decided).await;
                 }
             }
         }
         self.prove_leadership(shard).await?;
-        Ok(decided.reply)
+        self.reply(decided).await
     }
 
-    /// The record that must precede the first write after a restore, or after the forced stop of a mirror.
-    fn missing_gap(&self, shard: &Shard, state: &State) -> Option<Record> {
-        let image = self.image();
-        let restore = image.restore().map(|it| Loss::Restore {
-            point: &it.point,
-            number: it.number,
-        });
-        let forced = image.mirror_topic(shard.id.topic_id).filter(|it| it.is_forced());
-        let forced = forced.map(|it| Loss::ForcedStop {
-            started_ms: it.started_ms,
-        });
-        restore.into_iter().chain(forced).find_map(|loss| state.gap_after(loss))
+    /// A client gets an id only when the metadata has it, too (SCH-1).
+    async fn reply(&self, decided: Decided) -> Result<SchemaReply, ErrorCode> {
+        if let Some(id) = decided.registered_id {
+            store(&self.image(), &self.controllers, id).await?;
+        }
+        Ok(decided.reply)
     }
 
     /// Runs the rules. Only a quick request stays on the threads that serve records (SCH-4).
@@ -82,6 +80,9 @@ impl Registry {
         read_only: Option<ReadOnly>,
     ) -> Result<Decided, ErrorCode> {
         let (is_quick, request, image) = (parts(request).is_quick(), request.clone(), self.image());
+        // A registry with ids of its own can't take the source's, so waiting would gain nothing.
+        let awaits = snapshot.state.highest_id() == 0 && awaits_schemas(&image);
+        let read_only = read_only.or(awaits.then_some(ReadOnly::AwaitsMirror));
         let memory_bytes = usize::try_from(self.config.memory.limit_bytes() / 8).unwrap_or(usize::MAX);
         let work = move || {
             decide(
@@ -140,6 +141,7 @@ fn decide(
         memory_bytes,
     };
     let decision = subjects::decide(&snapshot.state, parts(request), context);
+    let registered_id = parts(request).registered_id(&decision);
     let reply = SchemaReply {
         offset: snapshot.end.0,
         status: decision.status.into(),
@@ -149,6 +151,7 @@ fn decide(
     };
     Decided {
         records: decision.records,
+        registered_id,
         reply,
     }
 }

@@ -9,13 +9,14 @@
 //! committed records, a new leader waits for all that it has inherited, and no broker caches a miss. An answer without
 //! records needs the proof that no other broker leads (`leadership`).
 //!
-//! Every broker has a [`Registry`], because any of them may lead `_schemas`. It has no task and reads no record until
-//! it gets a call.
+//! Every broker has a [`Registry`], because any of them may lead `_schemas`. Only the leader has tasks and reads
+//! records, and only if a broker serves the registry or it gets a call.
 
 mod answer;
 mod cache;
 mod front;
 mod http;
+mod ids;
 mod leader;
 mod leadership;
 mod other_registry;

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use config::ServerConfig;
 use coordinators::{GroupCoordinator, LeaderCalls};
 use logging::RepeatedWarnings;
+use metadata::schemas::has_registry;
 use metadata::{ImageDelta, MetadataImage};
 use parking_lot::Mutex;
 use replicas::{ControllerClient, ImageListener, ReplicaManager};
@@ -14,6 +15,7 @@ use tokio::sync::Semaphore;
 use types::ErrorCode;
 
 use crate::cache::Cache;
+use crate::ids::keep_storing;
 use crate::shard::Shard;
 use crate::topic::partition_id;
 
@@ -102,7 +104,10 @@ impl Registry {
         let mut shard = self.shard.lock();
         shard.take_if(|it| !it.runs_on(&partition) || it.epoch < status.leader_epoch);
         Ok(Arc::clone(shard.get_or_insert_with(|| {
-            Shard::start(id, partition, &status, reads.clone())
+            let shard = Shard::start(id, partition, &status, reads.clone());
+            let (shared, controllers) = (Arc::clone(self.replicas.shared()), Arc::clone(&self.controllers));
+            tokio::spawn(keep_storing(Arc::downgrade(&shard), shared, controllers));
+            shard
         })))
     }
 }
@@ -111,6 +116,10 @@ impl ImageListener for Registry {
     fn on_image(&self, image: &Arc<MetadataImage>, _delta: &ImageDelta) {
         let is_over = |shard: &mut Arc<Shard>| image.partition(shard.id).is_none_or(|it| it.leader_epoch > shard.epoch);
         self.shard.lock().take_if(is_over);
+        // The highest id must reach the metadata even if no client asks.
+        if has_registry(image) {
+            let _ = self.shard();
+        }
         self.calls.on_image();
     }
 }

@@ -4,16 +4,17 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use coordinators::Leadership;
 use rpc::proto::schema_call::Call;
-use rpc::proto::{FoundSchema, SchemaCall, SchemaImport, SchemaReply};
+use rpc::proto::{FoundSchema, SchemaCall, SchemaImport, SchemaReply, UnservedSchema};
 use rpc::{Link, SchemaService};
 use schema::Format;
 use schema::framing::SchemaId;
-use subjects::Found;
+use subjects::{Found, Unserved};
 use tokio::time::timeout;
 use types::{ErrorCode, LeaderEpoch};
 
 use crate::Registry;
 use crate::front::DEADLINE;
+use crate::ids::store;
 
 #[async_trait]
 impl SchemaService for Registry {
@@ -54,6 +55,7 @@ impl Registry {
                 let shard = self.shard()?;
                 (reply.leader_epoch, reply.offset) = (shard.epoch.0, shard.status()?.high_watermark.0);
             }
+            Call::Unserved(_) => reply.unserved = self.unserved_here().await?,
             Call::FindId(id) => reply.found = self.find_here(SchemaId::Number(*id)).await?,
             Call::FindGuid(guid) => {
                 let guid = <[u8; 16]>::try_from(&guid[..]).map_err(|_| ErrorCode::InvalidRequest)?;
@@ -64,6 +66,19 @@ impl Registry {
             Call::HasMembers(_) => reply.has_members = self.has_members_here().await?,
         }
         Ok(reply)
+    }
+
+    /// A mirror asks this before its stop, so the copied ids are in the metadata by then.
+    async fn unserved_here(&self) -> Result<Vec<UnservedSchema>, ErrorCode> {
+        let shard = self.shard()?;
+        let snapshot = shard.up_to(shard.status()?.log_end_offset).await?;
+        self.prove_leadership(&shard).await?;
+        store(&self.image(), &self.controllers, snapshot.state.highest_id()).await?;
+        let all = self.replicas.pool().run(move || snapshot.state.unserved()).await;
+        let all = all.ok_or(ErrorCode::UnknownServerError)?.into_iter();
+        Ok(all
+            .map(|Unserved { name, reason }| UnservedSchema { name, reason })
+            .collect())
     }
 
     /// A hit needs the proof, too, because a later leader may have added the schema to a subject.

@@ -6,13 +6,10 @@ use config::TopicSettings;
 use coordinators::{create_topic, setting};
 use metadata::MetadataImage;
 use metadata::levels::Level;
+use metadata::proto::CreateTopicItem;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
-use metadata::proto::{
-    AlterConfigsItem, AlterConfigsRequest, ConfigAlteration, ConfigEntry, ConfigOperation, ConfigResourceType,
-    CreateTopicItem,
-};
-use metadata::schemas::OWNED_KEY;
+use metadata::schemas::{OWNED_KEY, claim, safe_settings};
 use subjects::TOPIC;
 use types::{ErrorCode, PartitionIndex, TopicIdPartition, TopicName};
 
@@ -21,7 +18,7 @@ use crate::{Registry, Unavailable};
 pub(crate) const PARTITION: PartitionIndex = PartitionIndex(0);
 /// The active segment isn't compacted, and each new leader reads it.
 const SEGMENT_BYTES: u32 = 16 << 20;
-const CONTROLLER_WAIT: Duration = Duration::from_secs(5);
+pub(crate) const CONTROLLER_WAIT: Duration = Duration::from_secs(5);
 
 pub(crate) fn partition_id(image: &MetadataImage) -> Option<TopicIdPartition> {
     Some(TopicIdPartition {
@@ -57,18 +54,8 @@ impl Registry {
         Ok(())
     }
 
-    /// The mark, and what keeps a committed id from being lost and given to another schema (SCH-1).
-    fn safe_settings(&self, has_three_replicas: bool) -> Vec<ConfigEntry> {
-        let mut settings = vec![
-            setting("cleanup.policy", "compact"),
-            setting("flush.messages", 1),
-            setting("unclean.leader.election.enable", false),
-            setting(OWNED_KEY, true),
-        ];
-        if has_three_replicas && self.topic_settings(&self.image()).min_insync_replicas < 2 {
-            settings.push(setting("min.insync.replicas", 2));
-        }
-        settings
+    fn is_min_isr_one(&self) -> bool {
+        self.topic_settings(&self.image()).min_insync_replicas < 2
     }
 
     fn topic_settings(&self, image: &MetadataImage) -> TopicSettings {
@@ -80,7 +67,7 @@ impl Registry {
 
     pub(crate) async fn create_topic(&self) -> Result<(), Unavailable> {
         let factor = self.config.groups.offsets_topic_replication_factor;
-        let mut configs = self.safe_settings(factor > 2);
+        let mut configs = safe_settings(factor > 2 && self.is_min_isr_one());
         configs.push(setting("segment.bytes", SEGMENT_BYTES));
         let topic = CreateTopicItem {
             name: TOPIC.to_owned(),
@@ -105,24 +92,7 @@ impl Registry {
 
     /// Marks a topic that another program has created, and waits until this broker refuses that program's records.
     pub(crate) async fn claim_topic(&self) -> Result<(), ErrorCode> {
-        let image = self.image();
-        let partition = partition_id(&image).and_then(|id| image.partition(id));
-        let settings = self.safe_settings(partition.is_some_and(|it| it.replicas.len() > 2));
-        let set = |ConfigEntry { key, value }| ConfigAlteration {
-            key,
-            operation: ConfigOperation::Set.into(),
-            value,
-        };
-        let item = AlterConfigsItem {
-            resource_type: ConfigResourceType::Topic.into(),
-            resource_name: TOPIC.to_owned(),
-            alterations: settings.into_iter().map(set).collect(),
-            replace_all: false,
-        };
-        let request = Request::AlterConfigs(AlterConfigsRequest {
-            resources: vec![item],
-            ..AlterConfigsRequest::default()
-        });
+        let request = Request::AlterConfigs(claim(&self.image(), self.is_min_isr_one()));
         let response = self.controllers.request(request, CONTROLLER_WAIT).await;
         let Ok(Some(Response::AlterConfigs(altered))) = response.map(|it| it.response) else {
             return Err(ErrorCode::NotController);

@@ -89,6 +89,7 @@ impl ImageDelta {
             | Record::UnpinPartitions(_)
             | Record::ClusterEvent(_)
             | Record::ProducerIds(_)
+            | Record::SchemaIds(_)
             | Record::FeatureLevel(_)
             | Record::ClusterLevel(_)
             | Record::ClientQuota(_)

@@ -10,13 +10,18 @@ use types::TopicName;
 use crate::control::is_true;
 use crate::image::{BrokerRegistration, ConfigMap, MetadataImage};
 use crate::levels::Level;
-use crate::proto::SupportedFeature;
+use crate::proto::{
+    AlterConfigsItem, AlterConfigsRequest, ConfigAlteration, ConfigEntry, ConfigOperation, ConfigResourceType,
+    SupportedFeature,
+};
 
 /// The topic that stores the schemas.
 pub const SCHEMAS_TOPIC: &str = "_schemas";
 /// The reason for each refusal that protects the topic.
 pub const PROTECTED: &str = "_schemas belongs to the schema registry, and records can't be read without their schemas. \
                              To take the topic from the registry, set its klamm.schema.registry.owned=false";
+/// The setting of a mirror with the subjects and global settings that the registry needn't serve.
+pub const IGNORE_KEY: &str = "schemas.ignore";
 
 const FEATURE: &str = "klamm.schema.registry";
 const CLEANUP_POLICY: &str = "cleanup.policy";
@@ -48,6 +53,68 @@ pub fn has_registry(image: &MetadataImage) -> bool {
 #[must_use]
 pub fn is_registrys(image: &MetadataImage, topic: &str) -> bool {
     topic == SCHEMAS_TOPIC && is_true(image.topic_config(&TopicName::new(topic)), OWNED_KEY) && has_registry(image)
+}
+
+/// Whether `_schemas` belongs to this mirror, also after its stop.
+#[must_use]
+pub fn copies_schemas(image: &MetadataImage, mirror: &str) -> bool {
+    let state = image
+        .topic(SCHEMAS_TOPIC)
+        .and_then(|topic| image.mirror_topic(topic.id));
+    state.is_some_and(|state| state.mirror == mirror)
+}
+
+/// Whether a mirror copies records, but not the `_schemas` that they need.
+#[must_use]
+pub fn awaits_schemas(image: &MetadataImage) -> bool {
+    image.mirrors().any(|mirror| {
+        mirror.needs_schemas
+            && !copies_schemas(image, &mirror.name)
+            && image
+                .topics_of_mirror(&mirror.name)
+                .any(|(_, state)| !state.is_stopped())
+    })
+}
+
+/// The mark, and what keeps a committed schema from being lost.
+#[must_use]
+pub fn safe_settings(raises_min_isr: bool) -> Vec<ConfigEntry> {
+    let always = [
+        (CLEANUP_POLICY, "compact"),
+        ("flush.messages", "1"),
+        ("unclean.leader.election.enable", "false"),
+        (OWNED_KEY, "true"),
+    ];
+    let all = always
+        .into_iter()
+        .chain(raises_min_isr.then_some(("min.insync.replicas", "2")));
+    all.map(|(key, value)| ConfigEntry {
+        key: key.to_owned(),
+        value: Some(value.to_owned()),
+    })
+    .collect()
+}
+
+/// The request that gives an existing `_schemas` the [`safe_settings`].
+#[must_use]
+pub fn claim(image: &MetadataImage, is_min_isr_one: bool) -> AlterConfigsRequest {
+    let partition = image.topic(SCHEMAS_TOPIC).and_then(|topic| topic.partitions.front());
+    let settings = safe_settings(is_min_isr_one && partition.is_some_and(|it| it.replicas.len() > 2));
+    let set = |ConfigEntry { key, value }| ConfigAlteration {
+        key,
+        operation: ConfigOperation::Set.into(),
+        value,
+    };
+    let item = AlterConfigsItem {
+        resource_type: ConfigResourceType::Topic.into(),
+        resource_name: SCHEMAS_TOPIC.to_owned(),
+        alterations: settings.into_iter().map(set).collect(),
+        replace_all: false,
+    };
+    AlterConfigsRequest {
+        resources: vec![item],
+        ..AlterConfigsRequest::default()
+    }
 }
 
 /// Checks the configuration that a topic would have after its creation or a change.

@@ -91,7 +91,13 @@ impl Filter {
     /// Whether the name is included, and not excluded.
     #[must_use]
     pub fn takes(&self, name: &str) -> bool {
-        self.include.matches(name) && !self.exclude.0.as_ref().is_some_and(|regex| regex.is_match(name))
+        self.include.matches(name) && !self.excludes(name)
+    }
+
+    /// Whether the operator has excluded the name, and not just left it out.
+    #[must_use]
+    pub fn excludes(&self, name: &str) -> bool {
+        self.exclude.0.as_ref().is_some_and(|regex| regex.is_match(name))
     }
 }
 

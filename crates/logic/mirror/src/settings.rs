@@ -6,6 +6,7 @@ use std::time::Duration;
 use config::security::{ClientSecurity, SaslLogin, Store, TlsConfig, TokenSource};
 use config::{ConfigErrors, NoSources, Properties, nearest, shown_key};
 use metadata::proto::MirrorSetting;
+use metadata::schemas::IGNORE_KEY;
 use thiserror::Error;
 
 use crate::{Filter, Pattern};
@@ -13,7 +14,7 @@ use crate::{Filter, Pattern};
 const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
 const REFRESH: &str = "mirror.metadata.refresh.interval.ms";
 /// The keys beside those for security.
-pub const KEYS: [&str; 11] = [
+pub const KEYS: [&str; 12] = [
     "acls.exclude",
     "acls.include",
     BOOTSTRAP_SERVERS,
@@ -22,6 +23,7 @@ pub const KEYS: [&str; 11] = [
     "groups.include",
     REFRESH,
     "replication.factor",
+    IGNORE_KEY,
     "topic.properties.exclude",
     "topics.exclude",
     "topics.include",
@@ -48,6 +50,8 @@ pub struct MirrorSettings {
     pub acls: Filter,
     /// The keys of the topics' configs that are copied.
     pub topic_properties: Filter,
+    /// The subjects and global settings that the schema registry must be able to serve.
+    pub schemas: Filter,
     /// `replication.factor` of new topics.
     pub replication_factor: Option<u32>,
     /// How often topics, configs, ACLs and offsets are copied.
@@ -122,6 +126,10 @@ impl MirrorSettings {
             groups: filter("groups")?,
             acls: filter("acls")?,
             topic_properties: filter("topic.properties")?,
+            schemas: Filter {
+                exclude: pattern(IGNORE_KEY.to_owned())?,
+                ..Filter::default()
+            },
             replication_factor: number("replication.factor", 1, 32_767)?,
             refresh_interval: Duration::from_millis(number(REFRESH, 100, 3_600_000)?.unwrap_or(5_000).into()),
         })

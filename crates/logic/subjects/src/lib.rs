@@ -11,6 +11,7 @@ pub use api::answer::Decision;
 pub use api::permissions::{Permission, may_read};
 pub use api::request::{Context, ReadOnly, Request};
 pub use api::routes::decide;
+pub use api::unserved::Unserved;
 pub use limits::{ANSWER_BYTES_MAX, BATCH_BYTES_MAX, BODY_BYTES_MAX};
 pub use store::gaps::Loss;
 pub use store::imports::Found;

@@ -21,8 +21,8 @@ use crate::refusal::Refusal;
 use crate::running::Setup;
 use crate::source::Source;
 use crate::sync::{
-    check_move, compare_access, compare_group_defaults, compare_groups, copy_acls, copy_group_settings, copy_topics,
-    find_fences, find_leftovers,
+    check_move, check_schemas, compare_access, compare_group_defaults, compare_groups, copy_acls, copy_group_settings,
+    copy_topics, find_fences, find_leftovers,
 };
 
 /// How long `check` waits for the records that were on their way when it began.
@@ -116,6 +116,7 @@ pub(super) async fn compare(asked: &Asked<'_>, setup: &Setup, demand: Demand) ->
         }
         if demand == Demand::Final || worst(&findings) != MirrorSeverity::Waiting || Instant::now() >= deadline {
             comparison.findings.extend(findings);
+            comparison.findings.extend(check_schemas(asked.mirrors, setup).await?);
             return Ok(comparison);
         }
         sleep(POLL).await;

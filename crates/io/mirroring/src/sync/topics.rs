@@ -10,6 +10,7 @@ use mirror::finding::{blocking, note, unchecked};
 use mirror::{Pattern, SourceMetadata, SourceTopic, Standing, config_changes, settle_schema_keys};
 use types::{ErrorCode, TopicName};
 
+use super::schemas::{needs_schemas, store_need};
 use super::successors::{check_successors, followed_predecessor};
 use crate::Mirrors;
 use crate::refusal::Refusal;
@@ -28,6 +29,7 @@ pub(crate) struct TopicPlan {
     /// The new topics that may have records outside the source's disks.
     pub(crate) tiered: BTreeSet<String>,
     pub(super) adopts: bool,
+    needs_schemas: bool,
 }
 
 /// Copies the running topics that match `topics`, and the new ones that the mirror's rules take.
@@ -60,6 +62,7 @@ impl TopicPlan {
         let (mut plan, mut chosen) = (
             Self {
                 adopts,
+                needs_schemas: needs_schemas(source, metadata),
                 ..Self::default()
             },
             BTreeMap::new(),
@@ -173,6 +176,7 @@ impl TopicPlan {
         mirror: &Mirror,
         origin: Option<Origin>,
     ) -> Result<(), Refusal> {
+        store_need(mirrors, mirror, self.needs_schemas).await?;
         let (mut refused, mut left) = (BTreeMap::new(), self.topics.iter());
         while left.len() > 0 {
             let (mut topics, mut partitions) = (Vec::new(), 0);

@@ -23,6 +23,7 @@ mod partitions;
 mod raise_level;
 mod requests;
 mod restore;
+mod schema_ids;
 mod security;
 #[cfg(test)]
 mod tests;

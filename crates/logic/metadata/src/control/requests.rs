@@ -6,6 +6,7 @@ use super::balance::{balance, balancer_step, report_load};
 use super::events::report_events;
 use super::mirrors::{change_mirror, renew_mirror_epochs};
 use super::restore::restore;
+use super::schema_ids::store_schema_id;
 use super::security::{
     alter_scram_credentials, create_acls, create_token, delete_acls, expire_token, remove_expired_tokens, renew_token,
 };
@@ -88,6 +89,7 @@ requests! {
     ReportEvents from Broker: report_events(image, request),
     AlterPartition from Broker: alter_partition(image, request, context)?,
     AllocateProducerIds from Broker: allocate_producer_ids(image, request)?,
+    StoreSchemaId from Broker: store_schema_id(image, request.id),
     RenewMirrorEpochs from Broker: renew_mirror_epochs(image, request)?,
     ChangeBucket from Broker: change_bucket(image, request, context)?,
     Bootstrap from Controller: bootstrap(image, request, context)?,

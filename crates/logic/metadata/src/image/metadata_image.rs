@@ -39,6 +39,7 @@ pub struct MetadataImage {
     pub(super) states: SharedStates,
     pub(super) configs: OrdMap<ConfigResource, Arc<ConfigMap>>,
     pub(super) next_producer_id: ProducerId,
+    pub(super) schema_ids: crate::proto::SchemaIds,
     pub(super) features: OrdMap<String, u16>,
     pub(super) quotas: OrdMap<QuotaEntity, Arc<QuotaMap>>,
     pub(super) security: SecurityImage,
@@ -309,6 +310,12 @@ impl MetadataImage {
     #[must_use]
     pub fn next_producer_id(&self) -> ProducerId {
         self.next_producer_id
+    }
+
+    /// What is known about the schema registry's ids apart from its topic.
+    #[must_use]
+    pub fn schema_ids(&self) -> crate::proto::SchemaIds {
+        self.schema_ids
     }
 
     /// The finalized level of a feature, if it was ever set; 0 means disabled.

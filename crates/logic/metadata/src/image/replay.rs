@@ -63,6 +63,10 @@ impl MetadataImage {
             }
             Record::Config(record) => self.apply_config(record),
             Record::ProducerIds(record) => self.apply_producer_ids(record),
+            Record::SchemaIds(record) => {
+                self.schema_ids = *record;
+                Ok(())
+            }
             Record::FeatureLevel(record) => self.apply_feature_level(record),
             Record::ClientQuota(record) => self.apply_client_quota(record),
             Record::ClusterLevel(record) => self.apply_cluster_level(Level(record.level)),

@@ -70,6 +70,7 @@ impl MetadataImage {
         configs
             .chain(quotas)
             .chain(producer_ids)
+            .chain((self.schema_ids != proto::SchemaIds::default()).then(|| self.schema_ids.into()))
             .chain(self.security.to_records())
             .chain(self.history.to_records())
             .chain(self.kept_topics().cloned().map(MetadataRecord::from))

@@ -23,6 +23,8 @@ fn since(record: &Record) -> Level {
         Record::ClusterLevel(_) => Level(2),
         Record::RescuedTopic(topic) if !topic.strangers.is_empty() => Level::RECOVERY,
         Record::KeptTopic(topic) if !topic.returned_ends.is_empty() => Level::RECOVERY,
+        Record::SchemaIds(_) => Level::RECOVERY,
+        Record::Mirror(mirror) if mirror.needs_schemas => Level::RECOVERY,
         Record::HistoryMark(_) | Record::RescuedTopic(_) | Record::DeletedTopic(_) | Record::SetTopicAside(_) => {
             Level::KEEP_AND_HEAL
         }

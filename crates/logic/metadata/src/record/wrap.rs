@@ -24,6 +24,7 @@ record_of!(
     RemoveTopic,
     Config,
     ProducerIds,
+    SchemaIds,
     FeatureLevel,
     ClientQuota,
     ClusterLevel,

@@ -14,3 +14,4 @@ mod refusal;
 mod register;
 pub(crate) mod request;
 pub(crate) mod routes;
+pub(crate) mod unserved;

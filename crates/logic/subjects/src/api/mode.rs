@@ -22,7 +22,7 @@ pub(super) enum Mode {
 }
 
 impl Mode {
-    fn named_in(object: &Object) -> Option<Self> {
+    pub(super) fn named_in(object: &Object) -> Option<Self> {
         Self::deserialize(Value::from(object.get("mode")?.as_str()?.to_ascii_uppercase())).ok()
     }
 

@@ -69,7 +69,11 @@ impl Call<'_> {
     /// A readable version with this id. A soft-deleted one counts, because records still name its id.
     pub(super) fn holder(&self, id: SchemaId) -> Result<&Version, Refusal> {
         // Deserializers send their topic's subject, even if the record comes from elsewhere. Only its context matters.
-        without_context(self.parameter("subject").unwrap_or_default())?;
+        let subject = self.parameter("subject").unwrap_or_default();
+        without_context(subject)?;
+        if self.state.is_only_in_context(subject, id) {
+            return Err(Refusal::Unsupported("contexts"));
+        }
         let mut versions = self.state.versions.with(id.into()).peekable();
         versions.peek().ok_or(Refusal::UnknownId(id))?;
         let readable = versions.find(|version| self.may_read(&version.subject));

@@ -33,6 +33,12 @@ pub enum ReadOnly {
          Use the source's registry, or finish the move with `klamm mirror stop`."
     )]
     Mirrored,
+    /// A mirror has brought records without their schemas. A first write would keep it from bringing those.
+    #[error(
+        "The registry is read-only while a mirror copies topics without its source's _schemas, whose ids their records \
+         may use. Start that topic too, or add it to the mirror's topics.exclude."
+    )]
+    AwaitsMirror,
     /// Another registry writes to it. Two writers would give one id to two schemas.
     #[error(
         "The registry is read-only while another registry has members in the group schema-registry. \

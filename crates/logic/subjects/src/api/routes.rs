@@ -2,6 +2,7 @@
 
 use schema::Format;
 use schema::framing::SchemaId;
+use serde::Deserialize;
 use serde_json::json;
 use uuid::Uuid;
 
@@ -33,6 +34,16 @@ impl Request<'_> {
         );
         let mut query = form_urlencoded::parse(self.query.as_bytes());
         self.method == "GET" && is_single && !query.any(|(name, value)| name == "format" && !value.is_empty())
+    }
+
+    /// The id that the decision gives to the client, if this is a registration.
+    pub fn registered_id(&self, decision: &Decision) -> Option<i32> {
+        #[derive(Deserialize)]
+        struct Registered {
+            id: i32,
+        }
+        let body = (self.method == "POST" && self.may_write()).then_some(&decision.body)?;
+        serde_json::from_str(body).ok().map(|Registered { id }| id)
     }
 
     fn segments(&self) -> Vec<&str> {

@@ -26,8 +26,10 @@ pub struct State {
     pub(crate) retired: OrdMap<i32, String>,
     /// The retired ids that have no NOOP yet.
     pub(super) unrecorded: OrdSet<i32>,
-    /// The subjects of the NOOPs that retire an id without a schema.
+    /// The subjects of the NOOPs that leave a gap.
     pub(super) gaps: OrdSet<String>,
+    /// The keys whose last record couldn't be applied.
+    pub(crate) unloaded: OrdMap<Key, Unloaded>,
     /// The records that compaction keeps. Registries spell a key in different ways, so there can be several.
     pub(super) kept: OrdMap<Key, Vec<Kept>>,
     /// An estimate of the memory for those records.
@@ -40,6 +42,12 @@ pub(super) struct Kept {
     bytes: usize,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Unloaded {
+    pub(crate) id: Option<i32>,
+    pub(crate) error: Unreadable,
+}
+
 impl State {
     /// Applies the next record of the log. After an error the state is valid, and the replay goes on.
     pub fn replay(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), Unreadable> {
@@ -47,14 +55,27 @@ impl State {
         // Karapace's tombstone is an empty value.
         let value = value.filter(|value| !value.is_empty());
         self.keep(&meaning, key, value);
-        match (&meaning, value) {
+        self.unloaded.remove(&meaning);
+        self.apply(&meaning, value).inspect_err(|error| {
+            // The record's writer may have given the id to a client.
+            let id = value
+                .and_then(|value| from_slice(value).ok())
+                .map(|RetiredId { id, .. }| id);
+            self.highest_id = self.highest_id.max(id.unwrap_or(0));
+            let error = error.clone();
+            self.unloaded.insert(meaning, Unloaded { id, error });
+        })
+    }
+
+    fn apply(&mut self, meaning: &Key, value: Option<&[u8]>) -> Result<(), Unreadable> {
+        match (meaning, value) {
             (Key::Schema { subject, version }, Some(value)) => self.put_version(subject, *version, value)?,
             (Key::Schema { subject, version }, None) => self.remove_version(subject, *version),
             (Key::Config { .. } | Key::Mode { .. }, Some(value)) => {
-                self.settings.insert(meaning, Arc::new(from_slice(value)?));
+                self.settings.insert(meaning.clone(), Arc::new(from_slice(value)?));
             }
             (Key::Config { .. } | Key::Mode { .. }, None) => {
-                self.settings.remove(&meaning);
+                self.settings.remove(meaning);
             }
             (Key::DeleteSubject { subject }, Some(value)) => {
                 self.soft_delete(subject, from_slice::<SubjectVersion>(value)?.version);
@@ -66,15 +87,22 @@ impl State {
                     return Ok(());
                 }
                 let RetiredId { id, fingerprint } = from_slice(value)?;
-                if fingerprint.is_empty() {
+                if *subject == format!("{RETIRED_PREFIX}{id}") {
+                    self.retire(id, fingerprint);
+                    self.unrecorded.remove(&id);
+                } else {
                     self.gaps.insert(subject.clone());
+                    self.highest_id = self.highest_id.max(id);
                 }
-                self.retire(id, fingerprint);
-                self.unrecorded.remove(&id);
             }
             _ => {}
         }
         Ok(())
+    }
+
+    /// The id above which the next one is given.
+    pub fn highest_id(&self) -> i32 {
+        self.highest_id
     }
 
     /// The number of subjects, with the soft-deleted ones.
@@ -113,9 +141,7 @@ impl State {
     fn put_version(&mut self, subject: &str, version: i32, bytes: &[u8]) -> Result<(), Unreadable> {
         // Each context counts its own ids, which would collide with those of the default context.
         if subject.starts_with(":.") {
-            return Err(Unreadable(format!(
-                "subject {subject:?} is in a context, and contexts aren't supported"
-            )));
+            return Err(in_context(subject));
         }
         let value: SchemaValue = from_slice(bytes).inspect_err(|_| {
             // The record's writer may have given the id to a client.
@@ -181,4 +207,10 @@ impl State {
             }
         }
     }
+}
+
+pub(crate) fn in_context(subject: &str) -> Unreadable {
+    Unreadable(format!(
+        "subject {subject:?} is in a context, and contexts aren't supported"
+    ))
 }

@@ -176,3 +176,35 @@ fn a_schema_without_a_stored_guid_is_also_found_by_confluents() {
         assert_eq!(registry.ask(&format!("GET /schemas/guids/{guid}/ids"))[0]["id"], id);
     }
 }
+
+#[test]
+fn what_can_not_be_served_is_named_until_it_is_deleted() {
+    let mut registry = Registry::new();
+    let names = |registry: &Registry| Vec::from_iter(registry.state.unserved().into_iter().map(|it| it.name));
+    registry.register("pay", &primitive("int"));
+    registry.put("/mode/pay", json!({"mode": "READONLY"}));
+    registry.append_version(":.lab:heat", 1, 1, primitive("long"));
+    registry.append_version(":.lab:heat", 2, 9, primitive("double"));
+    for (subject, value) in [
+        (
+            None,
+            json!({"compatibilityLevel": "FULL", "compatibilityPolicy": "LENIENT"}),
+        ),
+        (Some("old"), json!({"alias": "pay"})),
+        (
+            Some("pay"),
+            json!({"alias": null, "validateFields": false, "compatibilityPolicy": "STRICT"}),
+        ),
+    ] {
+        let key = json!({"keytype": "CONFIG", "subject": subject});
+        registry.append(&key.to_string(), Some(&value.to_string()));
+    }
+    assert_eq!(names(&registry), [":.lab:heat", "compatibilityPolicy", "old"]);
+    assert_refused(registry.ask("GET /schemas/ids/1?subject=heat"), 422, "contexts");
+    assert_eq!(code(&registry.ask("GET /schemas/ids/1?subject=other")), 200);
+    assert_eq!(registry.register("wind", &primitive("float"))["id"], 10);
+
+    registry.append(&key(":.lab:heat", 1), None);
+    registry.append(&key(":.lab:heat", 2), None);
+    assert_eq!(names(&registry), ["compatibilityPolicy", "old"]);
+}

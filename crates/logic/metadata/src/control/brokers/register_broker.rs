@@ -13,6 +13,7 @@ use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 use crate::control::balance::new_broker_record;
 use crate::control::configs::tiered_topics;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::schema_ids::unknown_ids_record;
 use crate::control::topics::kept_topics::unclean_records;
 use crate::control::{ControlContext, Decision};
 use crate::image::{BrokerRegistration, MetadataImage};
@@ -112,6 +113,7 @@ pub fn register_broker(
         .into(),
     );
     records.extend(new_broker_record(image, id, context.now));
+    records.extend(unknown_ids_record(image, context.now).filter(|_| request.has_seen_lost_metadata));
     // A log copied from another cluster may have producer ids that this cluster hasn't allocated. Skip these ids, so
     // that no new producer inherits an old one's sequences, producer epoch and coordinator epoch.
     if let Some(highest) = request.highest_producer_id

@@ -8,6 +8,7 @@ use types::{ErrorCode, TopicName};
 use super::copy_acls::copy_acls;
 use super::copy_groups::copy_groups;
 use super::copy_topics::copy_topics;
+use super::schemas::{after_stop, check_settings, set_need};
 use super::states::{set_state, stop};
 use crate::control::{ApiError, ControlContext, Decision};
 use crate::image::MetadataImage;
@@ -45,9 +46,11 @@ pub(in crate::control) fn change_mirror(
         Change::CopyTopics(copied) => return Ok(copy_topics(image, mirror()?, copied, context)),
         Change::CopyGroups(copied) => return Ok(copy_groups(image, mirror()?, copied, context)),
         Change::CopyAcls(copied) => copy_acls(image, mirror()?, copied)?,
+        Change::NeedsSchemas(needs) => vec![set_need(mirror()?, *needs)],
         Change::SetState(change) => set_state(image, mirror()?, change)?,
         Change::Stop(change) => {
             let mut records = stop(image, mirror()?, change)?;
+            records.extend(after_stop(image, mirror()?, change.force, &records, context)?);
             records.push(with_rule(image, mirror()?, &change.pattern, false));
             records
         }
@@ -93,6 +96,7 @@ fn current<'a>(image: &'a MetadataImage, request: &ChangeMirrorRequest) -> Resul
 
 fn create(image: &MetadataImage, name: &str, source: &MirrorSource) -> Result<Vec<MetadataRecord>, ApiError> {
     check_new_mirror(image, name)?;
+    check_settings(image, source)?;
     match image.mirror(name) {
         Some(present) if present.source_cluster_id == source.cluster_id && present.settings == source.settings => {
             Ok(Vec::new())
@@ -120,6 +124,7 @@ fn alter(image: &MetadataImage, mirror: &Mirror, source: &MirrorSource) -> Resul
             "a mirror can't change to another source",
         ));
     }
+    check_settings(image, source)?;
     let settings = source.settings.clone();
     Ok(versioned(
         image,

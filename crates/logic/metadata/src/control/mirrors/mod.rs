@@ -6,6 +6,7 @@ mod copy_groups;
 mod copy_topics;
 mod divergences;
 mod epochs;
+mod schemas;
 mod states;
 
 pub(super) use change_mirror::change_mirror;

@@ -177,6 +177,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         | Request::ExpireToken(_)
         | Request::RemoveExpiredTokens(_)
         | Request::AllocateProducerIds(_)
+        | Request::StoreSchemaId(_)
         | Request::MarkHistory(_)
         | Request::RescueTopic(_)
         | Request::PreviewDeletion(_)

@@ -150,6 +150,7 @@ fn step_of(record: &Record) -> Option<Step> {
         },
         Record::FeatureLevel(_)
         | Record::ClientQuota(_)
+        | Record::SchemaIds(_)
         | Record::AccessControlEntry(_)
         | Record::UserScramCredential(_)
         | Record::DelegationToken(_) => Some(Step::BeforeBrokers),

@@ -140,7 +140,10 @@ fn free_name(
     request: &UndeleteTopicRequest,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     let text = name.as_str();
-    if text == CLUSTER_METADATA_TOPIC || is_coordinator_topic(text) || is_registrys(image, text) {
+    // Only an earlier `_schemas` may replace the registry's. The ids of the two don't overlap (SCH-1).
+    let had_name = |kept: &KeptTopic| kept.topic_id == request.topic_id && kept.name == text;
+    let is_protected = is_registrys(image, text) && !image.kept_topics().any(had_name);
+    if text == CLUSTER_METADATA_TOPIC || is_coordinator_topic(text) || is_protected {
         return Err(invalid(format!("{name} is the name of an internal topic")));
     }
     if image

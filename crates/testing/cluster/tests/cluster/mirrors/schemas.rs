@@ -2,9 +2,10 @@
 
 use cluster::wait_until;
 use rdkafka::error::RDKafkaErrorCode::InvalidRecord;
+use serde_json::json;
 
 use super::clients::ORDERS;
-use super::sites::{STOP, Site, create};
+use super::sites::{STOP, Site, create, nodes};
 use crate::schemas::checks::{FIRST, SECOND, node_with_registry};
 
 #[test]
@@ -34,4 +35,48 @@ fn a_stop_waits_for_the_schemas_and_the_registry_goes_on_with_their_ids() {
     for (id, name) in [(1, "int"), (2, "long"), (3, "double")] {
         new.says(&format!("schema describe --id {id}"), &format!("\"{name}\""));
     }
+}
+
+/// A source with `orders` and another registry's `_schemas`, and a cluster with a registry and the mirror `old`.
+fn sites_with_subjects(subjects: &[&str]) -> [Site; 2] {
+    let [old, new] = [nodes(1), node_with_registry()].map(|nodes| Site(nodes.start().unwrap()));
+    old.run("topic create orders _schemas -p 1 -c cleanup.policy=compact");
+    for subject in subjects {
+        let key = json!({"keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1});
+        let value = json!({"subject": subject, "version": 1, "id": 1, "schema": "\"int\""});
+        old.run(&format!("produce _schemas --fixed-key {key} {value}"));
+    }
+    new.run(&create("old", &old.0.bootstrap()));
+    [old, new]
+}
+
+#[test]
+fn a_subject_in_a_context_holds_up_the_stop_which_then_protects_the_schemas() {
+    let [_old, new] = sites_with_subjects(&["orders-value", ":.lab:heat-value"]);
+    new.run("mirror start old --wait");
+    new.refuses("mirror check old", ":.lab:heat-value");
+    new.refuses(&format!("{STOP} --within 1s"), "");
+    new.run("mirror alter old --set schemas.ignore=:.lab:.*");
+    new.run(STOP);
+    new.refuses("topic delete _schemas --yes", "belongs to the schema registry");
+
+    new.run("topic alter _schemas -c klamm.schema.registry.owned=false");
+    new.run("topic delete _schemas --purge --yes");
+    assert_eq!(new.register_type("long"), Some(0));
+    new.says("schema describe --id 10002", "\"long\"");
+}
+
+#[test]
+fn the_ids_of_records_that_move_without_their_schemas_are_not_given_again() {
+    let [_old, new] = sites_with_subjects(&["orders-value"]);
+    new.run("mirror start old --topics orders --wait");
+    assert_eq!(new.register_type("long"), Some(1));
+    new.refuses("mirror check old --topics orders", "topics.exclude");
+    new.run("mirror alter old --set topics.exclude=_schemas");
+    new.catch_up();
+
+    new.run("mirror stop old --force --yes");
+    new.run("mirror delete old");
+    assert_eq!(new.register_type("long"), Some(0));
+    new.says("schema describe --id 10001", "\"long\"");
 }

@@ -181,3 +181,25 @@ fn a_wrong_topic_is_refused_and_two_registries_take_turns() {
         Visitor::of(&rest.address).send("DELETE", "/subjects/ours", &[("Origin", "http://localhost:3000")], "");
     assert_eq!(forged.unwrap().status, 403);
 }
+
+#[test]
+fn no_id_returns_after_the_topic_was_deleted_replaced_or_purged() {
+    let cluster = with_registry(1).start().unwrap();
+    let rest = Rest::of(&cluster, 1);
+    let release = "topic alter _schemas -c klamm.schema.registry.owned=false";
+    let mut highest = rest.register("first", &record_with("first"));
+    for (subject, lines, status_of_first) in [
+        ("deleted", &[release, "topic delete _schemas --yes"][..], 404),
+        ("replaced", &["topic undelete _schemas --replace --yes"], 200),
+        ("purged", &[release, "topic delete _schemas --purge --yes"], 404),
+    ] {
+        for line in lines {
+            klamm(&cluster, line);
+        }
+        let is_applied = || Ok((rest.get("/schemas/ids/1").0 == status_of_first).then_some(()));
+        wait_until(subject, SECONDS, is_applied).unwrap();
+        let id = rest.register(subject, &record_with(subject));
+        assert!(id > highest, "{subject}: id {id} follows {highest}");
+        highest = id;
+    }
+}

@@ -1,0 +1,77 @@
+//! Keeps an id from being given again after `_schemas` has lost it (SCH-1).
+//!
+//! The metadata has a copy of the highest id. If the log is behind that copy, for whatever reason, the next write leaves
+//! a gap above it. An id is copied after its commit, so a failed registration uses up none.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use metadata::MetadataImage;
+use metadata::levels::Level;
+use metadata::proto::control_request::Request;
+use metadata::proto::{KeptTopic, StoreSchemaIdRequest};
+use replicas::{BrokerShared, ControllerClient};
+use subjects::{Loss, Record, State, TOPIC};
+use tokio::time::sleep;
+use types::{ErrorCode, TopicId};
+
+use crate::shard::Shard;
+use crate::topic::CONTROLLER_WAIT;
+
+/// How long the ids of other writers may be missing from the metadata. The gap covers them.
+const COPY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Returns when the metadata has this id or a higher one.
+pub(crate) async fn store(image: &MetadataImage, controllers: &ControllerClient, id: i32) -> Result<(), ErrorCode> {
+    #[cfg(feature = "bugs")]
+    if bugs::is_planted(bugs::Bug::SchemaIdFromLiveSchemas) || bugs::is_planted(bugs::Bug::SchemaAnsweredBeforeCommit) {
+        return Ok(());
+    }
+    if image.level() < Level::RECOVERY || id <= image.schema_ids().highest_id {
+        return Ok(());
+    }
+    let request = Request::StoreSchemaId(StoreSchemaIdRequest { id });
+    match controllers.request(request, CONTROLLER_WAIT).await {
+        Ok(response) if response.error_code == 0 => Ok(()),
+        _ => Err(ErrorCode::NotController),
+    }
+}
+
+/// Stores the ids that a mirror, another registry or an earlier release has written, until the shard ends.
+pub(crate) async fn keep_storing(shard: Weak<Shard>, shared: Arc<BrokerShared>, controllers: Arc<ControllerClient>) {
+    let highest_id = || Some(shard.upgrade()?.latest().state.highest_id());
+    while let Some(id) = highest_id() {
+        let _ = store(&shared.image.load_full(), &controllers, id).await;
+        sleep(COPY_INTERVAL).await;
+    }
+}
+
+/// The record that must precede the next write to `topic`, if records or clients may have ids that `state` lacks.
+pub(crate) fn missing_gap(image: &MetadataImage, topic: TopicId, state: &State) -> Option<Record> {
+    let ids = image.schema_ids();
+    let restore = image.restore().map(|it| Loss::Restore {
+        point: &it.point,
+        number: it.number,
+    });
+    // Before level 5, the mirror's state and the kept topic are the only traces of a loss.
+    let forced = image.mirror_topic(topic).filter(|it| it.is_forced());
+    let unknown = (ids.unknown_ids_ms != 0)
+        .then_some(ids.unknown_ids_ms)
+        .or(forced.map(|it| it.started_ms));
+    let deleted = image
+        .kept_topics()
+        .filter(|kept| ids.highest_id == 0 && may_have_schemas(kept));
+    let times = unknown.into_iter().chain(deleted.map(|kept| kept.deleted_ms));
+    let known = Loss::Records {
+        highest_id: ids.highest_id,
+    };
+    let mut losses = [known]
+        .into_iter()
+        .chain(restore)
+        .chain(times.map(|time_ms| Loss::Unknown { time_ms }));
+    losses.find_map(|loss| state.gap_after(loss))
+}
+
+fn may_have_schemas(kept: &KeptTopic) -> bool {
+    kept.name == TOPIC && kept.partitions.len() == 1 && !kept.is_undeleted
+}
