@@ -150,7 +150,8 @@ impl Controller {
             tracing::warn!(
                 users = users.join(", "),
                 other_secrets = point.omitted_secrets.join(", "),
-                hint = "create them again; with klamm.bucket.seal.key, later points include them",
+                hint = "create them again, as a user of klamm.bootstrap.scram or with the nodes' login; \
+                        with klamm.bucket.seal.key, later points include them",
                 "the restore point has no secrets"
             );
         }

@@ -2,6 +2,7 @@
 //!
 //! RESTORE-5: a new cluster starts empty only if the bucket has no points, or with `klamm.bucket.restore=none`.
 //! RESTORE-7: a restore begins only if its point has all objects with their sizes, or with the option `partial`.
+//! It also waits for a first user, if no administrator could log in afterwards.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,8 +13,10 @@ use bucket::{Bucket, BucketError, load};
 use config::{BucketConfig, RestoreChoice, ServerConfig};
 use controller::{RestorePoint, RestoreSource};
 use futures::TryStreamExt;
+use login::NodeSecurity;
 use metadata::MetadataImage;
 use metadata::levels::Release;
+use metadata::lockout::locked_out_admin;
 use metadata::proto::{RestoreRequest, RestoredLog};
 use parking_lot::Mutex;
 use tier::points::generation_of;
@@ -35,7 +38,8 @@ struct BucketPoints {
     config: BucketConfig,
     /// What this node advertises as a broker.
     address: String,
-    has_authorizer: bool,
+    node: ServerConfig,
+    security: Arc<NodeSecurity>,
     release: Release,
     clock: Arc<dyn Clock>,
     /// The last refusal, and when it ends.
@@ -53,7 +57,8 @@ pub(crate) fn restore_source(config: &ServerConfig, environment: &NodeEnvironmen
                 .iter()
                 .map(|it| (it.host.as_str(), u16::try_from(it.port).unwrap_or(0))),
         ),
-        has_authorizer: environment.security.authorizer().is_some(),
+        node: config.clone(),
+        security: Arc::clone(&environment.security),
         release: environment.release.clone(),
         clock: Arc::clone(&environment.clock),
         refusal: Mutex::default(),
@@ -199,8 +204,17 @@ impl BucketPoints {
         let records = open_snapshot(&point.snapshot, &snapshot, seal_key)?.records;
         let lost = MetadataImage::from_snapshot(MetadataOffset(0), records.iter().cloned())?;
         self.release.check(lost.level())?;
-        if !lost.acls().is_empty() && !self.has_authorizer {
+        let authorizer = self.security.authorizer();
+        if !lost.acls().is_empty() && authorizer.is_none() {
             return Err("it has ACLs, which this node wouldn't enforce: set authorizer.class.name on all nodes".into());
+        }
+        if let Some(admin) = locked_out_admin(&lost, &snapshot.omitted_users, &self.node, authorizer) {
+            let reason = format!(
+                "it was written without klamm.bucket.seal.key, so it has no SCRAM users, and {admin} couldn't log in. \
+                 Add an administrator on all controllers, with a mechanism of your listeners, and restart them: \
+                 klamm.bootstrap.scram=SCRAM-SHA-512=[name={admin},password=PASSWORD]"
+            );
+            return Err(reason.into());
         }
         let with_replicas = lost
             .brokers()

@@ -177,8 +177,10 @@ impl PointReport {
                  restart all brokers with klamm.bucket.seal.key",
             );
         } else if !(snapshot.omitted_users.is_empty() && snapshot.omitted_secrets.is_empty()) {
-            self.detail
-                .push_str("; users and passwords are left out without klamm.bucket.seal.key");
+            self.detail.push_str(
+                "; users and passwords are left out without klamm.bucket.seal.key, so a restore takes its users from \
+                 klamm.bootstrap.scram",
+            );
         }
         let batch = match catalogue::open_snapshot(name, snapshot, key) {
             Err(error @ SealError::WrongKey) => {

@@ -20,6 +20,7 @@ mod image;
 mod inter_broker;
 pub mod invariants;
 pub mod levels;
+pub mod lockout;
 mod log_fate;
 pub mod proto;
 pub mod record;

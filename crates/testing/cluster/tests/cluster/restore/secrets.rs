@@ -3,6 +3,7 @@
 use super::backup::{Backup, RESTORE, comes_to_log, restart_with};
 use super::choices::waits_because;
 use crate::mirrors::sites::{Site, nodes_with_acls};
+use crate::schemas::access::add_scram_listener;
 
 const SEAL_KEY: &str = "klamm.bucket.seal.key";
 const AUTHORIZER: &str = "authorizer.class.name";
@@ -47,4 +48,20 @@ fn only_the_right_seal_key_brings_the_users_back() {
     }
     restart_with(&mut site.0, SEAL_KEY, &key);
     site.comes_to_say("user list", "alice");
+}
+
+#[test]
+fn a_restore_without_the_administrator_waits_for_a_first_user_who_is_one() {
+    let backup = Backup::new();
+    let mut site = lost(&backup, "");
+    let node = &site.0.nodes()[0];
+    add_scram_listener(node);
+    node.set_property("super.users", "User:ANONYMOUS;User:admin").unwrap();
+    let first_user = |name: &str| format!("SCRAM-SHA-256=[name={name},password=sesame]");
+    for useless in [String::new(), first_user("alice")] {
+        restart_with(&mut site.0, "klamm.bootstrap.scram", &useless);
+        waits_because(&site, "admin couldn't log in");
+    }
+    restart_with(&mut site.0, "klamm.bootstrap.scram", &first_user("admin"));
+    site.comes_to_say("user list", "admin");
 }

@@ -159,3 +159,23 @@ fn passwords_and_certificates_name_the_user_and_acls_also_apply_to_cached_schema
     pairs[0].0.wait_for(by_id, 401);
     assert!(cluster.nodes().iter().all(|node| !node.log().contains("of-ann")));
 }
+
+/// Gives a node the listener `SECURE` with SCRAM-SHA-256, beside its open one.
+pub(crate) fn add_scram_listener(node: &cluster::Node) {
+    let properties = fs::read_to_string(node.properties_path()).unwrap();
+    let open = properties
+        .lines()
+        .find_map(|line| line.strip_prefix("listeners="))
+        .unwrap();
+    for (key, value) in [
+        ("listeners", format!("{open},SECURE://127.0.0.1:0").as_str()),
+        (
+            "listener.security.protocol.map",
+            "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SASL_PLAINTEXT",
+        ),
+        ("sasl.enabled.mechanisms", "SCRAM-SHA-256"),
+        ("listener.name.secure.scram-sha-256.sasl.jaas.config", SCRAM),
+    ] {
+        node.set_property(key, value).unwrap();
+    }
+}

@@ -1,0 +1,49 @@
+//! Decides whether a restore would lock the operator out. Without a seal key, a restore point has no SCRAM users.
+
+use std::net::Ipv4Addr;
+
+use access::{Action, Operation, Principal, Requester, Resource, StandardAuthorizer};
+use config::ServerConfig;
+use config::security::Verifier;
+use sasl::scram::ScramMechanism;
+
+use crate::image::MetadataImage;
+
+/// An administrator among the `omitted` users of `lost`, unless one of the node's first users can create it again.
+#[must_use]
+pub fn locked_out_admin<'a>(
+    lost: &MetadataImage,
+    omitted: &'a [String],
+    node: &ServerConfig,
+    authorizer: Option<&StandardAuthorizer>,
+) -> Option<&'a str> {
+    let is_admin = |name: &str| {
+        let requester = Requester {
+            principal: &Principal { name: name.to_owned() },
+            host: Ipv4Addr::UNSPECIFIED.into(),
+        };
+        let action = Action {
+            operation: Operation::Alter,
+            resource: Resource::CLUSTER,
+        };
+        authorizer.is_none_or(|it| it.decide(lost.acls(), requester, action).is_allowed())
+    };
+    let mut first_users = node.security.first_users.iter();
+    let has_admin = first_users.any(|user| is_admin(&user.name) && may_offer(node, Some(user.mechanism)));
+    if has_admin || !may_offer(node, None) {
+        return None;
+    }
+    omitted.iter().map(String::as_str).find(|name| is_admin(name))
+}
+
+/// Whether the brokers may accept this SCRAM mechanism, or any. A node without the broker role doesn't know their listeners.
+fn may_offer(node: &ServerConfig, mechanism: Option<ScramMechanism>) -> bool {
+    let listeners = node
+        .listeners
+        .broker
+        .iter()
+        .filter_map(|it| node.security.listeners.get(&it.name));
+    let mut enabled = listeners.flat_map(|it| &it.mechanisms);
+    !node.roles.broker
+        || enabled.any(|it| matches!(it.verifier, Verifier::Scram(own) if mechanism.is_none_or(|it| it == own)))
+}
