@@ -24,7 +24,7 @@ use crate::{load_watch, node_console, node_registry};
 /// Starts the node's roles (broker, controller or both). The HTTP endpoints start first, so that `/readyz` can report
 /// the reason if a role has to wait for other nodes.
 pub(crate) async fn start(mut config: ServerConfig, agent: Option<&AgentPorts>) -> anyhow::Result<Node<Sockets>> {
-    let registry = node_registry::bind_port(&mut config).await?;
+    let registry = node_registry::bind_ports(&mut config).await?;
     let config = Arc::new(config);
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let security = Arc::new(NodeSecurity::start(&config, &clock).await?);

@@ -1,4 +1,4 @@
-//! Binds and serves the port of `klamm.schema.registry.listener`.
+//! Binds and serves the ports of `klamm.schema.registry.listener`.
 
 use std::sync::Arc;
 
@@ -12,20 +12,21 @@ use crate::listening::{bind, first_address};
 
 const KEY: &str = "klamm.schema.registry.listener";
 
-/// Binds the port, if the node has one. It replaces the port 0 in `node`, because the broker registers with its port.
-pub(crate) async fn bind_port(node: &mut ServerConfig) -> anyhow::Result<Option<TcpListener>> {
-    let Some(config) = &mut node.security.registry else {
-        return Ok(None);
-    };
-    let bound = bind(&config.endpoint, &node.listeners, node.network.listen_backlog).await;
-    let socket = bound.map_err(|error| port_error(KEY, &error.into()))?;
-    config.endpoint.port = socket.local_addr()?.port();
-    Ok(Some(socket))
+/// Binds the node's ports. It replaces the port 0 in `node`, because the broker registers with its ports.
+pub(crate) async fn bind_ports(node: &mut ServerConfig) -> anyhow::Result<Vec<TcpListener>> {
+    let mut sockets = Vec::new();
+    for config in &mut node.security.registry {
+        let bound = bind(&config.endpoint, &node.listeners, node.network.listen_backlog).await;
+        let socket = bound.map_err(|error| port_error(KEY, &error.into()))?;
+        config.endpoint.port = socket.local_addr()?.port();
+        sockets.push(socket);
+    }
+    Ok(sockets)
 }
 
-/// Does what [`bind_port`] does, up to the socket.
+/// Does what [`bind_ports`] does, up to the socket.
 pub(crate) async fn check(node: &ServerConfig) -> anyhow::Result<()> {
-    if let Some(config) = &node.security.registry {
+    for config in &node.security.registry {
         let address = first_address(&config.endpoint).await;
         address.map_err(|error| port_error(KEY, &error.into()))?;
     }
@@ -33,18 +34,22 @@ pub(crate) async fn check(node: &ServerConfig) -> anyhow::Result<()> {
 }
 
 /// Starts to answer. The broker must have the current users and ACLs by now (LISTEN-1).
-pub(crate) fn serve(socket: TcpListener, broker: &BrokerContext, connections_max: usize) {
-    let Some(config) = &broker.config.security.registry else {
-        return;
-    };
-    let secured = broker.security.listener(&config.client_listener).cloned();
+pub(crate) fn serve(sockets: Vec<TcpListener>, broker: &BrokerContext, connections_max: usize) {
     let spare = connections_max / 4;
-    let listener = HttpListener {
-        name: KEY,
-        socket,
-        budget: SocketBudget::new(connections_max - spare, spare),
-        tls: secured.as_ref().and_then(|it| it.tls()),
-        reuse: Reuse::KeepAlive,
-    };
-    registry::serve(Arc::clone(&broker.registry), listener, secured, broker.images());
+    let budget = SocketBudget::new(connections_max - spare, spare);
+    let ports = sockets
+        .into_iter()
+        .zip(&broker.config.security.registry)
+        .map(|(socket, config)| {
+            let secured = broker.security.listener(&config.client_listener).cloned();
+            let listener = HttpListener {
+                name: KEY,
+                socket,
+                budget: Arc::clone(&budget),
+                tls: secured.as_ref().and_then(|it| it.tls()),
+                reuse: Reuse::KeepAlive,
+            };
+            registry::Port { listener, secured }
+        });
+    registry::serve(&broker.registry, ports, &broker.images());
 }

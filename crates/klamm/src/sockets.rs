@@ -31,8 +31,8 @@ pub(crate) struct Sockets {
     pub(crate) security: Arc<NodeSecurity>,
     pub(crate) shares: FileShares,
     pub(crate) console: Option<Console>,
-    /// The schema registry's port, until the broker takes it.
-    pub(crate) registry: Mutex<Option<TcpListener>>,
+    /// The schema registry's ports, until the broker takes them.
+    pub(crate) registry: Mutex<Vec<TcpListener>>,
     /// The runtime that serves clients. The metadata quorum has another.
     pub(crate) runtime: Handle,
 }
@@ -52,8 +52,9 @@ impl Sockets {
                 .join(",")
         };
         let all = &self.config.listeners;
-        let registry = self.config.security.registry.as_ref();
+        let registry = self.config.security.registry.iter();
         let registry = registry.map(|it| RegistryConfig::url(&it.endpoint, it.has_tls));
+        let registry = registry.reduce(|all, url| format!("{all},{url}"));
         tracing::info!(
             node_id = %self.config.node_id,
             listeners = %join([&all.broker, &all.controller]),
@@ -115,8 +116,8 @@ impl Ports for Sockets {
     fn serve_broker(&self, bound: Self::Bound, broker: &Arc<BrokerContext>, services: Services) -> Self::Serving {
         let internal = GrpcServer::start(services);
         let inter_broker = &self.config.listeners.inter_broker;
-        let registry = self.registry.lock().take();
-        let for_registry = registry.as_ref().map_or(0, |_| self.shares.registry());
+        let registry = std::mem::take(&mut *self.registry.lock());
+        let for_registry = registry.first().map_or(0, |_| self.shares.registry());
         let budget = SocketBudget::new(self.shares.clients - for_registry, self.shares.nodes);
         let server = BrokerServer::start(Arc::clone(broker), bound, inter_broker, &internal, &budget);
         if !self.config.roles.controller {
@@ -126,10 +127,8 @@ impl Ports for Sockets {
         self.log_listeners();
         let broker = Arc::clone(broker);
         tokio::spawn(async move {
-            if log_when_serving(&broker).await.is_some()
-                && let Some(socket) = registry
-            {
-                node_registry::serve(socket, &broker, for_registry);
+            if log_when_serving(&broker).await.is_some() && !registry.is_empty() {
+                node_registry::serve(registry, &broker, for_registry);
             }
         });
         server

@@ -82,8 +82,7 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
     features.extend(logs.ignores_case().then(metadata::control::ignores_case_feature));
     let config = &environment.config;
     features.extend(metadata::balance::log_dir_features(&config.defaults, &config.log_dirs));
-    let registry = config.security.registry.as_ref();
-    features.extend(registry.map(|it| metadata::schemas::registry_feature(it.endpoint.port, it.has_tls)));
+    features.extend(metadata::schemas::registry_features(&config.security.registry));
     RegisterBrokerRequest {
         broker_id: environment.config.node_id.0,
         incarnation_id: metadata::record::uuid_bytes(environment.new_uuid.new_uuid()),

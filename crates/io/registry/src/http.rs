@@ -52,18 +52,30 @@ impl AsRef<[u8]> for Budgeted {
     }
 }
 
-/// Serves the registry until the runtime ends. `secured` is the listener whose users it has, unless that is PLAINTEXT.
-pub fn serve(registry: Arc<Registry>, listener: HttpListener, secured: Option<Arc<SecuredListener>>, images: Images) {
+/// One of the registry's ports.
+#[derive(Debug)]
+pub struct Port {
+    /// The socket, with its limits and TLS.
+    pub listener: HttpListener,
+    /// The broker's listener whose users the port has, unless that is PLAINTEXT.
+    pub secured: Option<Arc<SecuredListener>>,
+}
+
+/// Serves the registry until the runtime ends. The ports share one memory budget.
+pub fn serve(registry: &Arc<Registry>, ports: impl Iterator<Item = Port>, images: &Images) {
     let share = usize::try_from(registry.config.memory.limit_bytes() / 16).unwrap_or(usize::MAX);
     let budget_bytes = share.clamp(ANSWER_BYTES_MAX + BODY_BYTES_MAX, BUDGET_BYTES);
-    let entrance = Entrance {
-        registry,
-        users: secured.filter(|it| it.has_sasl()),
-        images,
-        budget: Arc::new(Semaphore::new(budget_bytes)),
-        denials: RepeatedWarnings::default(),
-    };
-    tokio::spawn(listener.serve(Router::new().fallback(handle).with_state(Arc::new(entrance))));
+    let budget = Arc::new(Semaphore::new(budget_bytes));
+    for Port { listener, secured } in ports {
+        let entrance = Entrance {
+            registry: Arc::clone(registry),
+            users: secured.filter(|it| it.has_sasl()),
+            images: Arc::clone(images),
+            budget: Arc::clone(&budget),
+            denials: RepeatedWarnings::default(),
+        };
+        tokio::spawn(listener.serve(Router::new().fallback(handle).with_state(Arc::new(entrance))));
+    }
 }
 
 async fn handle(State(entrance): State<Arc<Entrance>>, request: Request) -> Response {

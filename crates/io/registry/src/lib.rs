@@ -27,5 +27,5 @@ mod shard;
 mod topic;
 
 pub use answer::{Answer, Unavailable};
-pub use http::serve;
+pub use http::{Port, serve};
 pub use registry::{Registry, RegistryCounts};

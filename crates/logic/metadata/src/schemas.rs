@@ -3,6 +3,7 @@
 //! Another registry may use `_schemas` like any client. So the topic is protected only after Klamm's registry has marked
 //! it with [`OWNED_KEY`], and only while a registered broker serves that registry.
 
+use config::security::RegistryConfig;
 pub use config::topic_schema::OWNED_KEY;
 use config::topic_schema::{schema_key, turns_check_on};
 use types::TopicName;
@@ -36,17 +37,30 @@ pub fn registry_feature(port: u16, has_tls: bool) -> SupportedFeature {
     }
 }
 
-/// The port on which a broker serves the registry, and whether it has TLS.
+/// The features for a broker's addresses. Each further one is named after the listener whose users it has.
+pub fn registry_features(all: &[RegistryConfig]) -> impl Iterator<Item = SupportedFeature> {
+    all.iter().enumerate().map(|(at, address)| {
+        let mut feature = registry_feature(address.endpoint.port, address.has_tls);
+        if at > 0 {
+            feature.name = format!("{FEATURE}.{}", address.client_listener);
+        }
+        feature
+    })
+}
+
+/// The port on which a broker serves the registry to the clients of `listener`, and whether it has TLS.
 #[must_use]
-pub fn registry_of(broker: &BrokerRegistration) -> Option<(u16, bool)> {
-    let feature = broker.features.iter().find(|feature| feature.name == FEATURE)?;
+pub fn registry_of(broker: &BrokerRegistration, listener: &str) -> Option<(u16, bool)> {
+    let named = |name: &str| broker.features.iter().find(|feature| feature.name == name);
+    let feature = named(&format!("{FEATURE}.{listener}")).or_else(|| named(FEATURE))?;
     Some((feature.max_level.try_into().ok()?, feature.min_level != 0))
 }
 
 /// Whether a registered broker serves the registry.
 #[must_use]
 pub fn has_registry(image: &MetadataImage) -> bool {
-    image.level() >= Level::HOSTS && image.brokers().any(|broker| registry_of(broker).is_some())
+    let mut features = image.brokers().flat_map(|broker| &broker.features);
+    image.level() >= Level::HOSTS && features.any(|feature| feature.name == FEATURE)
 }
 
 /// Whether this is the topic of Klamm's registry, which clients must not change.

@@ -77,9 +77,9 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "klamm.producer.retry.window.ms": Long = "600000", AtLeast(1000); ReadOnly Acts;
         "How long an idle producer's state stays while memory is short. Keep it above the producers' delivery.timeout.ms. Kafka doesn't have this key.";
     "klamm.schema.registry.client.listener": String = null, Any; ReadOnly Acts;
-        "The name of the listener whose certificate and users the schema registry has. By default the best protected one. Kafka doesn't have this key.";
+        "For each address of the schema registry, the name of the listener whose certificate and users it has. By default the best protected one. Kafka doesn't have this key.";
     "klamm.schema.registry.listener": String = null, Any; ReadOnly Acts;
-        "The address of the schema registry, as host:port or https://host:port. By default, or with an empty value, there is none. Kafka doesn't have this key.";
+        "The addresses of the schema registry, as host:port or https://host:port, separated by commas. By default, or with an empty value, there is none. Kafka doesn't have this key.";
     "klamm.slow.round.trip.ms": Int = "150", AtLeast(1); ReadOnly Acts;
         "A node gives up its roles if all its round trips take this long, and three times as long as those between the other nodes. Controllers read it. Kafka doesn't have this key.";
     "klamm.suspend.idle.threads.enable": Boolean = "true", Any; ReadOnly Acts;

@@ -30,8 +30,8 @@ pub struct SecurityConfig {
     pub plain_from_scram: bool,
     /// The console's listener, and how it lets users in. `None` if the node serves no console.
     pub console: Option<Box<ConsoleConfig>>,
-    /// The schema registry's listener. `None` if the node serves no registry.
-    pub registry: Option<RegistryConfig>,
+    /// The schema registry's listeners. Empty if the node serves no registry.
+    pub registry: Vec<RegistryConfig>,
 }
 
 /// The security of one listener.

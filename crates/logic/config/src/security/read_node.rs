@@ -57,7 +57,7 @@ impl SecurityConfig {
         }
         config.read_first_users(view);
         config.console = ConsoleConfig::read(view, node, &config).map(Box::new);
-        config.registry = RegistryConfig::read(view, node, &config);
+        RegistryConfig::read_all(view, node, &mut config);
         config.refuse_java_truststore(view);
         if !config.listeners.is_empty() || config.authorizer.is_some() || config.cluster_secret.is_some() {
             refuse_false_protection(view);

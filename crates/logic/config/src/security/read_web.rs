@@ -9,13 +9,19 @@ impl<'a> View<'_, 'a> {
     /// The text of `key`, its address, and whether it asks for TLS.
     pub(super) fn web_address(&mut self, key: &'static str, example: &str) -> Option<(&'a str, Endpoint, bool)> {
         let text = self.reader.given(key)?;
+        let (endpoint, has_tls) = self.parse_web_address(key, text, example)?;
+        Some((text, endpoint, has_tls))
+    }
+
+    /// One address in the value of `key`, and whether it asks for TLS.
+    pub(super) fn parse_web_address(&mut self, key: &str, text: &str, example: &str) -> Option<(Endpoint, bool)> {
         let (scheme, address) = text.split_once("://").unwrap_or(("http", text));
         let endpoint = Endpoint::parse(address.trim_end_matches('/')).filter(|_| matches!(scheme, "http" | "https"));
         if endpoint.is_none() {
             let expected = format!("expected host:port or https://host:port, as in {example}");
             self.reader.invalid(key, text, expected);
         }
-        Some((text, endpoint?, scheme == "https"))
+        Some((endpoint?, scheme == "https"))
     }
 
     /// The broker's listener that `key` names.
@@ -28,6 +34,16 @@ impl<'a> View<'_, 'a> {
         let Some(name) = self.reader.given(key) else {
             return default;
         };
+        self.named_listener(key, name, listeners)
+    }
+
+    /// The broker's listener for one name in the value of `key`.
+    pub(super) fn named_listener<'l>(
+        &mut self,
+        key: &str,
+        name: &str,
+        listeners: &'l Listeners,
+    ) -> Option<&'l Listener> {
         let all = &listeners.broker;
         let named = all.iter().find(|listener| listener.name.eq_ignore_ascii_case(name));
         if named.is_none() {
@@ -47,6 +63,11 @@ impl SecurityConfig {
             .map(|listener| ("listeners", &listener.endpoint))
             .chain(node.http_listener.iter().map(|http| ("klamm.http.listener", http)))
             .chain(self.console.iter().map(|it| ("klamm.console.listener", &it.endpoint)))
+            .chain(
+                self.registry
+                    .iter()
+                    .map(|it| ("klamm.schema.registry.listener", &it.endpoint)),
+            )
             .find(|(_, other)| endpoint.excludes(other))?;
         Some(format!(
             "{key} has the port {}: choose another port for this key",

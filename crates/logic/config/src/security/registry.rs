@@ -1,6 +1,6 @@
 //! The `klamm.schema.registry.*` settings: where a broker serves the schema registry, and who may use it.
 //!
-//! The registry has the certificate and the users of one of the broker's listeners. No setting makes it more open than
+//! Each address has the certificate and the users of one of the broker's listeners. No setting makes it more open than
 //! that listener (ACCESS).
 
 use super::view::View;
@@ -11,7 +11,7 @@ use crate::server::ServerConfig;
 const LISTENER: &str = "klamm.schema.registry.listener";
 const CLIENT_LISTENER: &str = "klamm.schema.registry.client.listener";
 
-/// The schema registry of a broker.
+/// One listener of a broker's schema registry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RegistryConfig {
     /// Where clients connect.
@@ -23,13 +23,36 @@ pub struct RegistryConfig {
 }
 
 impl RegistryConfig {
-    pub(super) fn read(view: &mut View<'_, '_>, node: &ServerConfig, security: &SecurityConfig) -> Option<Self> {
-        let (text, endpoint, has_tls) = view.web_address(LISTENER, "127.0.0.1:8081")?;
-        if !node.roles.broker {
-            let message = "a node without the broker role serves no schema registry";
-            view.reader.doubtful(LISTENER, message);
-            return None;
+    pub(super) fn read_all(view: &mut View<'_, '_>, node: &ServerConfig, security: &mut SecurityConfig) {
+        let [addresses, names] = [LISTENER, CLIENT_LISTENER].map(|key| {
+            let items = view.reader.given(key).into_iter().flat_map(|list| list.split(','));
+            items.map(str::trim).collect::<Vec<_>>()
+        });
+        if addresses.is_empty() {
+            return;
         }
+        if !node.roles.broker {
+            view.reader
+                .doubtful(LISTENER, "a node without the broker role serves no schema registry");
+        } else if !names.is_empty() && names.len() != addresses.len() {
+            let expected = format!("must name one listener for each address in {LISTENER}");
+            view.reader.invalid(CLIENT_LISTENER, names.join(","), expected);
+        } else {
+            for (at, text) in addresses.into_iter().enumerate() {
+                let read = Self::read(view, text, names.get(at).copied(), node, security);
+                security.registry.extend(read);
+            }
+        }
+    }
+
+    fn read(
+        view: &mut View<'_, '_>,
+        text: &str,
+        name: Option<&str>,
+        node: &ServerConfig,
+        security: &SecurityConfig,
+    ) -> Option<Self> {
+        let (endpoint, has_tls) = view.parse_web_address(LISTENER, text, "127.0.0.1:8081")?;
         let tls_of = |listener: &Listener| security.listeners.get(&listener.name)?.tls.as_ref();
         let best_protected = node.listeners.broker.iter().min_by_key(|listener| {
             let tls = tls_of(listener);
@@ -37,13 +60,15 @@ impl RegistryConfig {
                 listener.protocol.has_sasl() || tls.is_some_and(|it| it.client_auth == ClientAuth::Required);
             (!has_login, tls.is_none(), listener.name == node.listeners.inter_broker)
         });
-        let client = view.broker_listener(CLIENT_LISTENER, &node.listeners, best_protected)?;
+        let client = name.map_or(best_protected, |name| {
+            view.named_listener(CLIENT_LISTENER, name, &node.listeners)
+        })?;
         let name = &client.name;
         if has_tls != tls_of(client).is_some() {
             let (has, form) = if has_tls { ("no TLS", "") } else { ("TLS", "https://") };
             let expected = format!(
                 "the registry is protected like the listener {name}, which has {has}: write {form}host:port, or name \
-                 another listener in {CLIENT_LISTENER}"
+                 another listener in {CLIENT_LISTENER}. Both keys take lists, to serve old and new clients together"
             );
             view.reader.invalid(LISTENER, text, expected);
         } else if !has_tls && client.protocol.has_sasl() && !endpoint.is_loopback() {
@@ -85,7 +110,7 @@ mod tests {
         ));
         let (config, warnings) = ServerConfig::from_properties(&properties).map_err(|errors| errors.to_string())?;
         Ok((
-            config.security.registry.unwrap().client_listener,
+            Vec::from_iter(config.security.registry.into_iter().map(|it| it.client_listener)).join(","),
             format!("{warnings:?}"),
         ))
     }
@@ -94,6 +119,8 @@ mod tests {
     fn the_registry_is_as_closed_as_the_best_protected_listener_unless_another_is_named() {
         assert_eq!(read("https://:4", "SASL_SSL", "").unwrap().0, "A");
         assert_eq!(read(":4", "SASL_SSL", &format!("{CLIENT_LISTENER}=b")).unwrap().0, "B");
+        let both = format!("{CLIENT_LISTENER}=B, A");
+        assert_eq!(read(":4, https://:5", "SASL_SSL", &both).unwrap().0, "B,A");
         let (listener, warnings) = read(":4", "SASL_PLAINTEXT", "").unwrap();
         assert!(
             listener == "A" && warnings.contains("passwords unencrypted"),
@@ -112,6 +139,14 @@ mod tests {
                 "PLAINTEXT",
                 "klamm.console.listener=localhost:4",
                 "klamm.console.listener has the port 4",
+            ),
+            (":4,:4", "PLAINTEXT", "", "registry.listener has the port 4"),
+            (":4,https://:5", "SASL_SSL", "", "A, which has TLS"),
+            (
+                ":4,:5",
+                "PLAINTEXT",
+                "klamm.schema.registry.client.listener=A",
+                "for each address",
             ),
             ("8081", "PLAINTEXT", "", "expected host:port"),
         ] {

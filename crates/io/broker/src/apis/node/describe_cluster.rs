@@ -81,7 +81,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             if registration.unreachable {
                 shown = shown.with_unknown_tagged_field(UNREACHABLE_BROKER_TAG, Bytes::new());
             }
-            if let Some((port, has_tls)) = registry_of(registration) {
+            if let Some((port, has_tls)) = registry_of(registration, &request.client.listener) {
                 let host = address.host.clone();
                 let url = RegistryConfig::url(&Endpoint { host, port }, has_tls);
                 shown = shown.with_unknown_tagged_field(SCHEMA_REGISTRY_TAG, url.into());

@@ -179,3 +179,30 @@ pub(crate) fn add_scram_listener(node: &cluster::Node) {
         node.set_property(key, value).unwrap();
     }
 }
+
+#[test]
+fn each_port_has_the_users_of_its_listener_and_commands_find_the_right_one() {
+    let builder = with_registry(1)
+        .property(LISTENER, "127.0.0.1:0,127.0.0.1:0")
+        .property("klamm.schema.registry.client.listener", "SECURE,PLAINTEXT")
+        .property("klamm.bootstrap.scram", "SCRAM-SHA-256=[name=ann,password=of-ann]");
+    let mut cluster = builder.prepare_only().unwrap();
+    add_scram_listener(&cluster.nodes()[0]);
+    cluster.start_all().unwrap();
+    let both = Rest::of(&cluster, 1).address;
+    let (secure, open) = both.split_once(",http://").unwrap();
+    assert_eq!(
+        Rest {
+            address: open.to_owned()
+        }
+        .register("orders-value", &record_with("id")),
+        1
+    );
+    let login = format!("Basic {}", STANDARD.encode("ann:of-ann"));
+    for (headers, status) in [(&[][..], 401), (&[("Authorization", login.as_str())][..], 200)] {
+        let reply = Visitor::of(secure).send("GET", "/schemas/ids/1", headers, "");
+        assert_eq!(reply.unwrap().status, status);
+    }
+    let output = cluster.klamm(&["schema", "list"]).unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
