@@ -190,7 +190,7 @@ fn no_id_returns_after_the_topic_was_deleted_replaced_or_purged() {
     let mut highest = rest.register("first", &record_with("first"));
     for (subject, lines, status_of_first) in [
         ("deleted", &[release, "topic delete _schemas --yes"][..], 404),
-        ("replaced", &["topic undelete _schemas --replace --yes"], 200),
+        ("replaced", &["topic undelete _schemas --replace"], 200),
         ("purged", &[release, "topic delete _schemas --purge --yes"], 404),
     ] {
         for line in lines {
